@@ -12,6 +12,7 @@ use super::process::{TIDEMILL, run, tidemill};
 /// A `tidemill dev` process with its data in a folder. Dropping it kills it.
 pub(crate) struct Dev {
     process: Child,
+    pub(crate) kafka: String,
     pub(crate) connect: String,
     pub(crate) sql: String,
 }
@@ -32,13 +33,13 @@ impl Dev {
             .zip(["READY", "kafka=", "connect=", "sql="])
             .map(|(word, role)| word.strip_prefix(role))
             .collect();
-        let Some([_, _, connect, sql]) = addresses.as_deref() else { panic!("{line:?}") };
-        let [connect, sql] = [connect, sql].map(|address| (*address).to_owned());
-        Self { process, connect, sql }
+        let Some([_, kafka, connect, sql]) = addresses.as_deref() else { panic!("{line:?}") };
+        let [kafka, connect, sql] = [kafka, connect, sql].map(|address| (*address).to_owned());
+        Self { process, kafka, connect, sql }
     }
 
     /// Has the SQL server carry out a script.
-    fn ask(&self, script: &str) -> String {
+    pub(crate) fn ask(&self, script: &str) -> String {
         run(&mut tidemill(&["sql", "--server", &self.sql, "-o", "jsonl", "-e", script]), b"").succeeded()
     }
 
@@ -49,7 +50,7 @@ impl Dev {
         connectors.succeeded().matches("datagen-").count()
     }
 
-    fn stop(mut self) {
+    pub(crate) fn stop(mut self) {
         kill_process(Pid::from_child(&self.process), Signal::TERM).unwrap();
         assert!(self.process.wait().unwrap().success());
     }

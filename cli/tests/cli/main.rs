@@ -7,6 +7,7 @@
 //! * `sql_shell`, `dev`: SQL without a server, and with all servers in one process;
 //! * `demo`: the main job, and that it notices a difference;
 //! * `readme`: every command of README.md works, and every example of the SQL reference;
+//! * `released`: the data, API, flags and routes of earlier releases still work;
 //! * `kill`: acknowledged records survive `kill -9`;
 //! * `compaction`: so does the last value of each key when the log is compacted;
 //! * `instances`: a Streams application counts once whoever is killed;
@@ -29,6 +30,7 @@ mod kill;
 mod process;
 mod readme;
 mod records;
+mod released;
 mod rounds;
 mod serving;
 mod sql_kills;
