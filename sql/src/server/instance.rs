@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
@@ -92,6 +93,8 @@ pub(crate) struct Instance {
     pub(super) running: RwLock<BTreeMap<Arc<str>, Arc<RunningQuery>>>,
     /// The queries that answer somebody, by id.
     pub(super) open: Mutex<BTreeMap<String, Arc<OpenQuery>>>,
+    /// Threads that close the topologies of finished push queries.
+    pub(super) closing: Mutex<Vec<JoinHandle<()>>>,
     /// A place for each query that may go on at the same time.
     pub(super) places: Arc<Semaphore>,
     /// A place for each statement that may wait for a topic at the same time.
@@ -153,6 +156,7 @@ impl Instance {
             advanced: Condvar::new(),
             running: RwLock::default(),
             open: Mutex::default(),
+            closing: Mutex::default(),
             is_stopping: AtomicBool::new(false),
             history,
         });
@@ -401,6 +405,13 @@ impl Instance {
             open.values().for_each(|query| drop(scope.spawn(move || query.close(&self.admin))));
             running.values().for_each(|query| drop(scope.spawn(move || query.close())));
         });
+        // A process that exits while RocksDB is in use may abort, and would leave the query's internal topics behind.
+        let closing = std::mem::take(&mut *self.closing.lock());
+        for thread in closing {
+            if thread.join().is_err() {
+                tracing::error!("a thread panicked while closing a push query");
+            }
+        }
     }
 }
 

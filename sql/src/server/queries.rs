@@ -103,14 +103,18 @@ struct Guard {
 
 impl Drop for Guard {
     fn drop(&mut self) {
+        // Locked first, so that a stopping server finds the query either open or closing.
+        let mut closing = self.instance.closing.lock();
         let query = self.instance.open.lock().remove(&self.id);
         // Without a topology, a query ends when nobody takes its rows.
         let Some(query) = query.filter(|query| query.application.is_some()) else { return };
         let instance = Arc::clone(&self.instance);
         // To end a topology takes time that whoever drops this has not.
         let ending = std::thread::Builder::new().name("end of a query".to_owned());
-        if let Err(error) = ending.spawn(move || query.close(&instance.admin)) {
-            tracing::warn!(%error, "a query is not ended");
+        closing.retain(|thread| !thread.is_finished());
+        match ending.spawn(move || query.close(&instance.admin)) {
+            Ok(thread) => closing.push(thread),
+            Err(error) => tracing::warn!(%error, "a query is not ended"),
         }
     }
 }

@@ -152,3 +152,20 @@ fn records_are_printed_from_the_first_or_from_the_next_on_behind_their_formats()
     server.execute(&insert(5));
     assert_eq!(next.collect::<Vec<_>>(), [head[0], head[1], &line(5)]);
 }
+
+#[test]
+fn shutdown_waits_for_a_closed_push_query_to_delete_its_internal_topics() {
+    let cluster = Cluster::start();
+    let (server, observer) = (cluster.server("a"), cluster.server("b"));
+    server.execute(
+        "CREATE STREAM S (ID INT KEY, V STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);",
+    );
+    let has_internal_topics = || observer.execute("SHOW ALL TOPICS;").to_string().contains("transient_");
+    let mut lines = server.lines("SELECT V, COUNT(*) AS N FROM S GROUP BY V EMIT CHANGES LIMIT 1;");
+    lines.next().unwrap();
+    assert!(has_internal_topics());
+    server.execute("INSERT INTO S VALUES (1, 'x');");
+    assert_eq!(lines.count(), 1);
+    server.stop();
+    assert!(!has_internal_topics());
+}
