@@ -12,6 +12,7 @@ mod nearest;
 mod number_text;
 mod random;
 mod recovery;
+mod stack;
 
 pub use access::{Access, Authorizer, Operation, Resource};
 pub use clock::{Clock, ManualClock, Now, SystemClock};
@@ -21,3 +22,4 @@ pub use nearest::nearest;
 pub use number_text::NumberText;
 pub use random::{Random, SeededRandom};
 pub use recovery::{Recoverable, Recovery};
+pub use stack::THREAD_STACK_BYTES;

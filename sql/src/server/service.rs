@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use tidemill_environment::{Access, Authorizer};
+use tidemill_environment::{Access, Authorizer, THREAD_STACK_BYTES};
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
@@ -111,19 +111,19 @@ impl SqlServer {
 
     /// See [`start`](Self::start).
     fn open(config: SqlServerConfig, authorizer: Authorizer) -> Result<Self, StartError> {
-        let runtime = Runtime::new().map_err(StartError::Threads)?;
+        let runtime = runtime_with_threads("sql")?;
         let listen = config.listen.clone();
         let failed = |source| StartError::Listen { address: listen.clone(), source };
         let listener = runtime.block_on(TcpListener::bind(&config.listen)).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
-        let history = Builder::new_multi_thread().thread_name("history").enable_all().build();
-        let history = history.map_err(StartError::Threads)?;
+        let history = runtime_with_threads("history")?;
         let opened = Instance::open(config, authorizer, address, history.handle().clone());
         let (instance, mut reader) =
             opened.map_err(|error| StartError::Statements { reason: error.to_string() })?;
         let following = Arc::clone(&instance);
         let follower = std::thread::Builder::new()
             .name("statements".to_owned())
+            .stack_size(THREAD_STACK_BYTES)
             .spawn(move || following.follow(&mut reader));
         let follower = follower.map_err(StartError::Threads)?;
         let (stop, stopped) = oneshot::channel::<()>();
@@ -146,7 +146,7 @@ impl SqlServer {
         };
         let watching = Arc::clone(&server.instance);
         // It ends by itself when the server stops.
-        let watcher = std::thread::Builder::new().name("rebuilds".to_owned());
+        let watcher = std::thread::Builder::new().name("rebuilds".to_owned()).stack_size(THREAD_STACK_BYTES);
         watcher.spawn(move || watching.watch_rebuilds()).map_err(StartError::Threads)?;
         let executed = server.instance.execute_file();
         executed.map_err(|error| StartError::Statements { reason: error.to_string() })?;
@@ -178,6 +178,16 @@ impl SqlServer {
             runtime.shutdown_background();
         }
     }
+}
+
+fn runtime_with_threads(name: &str) -> Result<Runtime, StartError> {
+    let mut builder = Builder::new_multi_thread();
+    builder
+        .thread_name(name)
+        .thread_stack_size(THREAD_STACK_BYTES)
+        .enable_all()
+        .build()
+        .map_err(StartError::Threads)
 }
 
 impl Drop for SqlServer {

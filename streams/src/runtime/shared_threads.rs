@@ -13,7 +13,7 @@ use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
-use tidemill_environment::{Clock, SystemClock};
+use tidemill_environment::{Clock, SystemClock, THREAD_STACK_BYTES};
 
 use super::waiting::caught;
 
@@ -132,7 +132,11 @@ impl Pool {
                 again = member.run();
             }
         };
-        if let Err(error) = thread::Builder::new().name("tidemill-stream".to_owned()).spawn(run) {
+        if let Err(error) = thread::Builder::new()
+            .name("tidemill-stream".to_owned())
+            .stack_size(THREAD_STACK_BYTES)
+            .spawn(run)
+        {
             tracing::error!(%error, "applications share one thread less than they could");
             self.turns.lock().threads -= 1;
         }

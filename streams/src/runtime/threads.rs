@@ -7,6 +7,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use tidemill_client::{Admin, AdminError, ConfigError, Consumer, park_until};
+use tidemill_environment::THREAD_STACK_BYTES;
 
 use super::assignor::{GroupView, Inbox, TaskAssignor};
 use super::changelogs::Changelogs;
@@ -70,7 +71,10 @@ impl StreamThreads {
             return Ok(RunningThread::Shared(runtime.run(running)));
         }
         let name = format!("{}-stream-{}", self.config.application_id, number + 1);
-        let started = thread::Builder::new().name(name).spawn(move || park_until(running));
+        let started = thread::Builder::new()
+            .name(name)
+            .stack_size(THREAD_STACK_BYTES)
+            .spawn(move || park_until(running));
         started.map(RunningThread::Own).map_err(|source| StartError::Thread { source })
     }
 
