@@ -5,11 +5,16 @@
 SHELL := /usr/bin/env bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-export PATH := $(HOME)/.cargo/bin:$(PATH)
+TOOLS := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/tidemill/bin
+export PATH := $(HOME)/.cargo/bin:$(PATH):$(TOOLS)
 CARGO_TARGET_DIR ?= $(CURDIR)/target
 export CARGO_TARGET_DIR
 TIDEMILL := $(CARGO_TARGET_DIR)/debug/tidemill
+RELEASE := $(CARGO_TARGET_DIR)/release/tidemill
+# A release build compiles RocksDB in. Setting RUSTFLAGS, even to nothing, drops the run path of a prebuilt library.
+RELEASE_ENV := ROCKSDB_COMPILE=1 RUSTFLAGS="$${RUSTFLAGS:-}"
 PREFIX ?= $(HOME)/.local
+DIST ?= dist
 # Where the cases of `make conformance-cases` lie.
 CASES ?= ../shared/conformance
 KSQL_CASES = $(CARGO_TARGET_DIR)/debug/examples/ksql_cases $(abspath $(CASES))/ksql-cases.jsonl
@@ -29,33 +34,63 @@ demo: build ## Real flights through broker, client and a topology, checked again
 	@$(TIDEMILL) demo
 
 .PHONY: demo-cdc
-demo-cdc: build ## Rows of a Postgres in a search index, each change a moment later, compared one by one
-	@scripts/setup test
+demo-cdc: build setup-test ## Rows of a Postgres in a search index, each change a moment later, compared one by one
 	@examples/cdc-to-search/run $(TIDEMILL)
 
-.PHONY: build
-build: ## Compiles the tidemill binary
+.PHONY: setup-build
+setup-build:
 	@scripts/setup build
-	@[ -x $(TIDEMILL) ] || echo "Compiling Tidemill: the first time takes some minutes, RocksDB most of them."
+	@scripts/rocksdb
+
+.PHONY: setup-test
+setup-test: setup-build
+	@scripts/test-tools $(TOOLS)
+	@scripts/setup test
+
+.PHONY: build
+build: setup-build ## Compiles the unoptimised development binary
+	@[ -x $(TIDEMILL) ] || echo "Compiling Tidemill: the first build takes up to ten minutes on two cores."
 	@cargo build -p tidemill
 
+.PHONY: release
+release: ## Compiles the optimised, stripped binary
+	@scripts/setup build
+	@[ -x $(RELEASE) ] || echo "Compiling the optimised binary: the first build takes about half an hour on two cores."
+	@$(RELEASE_ENV) cargo build --release --locked -p tidemill
+
 .PHONY: install
-install: build ## Puts tidemill into PREFIX/bin (default ~/.local/bin)
-	@install -Dm755 $(TIDEMILL) $(PREFIX)/bin/tidemill
-	@echo "installed $(PREFIX)/bin/tidemill"
+install: release ## Installs the optimised binary in PREFIX/bin (default ~/.local/bin)
+	@install -Dm755 $(RELEASE) "$(DESTDIR)$(PREFIX)/bin/tidemill"
+	@echo "installed $(DESTDIR)$(PREFIX)/bin/tidemill"
+
+.PHONY: dist
+dist: release ## Writes a tarball of the optimised binary to DIST (default dist/)
+	@scripts/dist $(RELEASE) "$(DIST)"
+
+.PHONY: package
+package: setup-build ## Packages every published crate and checks that each package compiles
+	@cargo package --workspace --locked \
+	  --exclude tidemill-benches --exclude tidemill-history --exclude tidemill-protocol-generator --exclude tidemill-tidy
+
+# Selecting `tidemill` as well keeps the dependency features of the whole workspace, so nothing is compiled twice.
+.PHONY: check
+check: setup-build ## Inner loop: formatting, unit tests and house rules (PACKAGE=tidemill-sql for one package's unit tests)
+	@cargo fmt --all --check
+	@cargo test --quiet $(if $(PACKAGE),-p tidemill -p $(PACKAGE) $(if $(filter tidemill tidemill-benches,$(PACKAGE)),--bins,--lib),--workspace --lib --bins)
+	@cargo test --quiet -p tidemill-tidy --test tidy
 
 .PHONY: test
-test: ## Everything that must hold: lint, unit, property and integration tests, clients of other languages
-	@scripts/setup build test
+test: setup-test ## Lint, unit, property and integration tests, and clients in other languages
 	@$(STAGE) build cargo build -p tidemill
-	@$(STAGE) lint $(MAKE) --no-print-directory lint
-	@$(STAGE) tests cargo test --workspace --quiet
-	@$(STAGE) interop $(MAKE) --no-print-directory interop
+	@$(STAGE) tests scripts/test
+	@# The interop checks mostly wait, so they run alongside the linters.
+	@$(STAGE) "lint and interop" $(MAKE) --no-print-directory --jobs=2 --output-sync=target --keep-going \
+	  --assume-old=build lint interop
 
 .PHONY: lint
-lint: ## Formatting, clippy, rustdoc, house rules, licences
-	@scripts/setup build test
+lint: setup-test ## Formatting, clippy, rustdoc, shellcheck, ruff, mypy, house rules, licences
 	@cargo fmt --all --check
+	@scripts/lint-scripts
 	@cargo clippy --workspace --all-targets --quiet -- -D warnings
 	@RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --quiet
 	@cargo test -p tidemill-tidy --quiet
@@ -64,8 +99,7 @@ lint: ## Formatting, clippy, rustdoc, house rules, licences
 	@cargo deny --offline --log-level error check bans licenses sources
 
 .PHONY: interop
-interop: build ## Clients of other languages against the broker and the SQL server: prints a matrix
-	@scripts/setup test
+interop: build setup-test ## Clients of other languages against the broker and the SQL server: prints a matrix
 	@interop/run $(TIDEMILL)
 
 .PHONY: conformance
@@ -74,13 +108,12 @@ conformance: build ## Other projects' test suites against the broker: librdkafka
 	@conformance/run $(TIDEMILL)
 
 .PHONY: compare-debezium
-compare-debezium: build ## Debezium's connector for Postgres beside ours on the same changes, every record field by field
-	@scripts/setup build test jdk
+compare-debezium: build setup-test ## Debezium's connector for Postgres beside ours on the same changes, every record field by field
+	@scripts/setup jdk
 	@python3 conformance/debezium/compare.py $(TIDEMILL)
 
 .PHONY: conformance-cases
-conformance-cases: ## Expectations of other projects' tests, read from CASES= (joins of Kafka Streams, ksqlDB)
-	@scripts/setup build
+conformance-cases: setup-build ## Expectations of other projects' tests, read from CASES= (joins of Kafka Streams, ksqlDB)
 	@TIDEMILL_JOIN_CASES=$(abspath $(CASES))/streams-joins/joins.json \
 	  cargo test --quiet --workspace --test join_cases
 	@cargo build --quiet --workspace --example ksql_cases
@@ -90,8 +123,8 @@ conformance-cases: ## Expectations of other projects' tests, read from CASES= (j
 	@$(KSQL_CASES) --suite rqtt --jobs 2 --at-least 178
 
 .PHONY: test-kafka
-test-kafka: ## The tests of client and Streams against Apache Kafka, fetched from Maven Central
-	@scripts/setup build kafka jdk
+test-kafka: setup-build ## The tests of client and Streams against Apache Kafka, fetched from Maven Central
+	@scripts/setup kafka jdk
 	@broker/client/kafka/run.sh
 	@scripts/kafka libs >/dev/null
 	@TIDEMILL_TEST_KAFKA=$(CURDIR)/scripts/kafka cargo test --workspace --test streams -- --test-threads=2 \
@@ -102,14 +135,14 @@ test-kafka: ## The tests of client and Streams against Apache Kafka, fetched fro
 	  TIDEMILL_KAFKA_CLASSPATH="$$classes:$$libs/*:$$classes/*" cargo test --workspace --test takeover --test smoke
 
 .PHONY: faults
-faults: build ## Kills, power loss, torn writes, transactions and connectors under faults (ROUNDS=, SEEDS=)
-	@scripts/setup test kafka
+faults: build setup-test ## Kills, power loss, torn writes, transactions and connectors under faults (ROUNDS=, SEEDS=)
+	@scripts/setup kafka
 	@ROUNDS=$(ROUNDS) SEEDS=$(SEEDS) scripts/faults
 
 .PHONY: bench
 bench: ## Tidemill beside Apache Kafka with neutral clients (BENCH_ROWS=, BENCH_RUNS=); writes benches/RESULTS.md
 	@scripts/setup build bench kafka jdk
-	@scripts/bench
+	@$(RELEASE_ENV) scripts/bench
 
 .PHONY: clean
 clean: ## Removes what was compiled

@@ -10,3 +10,6 @@ mod topology;
 pub use flight::Flight;
 pub use hour_summary::HourSummary;
 pub use topology::{INPUT_TOPIC, OUTPUT_TOPIC, STORE, WINDOW_SIZE, topology};
+
+/// The flights of January 2013 as gzip-compressed CSV: the default input of `tidemill demo`.
+pub const JANUARY_CSV_GZ: &[u8] = include_bytes!("flights-2013-01.csv.gz");

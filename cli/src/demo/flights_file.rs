@@ -5,15 +5,13 @@ use std::path::Path;
 
 use anyhow::{Context, ensure};
 use flate2::read::MultiGzDecoder;
+use tidemill_examples::flights::JANUARY_CSV_GZ;
 
 /// The most that a file may unfold to; all flights of a year are 34 MB.
 const MAX_BYTES: u64 = 1024 * 1024 * 1024;
 /// The columns that the demo needs.
 const NEEDED: [&str; 3] = ["dep_delay", "origin", "time_hour"];
 const GZIP_MAGIC: [u8; 2] = [0x1F, 0x8B];
-
-/// January 2013, which comes with the program.
-const JANUARY: &[u8] = include_bytes!("../../../examples/flights/flights-2013-01.csv.gz");
 
 /// One flight of the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,7 +30,7 @@ pub(crate) struct Flight {
 pub(crate) fn read(path: Option<&Path>) -> anyhow::Result<Vec<Flight>> {
     let bytes = match path {
         Some(path) => std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?,
-        None => JANUARY.to_vec(),
+        None => JANUARY_CSV_GZ.to_vec(),
     };
     let name =
         path.map_or_else(|| "the flights of January 2013".to_owned(), |path| path.display().to_string());

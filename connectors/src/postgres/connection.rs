@@ -60,6 +60,9 @@ impl Server {
 
 /// Connects, in time or not at all.
 pub(super) async fn connect(options: &PgConnectOptions) -> Result<PgConnection, sqlx::Error> {
+    // Dependencies enable two providers, so rustls panics in sqlx's `verify-ca` unless one is the default.
+    // The call fails only if a default is already installed.
+    drop(rustls::crypto::aws_lc_rs::default_provider().install_default());
     let options = options.clone().disable_statement_logging();
     let late = || io::Error::new(io::ErrorKind::TimedOut, format!("no answer for {} s", PATIENCE.as_secs()));
     let connected = tokio::time::timeout(PATIENCE, options.connect()).await;

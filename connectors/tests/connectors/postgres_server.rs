@@ -26,12 +26,7 @@ impl PostgresServer {
         if is_root() {
             succeed(Command::new("chown").arg("postgres").arg(dir.path()));
         }
-        let data = dir.path().join("data");
-        succeed(
-            program("initdb")
-                .args(["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C"])
-                .arg(&data),
-        );
+        create_cluster(&dir.path().join("data"));
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let mut server = Self { dir, port, process: None, settings: Vec::new() };
         server.restart();
@@ -133,6 +128,24 @@ impl Drop for PostgresServer {
     fn drop(&mut self) {
         self.stop();
     }
+}
+
+/// Creates an empty cluster in `data`. Copying the first test's cluster takes a tenth of the time of `initdb`.
+fn create_cluster(data: &Path) {
+    let version = Command::new(folder().join("postgres")).arg("--version").output().unwrap().stdout;
+    let version: String = String::from_utf8(version).unwrap().matches(char::is_alphanumeric).collect();
+    let cache = Path::new(env!("CARGO_TARGET_TMPDIR"));
+    let template = cache.join(version);
+    let copy = |from: &Path, to: &Path| succeed(Command::new("cp").arg("--archive").args([from, to]));
+    if template.exists() {
+        return copy(&template, data);
+    }
+    let options = ["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C"];
+    succeed(program("initdb").args(options).arg(data));
+    let staging = tempfile::tempdir_in(cache).unwrap();
+    copy(data, &staging.path().join("data"));
+    // The rename fails if a parallel test has stored its cluster first.
+    drop(std::fs::rename(staging.path().join("data"), template));
 }
 
 fn is_root() -> bool {

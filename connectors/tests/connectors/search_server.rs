@@ -15,7 +15,7 @@ pub(crate) struct SearchServer {
     address: String,
     agent: Agent,
     /// The server ends with its standard input, which nobody else holds.
-    _process: Child,
+    _process: Option<Child>,
 }
 
 impl SearchServer {
@@ -25,6 +25,11 @@ impl SearchServer {
     }
 
     fn start() -> Self {
+        let agent = Agent::config_builder().http_status_as_error(false).build().into();
+        // nextest runs each test in its own process, so `scripts/test` starts one server for all of them.
+        if let Ok(address) = std::env::var("TIDEMILL_TEST_OPENSEARCH") {
+            return Self { address, agent, _process: None };
+        }
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/opensearch");
         let mut command = Command::new(script);
         let mut process = command.arg("serve").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
@@ -32,8 +37,7 @@ impl SearchServer {
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
         let address =
             line.trim().strip_prefix("READY search=").expect("scripts/opensearch says what is wrong");
-        let agent = Agent::config_builder().http_status_as_error(false).build().into();
-        Self { address: address.to_owned(), agent, _process: process }
+        Self { address: address.to_owned(), agent, _process: Some(process) }
     }
 
     /// Returns its address.

@@ -1,4 +1,4 @@
-//! Whatever is sent as SQL has an answer within a second: a plan or an error, never a panic or an overflow of the stack.
+//! Whatever is sent as SQL has an answer within a second of CPU time: a plan or an error, never a panic or an overflow of the stack.
 //!
 //! `statements.sql` has statements that `mutation` changes; `grammar` makes new ones. `TIDEMILL_STATEMENTS` says how many of each are
 //! tried (`make faults`, which also limits the memory), `TIDEMILL_SEED` with which seed they begin. An overflow of the stack ends the
@@ -13,7 +13,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use tidemill_environment::{Clock, SeededRandom, SystemClock};
+use rustix::time::{ClockId, clock_gettime};
+use tidemill_environment::{SeededRandom, THREAD_STACK_BYTES};
 use tidemill_sql::Session;
 
 const STATEMENTS: &str = include_str!("../statements.sql");
@@ -21,8 +22,6 @@ const COUNT: u64 = 5_000;
 const LIMIT: Duration = Duration::from_secs(1);
 /// Others may use the machine: what takes too long is tried again.
 const TRIES: usize = 3;
-/// What the threads have that answer requests.
-const STACK_BYTES: usize = 2 << 20;
 /// As much of a statement as a message shows.
 const SHOWN_CHARACTERS: usize = 2_000;
 
@@ -35,7 +34,6 @@ fn parts() -> [&'static str; 3] {
 /// Executes statements, each on the same streams and tables.
 struct Trial {
     session: Session,
-    clock: SystemClock,
     current: PathBuf,
 }
 
@@ -44,7 +42,7 @@ impl Trial {
         let mut session = Session::new(&BTreeMap::new());
         session.execute(parts()[0]).unwrap();
         let current = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("statement-{name}.sql"));
-        Self { session, clock: SystemClock::new(), current }
+        Self { session, current }
     }
 
     /// Executes a text, and returns what is wrong with it; `what` tells which text it is.
@@ -53,9 +51,9 @@ impl Trial {
         let shown: String = text.chars().take(SHOWN_CHARACTERS).collect();
         for _ in 0..TRIES {
             let mut session = self.session.clone();
-            let begun = self.clock.now().monotonic;
+            let begun = thread_cpu_time();
             let executed = catch_unwind(AssertUnwindSafe(|| session.execute(text).map(drop)));
-            let took = self.clock.now().monotonic - begun;
+            let took = thread_cpu_time() - begun;
             let executed = executed.unwrap_or_else(|_| panic!("{what}: a panic at\n{shown}"));
             if took < LIMIT {
                 return executed.map_err(|error| error.to_string());
@@ -65,9 +63,14 @@ impl Trial {
     }
 }
 
+/// Unlike elapsed time, this does not depend on the tests that run in parallel.
+fn thread_cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap()
+}
+
 /// Runs a test with as much stack as a server has.
 fn as_in_a_server(test: impl FnOnce() + Send + 'static) {
-    let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(test).unwrap();
+    let thread = std::thread::Builder::new().stack_size(THREAD_STACK_BYTES).spawn(test).unwrap();
     // What it panicked with has been printed.
     assert!(thread.join().is_ok(), "it failed");
 }

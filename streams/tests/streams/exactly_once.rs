@@ -102,7 +102,8 @@ fn what_a_crash_interrupts_counts_once() {
             // Somewhere among the records, most of which were sent on already.
             assert!(counter.fetch_add(1, Ordering::Relaxed) != crash * 37, "crash");
         });
-        let application = cluster.start_application(&topology, &config(&cluster));
+        // Records left from the previous round may crash the application before it is seen running.
+        let application = Application::start(&topology, &config(&cluster)).unwrap();
         produce(&cluster, 10);
         assert_eq!(application.wait_until_stopped(PATIENCE), ApplicationState::Failed);
         met.store(0, Ordering::Relaxed);

@@ -286,12 +286,16 @@ pub(super) fn fold(log: &[LogEntry], config: GroupCoordinatorConfig) -> GroupSha
 /// Checks that a restart would lose nothing that was stored: the same groups and offsets, pending ones too, and
 /// what is stored of every group that is stable or empty.
 pub(super) fn assert_fold_is_memory(log: &[LogEntry], shard: &GroupShard) {
-    let folded = fold(log, config());
+    assert_same_stored_state(&fold(log, config()), shard);
+}
+
+/// As [`assert_fold_is_memory`], with a shard that has already replayed the log.
+pub(super) fn assert_same_stored_state(folded: &GroupShard, shard: &GroupShard) {
     assert_eq!(folded.offsets(), shard.offsets());
     assert_eq!(folded.pending_offsets(), shard.pending_offsets());
     assert_eq!(folded.next_offset(), shard.next_offset());
     let ids = |shard: &GroupShard| shard.groups().map(|(id, _)| id.clone()).collect::<Vec<_>>();
-    assert_eq!(ids(&folded), ids(shard));
+    assert_eq!(ids(folded), ids(shard));
     for (group_id, group) in shard.groups() {
         if matches!(group.state(), GroupState::Stable | GroupState::Empty) {
             let stored = folded.group(group_id).unwrap().to_record();

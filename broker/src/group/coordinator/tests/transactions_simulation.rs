@@ -20,7 +20,7 @@ use tidemill_protocol::messages::txn_offset_commit::{
 };
 
 use super::super::{GroupRequest, GroupShard};
-use super::harness::{GROUP, assert_fold_is_memory, config, fold};
+use super::harness::{GROUP, assert_same_stored_state, config, fold};
 use crate::coordinator_shard::held_replies::HeldReplies;
 use crate::group::records::{self, StoredRecord};
 use crate::group::turn::{LogEntry, OffsetsMarker, Output, Reply, ReplyToken};
@@ -77,6 +77,8 @@ struct World {
     random: SeededRandom,
     shard: GroupShard,
     log: Vec<LogEntry>,
+    /// A shard that has only replayed `log`.
+    replayed: GroupShard,
     durable: usize,
     held: HeldReplies<Reply>,
     /// How long the log was when a request was handled.
@@ -91,6 +93,7 @@ impl World {
             random: SeededRandom::new(seed),
             shard: GroupShard::new(config()),
             log: Vec::new(),
+            replayed: GroupShard::new(config()),
             durable: 0,
             held: HeldReplies::default(),
             asked_at: BTreeMap::new(),
@@ -100,9 +103,12 @@ impl World {
     }
 
     fn take(&mut self, output: Output) {
-        self.log.extend(output.records);
+        for entry in output.records {
+            self.replayed.replay(i64::try_from(self.log.len()).unwrap(), entry.clone()).unwrap();
+            self.log.push(entry);
+        }
         self.held.hold(i64::try_from(self.log.len()).unwrap(), output.replies);
-        assert_fold_is_memory(&self.log, &self.shard);
+        assert_same_stored_state(&self.replayed, &self.shard);
         for partition in 0..PARTITIONS {
             let expected = expected(&self.log, partition);
             let offset = self.shard.offsets().get(GROUP, TOPIC, partition).map_or(-1, |found| found.offset);
@@ -140,6 +146,7 @@ impl World {
     fn crash(&mut self) {
         self.log.truncate(self.durable);
         self.shard = fold(&self.log, config());
+        self.replayed = fold(&self.log, config());
         for token in self.held.discard() {
             self.asked_at.remove(&token).expect("a request is answered once");
         }

@@ -1,7 +1,5 @@
 //! Statements become topologies that do what they say, tried on the test driver.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
-
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
@@ -173,7 +171,7 @@ fn what_cannot_be_says_where_and_why() {
 
 #[test]
 fn a_mistake_is_named_with_its_place() {
-    let (sources, mistakes) = include_str!("mistakes.txt").split_once("---\n").unwrap();
+    let (sources, mistakes) = include_str!("../mistakes.txt").split_once("---\n").unwrap();
     let mut session = Session::new(&BTreeMap::new());
     session.execute(sources).unwrap();
     for case in mistakes.lines().collect::<Vec<_>>().chunks(2) {
