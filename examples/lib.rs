@@ -17,3 +17,8 @@ pub mod late_departures;
 pub mod page_views;
 pub mod payments;
 pub mod words;
+
+/// Compiles the Rust example in the README as a doc test.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;

@@ -1,4 +1,4 @@
-//! Every command that README.md shows works as it stands there, and every statement of the SQL reference.
+//! The commands in README.md and docs/command-line.md work as written, and so does every example of the SQL reference.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -17,10 +17,10 @@ fn blocks(page: &str, language: &str) -> String {
 }
 
 /// Commands of the `sh` blocks, in order; a line that ends in a backslash goes on.
-fn commands() -> Vec<String> {
-    let text = blocks("README.md", "sh").replace("\\\n", " ");
+fn commands(page: &str) -> Vec<String> {
+    let text = blocks(page, "sh").replace("\\\n", " ");
     text.lines()
-        .map(str::trim)
+        .map(|line| line.split_once(" # ").map_or(line, |(command, _comment)| command).trim())
         .filter(|line| !line.is_empty() && !line.starts_with('#'))
         .map(str::to_owned)
         .collect()
@@ -66,7 +66,7 @@ fn shell(line: &str, dir: &Path, bootstrap: Option<&str>, connect: Option<&str>)
     };
     connect.map(|url| command.env("TIDEMILL_CONNECT_URL", url));
     let outcome = run(&mut command, b"");
-    assert_eq!(outcome.code, Some(0), "`{line}` of README.md failed: {outcome:?}");
+    assert_eq!(outcome.code, Some(0), "`{line}` failed: {outcome:?}");
 }
 
 /// `make` compiles and tests everything: here only its targets are looked up.
@@ -85,40 +85,54 @@ fn assert_make_target(line: &str) {
 #[test]
 fn every_command_of_the_readme_works() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut broker, mut worker, mut dev) = (None, None, None);
-    let commands = commands();
+    let _shop = Shop::open(dir.path());
+    let mut dev = None;
+    let commands = commands("README.md");
     assert!(commands.len() > 8, "{commands:?}");
     for line in &commands {
         let words: Vec<&str> = line.split_whitespace().collect();
-        match words.as_slice() {
-            ["make", ..] => assert_make_target(line),
-            ["tidemill", "dev"] => dev = Some(Dev::start(dir.path())),
-            ["tidemill", "sql", "--server", _] => {
-                // What README.md has in SQL is what is typed there.
-                let dev = dev.as_ref().expect("README.md starts the servers first");
+        match (words.as_slice(), &dev) {
+            (["make", ..], _) => assert_make_target(line),
+            (["tidemill", "dev"], _) => dev = Some(Dev::start(dir.path())),
+            (_, None) => panic!("`{line}` comes before `tidemill dev`"),
+            (["tidemill", "sql", "--server", _], Some(dev)) => {
                 let typed = blocks("README.md", "sql");
                 run(&mut tidemill(&["sql", "--server", &dev.sql]), typed.as_bytes()).succeeded();
             }
+            (["tidemill", "consume", topic, ..], Some(dev)) => {
+                // A person types this after the connector has created the topic.
+                let line = format!("until tidemill topic list | grep -q {topic}; do sleep 0.1; done; {line}");
+                shell(&line, dir.path(), Some(&dev.kafka), None);
+            }
+            (_, Some(dev)) => {
+                shell(line, dir.path(), Some(&dev.kafka), Some(&format!("http://{}", dev.connect)));
+            }
+        }
+    }
+}
+
+#[test]
+fn every_command_of_the_command_line_page_works() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut broker, mut worker) = (None, None);
+    for line in &commands("docs/command-line.md") {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        // Servers start as the page says, but on free ports.
+        match words.as_slice() {
             ["tidemill", "broker", "--data-dir", _] => {
-                // As the line says, but with a free port in place of 9092.
                 broker = Some(Broker::start_with(dir.path(), "127.0.0.1:0", &[]));
             }
             ["tidemill", "connect"] => {
-                let broker = broker.as_ref().expect("README.md starts a broker first");
-                worker = Some((Worker::start(broker, dir.path()), Shop::open(dir.path())));
-            }
-            ["tidemill", "consume", topic, ..] if worker.is_some() => {
-                // Whoever types this is slower than the connector that makes the topic.
-                let line = format!("until tidemill topic list | grep -q {topic}; do sleep 0.1; done; {line}");
-                shell(&line, dir.path(), broker.as_ref().map(Broker::address), None);
+                let broker = broker.as_ref().expect("the page starts a broker first");
+                worker = Some(Worker::start(broker, dir.path()));
             }
             _ => {
-                let connect = worker.as_ref().map(|(worker, _)| worker.url.as_str());
+                let connect = worker.as_ref().map(|worker| worker.url.as_str());
                 shell(line, dir.path(), broker.as_ref().map(Broker::address), connect);
             }
         }
     }
-    assert!(broker.is_some(), "README.md starts a broker");
+    assert!(worker.is_some(), "the page starts a broker and a worker");
 }
 
 #[test]
