@@ -81,11 +81,7 @@ check: setup-build ## Inner loop: formatting, unit tests and house rules (PACKAG
 
 .PHONY: test
 test: setup-test ## Lint, unit, property and integration tests, and clients in other languages
-	@$(STAGE) build cargo build -p tidemill
-	@$(STAGE) tests scripts/test
-	@# The interop checks mostly wait, so they run alongside the linters.
-	@$(STAGE) "lint and interop" $(MAKE) --no-print-directory --jobs=2 --output-sync=target --keep-going \
-	  --assume-old=build lint interop
+	@scripts/test $(TIDEMILL)
 
 .PHONY: lint
 lint: setup-test ## Formatting, clippy, rustdoc, shellcheck, ruff, mypy, house rules, licences
