@@ -1,12 +1,17 @@
 //! What a log must remember besides its batches (`tidemill-checkpoint`), replaced as a whole:
 //!
 //! ```text
-//! tidemill-checkpoint 1 1    format version, oldest reader that understands it
+//! tidemill-checkpoint 2 1    format version, oldest reader that understands it
 //! log_start_offset 1000      records below were deleted
 //! recovery_point 5000        everything below was synced, indexes of closed segments included
+//! contiguous_from 4000       from here on, each segment ends where the next one begins
+//! timestamps_from 0          from here on, each batch header has the correct maxTimestamp
 //! ```
 //!
-//! Kafka keeps both numbers in files of the log directory for all partitions together, and writes the start
+//! Version 1 has only the first two offsets. Its reader ignores the other two and drops them when it writes the file,
+//! so they are derived again after a downgrade and another upgrade.
+//!
+//! Kafka keeps the first two offsets in files of the log directory for all partitions together, and writes the start
 //! offset once a minute; here a DeleteRecords that was answered is never undone. Sync tickets write the file
 //! off the log's lock: a generation number voids those that a truncation has overtaken.
 
@@ -15,7 +20,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard};
 
 const NAME: &str = "tidemill-checkpoint";
-const VERSION: u32 = 1;
+const VERSION: u32 = 2;
 const OLDEST_READER: u32 = 1;
 
 /// Why the checkpoint of a log could not be read.
@@ -49,6 +54,17 @@ pub enum CheckpointError {
 pub(crate) struct Checkpoint {
     pub(crate) log_start_offset: i64,
     pub(crate) recovery_point: i64,
+    /// `None` if the file is missing or has version 1.
+    pub(crate) verified: Option<Verified>,
+}
+
+/// The offsets from which the segments are known to be regular.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(crate) struct Verified {
+    /// Gaps between segments below this offset come from compaction or were accepted by an operator.
+    pub(crate) contiguous_from: i64,
+    /// Batches below this offset may have a wrong `maxTimestamp`. The time index has the correct one.
+    pub(crate) timestamps_from: i64,
 }
 
 /// The file and what it says.
@@ -95,6 +111,20 @@ impl CheckpointFile {
         self.write(storage, &mut state, checkpoint)
     }
 
+    /// Stores the verified offsets; durable on return.
+    pub(crate) fn set_verified(&self, storage: &dyn Storage, verified: Verified) -> Result<(), StorageError> {
+        let mut state = self.state();
+        let checkpoint = Checkpoint { verified: Some(verified), ..state.written };
+        self.write(storage, &mut state, checkpoint)
+    }
+
+    /// Sets the verified offsets in memory; the next write stores them.
+    pub(crate) fn defer_verified(&self, verified: Verified) {
+        let mut state = self.state();
+        state.written.verified = Some(verified);
+        state.is_certain = false;
+    }
+
     /// Raises the recovery point, unless the log was truncated since `generation` was read.
     pub(crate) fn raise_recovery_point(
         &self,
@@ -130,10 +160,14 @@ impl CheckpointFile {
         if checkpoint == state.written && state.is_certain {
             return Ok(());
         }
-        let Checkpoint { log_start_offset, recovery_point } = checkpoint;
-        let text = format!(
-            "{NAME} {VERSION} {OLDEST_READER}\nlog_start_offset {log_start_offset}\nrecovery_point {recovery_point}\n"
+        let Checkpoint { log_start_offset, recovery_point, verified } = checkpoint;
+        let version = if verified.is_some() { VERSION } else { 1 };
+        let mut text = format!(
+            "{NAME} {version} {OLDEST_READER}\nlog_start_offset {log_start_offset}\nrecovery_point {recovery_point}\n"
         );
+        if let Some(Verified { contiguous_from, timestamps_from }) = verified {
+            text += &format!("contiguous_from {contiguous_from}\ntimestamps_from {timestamps_from}\n");
+        }
         state.is_certain = false;
         replace_file(storage, &self.path, text.as_bytes())?;
         (state.written, state.is_certain) = (checkpoint, true);
@@ -153,7 +187,7 @@ fn parse(path: &std::path::Path, text: &str) -> Result<Checkpoint, CheckpointErr
         found: lines.get(line - 1).copied().unwrap_or_default().to_owned(),
     };
     let first: Vec<&str> = lines.first().copied().unwrap_or_default().split(' ').collect();
-    let [NAME, _version, oldest_reader] = first[..] else {
+    let [NAME, version, oldest_reader] = first[..] else {
         return Err(damaged(1));
     };
     let oldest_reader: u32 = oldest_reader.parse().map_err(|_| damaged(1))?;
@@ -167,6 +201,13 @@ fn parse(path: &std::path::Path, text: &str) -> Result<Checkpoint, CheckpointErr
     Ok(Checkpoint {
         log_start_offset: number(2, "log_start_offset")?,
         recovery_point: number(3, "recovery_point")?,
+        verified: match version {
+            "1" => None,
+            _ => Some(Verified {
+                contiguous_from: number(4, "contiguous_from")?,
+                timestamps_from: number(5, "timestamps_from")?,
+            }),
+        },
     })
 }
 
@@ -180,12 +221,13 @@ mod tests {
         let (folder, disk) = (tempfile::tempdir().unwrap(), Disk::default());
         let file = CheckpointFile::open(&disk, folder.path().join(NAME)).unwrap();
         let before = file.generation();
-        file.truncated_to(&disk, Checkpoint { log_start_offset: 3, recovery_point: 10 }).unwrap();
+        file.truncated_to(&disk, Checkpoint { log_start_offset: 3, recovery_point: 10, verified: None })
+            .unwrap();
         file.raise_recovery_point(&disk, 20, before).unwrap();
         assert_eq!(file.written().recovery_point, 10);
         file.raise_recovery_point(&disk, 20, file.generation()).unwrap();
         let again = CheckpointFile::open(&disk, folder.path().join(NAME)).unwrap();
-        assert_eq!(again.written(), Checkpoint { log_start_offset: 3, recovery_point: 20 });
+        assert_eq!(again.written(), Checkpoint { log_start_offset: 3, recovery_point: 20, verified: None });
     }
 
     #[test]
@@ -217,6 +259,6 @@ mod tests {
                 .contains("line 2 is \"log_start_offset x\"")
         );
         assert!(error("tidemill-checkpoint 1 1\nlog_start_offset 1\n").contains("line 3"));
-        assert!(error("tidemill-checkpoint 9 2\n").contains("needs a reader of version 2"));
+        assert!(error("tidemill-checkpoint 9 3\n").contains("needs a reader of version 3"));
     }
 }

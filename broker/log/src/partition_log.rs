@@ -4,14 +4,16 @@
 //! bytes again, unless the log is truncated. After a failed sync, or a write that could not be undone, the log
 //! refuses writes until it is opened again, because nobody knows which bytes the disk has.
 //!
-//! In reading order: `open`, `append`, `sync`, `read`, `lookup`, `maintenance`.
+//! In reading order: `open` (with `missing_segments` and `timestamp_repair`), `append`, `sync`, `read`, `lookup`, `maintenance`.
 
 mod append;
 mod lookup;
 mod maintenance;
+mod missing_segments;
 mod open;
 mod read;
 mod sync;
+mod timestamp_repair;
 
 pub(crate) use append::marker_of;
 pub use append::{AppendError, AppendOptions, AppendedInfo, ValidatedBatches};
@@ -21,7 +23,7 @@ pub use open::{OpenError, OpenOptions};
 pub use read::{Chunk, FileRegion, LogRead, ReadError};
 pub use sync::{SyncError, SyncOutcome, SyncTicket};
 
-use crate::checkpoint::CheckpointFile;
+use crate::checkpoint::{CheckpointFile, Verified};
 use crate::config::LogConfig;
 use crate::leader_epochs::{EpochOffset, LeaderEpochs};
 use crate::producer_state::{ProducerState, ProducerStates};
@@ -166,6 +168,10 @@ impl PartitionLog {
     /// Everything below was synced, indexes of closed segments included, and recovery relies on it.
     pub(crate) fn recovery_point(&self) -> i64 {
         self.checkpoint.written().recovery_point.min(self.synced_offset())
+    }
+
+    pub(crate) fn verified(&self) -> Verified {
+        self.checkpoint.written().verified.unwrap_or_default()
     }
 
     pub(crate) fn epoch_starts(&self) -> &[EpochOffset] {

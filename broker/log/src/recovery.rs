@@ -27,6 +27,10 @@ use damage::looks_unwritten;
 use std::path::PathBuf;
 use tidemill_protocol::records::{BatchError, BatchHeader, PREFIX_BYTES};
 
+/// The end of every message about missing records.
+pub(crate) const RECOVERY_ADVICE: &str = "restore the missing files from a backup, or create an empty file named \
+    accept-data-loss in the partition directory to start without these records";
+
 /// Why a log could not be recovered.
 #[derive(Debug, thiserror::Error)]
 pub enum RecoveryError {
@@ -68,7 +72,10 @@ pub enum RecoveryError {
         source: BatchError,
     },
     /// A log that was closed does not end where it did then.
-    #[error("{} ends at offset {end_offset}, but the log was closed at offset {recovery_point}", path.display())]
+    #[error(
+        "{} ends at offset {end_offset}, but the log was closed at offset {recovery_point}; {RECOVERY_ADVICE}",
+        path.display()
+    )]
     WrongEnd {
         /// The last segment file.
         path: PathBuf,
@@ -253,7 +260,8 @@ fn gap_before(
     }
     let (end_offset, base_offset) = (segments[index - 1].end_offset(), segments[index].base_offset());
     // Below the recovery point compaction may have removed the records in between.
-    if base_offset <= end_offset || base_offset <= bounds.recovery_point {
+    // A power loss cannot explain a gap that begins there: the caller reports it as a missing segment.
+    if base_offset <= end_offset || end_offset < bounds.recovery_point {
         return Ok(None);
     }
     Ok(Some(format!("the next segment begins at offset {base_offset}")))

@@ -210,6 +210,36 @@ impl Segment {
         if largest.timestamp == NO_TIMESTAMP { Ok(()) } else { self.times.note(storage, largest) }
     }
 
+    /// Replaces the time index with `entries`, whose timestamps rise; durable on return.
+    pub(crate) fn replace_time_index(
+        &mut self,
+        storage: &dyn Storage,
+        entries: Vec<TimestampOffset>,
+    ) -> Result<(), StorageError> {
+        self.times.truncate(storage, 0)?;
+        entries.into_iter().for_each(|entry| self.times.push(entry));
+        self.largest = OnceLock::new();
+        self.times.flushed_file(storage)?.sync_data()
+    }
+
+    /// The end offset of the last batch in the file, which is below [`Self::end_offset`] if a gap follows.
+    pub(crate) fn stored_end_offset(&self, storage: &dyn Storage) -> Result<i64, ScanError> {
+        let file = self.open_log(storage)?;
+        let last_entry = self.offsets.last(storage)?.map_or(0, |entry| u64::from(entry.position));
+        let mut end_offset = self.base_offset;
+        // The index has no checksum, so an apparent gap is confirmed from the start of the file.
+        for start in [last_entry, 0] {
+            let mut scan = BatchScan::new(&file, start, self.size_bytes);
+            while let Some((_, header)) = scan.next_header()? {
+                end_offset = header.end_offset();
+            }
+            if end_offset == self.end_offset {
+                break;
+            }
+        }
+        Ok(end_offset)
+    }
+
     /// Whether index entries wait in memory.
     pub(crate) fn has_pending_entries(&self) -> bool {
         self.offsets.has_pending() || self.times.has_pending() || self.transactions.has_pending()

@@ -1,7 +1,7 @@
 //! What a batch must satisfy before it is appended. Records are decoded only where the rule needs them.
 //!
 //! Everything is checked by header, except: keys of a compacted topic, the lower timestamp bound if one is set.
-//! Uncompressed records are walked by their lengths, so that a record count that lies is found.
+//! The records are walked once, to verify their count and to derive the header's `maxTimestamp` as Kafka does.
 
 use crate::config::{LogConfig, millis};
 use bytes::Bytes;
@@ -128,22 +128,22 @@ pub(crate) fn validate(
         if origin.is_client() && !batches.is_empty() {
             return Err(ValidationError::BatchCount { found: 2 });
         }
-        check_batch(&batch, origin, config, wall_ms)?;
-        batches.push(batch);
+        batches.push(check_batch(batch, origin, config, wall_ms)?);
     }
     if batches.is_empty() { Err(ValidationError::BatchCount { found: 0 }) } else { Ok(batches) }
 }
 
+/// Returns the batch, with `maxTimestamp` corrected if the producer's value was wrong.
 fn check_batch(
-    batch: &RecordBatch,
+    mut batch: RecordBatch,
     origin: AppendOrigin,
     config: &LogConfig,
     wall_ms: i64,
-) -> Result<(), ValidationError> {
+) -> Result<RecordBatch, ValidationError> {
     batch.verify_checksum().map_err(ValidationError::Malformed)?;
     batch.compression().map_err(ValidationError::Malformed)?;
     if origin == AppendOrigin::Replica {
-        return Ok(());
+        return Ok(batch);
     }
     let (size, limit) = (batch.size_bytes(), config.max_message_bytes);
     // A transaction ends whatever the limit is: only the broker writes control batches, and they are small.
@@ -151,9 +151,16 @@ fn check_batch(
         return Err(ValidationError::TooLarge { size, limit });
     }
     check_header(batch.header(), origin)?;
-    batch.verify_record_count(MAX_UNCOMPRESSED_BYTES).map_err(ValidationError::Malformed)?;
-    check_timestamps(batch, config, wall_ms)?;
-    if config.cleanup.compact && !batch.is_control() { check_keys(batch) } else { Ok(()) }
+    let max_timestamp =
+        batch.largest_record_timestamp(MAX_UNCOMPRESSED_BYTES).map_err(ValidationError::Malformed)?;
+    if max_timestamp != batch.header().max_timestamp {
+        batch = batch.with_header(BatchHeader { max_timestamp, ..*batch.header() });
+    }
+    check_timestamps(&batch, config, wall_ms)?;
+    if config.cleanup.compact && !batch.is_control() {
+        check_keys(&batch)?;
+    }
+    Ok(batch)
 }
 
 fn check_header(header: &BatchHeader, origin: AppendOrigin) -> Result<(), ValidationError> {

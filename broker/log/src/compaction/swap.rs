@@ -94,6 +94,7 @@ impl PartitionLog {
             end_offset: group.end_offset,
             has_transactions: group.has_transactions,
         };
+        self.allow_gaps_below(group.end_offset)?;
         replace_file(storage, &directory.join(MANIFEST), manifest.encode().as_bytes())?;
         for ending in ENDINGS {
             let name = offset_file_name(group.base_offset, ending);
@@ -111,6 +112,10 @@ impl PartitionLog {
         let gone: BTreeSet<i64> =
             group.replaced.iter().skip(1).map(|(base_offset, _)| *base_offset).collect();
         self.remove_snapshots_at(&gone)?;
+        // The copy was indexed by its batch headers.
+        if group.base_offset < self.verified().timestamps_from {
+            self.repair_time_indexes(first..first + 1)?;
+        }
         Ok(())
     }
 }

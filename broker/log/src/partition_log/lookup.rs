@@ -48,8 +48,10 @@ impl PartitionLog {
         let start = segment.offsets.position_of(storage, from.max(self.log_start_offset))?;
         let file = segment.open_log(storage)?;
         let mut scan = BatchScan::new(&file, start, segment.size_bytes());
+        let timestamps_from = self.verified().timestamps_from;
         while let Some((position, header)) = scan.next_header()? {
-            if header.max_timestamp < timestamp || header.last_offset() < self.log_start_offset {
+            let is_older = header.max_timestamp < timestamp && header.base_offset >= timestamps_from;
+            if is_older || header.last_offset() < self.log_start_offset {
                 continue;
             }
             let Some(batch) = segment.read_batch(storage, position)? else {

@@ -5,7 +5,7 @@
 
 use super::PartitionLog;
 use crate::batch_scan::ScanError;
-use crate::checkpoint::Checkpoint;
+use crate::checkpoint::{Checkpoint, Verified};
 use crate::config::millis;
 use crate::file_names::{SNAPSHOT, offset_file_name};
 use crate::segment::Segment;
@@ -62,8 +62,8 @@ impl PartitionLog {
     /// by size (`retention.bytes`) and those below the log start; forgets producers that expired. Nothing at or
     /// above `high_watermark` goes. Returns how many segments went.
     ///
-    /// A topic that is compacted only keeps its segments. Segments whose records have no timestamps never grow
-    /// too old.
+    /// A topic that is compacted only keeps its segments. A segment whose records have no timestamps ages from its
+    /// last write, as in Kafka.
     ///
     /// # Errors
     /// [`MaintenanceError`] if the disk fails; what was deleted stays deleted.
@@ -125,8 +125,12 @@ impl PartitionLog {
         let Some(retention) = self.config.retention else {
             return Ok(false);
         };
-        let largest = segment.largest_timestamp(&*self.storage)?.timestamp;
-        Ok(largest >= 0 && now.wall_ms.saturating_sub(largest) > millis(retention))
+        let newest = match segment.largest_timestamp(&*self.storage)?.timestamp {
+            largest @ 0.. => Some(largest),
+            _ if segment.is_empty() => None,
+            _ => segment.open_log(&*self.storage)?.modified_ms(),
+        };
+        Ok(newest.is_some_and(|newest| now.wall_ms.saturating_sub(newest) > millis(retention)))
     }
 
     /// Makes `offset` the log start: records below can no longer be read (DeleteRecords). Durable on return;
@@ -243,8 +247,15 @@ impl PartitionLog {
     }
 
     fn restart_at(&mut self, offset: i64, now: Now) -> Result<(), MaintenanceError> {
-        let checkpoint = Checkpoint { log_start_offset: offset, recovery_point: offset };
+        let checkpoint = Checkpoint {
+            log_start_offset: offset,
+            recovery_point: offset,
+            verified: Some(Verified::default()),
+        };
         let storage = Arc::clone(&self.storage);
+        // After a crash, the segments that were already removed must not count as lost.
+        self.checkpoint
+            .truncated_to(&*storage, Checkpoint { recovery_point: 0, ..self.checkpoint.written() })?;
         for segment in self.segments.iter().rev() {
             segment.remove(&*storage)?;
             storage.sync_directory(&self.directory)?;

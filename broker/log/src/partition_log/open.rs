@@ -2,6 +2,7 @@
 
 use super::append::marker_of;
 use super::maintenance::MaintenanceError;
+use super::missing_segments::require_a_segment;
 use super::sync::SyncState;
 use super::{PartitionLog, SyncError};
 use crate::batch_scan::{BatchScan, ScanError};
@@ -9,7 +10,8 @@ use crate::checkpoint::{Checkpoint, CheckpointError, CheckpointFile};
 use crate::compaction::{SWAP_LOG_SUFFIX, finish_swap};
 use crate::config::{LogConfig, millis};
 use crate::file_names::{
-    CHECKPOINT, LEADER_EPOCHS, LEFTOVERS, LOG, SNAPSHOT, offset_file_name, parse_offset_file_name,
+    ACCEPT_DATA_LOSS, CHECKPOINT, LEADER_EPOCHS, LEFTOVERS, LOG, SNAPSHOT, offset_file_name,
+    parse_offset_file_name,
 };
 use crate::leader_epochs::LeaderEpochs;
 use crate::producer_state::{ProducerStates, snapshot};
@@ -83,18 +85,41 @@ impl PartitionLog {
             storage,
         };
         log.drop_segments_below_start()?;
+        let accepts_loss = sizes.contains_key(ACCEPT_DATA_LOSS);
         let bounds = RecoveryBounds {
             recovery_point: log.checkpoint.written().recovery_point,
             index_interval_bytes: log.config.index_interval_bytes,
-            clean: options.clean,
+            clean: options.clean && !accepts_loss,
         };
         let (report, rebuilt_from) = recover(&*log.storage, &mut log.segments, &sizes, bounds)?;
+        log.check_for_missing_segments(accepts_loss)?;
         log.settle_bounds(now)?;
         log.load_epochs(has_epochs, rebuilt_from)?;
         log.load_producers(now, rebuilt_from)?;
         log.remove_stray_snapshots()?;
         log.store_recovered(rebuilt_from)?;
+        log.verify_timestamps(rebuilt_from)?;
+        if accepts_loss {
+            log.allow_gaps_below(log.active_base_offset())?;
+            log.storage.remove_file(&directory.join(ACCEPT_DATA_LOSS))?;
+        }
         Ok((log, report))
+    }
+
+    /// As [`Self::open`], for a log that is known to have been created: a missing directory, or one without a segment,
+    /// is an error instead of a new log.
+    ///
+    /// # Errors
+    /// [`OpenError`].
+    pub fn open_existing(
+        storage: Arc<dyn Storage>,
+        directory: &Path,
+        config: LogConfig,
+        options: OpenOptions,
+        now: Now,
+    ) -> Result<(Self, RecoveryReport), OpenError> {
+        require_a_segment(&*storage, directory)?;
+        Self::open(storage, directory, config, options, now)
     }
 
     /// Removes segments below the log start that a crash brought back.
@@ -238,7 +263,6 @@ impl PartitionLog {
                 }
             }
             storage.sync_directory(&self.directory)?;
-            // Lower than before if acknowledged records are gone: their offsets will name others.
             let checkpoint = Checkpoint { recovery_point: end_offset, ..self.checkpoint.written() };
             self.checkpoint.truncated_to(&*storage, checkpoint)?;
         }

@@ -142,6 +142,11 @@ pub trait FileHandle: Send + Sync + Debug {
 
     /// The descriptor, if there is one to send from.
     fn as_fd(&self) -> Option<BorrowedFd<'_>>;
+
+    /// The time of the last write in milliseconds since the epoch, if the storage knows it.
+    fn modified_ms(&self) -> Option<i64> {
+        None
+    }
 }
 
 /// An open file and its path. It stays open, and its bytes readable, while anyone holds it.
@@ -168,6 +173,11 @@ impl StoredFile {
     #[must_use]
     pub fn as_fd(&self) -> Option<BorrowedFd<'_>> {
         self.handle.as_fd()
+    }
+
+    /// See [`FileHandle::modified_ms`].
+    pub(crate) fn modified_ms(&self) -> Option<i64> {
+        self.handle.modified_ms()
     }
 
     /// Size of the file.

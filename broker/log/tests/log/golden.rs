@@ -1,7 +1,7 @@
 //! The directory format as it was written by each version: it opens, and today's logs still look like it.
 //!
 //! `golden/v1` is format version 1 of `tidemill-checkpoint` and of the addition to producer snapshots; all other
-//! files have Kafka's formats.
+//! files have Kafka's formats. `golden/v2` has only the file that differs: version 2 of `tidemill-checkpoint`.
 
 use crate::batches::{
     COORDINATOR, LogFolder, NOON, append, compressed, identity, marker, now, open_at, produced, read_all,
@@ -41,26 +41,31 @@ fn files(directory: &Path) -> BTreeMap<String, Vec<u8>> {
     entries.map(|entry| (entry.file_name().into_string().unwrap(), fs::read(entry.path()).unwrap())).collect()
 }
 
+/// The files of these versions; a later one replaces an earlier one of the same name.
+fn golden_files(versions: &[&str]) -> BTreeMap<String, Vec<u8>> {
+    versions.iter().flat_map(|version| files(&golden(version))).collect()
+}
+
 #[test]
 fn a_log_written_today_has_the_bytes_of_the_golden_one() {
     let folder = LogFolder::new(config());
     written_today(&folder);
-    let (today, golden) = (files(&folder.path()), files(&golden("v1")));
+    let (today, golden) = (files(&folder.path()), golden_files(&["v1", "v2"]));
     assert_eq!(today.keys().collect::<Vec<_>>(), golden.keys().collect::<Vec<_>>());
     for (name, content) in &today {
         assert!(
             golden[name] == *content,
-            "{name} has changed: keep reading version 1 and add a golden version 2"
+            "{name} has changed: keep reading the earlier versions and add a golden one"
         );
     }
 }
 
 #[test]
 fn every_golden_version_opens_with_all_it_holds() {
-    for clean in [true, false] {
+    for (versions, clean) in [&["v1"][..], &["v1", "v2"]].into_iter().flat_map(|v| [(v, true), (v, false)]) {
         let folder = LogFolder::new(config());
         fs::create_dir_all(folder.path()).unwrap();
-        for (name, content) in files(&golden("v1")) {
+        for (name, content) in golden_files(versions) {
             fs::write(folder.path().join(name), content).unwrap();
         }
         let (mut log, report) = open_at(&folder.path(), &config(), clean).unwrap();

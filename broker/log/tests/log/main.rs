@@ -17,6 +17,8 @@ mod golden;
 #[cfg(test)]
 mod maintenance;
 #[cfg(test)]
+mod missing_segments;
+#[cfg(test)]
 mod power_loss;
 #[cfg(test)]
 mod producers;
@@ -24,5 +26,7 @@ mod producers;
 mod recovery;
 #[cfg(test)]
 mod scrub;
+#[cfg(test)]
+mod timestamps;
 #[cfg(test)]
 mod validation;

@@ -229,6 +229,15 @@ impl RecordBatch {
         self.records(limit)?.verify_lengths()
     }
 
+    /// Returns the largest timestamp of the records, or -1 if none has one. Some producers write another value into
+    /// the header. Also checks the record count, as [`Self::verify_record_count`] does.
+    ///
+    /// # Errors
+    /// As [`Self::verify_record_count`].
+    pub fn largest_record_timestamp(&self, limit: usize) -> Result<i64, BatchError> {
+        self.records(limit)?.largest_timestamp()
+    }
+
     /// The bytes after the header: the records, compressed or not.
     #[must_use]
     pub fn payload(&self) -> Bytes {

@@ -13,7 +13,7 @@
 //! A record count or a length from the wire is compared with the bytes that remain; nothing is allocated for
 //! it. A record is checked to its last byte before it is handed out, so its headers can be read without errors.
 
-use super::BatchError;
+use super::{BatchError, NO_TIMESTAMP};
 use crate::primitives::varint::{VarintError, decode_varint, decode_varlong};
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -149,6 +149,21 @@ impl RecordSet {
         }
     }
 
+    /// As [`Self::verify_lengths`], and also reads each timestamp. Returns the largest, or -1 if there is none.
+    pub(super) fn largest_timestamp(&self) -> Result<i64, BatchError> {
+        let mut records = self.iter();
+        let mut largest = NO_TIMESTAMP;
+        while records.index < self.origin.record_count {
+            match records.decode_timestamp() {
+                Ok((timestamp, _)) => largest = largest.max(timestamp),
+                Err(source) => return Err(records.fail(source)),
+            }
+            records.index += 1;
+        }
+        records.next().transpose()?;
+        Ok(largest)
+    }
+
     /// Divides the set behind its first `count` records. Both parts share the payload; only lengths are read.
     ///
     /// # Errors
@@ -210,20 +225,24 @@ impl<'a> RecordIter<'a> {
         BatchError::Record { base_offset: self.origin.base_offset, index, source }
     }
 
+    /// Steps over the next record. Returns its timestamp and the fields that follow it.
     #[inline]
-    fn decode(&mut self) -> Result<RecordRef<'a>, RecordError> {
+    fn decode_timestamp(&mut self) -> Result<(i64, Fields<'a>), RecordError> {
         let mut body = Fields { rest: self.fields.sized("record")? };
         body.rest = body.rest.get(1..).ok_or(RecordError::NoAttributes)?;
-        let timestamp_delta = body.varlong("timestamp delta")?;
+        let delta = body.varlong("timestamp delta")?;
+        // Deltas of hostile batches may lead anywhere: wrap instead of panicking.
+        let create_time = self.origin.base_timestamp.wrapping_add(delta);
+        Ok((self.origin.append_time.unwrap_or(create_time), body))
+    }
+
+    #[inline]
+    fn decode(&mut self) -> Result<RecordRef<'a>, RecordError> {
+        let (timestamp, mut body) = self.decode_timestamp()?;
         let offset_delta = body.varint("offset delta")?;
         let key = body.nullable("key")?;
         let value = body.nullable("value")?;
         let headers = body.headers()?;
-        // Deltas of hostile batches may lead anywhere: wrap instead of panicking.
-        let timestamp = self
-            .origin
-            .append_time
-            .unwrap_or_else(|| self.origin.base_timestamp.wrapping_add(timestamp_delta));
         let offset = self.origin.base_offset.wrapping_add(i64::from(offset_delta));
         Ok(RecordRef { offset, timestamp, key, value, headers })
     }
