@@ -105,7 +105,7 @@ impl TaskState {
         state.add_backend(topology, &volatile, Arc::new(MemoryBackend::new(volatile.clone())))?;
         if let StateLocation::Disk { directory, memory } = location {
             if !persistent.is_empty() {
-                let database = LazyDatabase::open(directory.database_path()?, persistent.clone(), memory)?;
+                let database = open_database(topology, &directory, &persistent, memory)?;
                 state.add_backend(topology, &persistent, Arc::new(database))?;
             }
             state.directory = Some(directory);
@@ -349,6 +349,35 @@ impl TaskState {
             published.withdraw(&open.name, self.task.partition);
         }
     }
+}
+
+/// Opens the database of a task. A corrupt one is deleted, to be restored, if all its stores have a changelog.
+fn open_database(
+    topology: &Topology,
+    directory: &TaskDirectory,
+    layouts: &[StoreLayout],
+    memory: &StateMemory,
+) -> Result<LazyDatabase, StateError> {
+    let path = directory.database_path()?;
+    let open = || {
+        let database = LazyDatabase::open(path.clone(), layouts.to_vec(), memory)?;
+        layouts.iter().try_for_each(|layout| database.checkpoint(layout.index).map(drop))?;
+        Ok::<_, StateError>(database)
+    };
+    let error = match open() {
+        Err(error) if error.is_corrupt_database() => error,
+        opened => return opened,
+    };
+    if let Some(unlogged) = layouts.iter().find(|layout| !topology.stores()[layout.index].has_changelog()) {
+        let reason = format!(
+            "{error}; the store has no changelog to restore from: restore {} from a backup, or delete it to start empty",
+            path.display()
+        );
+        return Err(StateError::Corrupt { store: unlogged.name.to_string(), reason });
+    }
+    tracing::warn!(path = %path.display(), %error, "local state is corrupt: restoring it from the changelog");
+    directory.wipe()?;
+    open()
 }
 
 /// Returns what a backend must know of the store at a position of the topology's list.

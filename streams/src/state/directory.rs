@@ -245,8 +245,11 @@ fn check_format(path: &Path) -> Result<(), StateError> {
     let expected = format!("{FORMAT_NAME} {FORMAT_VERSION}\n");
     match read_if_present(path)? {
         Some(found) if found == expected => Ok(()),
-        Some(found) => Err(StateError::Format { path: path.to_path_buf(), found, readable: FORMAT_VERSION }),
-        None => write_atomically(path, &expected),
+        Some(found) if !found.is_empty() => {
+            Err(StateError::Format { path: path.to_path_buf(), found, readable: FORMAT_VERSION })
+        }
+        // A power loss soon after the first start can leave the file empty.
+        _ => write_atomically(path, &expected),
     }
 }
 

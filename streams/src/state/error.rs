@@ -124,6 +124,18 @@ impl StateError {
         }
         Self::RocksDb { action, store, source }
     }
+
+    /// Says whether the files of a database are corrupt or incomplete, so that only a restore can repair it.
+    pub(crate) fn is_corrupt_database(&self) -> bool {
+        match self {
+            Self::Corrupt { .. } => true,
+            Self::RocksDb { source, .. } => {
+                source.kind() == rocksdb::ErrorKind::Corruption
+                    || source.as_ref().contains("No such file or directory")
+            }
+            _ => false,
+        }
+    }
 }
 
 impl Recoverable for StateError {

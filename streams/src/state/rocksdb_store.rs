@@ -4,6 +4,9 @@
 //! write-ahead log: the changelog is that log. `atomic_flush` writes all families together, so after a crash the database
 //! is the state of some earlier commit, with the changelog offset of that same commit.
 //!
+//! RocksDB finds most corruption only when it reads the block. The task then fails and leaves a marker file, so that the
+//! next open reports the corruption and the state is restored.
+//!
 //! Expired windows are removed by compaction, which reads the boundary that commits move.
 
 use std::collections::HashMap;
@@ -45,6 +48,8 @@ const INDEX_PIECE_BYTES: usize = 64 * 1024;
 /// From level 0 on; the last one is that of all further levels.
 const LEVEL_COMPRESSION: [DBCompressionType; 2] = [DBCompressionType::None, DBCompressionType::Lz4];
 const MAX_OPEN_FILES: i32 = 256;
+/// The file that marks a database as corrupt; it holds the error message.
+const CORRUPTION_MARKER: &str = "tidemill-corrupt";
 
 /// The properties of a store that Kafka Streams has as metrics (KIP-607).
 const PROPERTIES: &[&str] = &[
@@ -121,6 +126,9 @@ impl RocksDbBackend {
         layouts: &[StoreLayout],
         memory: &StateMemory,
     ) -> Result<Self, StateError> {
+        if let Ok(reason) = std::fs::read_to_string(path.join(CORRUPTION_MARKER)) {
+            return Err(StateError::Corrupt { store: path.display().to_string(), reason });
+        }
         let failed = |source| StateError::rocksdb("open", path.display().to_string(), source);
         let mut options = Options::default();
         options.create_if_missing(true);
@@ -164,13 +172,12 @@ impl RocksDbBackend {
         self.database.cf_handle(family_name(self.name(store))).expect("open created a family for every store")
     }
 
-    fn failed(&self, action: &'static str, store: usize) -> impl Fn(rocksdb::Error) -> StateError + use<> {
-        let name = Arc::clone(self.name(store));
-        move |source| StateError::rocksdb(action, name.to_string(), source)
+    fn failed(&self, action: &'static str, store: usize) -> impl Fn(rocksdb::Error) -> StateError {
+        move |source| noted(&self.database, StateError::rocksdb(action, self.name(store).to_string(), source))
     }
 
-    fn failed_commit(source: rocksdb::Error) -> StateError {
-        StateError::rocksdb("commit to", "of the task".to_owned(), source)
+    fn failed_commit(&self, source: rocksdb::Error) -> StateError {
+        noted(&self.database, StateError::rocksdb("commit to", "of the task".to_owned(), source))
     }
 
     /// Flushes all families together. If that is not waited for, only the flush before it is: memory holds two at most.
@@ -184,7 +191,7 @@ impl RocksDbBackend {
         match self.database.flush_cfs_opt(&families, &options) {
             // Merges are far behind, and the next commit waits for them. It tries again.
             Err(error) if !is_awaited && error.kind() == ErrorKind::TryAgain => return Ok(()),
-            flushed => flushed.map_err(Self::failed_commit)?,
+            flushed => flushed.map_err(|source| self.failed_commit(source))?,
         }
         self.unflushed_records.store(0, Ordering::Relaxed);
         self.unflushed_bytes.store(0, Ordering::Relaxed);
@@ -252,7 +259,7 @@ impl StateBackend for RocksDbBackend {
         let (records, bytes) = (changes.len() as u64, batch.size_in_bytes() as u64);
         let mut options = WriteOptions::default();
         options.disable_wal(true);
-        self.database.write_opt(batch, &options).map_err(Self::failed_commit)?;
+        self.database.write_opt(batch, &options).map_err(|source| self.failed_commit(source))?;
         let unflushed_records = self.unflushed_records.fetch_add(records, Ordering::Relaxed) + records;
         let unflushed_bytes = self.unflushed_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
         if unflushed_records >= FLUSH_AFTER_RECORDS || unflushed_bytes >= FLUSH_AFTER_BYTES {
@@ -274,6 +281,17 @@ impl StateBackend for RocksDbBackend {
             }
         }
     }
+}
+
+/// Returns `error`, after marking the database for a restore if the error reports corruption.
+fn noted(database: &DB, error: StateError) -> StateError {
+    if error.is_corrupt_database() {
+        let path = database.path();
+        let marked = std::fs::write(path.join(CORRUPTION_MARKER), error.to_string()).is_ok();
+        tracing::error!(path = %path.display(), %error, marked,
+            "local state is corrupt; it is restored from the changelog when the task next starts");
+    }
+    error
 }
 
 fn family_options(memory: &StateMemory, expiry: Option<Arc<Expiry>>) -> Options {

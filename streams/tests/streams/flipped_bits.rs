@@ -7,7 +7,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use tidemill_streams::serde::string;
-use tidemill_streams::{Application, ApplicationState, Consumed, Grouped, Materialized, StreamsBuilder};
+use tidemill_streams::{
+    Application, ApplicationState, Consumed, Grouped, Materialized, StartError, StreamsBuilder, Topology,
+};
 
 use crate::cluster::{Cluster, PATIENCE, eventually};
 
@@ -52,35 +54,118 @@ fn counts(application: &Application) -> Option<BTreeMap<String, i64>> {
     Some(entries.into_iter().map(|entry| (entry.key, entry.value)).collect())
 }
 
+/// An application that has counted words and stopped, with its state in the directory `good`.
+struct Counted {
+    cluster: Cluster,
+    topology: Topology,
+    expected: BTreeMap<String, i64>,
+}
+
+impl Counted {
+    fn new(materialized: Materialized<i64>) -> Self {
+        let cluster = Cluster::start();
+        cluster.create_topic("words", 1);
+        let builder = StreamsBuilder::new();
+        let words = builder.stream("words", Consumed::with(string(), string()));
+        words.group_by_key(Grouped::inherited()).count(materialized);
+        let expected = (0..WORDS).map(|number| (format!("word-{number}"), 1)).collect();
+        let counted = Self { cluster, topology: builder.build().unwrap(), expected };
+        let application = counted.start(&counted.good()).unwrap();
+        let words = counted.expected.keys().map(|word| (Some(word.as_str()), "", 0));
+        counted.cluster.produce_keyed("words", words);
+        eventually(
+            "all counts",
+            || counts(&application),
+            |counts| counts.as_ref() == Some(&counted.expected),
+        );
+        assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+        counted
+    }
+
+    fn good(&self) -> PathBuf {
+        self.cluster.state_dir("good")
+    }
+
+    fn start(&self, state_dir: &Path) -> Result<Application, StartError> {
+        let mut config = self.cluster.config("flipped", state_dir);
+        config.static_membership = false;
+        Application::start(&self.topology, &config)
+    }
+
+    /// Edits the largest file of the state whose name contains `name`; deletes it if `edit` returns `None`.
+    fn damage(&self, name: &str, edit: fn(Vec<u8>) -> Option<Vec<u8>>) {
+        let named = |file: &PathBuf| file.file_name().unwrap().to_str().unwrap().contains(name);
+        let named = files(&self.good()).into_iter().filter(named);
+        let file = named.max_by_key(|file| file.metadata().unwrap().len()).unwrap();
+        match edit(fs::read(&file).unwrap()) {
+            Some(bytes) => fs::write(file, bytes).unwrap(),
+            None => fs::remove_file(file).unwrap(),
+        }
+    }
+
+    fn counts_after_a_start(&self) -> Option<BTreeMap<String, i64>> {
+        let application = self.start(&self.good()).unwrap();
+        let counts = counts(&application);
+        application.close(PATIENCE);
+        counts
+    }
+}
+
+fn truncated(mut bytes: Vec<u8>) -> Option<Vec<u8>> {
+    bytes.truncate(bytes.len() / 2);
+    Some(bytes)
+}
+
+#[test]
+fn state_that_does_not_open_is_restored_from_the_changelog() {
+    let counted = Counted::new(Materialized::named("counts"));
+    let (deleted, emptied) = (|_| None, |_| Some(Vec::new()));
+    for (name, edit) in [
+        (".sst", truncated as fn(_) -> _),
+        (".sst", deleted),
+        ("MANIFEST", deleted),
+        ("CURRENT", emptied),
+        ("format", emptied),
+    ] {
+        counted.damage(name, edit);
+        assert!(counted.counts_after_a_start().as_ref() == Some(&counted.expected), "{name}");
+    }
+}
+
+#[test]
+fn state_with_a_corrupt_block_is_restored_at_the_start_after_its_discovery() {
+    let counted = Counted::new(Materialized::named("counts"));
+    counted.damage(".sst", |mut bytes| {
+        bytes[100] ^= 1;
+        Some(bytes)
+    });
+    assert!(counted.counts_after_a_start().is_none());
+    assert!(counted.counts_after_a_start() == Some(counted.expected));
+}
+
+#[test]
+fn corrupt_state_without_a_changelog_is_kept_and_named() {
+    let counted = Counted::new(Materialized::named("counts").logging_disabled());
+    counted.damage(".sst", truncated);
+    let application = counted.start(&counted.good()).unwrap();
+    assert_eq!(application.wait_until_running(PATIENCE), ApplicationState::Failed);
+    let failure = format!("{:?}", application.failure().unwrap());
+    assert!(failure.contains("no changelog") && failure.contains("0_0/rocksdb"), "{failure}");
+    assert!(files(&counted.good()).iter().any(|file| file.extension().is_some_and(|ending| ending == "sst")));
+}
+
 #[test]
 fn a_flipped_bit_in_the_state_directory_never_gives_a_wrong_answer() {
     let flips = std::env::var("TIDEMILL_STATE_FLIPS").map_or(FLIPS, |flips| flips.parse().unwrap());
-    let cluster = Cluster::start();
-    cluster.create_topic("words", 1);
-    let builder = StreamsBuilder::new();
-    let words = builder.stream("words", Consumed::with(string(), string()));
-    words.group_by_key(Grouped::inherited()).count(Materialized::named("counts"));
-    let topology = builder.build().unwrap();
-    let config = |state_dir: &Path| {
-        let mut config = cluster.config("flipped", state_dir);
-        config.static_membership = false;
-        config
-    };
-    let words: Vec<String> = (0..WORDS).map(|number| format!("word-{number}")).collect();
-    let expected: BTreeMap<String, i64> = words.iter().map(|word| (word.clone(), 1)).collect();
-    let good = cluster.state_dir("good");
-    let application = cluster.start_application(&topology, &config(&good));
-    cluster.produce_keyed("words", words.iter().map(|word| (Some(word.as_str()), "", 0)));
-    eventually("all counts", || counts(&application), |counts| counts.as_ref() == Some(&expected));
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
-
+    let counted = Counted::new(Materialized::named("counts"));
+    let (Counted { cluster, expected, .. }, good) = (&counted, counted.good());
     let mut refused = 0;
     for flip in 0..flips {
         let state_dir = cluster.state_dir(&format!("flip-{flip}"));
         let file = copy_with_flip(&good, &state_dir, (flip as f64 + 0.5) / flips as f64);
-        let application = Application::start(&topology, &config(&state_dir));
+        let application = counted.start(&state_dir);
         match application.as_ref().ok().and_then(counts) {
-            Some(counts) => assert!(counts == expected, "flip {flip} in {} is believed", file.display()),
+            Some(counts) => assert!(counts == *expected, "flip {flip} in {} is believed", file.display()),
             None => refused += 1,
         }
         drop(application);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rocksdb::{DB, DBRawIterator, ReadOptions, Snapshot};
 use self_cell::self_cell;
 
-use super::family_name;
+use super::{family_name, noted};
 use crate::state::StateError;
 use crate::state::backend::{StateView, Visit};
 
@@ -36,8 +36,9 @@ impl StateView for RocksDbView {
         let family = self.snapshot.borrow_owner().cf_handle(family_name(&self.store));
         let family = family.expect("open created a family for every store");
         let entries = self.snapshot.borrow_dependent().raw_iterator_cf_opt(family, range_options(end));
-        visit_entries(entries, min, visit)
-            .map_err(|source| StateError::rocksdb("scan", self.store.to_string(), source))
+        visit_entries(entries, min, visit).map_err(|source| {
+            noted(self.snapshot.borrow_owner(), StateError::rocksdb("scan", self.store.to_string(), source))
+        })
     }
 }
 
