@@ -224,6 +224,7 @@ impl<'a> Sending<'a> {
             }
             if line.ends_with(b"\n") {
                 line.pop();
+                line.pop_if(|last| *last == b'\r');
             }
             ensure!(
                 line.len() as u64 <= MAX_LINE_BYTES,

@@ -145,3 +145,12 @@ fn a_wrong_property_is_refused_and_an_unknown_one_named() {
         .run(&["produce", "t", "--value", "v", "--partition", "7"])
         .failed(1, &["t has 1 partitions", "partition 7"]);
 }
+
+#[test]
+fn produce_accepts_windows_line_endings() {
+    let broker = Broker::start();
+    broker.run(&["topic", "create", "lines"]).succeeded();
+    broker.run_with_input(&["produce", "lines"], b"a\r\nb\rc\r\n").succeeded();
+    let rows = broker.rows(&["consume", "lines", "--from-beginning", "--count", "2"]);
+    assert_eq!([&rows[0]["value"], &rows[1]["value"]], ["a", "b\rc"]);
+}
