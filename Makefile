@@ -133,6 +133,7 @@ test-kafka: setup-build ## The tests of client and Streams against Apache Kafka,
 .PHONY: faults
 faults: build setup-test ## Kills, power loss, torn writes, transactions and connectors under faults (ROUNDS=, SEEDS=)
 	@scripts/setup kafka
+	@$(STAGE) "full disk" scripts/full-disk-test $(TIDEMILL)
 	@ROUNDS=$(ROUNDS) SEEDS=$(SEEDS) scripts/faults
 
 .PHONY: bench

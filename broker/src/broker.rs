@@ -19,26 +19,31 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::broker_state::BrokerState;
-use crate::catalog::change::Change;
+use crate::catalog::change::{Change, TopicId};
 use crate::catalog::image::{MetadataImage, TopicImage};
 use crate::catalog::metadata::{CommitError, Metadata};
 use crate::catalog::metadata_log::{MetadataLog, MetadataLogError};
 use crate::catalog::producer_ids::ProducerIds;
+use crate::catalog::topics::RESERVED_NAME;
 use crate::config::broker_config::BrokerConfig;
 use crate::config::layers::BrokerLayers;
 use crate::config::listeners::{Listener, SecurityProtocol};
 use crate::config::topic_config::TopicConfig;
 use crate::data_dir::{DataDir, DataDirError};
+use crate::disk_space;
 use crate::fetch_session::sessions::FetchSessions;
 use crate::group::service::GroupService;
 use crate::http;
 use crate::metrics::Metrics;
+use crate::network::connection_limit::ConnectionLimit;
 use crate::network::connections_by_address::ConnectionsByAddress;
 use crate::network::frame_buffers::FrameBuffers;
 use crate::network::listener;
+use crate::network::request_memory::RequestMemory;
 use crate::partition::background::BackgroundThreads;
 use crate::partition::group_commit::{GroupCommit, GroupCommitOptions};
 use crate::partition::partitions::{LogConfigOf, OpenPartitionError, Partitions, PartitionsOptions};
+use crate::partition::strays;
 use crate::transaction::{self, service::TransactionService};
 
 /// How long a stop waits for requests in flight.
@@ -140,11 +145,15 @@ impl Broker {
         let background = BackgroundThreads::start(&state).map_err(StartError::Threads)?;
         let mut tasks: Vec<_> = listeners
             .into_iter()
-            .map(|socket| runtime.spawn(listener::run(socket, Arc::clone(&state), stop.clone())))
+            .zip(state.config.listeners.iter().map(|listener| Arc::from(listener.name.as_str())))
+            .map(|(socket, name)| {
+                runtime.spawn(listener::run(socket, name, Arc::clone(&state), stop.clone()))
+            })
             .collect();
         if let Some(socket) = http_listener {
             tasks.push(runtime.spawn(http::run(socket, Arc::clone(&state), stop.clone())));
         }
+        tasks.push(runtime.spawn(disk_space::watch(state.data_dir_path().to_owned(), stop.clone())));
         tasks.push(runtime.spawn(tidy_regularly(Arc::clone(&state), stop)));
         tasks.push(runtime.spawn(transaction::markers::write_all(Arc::clone(&state))));
         tracing::info!(%address, node_id = state.node_id, cluster_id = state.cluster_id(), "broker is ready");
@@ -280,13 +289,13 @@ fn open(
     let (log, image) = MetadataLog::open(Arc::clone(&storage), data_dir.path(), clean, clock.now())
         .map_err(|error: MetadataLogError| metadata_error(error.into()))?;
     let metadata = Metadata::new(log, image);
-    if !clean && metadata.image().end_offset() > 0 {
-        // Bytes that were visible before the crash may be gone: a new epoch lets clients notice (KIP-101).
-        metadata
-            .commit(clock.now(), |_| (vec![Change::LeaderEpochsRaised], ()), |_, _| {})
-            .map_err(|error: CommitError| metadata_error(error.into()))?;
-    }
+    strays::clean_up(&*storage, data_dir.path(), &metadata.image())
+        .map_err(|error| metadata_error(error.into()))?;
+    metadata
+        .commit(clock.now(), |image| (changes_at_start(image, clean), ()), None)
+        .map_err(|error: CommitError| metadata_error(error.into()))?;
     let partitions = Partitions::new(PartitionsOptions {
+        node_id: config.node_id,
         storage,
         data_dir: data_dir.path().to_owned(),
         clock: Arc::clone(&clock),
@@ -320,11 +329,27 @@ fn open(
         producer_ids: ProducerIds::default(),
         metrics: Metrics::new(),
         frame_buffers: FrameBuffers::default(),
+        request_memory: RequestMemory::new(&config),
+        connection_limit: ConnectionLimit::new(&config, open_log_files()),
         connections_by_address: ConnectionsByAddress::default(),
         data_dir,
         stopping,
         config,
     })
+}
+
+fn changes_at_start(image: &MetadataImage, clean: bool) -> Vec<Change> {
+    let mut changes = Vec::new();
+    if !clean && image.end_offset() > 0 {
+        // Bytes that were visible before the crash may be gone: a new epoch lets clients notice (KIP-101).
+        changes.push(Change::LeaderEpochsRaised);
+    }
+    // Release 0.1 allowed this name, and would open the metadata log as the topic's partition.
+    if let Some(topic) = image.topic(RESERVED_NAME) {
+        tracing::warn!("removing the topic {RESERVED_NAME} because its name is reserved; its files are kept");
+        changes.push(Change::TopicDeleted { id: TopicId(topic.id) });
+    }
+    changes
 }
 
 /// How many log files stay open between uses: half of what the process may open, the rest is for connections.
@@ -346,6 +371,8 @@ fn log_config_of(config: &BrokerConfig) -> LogConfigOf {
             dynamic_default: image.cluster_overrides(),
             fixed: &fixed,
         };
+        let altered = layers.altered_integer("producer.id.expiration.ms");
+        let producer_expiration = altered.map_or(producer_expiration, Duration::from_millis);
         match TopicConfig::new(&topic.overrides, layers) {
             Ok(topic_config) => crate::partition::log_config::of(&topic_config, producer_expiration),
             Err(error) => {

@@ -22,8 +22,10 @@ use crate::fetch_session::sessions::FetchSessions;
 use crate::group::offsets_topic;
 use crate::group::service::GroupService;
 use crate::metrics::Metrics;
+use crate::network::connection_limit::ConnectionLimit;
 use crate::network::connections_by_address::ConnectionsByAddress;
 use crate::network::frame_buffers::FrameBuffers;
+use crate::network::request_memory::RequestMemory;
 use crate::partition::group_commit::GroupCommit;
 use crate::partition::partition::{Partition, PartitionId};
 use crate::partition::partitions::Partitions;
@@ -44,10 +46,21 @@ pub(crate) struct BrokerState {
     pub(crate) producer_ids: ProducerIds,
     pub(crate) metrics: Metrics,
     pub(crate) frame_buffers: FrameBuffers,
+    pub(crate) request_memory: RequestMemory,
+    pub(crate) connection_limit: ConnectionLimit,
     pub(crate) connections_by_address: ConnectionsByAddress,
     pub(crate) data_dir: DataDir,
     /// Turns true when the broker stops: whatever waits for data answers with what there is.
     pub(crate) stopping: watch::Receiver<bool>,
+}
+
+/// The broker's side of a connection.
+#[derive(Debug, Clone)]
+pub(crate) struct Endpoint {
+    /// The name of the listener that accepted the connection.
+    pub(crate) listener: Arc<str>,
+    /// The address that the client reached.
+    pub(crate) address: SocketAddr,
 }
 
 /// Where clients are told to find this broker.
@@ -57,11 +70,16 @@ pub(crate) struct Advertised {
 }
 
 impl BrokerState {
-    /// The address for a client that reached `local`: the configured one, or the one it used.
-    pub(crate) fn advertised(&self, local: SocketAddr) -> Advertised {
-        match self.config.advertised_listeners.first() {
-            Some(listener) => Advertised { host: listener.host.clone(), port: i32::from(listener.port) },
-            None => Advertised { host: local.ip().to_string(), port: i32::from(local.port()) },
+    /// The advertised address of the listener that a client uses (KIP-103). The address that the client reached
+    /// supplies any part that is not configured.
+    pub(crate) fn advertised(&self, endpoint: &Endpoint) -> Advertised {
+        let mut advertised = self.config.advertised_listeners.iter();
+        let configured = advertised.find(|listener| listener.name == *endpoint.listener);
+        let host = configured.map(|listener| listener.host.clone()).filter(|host| !host.is_empty());
+        let port = configured.map(|listener| listener.port).filter(|port| *port != 0);
+        Advertised {
+            host: host.unwrap_or_else(|| endpoint.address.ip().to_canonical().to_string()),
+            port: port.unwrap_or(endpoint.address.port()).into(),
         }
     }
 
@@ -98,9 +116,19 @@ impl BrokerState {
         self.partitions.get(PartitionId { topic_id, index }).ok_or(ErrorCode::UnknownTopicOrPartition)
     }
 
-    /// Says whether a partition of the metadata is served here, which only one that could not be opened is not.
-    pub(crate) fn is_online(&self, topic_id: Uuid, index: i32) -> bool {
-        !self.partitions.is_unopened(PartitionId { topic_id, index })
+    /// Says whether a partition rejects writes after a failed sync. It still serves reads.
+    pub(crate) fn has_failed(&self, topic_id: Uuid, index: i32) -> bool {
+        self.partitions.get(PartitionId { topic_id, index }).is_some_and(|partition| partition.has_failed())
+    }
+
+    /// Rejects `changes` if they would exceed `max.partitions`.
+    pub(crate) fn check_partition_limit(
+        &self,
+        image: &MetadataImage,
+        changes: &[Change],
+    ) -> Result<(), TopicError> {
+        let limit = self.layers(image).integer("max.partitions").unwrap_or(usize::MAX);
+        topics::check_partition_limit(image, changes, limit)
     }
 
     /// The leader epoch of every partition.
@@ -115,7 +143,7 @@ impl BrokerState {
         &self,
         decide: impl FnOnce(&MetadataImage) -> (Vec<Change>, T),
     ) -> Result<T, CommitError> {
-        self.metadata.commit(self.clock.now(), decide, |old, new| self.partitions.follow(old, new))
+        self.metadata.commit(self.clock.now(), decide, Some(&self.partitions))
     }
 
     /// Creates a topic, or only decides whether it could be created. Blocks on the disk.
@@ -126,7 +154,15 @@ impl BrokerState {
     ) -> Result<Result<(), TopicError>, CommitError> {
         self.change_metadata(|image| {
             let mut random = self.random.lock();
-            match topics::create(image, topic, self.placement(), random.as_mut()) {
+            let changes =
+                topics::create(image, topic, self.placement(), random.as_mut()).and_then(|changes| {
+                    // Groups and transactions must be able to start on a broker that is at its limit.
+                    if !topics::is_internal(&topic.name) {
+                        self.check_partition_limit(image, &changes)?;
+                    }
+                    Ok(changes)
+                });
+            match changes {
                 Ok(_) if validate_only => (Vec::new(), Ok(())),
                 Ok(changes) => (changes, Ok(())),
                 Err(error) => (Vec::new(), Err(error)),
@@ -200,12 +236,5 @@ impl BrokerState {
         };
         let logs: Option<Vec<_>> = (0..topic.partition_count()).map(log).collect();
         logs.ok_or(ErrorCode::CoordinatorNotAvailable)
-    }
-
-    /// Bytes of the file system that holds the data: all, and free for us.
-    pub(crate) fn disk_space(&self) -> Option<(i64, i64)> {
-        let stat = rustix::fs::statvfs(self.data_dir.path()).ok()?;
-        let bytes = |blocks: u64| i64::try_from(blocks.saturating_mul(stat.f_frsize)).unwrap_or(i64::MAX);
-        Some((bytes(stat.f_blocks), bytes(stat.f_bavail)))
     }
 }

@@ -4,6 +4,7 @@
 //! .lock                     held by the running broker
 //! meta.properties           version, cluster.id, node.id (Kafka's file); written on first start
 //! .kafka_cleanshutdown      present only after a clean stop; removed at start
+//! .reserve                  space set aside for a full disk
 //! __cluster_metadata-0/     metadata
 //! <topic>-<index>/          one partition each
 //! ```

@@ -11,6 +11,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use crate::broker_state::BrokerState;
+use crate::disk_space;
 
 /// OpenMetrics 1.0 (Prometheus asks for it by this name).
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -43,14 +44,18 @@ async fn metrics(State(broker): State<Arc<BrokerState>>) -> impl IntoResponse {
     }
 }
 
-/// Ready means that every partition is open.
+/// Ready means that every partition accepts writes.
 async fn ready(State(broker): State<Arc<BrokerState>>) -> impl IntoResponse {
-    let image = broker.metadata.image();
-    let expected: usize = image.topics().map(|topic| topic.partitions.len()).sum();
-    let open = broker.partitions.all().len();
-    if open >= expected {
+    let path = broker.data_dir_path();
+    let failed = broker.partitions.all().iter().filter(|partition| partition.has_failed()).count();
+    if disk_space::is_full(path) {
+        (StatusCode::SERVICE_UNAVAILABLE, format!("the disk of {} is full\n", path.display()))
+    } else if failed == 0 {
         (StatusCode::OK, "ready\n".to_owned())
     } else {
-        (StatusCode::SERVICE_UNAVAILABLE, format!("{open} of {expected} partitions are open\n"))
+        (
+            StatusCode::SERVICE_UNAVAILABLE,
+            format!("{failed} partitions reject writes after a failed sync; see the log\n"),
+        )
     }
 }

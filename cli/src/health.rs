@@ -1,9 +1,11 @@
-//! `tidemill health`: does the cluster answer, and does somebody lead every partition?
+//! `tidemill health`: checks that the cluster responds, every partition has a leader and no disk is full.
 
 use std::process::ExitCode;
 
 use clap::Args;
 use serde::Serialize;
+use tidemill_broker::FULL_DISK_BYTES;
+use tidemill_client::BlockingAdmin;
 
 use crate::arguments::{Connection, Output};
 use crate::output::{self, Row};
@@ -32,6 +34,7 @@ struct HealthRow {
     partitions: usize,
     leaderless_partitions: usize,
     offline_replicas: usize,
+    full_disks: usize,
 }
 
 impl Row for HealthRow {
@@ -44,6 +47,7 @@ impl Row for HealthRow {
         "PARTITIONS",
         "LEADERLESS",
         "OFFLINE REPLICAS",
+        "FULL DISKS",
     ];
 
     fn cells(&self) -> Vec<String> {
@@ -56,6 +60,7 @@ impl Row for HealthRow {
             self.partitions.to_string(),
             self.leaderless_partitions.to_string(),
             self.offline_replicas.to_string(),
+            self.full_disks.to_string(),
         ]
     }
 }
@@ -82,8 +87,12 @@ fn look(connection: &Connection) -> anyhow::Result<HealthRow> {
     let leaderless_partitions = partitions().filter(|partition| partition.leader.is_none()).count();
     let offline_replicas = partitions().map(|partition| partition.offline_replicas.len()).sum();
     let controller = Some(cluster.controller_id).filter(|id| *id >= 0);
+    let full_disks = cluster.brokers.iter().map(|broker| count_full_disks(&admin, broker.node_id)).sum();
     Ok(HealthRow {
-        healthy: controller.is_some() && leaderless_partitions == 0 && offline_replicas == 0,
+        healthy: controller.is_some()
+            && leaderless_partitions == 0
+            && offline_replicas == 0
+            && full_disks == 0,
         cluster_id: cluster.cluster_id,
         controller,
         brokers: cluster.brokers.len(),
@@ -91,5 +100,22 @@ fn look(connection: &Connection) -> anyhow::Result<HealthRow> {
         partitions: partitions().count(),
         leaderless_partitions,
         offline_replicas,
+        full_disks,
     })
+}
+
+/// Names the full log directories of a broker on stderr, and counts them.
+fn count_full_disks(admin: &BlockingAdmin, broker: i32) -> usize {
+    // Managed clusters often deny this request, which says nothing about their health.
+    let directories = admin.describe_log_dirs(&[broker]).unwrap_or_else(|error| {
+        eprintln!("the disks of broker {broker} were not checked: {error}");
+        Vec::new()
+    });
+    let directories = directories.into_iter().filter_map(|(_, directory)| directory.ok());
+    let full: Vec<_> =
+        directories.filter(|directory| (0..FULL_DISK_BYTES).contains(&directory.usable_bytes)).collect();
+    for directory in &full {
+        eprintln!("unhealthy: the disk of {} on broker {broker} is full", directory.path);
+    }
+    full.len()
 }

@@ -28,6 +28,7 @@ use clap::{Parser, Subcommand};
 // In place of the C library's `malloc`, for RocksDB and Rust: topologies and connectors spend a fifth of their time in that. As
 // `#[global_allocator]` it would give most values the memory of larger ones (https://github.com/purpleprotocol/mimalloc_rust/pull/170).
 use mimalloc as _;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use arguments::LogFormat;
 
@@ -79,6 +80,7 @@ fn main() -> ExitCode {
         _ => false,
     };
     logging::start(cli.log_format, is_server);
+    raise_open_file_limit();
     let result = match cli.command {
         Command::Broker(arguments) => broker::run(&arguments),
         Command::Connect(arguments) => connect::run(&arguments),
@@ -97,6 +99,14 @@ fn main() -> ExitCode {
         output::tell(&error);
         ExitCode::FAILURE
     })
+}
+
+/// Raises the soft limit on open files to the hard limit, as the JVM does for Kafka.
+fn raise_open_file_limit() {
+    let limit = getrlimit(Resource::Nofile);
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
+        tracing::debug!(%error, "cannot raise the open file limit");
+    }
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use tidemill_log::MaintenanceError;
 use super::change::Change;
 use super::image::{FoldError, MetadataImage};
 use super::metadata_log::{MetadataLog, MetadataLogError};
+use crate::partition::partitions::{OpenPartitionError, Partitions};
 
 /// The current image and the log behind it.
 #[derive(Debug)]
@@ -26,6 +27,9 @@ pub(crate) enum CommitError {
     /// The change could not be stored.
     #[error(transparent)]
     Log(MetadataLogError),
+    /// A new partition could not be created; nothing was stored.
+    #[error(transparent)]
+    Partition(OpenPartitionError),
 }
 
 impl Metadata {
@@ -39,14 +43,16 @@ impl Metadata {
         Arc::clone(&self.image.read())
     }
 
-    /// Decides on the current image, stores the changes, acts on old and new image, then publishes the new one.
+    /// Decides on the current image, stores the changes, applies them to `partitions`, then publishes the new image.
+    ///
+    /// New partitions are created before the change is stored, so a partition of the metadata always has a directory.
     ///
     /// One call at a time. No changes means nothing is stored. Blocks on the disk: not for a network thread.
     pub(crate) fn commit<T>(
         &self,
         now: Now,
         decide: impl FnOnce(&MetadataImage) -> (Vec<Change>, T),
-        act: impl FnOnce(&MetadataImage, &Arc<MetadataImage>),
+        partitions: Option<&Partitions>,
     ) -> Result<T, CommitError> {
         let mut log = self.log.lock();
         let old = self.image();
@@ -55,8 +61,17 @@ impl Metadata {
             return Ok(decision);
         }
         let new = Arc::new(old.after(&changes).map_err(CommitError::Fold)?);
-        log.append(&changes, now).map_err(CommitError::Log)?;
-        act(&old, &new);
+        if let Some(partitions) = partitions {
+            partitions.create_added(&old, &new).map_err(CommitError::Partition)?;
+        }
+        let stored = log.append(&changes, now);
+        match (partitions, &stored) {
+            (Some(partitions), Ok(())) => partitions.follow(&old, &new),
+            // After a failed sync the record may be on disk, and the next start would need the directories.
+            (None, _) | (_, Err(MetadataLogError::Sync(_))) => {}
+            (Some(partitions), Err(_)) => partitions.discard_added(&old, &new),
+        }
+        stored.map_err(CommitError::Log)?;
         *self.image.write() = new;
         Ok(decision)
     }

@@ -1,6 +1,6 @@
 //! `__cluster_metadata-0`: the one durable home of metadata, as an ordinary partition log.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tidemill_environment::Now;
@@ -12,6 +12,7 @@ use tidemill_protocol::records::{BatchBuilder, BatchError, BatchOptions, RecordB
 
 use super::change::{self, Change, ChangeError};
 use super::image::{FoldError, MetadataImage};
+use crate::disk_space::release_reserve;
 
 /// The directory of the metadata log inside the data directory (Kafka's name).
 pub(crate) const DIRECTORY: &str = "__cluster_metadata-0";
@@ -54,6 +55,7 @@ pub(crate) enum MetadataLogError {
 #[derive(Debug)]
 pub(crate) struct MetadataLog {
     log: PartitionLog,
+    data_dir: PathBuf,
 }
 
 impl MetadataLog {
@@ -64,6 +66,8 @@ impl MetadataLog {
         clean: bool,
         now: Now,
     ) -> Result<(Self, MetadataImage), MetadataLogError> {
+        // Recovery writes a little, also on a full disk.
+        release_reserve(data_dir);
         let options = OpenOptions { clean };
         let (log, _) =
             PartitionLog::open(storage, &data_dir.join(DIRECTORY), LogConfig::default(), options, now)
@@ -72,7 +76,7 @@ impl MetadataLog {
         while image.end_offset() < log.end_offset() {
             image = fold_from(&log, image)?;
         }
-        Ok((Self { log }, image))
+        Ok((Self { log, data_dir: data_dir.to_owned() }, image))
     }
 
     /// Appends one atomic list of changes and syncs it.
@@ -84,7 +88,13 @@ impl MetadataLog {
             .and_then(|_| batch.build().ok())
             .ok_or(MetadataLogError::TooLarge { size_bytes: value.len() })?;
         let options = AppendOptions { origin: AppendOrigin::Coordinator, leader_epoch: 0 };
-        self.log.append(bytes, options, now).map_err(MetadataLogError::Append)?;
+        let mut appended = self.log.append(bytes.clone(), options, now);
+        if matches!(&appended, Err(AppendError::Storage(error)) if error.is_full()) {
+            // The change may be the deletion of a topic that frees space.
+            release_reserve(&self.data_dir);
+            appended = self.log.append(bytes, options, now);
+        }
+        appended.map_err(MetadataLogError::Append)?;
         let ticket = self.log.begin_sync();
         self.log.complete_sync(ticket.run()).map_err(MetadataLogError::Sync)
     }

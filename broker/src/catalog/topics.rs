@@ -10,8 +10,12 @@ use super::image::{MetadataImage, TopicImage};
 
 /// Kafka's limit on the length of a topic name, bytes.
 const MAX_NAME_BYTES: usize = 249;
-/// More partitions than this in one request are refused before anything is allocated for them.
+/// A topic with more partitions is rejected before anything is allocated for them.
 const MAX_PARTITIONS_PER_TOPIC: i32 = 10_000;
+/// Most partitions that one CreateTopics request may add, as in Kafka.
+pub(crate) const MAX_PARTITIONS_PER_REQUEST: i64 = 10_000;
+/// The directory of this topic's partition 0 is the broker's metadata log.
+pub(crate) const RESERVED_NAME: &str = "__cluster_metadata";
 /// The topics that only coordinators write.
 const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
@@ -26,6 +30,14 @@ pub(crate) enum TopicError {
         "topic {name:?} collides with existing topic {existing:?}: '.' and '_' are the same in metric names"
     )]
     Collides { name: String, existing: String },
+    /// The name belongs to the broker's own files.
+    #[error("topic name {name:?} is reserved for the broker's metadata log; choose another name")]
+    Reserved { name: String },
+    /// The broker would have more partitions than `max.partitions`.
+    #[error(
+        "the broker has {existing} partitions and cannot add {added}: delete topics or raise max.partitions ({limit})"
+    )]
+    PartitionLimit { existing: usize, added: usize, limit: usize },
     /// The name is taken.
     #[error("topic {name:?} already exists")]
     Exists { name: String },
@@ -99,6 +111,10 @@ pub(crate) fn create(
     random: &mut dyn Random,
 ) -> Result<Vec<Change>, TopicError> {
     check_name(&topic.name)?;
+    // Some file systems ignore case.
+    if topic.name.eq_ignore_ascii_case(RESERVED_NAME) {
+        return Err(TopicError::Reserved { name: topic.name.clone() });
+    }
     if image.topic(&topic.name).is_some() {
         return Err(TopicError::Exists { name: topic.name.clone() });
     }
@@ -155,6 +171,17 @@ pub(crate) fn grow(
         }
     };
     Ok(partitions_added(TopicId(topic.id), current, replicas).collect())
+}
+
+/// Rejects `changes` if they would take the broker above `limit` partitions.
+pub(crate) fn check_partition_limit(
+    image: &MetadataImage,
+    changes: &[Change],
+    limit: usize,
+) -> Result<(), TopicError> {
+    let existing = image.topics().map(|topic| topic.partitions.len()).sum();
+    let added = changes.iter().filter(|change| matches!(change, Change::PartitionAdded { .. })).count();
+    if existing + added > limit { Err(TopicError::PartitionLimit { existing, added, limit }) } else { Ok(()) }
 }
 
 fn partitions_added(topic: TopicId, first: i32, replicas: Vec<Vec<i32>>) -> impl Iterator<Item = Change> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::error::ConfigError;
 use super::layers::BrokerLayers;
-use super::listeners::{self, Listener};
+use super::listeners::{self, ClientListeners, Listener};
 use super::properties::Properties;
 use super::registry;
 
@@ -125,7 +125,7 @@ pub struct BrokerConfig {
     pub node_id: i32,
     /// `broker.rack`.
     pub rack: Option<String>,
-    /// `listeners`: the addresses to listen on; default `PLAINTEXT://127.0.0.1:9092`.
+    /// `listeners`: the addresses to listen on, without those of `controller.listener.names`; default `PLAINTEXT://127.0.0.1:9092`.
     pub listeners: Vec<Listener>,
     /// `advertised.listeners`; empty when not set: clients are told the address they used.
     pub advertised_listeners: Vec<Listener>,
@@ -157,19 +157,16 @@ impl BrokerConfig {
     ///
     /// # Errors
     /// [`ConfigError`] that names the key, the value and what was expected.
-    pub fn from_properties(fixed: Properties) -> Result<Self, ConfigError> {
-        let warnings = check_all(&fixed)?;
+    pub fn from_properties(mut fixed: Properties) -> Result<Self, ConfigError> {
+        let mut warnings = check_all(&fixed)?;
+        if let Some(derived) = listeners::derive_from_advertised(&fixed)? {
+            warnings
+                .push(format!("listeners is not set; using {derived}, derived from advertised.listeners"));
+            fixed.insert("listeners".to_owned(), derived);
+        }
+        let ClientListeners { listeners, advertised_listeners } = ClientListeners::new(&fixed)?;
         let none = Properties::new();
         let layers = BrokerLayers { dynamic_broker: &none, dynamic_default: &none, fixed: &fixed };
-        let protocols = listeners::parse_protocol_map(&layers.text("listener.security.protocol.map")?)?;
-        let listeners = listeners::parse_listeners("listeners", &layers.list("listeners")?, &protocols)?;
-        if listeners.is_empty() {
-            return Err(invalid("listeners", "", "at least one NAME://HOST:PORT"));
-        }
-        let advertised = layers.list("advertised.listeners")?;
-        let advertised_listeners =
-            listeners::parse_listeners("advertised.listeners", &advertised, &protocols)?;
-        listeners::check_advertised(&advertised_listeners, &listeners)?;
         Ok(Self {
             node_id: node_id(layers)?,
             rack: layers.value("broker.rack")?,

@@ -89,6 +89,12 @@ impl<'a> BrokerLayers<'a> {
         text.parse().map(Some).map_err(|_| invalid(name, &text, "an integer"))
     }
 
+    /// Returns the value of an integer key if it was altered while the broker ran.
+    pub(crate) fn altered_integer<T: TryFrom<i64>>(&self, name: &str) -> Option<T> {
+        let is_altered = self.dynamic_broker.contains_key(name) || self.dynamic_default.contains_key(name);
+        self.integer(name).ok().filter(|_| is_altered)
+    }
+
     /// Returns the value of an integer key that is never null, as the type the caller stores.
     ///
     /// # Errors

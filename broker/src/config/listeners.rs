@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 
 use super::error::ConfigError;
+use super::layers::BrokerLayers;
+use super::properties::Properties;
 
 /// How a listener protects its connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -47,6 +49,54 @@ pub struct Listener {
     pub host: String,
     /// A port; 0 takes a free one.
     pub port: u16,
+}
+
+/// The listeners that serve clients. A single node needs no controller listener, so those are not opened.
+pub(super) struct ClientListeners {
+    pub(super) listeners: Vec<Listener>,
+    pub(super) advertised_listeners: Vec<Listener>,
+}
+
+impl ClientListeners {
+    pub(super) fn new(fixed: &Properties) -> Result<Self, ConfigError> {
+        let none = Properties::new();
+        let layers = BrokerLayers { dynamic_broker: &none, dynamic_default: &none, fixed };
+        let mut protocols = parse_protocol_map(&layers.text("listener.security.protocol.map")?)?;
+        let mut controllers = layers.list("controller.listener.names")?;
+        for name in &mut controllers {
+            name.make_ascii_uppercase();
+            protocols.entry(name.clone()).or_insert(SecurityProtocol::Plaintext);
+        }
+        let for_clients = |key| {
+            let mut listeners = parse_listeners(key, &layers.list(key)?, &protocols)?;
+            listeners.retain(|listener| !controllers.contains(&listener.name));
+            Ok::<_, ConfigError>(listeners)
+        };
+        let (listeners, advertised_listeners) =
+            (for_clients("listeners")?, for_clients("advertised.listeners")?);
+        if listeners.is_empty() {
+            let expected = "at least one NAME://HOST:PORT that is not in controller.listener.names";
+            return Err(invalid("listeners", &layers.text("listeners")?, expected));
+        }
+        check_advertised(&advertised_listeners, &listeners)?;
+        Ok(Self { listeners, advertised_listeners })
+    }
+}
+
+/// Returns a value for `listeners` if it is not set and its default lacks an advertised name: the advertised ports on
+/// every address, as Kafka's container images derive it.
+pub(super) fn derive_from_advertised(fixed: &Properties) -> Result<Option<String>, ConfigError> {
+    const KEY: &str = "advertised.listeners";
+    let Some(advertised) = fixed.get(KEY).filter(|_| !fixed.contains_key("listeners")) else {
+        return Ok(None);
+    };
+    let addresses = advertised.split(',').map(str::trim).filter(|address| !address.is_empty());
+    let addresses = addresses.map(|address| split_address(KEY, address)).collect::<Result<Vec<_>, _>>()?;
+    if addresses.iter().all(|address| address.name == "PLAINTEXT") {
+        return Ok(None);
+    }
+    let derived = addresses.iter().map(|address| format!("{}://0.0.0.0:{}", address.name, address.port));
+    Ok(Some(derived.collect::<Vec<_>>().join(",")))
 }
 
 /// Parses `listener.security.protocol.map`: `NAME:PROTOCOL,...`.
@@ -94,27 +144,40 @@ fn parse_listener(
     address: &str,
     protocols: &BTreeMap<String, SecurityProtocol>,
 ) -> Result<Listener, ConfigError> {
-    let malformed = || invalid(key, address, "NAME://HOST:PORT");
-    let (name, location) = address.split_once("://").ok_or_else(malformed)?;
-    let (host, port) = location.rsplit_once(':').ok_or_else(malformed)?;
-    let name = name.trim().to_ascii_uppercase();
-    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
-    let port = port.trim().parse().map_err(|_| malformed())?;
+    let Address { name, host, port } = split_address(key, address)?;
     let protocol = protocols.get(&name).copied().ok_or_else(|| {
         invalid(key, address, "a listener name that listener.security.protocol.map maps to a protocol")
     })?;
     Ok(Listener { name, protocol, host: host.to_owned(), port })
 }
 
-/// Checks that clients can connect to the advertised addresses.
+struct Address<'a> {
+    name: String,
+    host: &'a str,
+    port: u16,
+}
+
+fn split_address<'a>(key: &str, address: &'a str) -> Result<Address<'a>, ConfigError> {
+    let malformed = || invalid(key, address, "NAME://HOST:PORT");
+    let (name, location) = address.split_once("://").ok_or_else(malformed)?;
+    let (host, port) = location.rsplit_once(':').ok_or_else(malformed)?;
+    Ok(Address {
+        name: name.trim().to_ascii_uppercase(),
+        host: host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host),
+        port: port.trim().parse().map_err(|_| malformed())?,
+    })
+}
+
+/// Checks that clients can connect to the advertised addresses. An empty host stands for the address that the client
+/// has reached.
 ///
 /// # Errors
-/// [`ConfigError::InvalidValue`] if one is every address (`0.0.0.0`, `::` or empty), or its name is no listener's.
+/// [`ConfigError::InvalidValue`] if one is every address (`0.0.0.0` or `::`), or its name is no listener's.
 pub fn check_advertised(advertised: &[Listener], listeners: &[Listener]) -> Result<(), ConfigError> {
     const KEY: &str = "advertised.listeners";
     for listener in advertised {
         let address = format!("{}://{}:{}", listener.name, listener.host, listener.port);
-        if matches!(listener.host.as_str(), "" | "0.0.0.0" | "::") {
+        if matches!(listener.host.as_str(), "0.0.0.0" | "::") {
             return Err(invalid(KEY, &address, "an address that clients can connect to"));
         }
         if !listeners.iter().any(|known| known.name == listener.name) {

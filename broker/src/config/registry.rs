@@ -11,8 +11,8 @@
 //! runs), `internal` (accepted, not listed). The last column names, for a topic key, the broker keys that give its
 //! default, strongest first, with the factor between their units.
 //!
-//! Defaults are Kafka's except where one node needs another: replication of internal topics is 1, and the number
-//! of connections and of members of a group is finite.
+//! Defaults are Kafka's except where one node needs another: replication of internal topics is 1, and request
+//! memory, the number of connections and the size of a group are finite.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

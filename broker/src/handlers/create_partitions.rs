@@ -38,7 +38,8 @@ fn grow(
         let changes = image
             .topic(&wanted.name)
             .ok_or(TopicError::Unknown)
-            .and_then(|topic| topics::grow(topic, wanted.count, assignments.as_deref(), broker.placement()));
+            .and_then(|topic| topics::grow(topic, wanted.count, assignments.as_deref(), broker.placement()))
+            .and_then(|changes| broker.check_partition_limit(image, &changes).map(|()| changes));
         match changes {
             Ok(_) if validate_only => (Vec::new(), Ok(())),
             Ok(changes) => (changes, Ok(())),
@@ -48,7 +49,7 @@ fn grow(
     let (error, message) = match decided {
         Ok(Ok(())) => (ErrorCode::None, None),
         Ok(Err(error)) => (errors::of_topic(&error), Some(error.to_string())),
-        Err(error) => (errors::of_commit(&error), Some(error.to_string())),
+        Err(error) => (errors::of_commit(&error), Some(crate::error_chain::chain(&error))),
     };
     CreatePartitionsTopicResult { name: wanted.name, error_code: error.code(), error_message: message }
 }

@@ -9,7 +9,8 @@ use tidemill_protocol::messages::create_topics::{
 
 use super::{RequestContext, configs, errors};
 use crate::broker_state::BrokerState;
-use crate::catalog::topics::NewTopic;
+use crate::catalog::topics::{MAX_PARTITIONS_PER_REQUEST, NewTopic};
+use crate::error_chain::chain;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 2..=7;
 
@@ -19,6 +20,21 @@ pub(super) async fn handle(
     request: CreateTopicsRequest,
 ) -> CreateTopicsResponse {
     let validate_only = request.validate_only;
+    let partitions = |topic: &CreatableTopic| match topic.num_partitions {
+        -1 if topic.assignments.is_empty() => broker.config.topics.num_partitions.into(),
+        -1 => i64::try_from(topic.assignments.len()).expect("a frame holds fewer assignments"),
+        count => i64::from(count.max(0)),
+    };
+    let total: i64 = request.topics.iter().map(partitions).sum();
+    // A single topic gets the error of its own limit.
+    if total > MAX_PARTITIONS_PER_REQUEST && request.topics.len() > 1 {
+        let message = format!(
+            "the request has {total} partitions; create at most {MAX_PARTITIONS_PER_REQUEST} per request"
+        );
+        let refuse = |topic: CreatableTopic| refused(topic.name, ErrorCode::PolicyViolation, message.clone());
+        let topics = request.topics.into_iter().map(refuse).collect();
+        return CreateTopicsResponse { topics, ..CreateTopicsResponse::default() };
+    }
     // A topic named twice in one request is refused in every place, as in Kafka: which one is meant is unknown.
     let names: Vec<String> = request.topics.iter().map(|topic| topic.name.clone()).collect();
     let mut topics: Vec<CreatableTopicResult> = Vec::with_capacity(request.topics.len());
@@ -51,7 +67,7 @@ fn create(broker: &BrokerState, topic: CreatableTopic, validate_only: bool) -> C
         overrides,
     };
     match broker.create_topic(&wanted, validate_only) {
-        Err(error) => refused(name, errors::of_commit(&error), error.to_string()),
+        Err(error) => refused(name, errors::of_commit(&error), chain(&error)),
         Ok(Err(error)) => refused(name, errors::of_topic(&error), error.to_string()),
         Ok(Ok(())) => created(broker, name, &wanted),
     }

@@ -34,7 +34,7 @@ pub(super) async fn handle(
             ..DescribeClusterResponse::default()
         };
     }
-    let advertised = broker.advertised(context.local);
+    let advertised = broker.advertised(&context.endpoint);
     let mut response = DescribeClusterResponse {
         endpoint_type: BROKERS,
         cluster_id: broker.cluster_id().to_owned(),

@@ -32,8 +32,10 @@ fn describe(
     resource: DescribeConfigsResource,
     synonyms: bool,
 ) -> DescribeConfigsResult {
-    let described = Target::parse(broker, resource.resource_type, &resource.resource_name)
-        .and_then(|target| target.describe(broker, resource.configuration_keys.as_deref()));
+    let described =
+        Target::parse(broker, resource.resource_type, &resource.resource_name).and_then(|target| {
+            target.describe(broker, resource.configuration_keys.as_deref().filter(|keys| !keys.is_empty()))
+        });
     let mut result = DescribeConfigsResult {
         resource_type: resource.resource_type,
         resource_name: resource.resource_name,

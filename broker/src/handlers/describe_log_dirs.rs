@@ -10,6 +10,7 @@ use tidemill_protocol::messages::describe_log_dirs::{
 
 use super::RequestContext;
 use crate::broker_state::BrokerState;
+use crate::disk_space::DiskSpace;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 1..=5;
 
@@ -44,7 +45,8 @@ pub(super) async fn handle(
             DescribeLogDirsTopic { name, partitions }
         })
         .collect();
-    let (total_bytes, usable_bytes) = broker.disk_space().unwrap_or((-1, -1));
+    let (total_bytes, usable_bytes) = DiskSpace::of(broker.data_dir_path())
+        .map_or((-1, -1), |space| (space.total_bytes, space.usable_bytes));
     let results = vec![DescribeLogDirsResult {
         log_dir: broker.data_dir_path().display().to_string(),
         topics,

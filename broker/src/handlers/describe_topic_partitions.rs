@@ -66,17 +66,17 @@ fn describe(
     let partitions = indexes
         .zip(topic.partitions.iter().skip(first))
         .map(|(partition_index, replicas)| {
-            let online = broker.is_online(topic.id, partition_index);
+            let failed = broker.has_failed(topic.id, partition_index);
             DescribeTopicPartitionsResponsePartition {
-                error_code: if online { 0 } else { ErrorCode::LeaderNotAvailable.code() },
+                error_code: 0,
                 partition_index,
-                leader_id: if online { broker.node_id } else { -1 },
+                leader_id: broker.node_id,
                 leader_epoch: broker.metadata_leader_epoch(),
                 replica_nodes: replicas.clone(),
-                isr_nodes: if online { replicas.clone() } else { Vec::new() },
+                isr_nodes: replicas.clone(),
                 eligible_leader_replicas: Some(Vec::new()),
                 last_known_elr: Some(Vec::new()),
-                offline_replicas: if online { Vec::new() } else { replicas.clone() },
+                offline_replicas: if failed { replicas.clone() } else { Vec::new() },
             }
         })
         .collect();

@@ -13,6 +13,8 @@ use crate::transaction::coordinator::TransactionReply;
 pub(super) fn of_topic(error: &TopicError) -> ErrorCode {
     match error {
         TopicError::InvalidName { .. } | TopicError::Collides { .. } => ErrorCode::InvalidTopicException,
+        TopicError::Reserved { .. } => ErrorCode::InvalidRequest,
+        TopicError::PartitionLimit { .. } => ErrorCode::PolicyViolation,
         TopicError::Exists { .. } => ErrorCode::TopicAlreadyExists,
         TopicError::Unknown => ErrorCode::UnknownTopicOrPartition,
         TopicError::InvalidPartitions { .. } | TopicError::NotAnIncrease { .. } => {
@@ -27,7 +29,7 @@ pub(crate) fn of_commit(error: &CommitError) -> ErrorCode {
     tracing::error!(error = crate::error_chain::chain(error), "metadata change failed");
     match error {
         CommitError::Fold(_) => ErrorCode::UnknownServerError,
-        CommitError::Log(_) => ErrorCode::KafkaStorageError,
+        CommitError::Log(_) | CommitError::Partition(_) => ErrorCode::KafkaStorageError,
     }
 }
 

@@ -21,7 +21,7 @@ pub(super) async fn handle(
             CoordinatorKind::Transaction if key.is_empty() => return Err(ErrorCode::InvalidRequest),
             CoordinatorKind::Transaction => tokio::task::block_in_place(|| broker.ensure_transactions())?,
         }
-        let advertised = broker.advertised(context.local);
+        let advertised = broker.advertised(&context.endpoint);
         Ok(Endpoint { node_id: broker.node_id, host: advertised.host, port: advertised.port })
     })
 }

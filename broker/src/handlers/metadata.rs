@@ -42,7 +42,7 @@ pub(super) async fn handle(
             topic.topic_authorized_operations = ALL_TOPIC_OPERATIONS;
         }
     }
-    let advertised = broker.advertised(context.local);
+    let advertised = broker.advertised(&context.endpoint);
     let mut response = MetadataResponse {
         brokers: vec![MetadataResponseBroker {
             node_id: broker.node_id,
@@ -127,15 +127,15 @@ fn describe(broker: &BrokerState, topic: &TopicImage) -> MetadataResponseTopic {
     let partitions = (0..)
         .zip(&topic.partitions)
         .map(|(index, replicas)| {
-            let online = broker.is_online(topic.id, index);
+            let failed = broker.has_failed(topic.id, index);
             MetadataResponsePartition {
-                error_code: if online { 0 } else { ErrorCode::LeaderNotAvailable.code() },
+                error_code: 0,
                 partition_index: index,
-                leader_id: if online { broker.node_id } else { -1 },
+                leader_id: broker.node_id,
                 leader_epoch: broker.metadata_leader_epoch(),
                 replica_nodes: replicas.clone(),
-                isr_nodes: if online { replicas.clone() } else { Vec::new() },
-                offline_replicas: if online { Vec::new() } else { replicas.clone() },
+                isr_nodes: replicas.clone(),
+                offline_replicas: if failed { replicas.clone() } else { Vec::new() },
             }
         })
         .collect();

@@ -13,7 +13,7 @@ use tidemill_protocol::{
     ApiKey, DecodeError, EncodeError, Message, Reader, Request, RequestHeader, ResponseHeader, frame,
 };
 
-use crate::broker_state::BrokerState;
+use crate::broker_state::{BrokerState, Endpoint};
 use crate::network::connection::{Outcome, Pending};
 use crate::network::response_writer::EncodedResponse;
 
@@ -71,16 +71,15 @@ mod write_txn_markers;
 #[derive(Debug, Clone)]
 pub(crate) struct RequestContext {
     pub(crate) peer: SocketAddr,
-    /// The address on this side that the client reached; advertised when the configuration names none.
-    pub(crate) local: SocketAddr,
+    pub(crate) endpoint: Endpoint,
     pub(crate) client_id: Option<Arc<str>>,
     pub(crate) version: i16,
 }
 
 impl RequestContext {
     /// Makes the context of a new connection.
-    pub(crate) fn new(peer: SocketAddr, local: SocketAddr) -> Self {
-        Self { peer, local, client_id: None, version: 0 }
+    pub(crate) fn new(peer: SocketAddr, endpoint: Endpoint) -> Self {
+        Self { peer, endpoint, client_id: None, version: 0 }
     }
 }
 

@@ -22,11 +22,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::net::TcpStream;
 use tokio::net::tcp::ReadHalf;
-use tokio::sync::watch;
+use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use super::frame_reader::{FrameError, FrameReader};
 use super::response_writer::{EncodedResponse, ResponseWriter};
-use crate::broker_state::BrokerState;
+use crate::broker_state::{BrokerState, Endpoint};
 use crate::handlers::{self, RequestContext, RequestError};
 
 #[cfg(test)]
@@ -69,8 +69,7 @@ pub(crate) enum ConnectionError {
 pub(crate) struct ConnectionOptions {
     pub(crate) broker: Arc<BrokerState>,
     pub(crate) peer: SocketAddr,
-    /// The address on this side that the client reached.
-    pub(crate) local: SocketAddr,
+    pub(crate) endpoint: Endpoint,
     /// Turns true when the broker stops: requests in flight are answered, no new one is read.
     pub(crate) stopping: watch::Receiver<bool>,
 }
@@ -93,9 +92,13 @@ async fn serve_frames(
     responses: &mut ResponseWriter<'_>,
     options: ConnectionOptions,
 ) -> Result<(), ConnectionError> {
-    let ConnectionOptions { broker, peer, local, mut stopping } = options;
-    let mut context = RequestContext::new(peer, local);
-    let mut frames = FrameReader::new(broker.config.network.request_max_bytes, &broker.frame_buffers);
+    let ConnectionOptions { broker, peer, endpoint, mut stopping } = options;
+    let mut context = RequestContext::new(peer, endpoint);
+    let mut frames = FrameReader::new(
+        broker.config.network.request_max_bytes,
+        &broker.frame_buffers,
+        &broker.request_memory,
+    );
     let idle_limit = broker.config.network.connection_max_idle;
     let mut in_flight: VecDeque<InFlight<'_>> = VecDeque::new();
     let mut held: Option<Bytes> = None;
@@ -106,7 +109,7 @@ async fn serve_frames(
         if let Some(frame) = held.take_if(|frame| may_start(frame, &in_flight)) {
             let overlaps = handlers::overlaps(&frame);
             let future = handlers::start(&broker, &mut context, frame).await?;
-            in_flight.push_back(InFlight { overlaps, future });
+            in_flight.push_back(InFlight { overlaps, future, _memory: frames.take_reservation() });
             // While whole frames are there and their answers too, nothing is sent: one call sends them all.
             if let Some(outcome) = poll_once(&mut in_flight).await {
                 in_flight.pop_front();
@@ -164,6 +167,7 @@ async fn sleep(limit: Option<Duration>) {
 struct InFlight<'a> {
     overlaps: bool,
     future: Pending<'a>,
+    _memory: Option<OwnedSemaphorePermit>,
 }
 
 async fn oldest(in_flight: &mut VecDeque<InFlight<'_>>) -> Outcome {

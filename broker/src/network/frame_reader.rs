@@ -4,23 +4,28 @@
 //! size: i32 (big endian, of what follows) | size bytes of request header and body
 //! ```
 //!
-//! Memory follows what has arrived, not what the prefix promises: a peer that announces 100 MiB and sends ten
-//! bytes costs one buffer. A connection that has sent no part of a frame has no buffer at all.
+//! A frame that is larger than one buffer first waits for a reservation of [`RequestMemory`]. A connection that has
+//! sent no part of a frame has no buffer at all.
 
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
 use std::task::Poll;
+use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use tidemill_protocol::frame::{FrameSizeError, SIZE_PREFIX_BYTES, frame_size};
 use tokio::io::AsyncReadExt;
 use tokio::net::tcp::ReadHalf;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::frame_buffers::{BUFFER_BYTES, FrameBuffers};
+use super::request_memory::{LARGE_REQUEST_BYTES, RequestMemory};
 
 /// Least room for one read, so that small frames come many at a time.
 const MIN_READ_BYTES: usize = 32 * 1024;
+/// How long a peer may send nothing while its frame holds request memory.
+const STALL_LIMIT: Duration = Duration::from_secs(30);
 
 /// Why the next frame cannot be had. The connection cannot go on after any of these.
 #[derive(Debug, thiserror::Error)]
@@ -31,6 +36,9 @@ pub(crate) enum FrameError {
     /// The peer closed the connection inside a frame.
     #[error("peer closed the connection {received} bytes into a frame")]
     Torn { received: usize },
+    /// The peer stopped sending inside a frame that holds request memory.
+    #[error("peer sent nothing for {STALL_LIMIT:?}, {received} bytes into a frame")]
+    Stalled { received: usize },
     /// The socket failed.
     #[error("cannot read from the socket")]
     Io(#[source] io::Error),
@@ -43,12 +51,15 @@ pub(crate) struct FrameReader<'a> {
     buffer_bytes: usize,
     limit: usize,
     buffers: &'a FrameBuffers,
+    memory: &'a RequestMemory,
+    /// The memory of the frame that is being read or was returned last.
+    reservation: Option<OwnedSemaphorePermit>,
 }
 
 impl<'a> FrameReader<'a> {
     /// Makes a reader that refuses frames above `limit` bytes and borrows its buffers.
-    pub(crate) fn new(limit: usize, buffers: &'a FrameBuffers) -> Self {
-        Self { buffer: BytesMut::new(), buffer_bytes: 0, limit, buffers }
+    pub(crate) fn new(limit: usize, buffers: &'a FrameBuffers, memory: &'a RequestMemory) -> Self {
+        Self { buffer: BytesMut::new(), buffer_bytes: 0, limit, buffers, memory, reservation: None }
     }
 
     /// Returns the next whole frame without its size prefix, or `None` when the peer closed between frames.
@@ -60,7 +71,7 @@ impl<'a> FrameReader<'a> {
             if self.buffer.is_empty() {
                 self.give_back();
             }
-            stream.readable().await.map_err(FrameError::Io)?;
+            self.wait_until_readable(stream).await?;
             self.make_room()?;
             match read_once(stream, &mut self.buffer).await {
                 Some(Ok(0)) if self.buffer.is_empty() => return Ok(None),
@@ -75,6 +86,30 @@ impl<'a> FrameReader<'a> {
                 }
                 Some(Err(error)) => return Err(FrameError::Io(error)),
             }
+        }
+    }
+
+    /// Hands over the memory reservation of the frame that was returned last, to be held until it is answered.
+    pub(crate) fn take_reservation(&mut self) -> Option<OwnedSemaphorePermit> {
+        self.reservation.take()
+    }
+
+    /// Waits for the memory of the frame being read, then for more of its bytes.
+    async fn wait_until_readable(&mut self, stream: &ReadHalf<'_>) -> Result<(), FrameError> {
+        let Some(size_bytes) = self.frame_bytes()?.filter(|size_bytes| *size_bytes > BUFFER_BYTES) else {
+            return stream.readable().await.map_err(FrameError::Io);
+        };
+        if self.reservation.is_none() {
+            self.reservation = Some(self.memory.reserve(size_bytes).await);
+            if size_bytes > LARGE_REQUEST_BYTES {
+                // Growing step by step would leave up to twice the reserved size with the allocator.
+                self.buffer.reserve(size_bytes + MIN_READ_BYTES - self.buffer.len());
+                self.buffer_bytes = size_bytes;
+            }
+        }
+        match tokio::time::timeout(STALL_LIMIT, stream.readable()).await {
+            Ok(readable) => readable.map_err(FrameError::Io),
+            Err(_) => Err(FrameError::Stalled { received: self.buffer.len() }),
         }
     }
 
@@ -140,10 +175,16 @@ async fn read_once(stream: &mut ReadHalf<'_>, buffer: &mut BytesMut) -> Option<i
 
 #[cfg(test)]
 mod tests {
+    use std::sync::LazyLock;
+
     use super::*;
 
+    static MEMORY: LazyLock<RequestMemory> = LazyLock::new(|| RequestMemory::with_limit(usize::MAX));
+
     fn reader_holding<'a>(bytes: &[u8], buffers: &'a FrameBuffers) -> FrameReader<'a> {
-        FrameReader { buffer: BytesMut::from(bytes), ..FrameReader::new(100, buffers) }
+        let mut reader = FrameReader::new(100, buffers, &MEMORY);
+        reader.buffer = BytesMut::from(bytes);
+        reader
     }
 
     #[test]
@@ -222,7 +263,7 @@ mod tests {
             received.await.unwrap();
         }
         let buffers = FrameBuffers::default();
-        let frame = FrameReader::new(100, &buffers).next(&mut server.split().0).await;
+        let frame = FrameReader::new(100, &buffers, &MEMORY).next(&mut server.split().0).await;
         frame.unwrap().unwrap()
     }
 }

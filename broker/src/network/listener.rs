@@ -5,27 +5,26 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use super::connection::{self, ConnectionOptions};
 use super::connections_by_address::override_for;
-use crate::broker_state::BrokerState;
+use crate::broker_state::{BrokerState, Endpoint};
 use crate::error_chain::chain;
 
 /// Accepts on `listener` until `stopping` turns true, then waits for the connections to finish.
 ///
-/// At most `max.connections` are open at once; further ones wait in the kernel's queue.
+/// Above `max.connections`, new connections wait in the kernel's queue.
 pub(crate) async fn run(
     listener: TcpListener,
+    name: Arc<str>,
     broker: Arc<BrokerState>,
     mut stopping: watch::Receiver<bool>,
 ) {
-    let places = Arc::new(Semaphore::new(broker.config.network.max_connections));
     let mut connections = JoinSet::new();
     while !*stopping.borrow() {
-        let place = Arc::clone(&places).acquire_owned().await.expect("the semaphore is never closed");
         tokio::select! {
             accepted = listener.accept() => match accepted {
                 Ok((stream, peer)) => {
@@ -34,7 +33,8 @@ pub(crate) async fn run(
                         tracing::info!(%peer, limit, "closed a connection above max.connections.per.ip");
                         continue;
                     };
-                    let served = serve(stream, peer, Arc::clone(&broker), stopping.clone());
+                    let Some(place) = broker.connection_limit.wait_for_place(&broker).await else { break };
+                    let served = serve(stream, peer, Arc::clone(&name), Arc::clone(&broker), stopping.clone());
                     connections.spawn(async move { served.await; drop((place, admitted)) });
                 }
                 Err(error) => {
@@ -86,18 +86,19 @@ fn prepare(stream: &TcpStream, send_buffer_bytes: Option<usize>) -> io::Result<S
 async fn serve(
     stream: TcpStream,
     peer: SocketAddr,
+    listener: Arc<str>,
     broker: Arc<BrokerState>,
     stopping: watch::Receiver<bool>,
 ) {
     let span = tracing::debug_span!("connection", %peer);
     async move {
-        let local = match prepare(&stream, broker.config.network.send_buffer_bytes) {
-            Ok(local) => local,
+        let endpoint = match prepare(&stream, broker.config.network.send_buffer_bytes) {
+            Ok(address) => Endpoint { listener, address },
             Err(error) => return tracing::debug!(%error, "connection ended before its first request"),
         };
         broker.metrics.connections.inc();
         let _open = broker.metrics.count_open_connection();
-        let options = ConnectionOptions { broker, peer, local, stopping };
+        let options = ConnectionOptions { broker, peer, endpoint, stopping };
         match connection::serve(stream, options).await {
             Ok(()) => tracing::debug!("connection closed"),
             Err(error) => tracing::info!(error = %chain(&error), "connection closed by the broker"),

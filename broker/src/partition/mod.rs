@@ -2,7 +2,8 @@
 //!
 //! Reading order: `partition` joins log, high watermark and waiters; `group_commit` orders appends and syncs, `shard`
 //! and `sync_list` own the threads that do them; `waiters` are the requests parked on a partition; `partitions` holds
-//! all of them and opens them at start, many `at_once`; `background` runs `cleaner` (compaction) and `scrubber`, both
+//! all of them and opens them at start, many `at_once`, after `strays` are moved aside;
+//! `background` runs `cleaner` (compaction) and `scrubber`, both
 //! at the speed of their `io_pace`.
 //! Nothing here touches a socket.
 
@@ -19,5 +20,6 @@ pub(crate) mod partition;
 pub(crate) mod partitions;
 mod scrubber;
 mod shard;
+pub(crate) mod strays;
 mod sync_list;
 pub(crate) mod waiters;

@@ -18,6 +18,7 @@ use tokio::sync::oneshot;
 
 use super::waiters::{Closed, FetchWaiter, Waiters};
 use crate::config::broker_config::FlushBeforeAck;
+use crate::error_chain::chain;
 
 /// A partition's identity inside the broker. Names can be reused, ids cannot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -48,6 +49,10 @@ pub(crate) struct Partition {
     /// Set while the partition stands in its shard's list of logs to sync.
     awaits_sync: AtomicBool,
     closed: AtomicBool,
+    /// Set from an append that the disk rejected until one succeeds, so that the failure is logged once.
+    writes_fail: AtomicBool,
+    /// Set after a failed sync.
+    failed: AtomicBool,
     /// Held while the cleaner writes into the partition's directory.
     background: Mutex<()>,
 }
@@ -99,6 +104,8 @@ impl Partition {
             waiters: Mutex::default(),
             awaits_sync: AtomicBool::new(false),
             closed: AtomicBool::new(false),
+            writes_fail: AtomicBool::new(false),
+            failed: AtomicBool::new(false),
             background: Mutex::default(),
         }
     }
@@ -144,8 +151,9 @@ impl Partition {
         let batches = ValidatedBatches::new(records, options.origin, &config, now)?;
         let (appended, end_offset, closed_segments) = {
             let mut log = self.log.write();
-            let appended = log.append_validated(batches, options, now)?;
-            (appended, log.end_offset(), log.has_unsynced_closed_segments())
+            let appended = log.append_validated(batches, options, now);
+            self.log_write_state(&appended);
+            (appended?, log.end_offset(), log.has_unsynced_closed_segments())
         };
         let wanted = match self.flush_before_ack {
             FlushBeforeAck::All => true,
@@ -238,6 +246,25 @@ impl Partition {
         self.closed.load(Ordering::Acquire)
     }
 
+    /// Says whether a sync has failed, after which the log rejects writes.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.failed.load(Ordering::Acquire)
+    }
+
+    /// Logs the first append that the disk rejects, and the first that succeeds afterwards.
+    fn log_write_state(&self, appended: &Result<AppendedInfo, AppendError>) {
+        match appended {
+            Err(AppendError::Storage(error)) if !self.writes_fail.swap(true, Ordering::Relaxed) => {
+                tracing::error!(topic = %self.topic, partition = self.id.index, error = chain(error),
+                    "cannot write; producers get KAFKA_STORAGE_ERROR until the cause is fixed");
+            }
+            Ok(_) if self.writes_fail.swap(false, Ordering::Relaxed) => {
+                tracing::info!(topic = %self.topic, partition = self.id.index, "writes succeed again");
+            }
+            _ => {}
+        }
+    }
+
     /// Takes the log out of a partition that nobody else uses.
     pub(super) fn into_log(self) -> PartitionLog {
         self.log.into_inner()
@@ -253,6 +280,7 @@ impl Partition {
     fn fail(&self, error: &SyncError) {
         tracing::error!(topic = %self.topic, partition = self.id.index, %error,
             "sync failed: the log refuses writes until the broker is restarted");
+        self.failed.store(true, Ordering::Release);
         self.waiters.lock().close(Closed::SyncFailed);
     }
 }

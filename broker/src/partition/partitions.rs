@@ -1,6 +1,6 @@
 //! All partitions of this broker, by identity: opened at start, created and removed as metadata changes.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,8 +9,7 @@ use parking_lot::{Mutex, RwLock};
 use tidemill_environment::{Clock, Now};
 use tidemill_log::{
     LogConfig, OpenError, OpenOptions, PartitionLog, PartitionMetadata, PartitionMetadataError,
-    RecoveryReport, Storage, StorageError, deleted_directory_name, is_deleted_directory_name,
-    parse_partition_directory_name, partition_directory_name,
+    RecoveryReport, Storage, StorageError, deleted_directory_name, partition_directory_name,
 };
 
 use tidemill_protocol::Uuid;
@@ -19,12 +18,8 @@ use super::at_once;
 use super::partition::{Partition, PartitionId, PartitionOptions};
 use super::waiters::Closed;
 use crate::catalog::image::{MetadataImage, TopicImage};
-use crate::catalog::metadata_log;
 use crate::config::broker_config::FlushBeforeAck;
 use crate::error_chain::chain;
-
-/// A directory with this ending was found without metadata; a person decides what becomes of it.
-const STRAY_SUFFIX: &str = "-stray";
 
 /// Derives the log configuration of a topic from its overrides and the broker's defaults.
 pub(crate) type LogConfigOf = Box<dyn Fn(&TopicImage, &MetadataImage) -> LogConfig + Send + Sync>;
@@ -32,8 +27,7 @@ pub(crate) type LogConfigOf = Box<dyn Fn(&TopicImage, &MetadataImage) -> LogConf
 /// Every partition that this broker leads.
 pub(crate) struct Partitions {
     by_id: RwLock<HashMap<PartitionId, Arc<Partition>>>,
-    /// Partitions that could not be opened since the start; topic ids are never used again.
-    unopened: RwLock<HashSet<PartitionId>>,
+    node_id: i32,
     storage: Arc<dyn Storage>,
     data_dir: PathBuf,
     clock: Arc<dyn Clock>,
@@ -43,6 +37,7 @@ pub(crate) struct Partitions {
 
 /// What [`Partitions::new`] is told.
 pub(crate) struct PartitionsOptions {
+    pub(crate) node_id: i32,
     pub(crate) storage: Arc<dyn Storage>,
     pub(crate) data_dir: PathBuf,
     pub(crate) clock: Arc<dyn Clock>,
@@ -70,33 +65,41 @@ pub(crate) enum OpenPartitionReason {
     Metadata(#[from] PartitionMetadataError),
     #[error(transparent)]
     Storage(#[from] StorageError),
+    #[error(
+        "the directory belongs to topic id {found}, not {expected}; move it away and restore this topic's directory"
+    )]
+    OtherTopic { found: Uuid, expected: Uuid },
+    #[error("the directory belongs to topic {0}, because the file system ignores case; choose another name")]
+    SameDirectory(Arc<str>),
+}
+
+/// Whether a partition is new or must exist.
+#[derive(Debug, Clone, Copy)]
+enum Opening {
+    New,
+    Existing { clean: bool },
+}
+
+/// The partitions of `new` that `old` does not have.
+fn added<'a>(old: &MetadataImage, new: &'a MetadataImage) -> Vec<(&'a TopicImage, i32)> {
+    let indexes = |topic: &'a Arc<TopicImage>| {
+        let known = old.topic_by_id(topic.id).map_or(0, |before| before.partition_count());
+        (known..topic.partition_count()).map(move |index| (topic.as_ref(), index))
+    };
+    new.topics().flat_map(indexes).collect()
 }
 
 impl Partitions {
     /// Makes an empty set over a data directory.
     pub(crate) fn new(options: PartitionsOptions) -> Self {
-        let PartitionsOptions { storage, data_dir, clock, flush_before_ack, log_config_of } = options;
-        Self {
-            by_id: RwLock::default(),
-            unopened: RwLock::default(),
-            storage,
-            data_dir,
-            clock,
-            flush_before_ack,
-            log_config_of,
-        }
+        let PartitionsOptions { node_id, storage, data_dir, clock, flush_before_ack, log_config_of } =
+            options;
+        Self { by_id: RwLock::default(), node_id, storage, data_dir, clock, flush_before_ack, log_config_of }
     }
 
     /// Finds a partition.
     pub(crate) fn get(&self, id: PartitionId) -> Option<Arc<Partition>> {
         self.by_id.read().get(&id).cloned()
-    }
-
-    /// Says whether a partition was to be opened while the broker ran and could not be.
-    ///
-    /// One that is just being deleted is not among them: whoever still holds the metadata from before sees it served.
-    pub(crate) fn is_unopened(&self, id: PartitionId) -> bool {
-        self.unopened.read().contains(&id)
     }
 
     /// The disk under all of them.
@@ -111,55 +114,62 @@ impl Partitions {
 
     /// Opens every partition of `image`, several at a time; `clean` skips the scan for torn tails.
     pub(crate) fn open_all(&self, image: &MetadataImage, clean: bool) -> Result<(), OpenPartitionError> {
-        self.put_strays_aside(image);
-        let wanted: Vec<(&TopicImage, i32)> = image
-            .topics()
-            .flat_map(|topic| (0..topic.partition_count()).map(move |index| (topic.as_ref(), index)))
-            .collect();
-        let failed = Mutex::new(None);
-        at_once::for_each(wanted, |(topic, index)| {
-            let go_on = failed.lock().is_none();
-            if go_on && let Err(error) = self.open(image, topic, index, clean) {
-                failed.lock().get_or_insert(error);
-            }
-        });
-        failed.into_inner().map_or(Ok(()), Err)
+        self.open_each(image, added(&MetadataImage::default(), image), Opening::Existing { clean })
     }
 
-    /// Brings the set from `old` to `new`: creates, reconfigures and removes.
-    pub(crate) fn follow(&self, old: &MetadataImage, new: &MetadataImage) {
-        let gone = old.topics().filter(|topic| new.topic_by_id(topic.id).is_none());
-        let gone = gone.flat_map(|topic| (0..topic.partition_count()).map(move |index| (topic, index)));
+    /// Creates the partitions that `new` adds to `old`: all of them, or none.
+    pub(crate) fn create_added(
+        &self,
+        old: &MetadataImage,
+        new: &MetadataImage,
+    ) -> Result<(), OpenPartitionError> {
+        self.open_each(new, added(old, new), Opening::New).inspect_err(|_| self.discard_added(old, new))
+    }
+
+    /// Deletes the partitions that `new` has and `old` does not.
+    pub(crate) fn discard_added(&self, old: &MetadataImage, new: &MetadataImage) {
         // All are renamed before the first is deleted: a crash meanwhile leaves little that nothing explains.
         let deleted = Mutex::new(Vec::new());
-        at_once::for_each(gone.collect(), |(topic, index)| deleted.lock().extend(self.detach(topic, index)));
+        at_once::for_each(added(old, new), |(topic, index)| deleted.lock().extend(self.detach(topic, index)));
         at_once::for_each(deleted.into_inner(), |path| {
             if let Err(error) = PartitionLog::delete_directory(&*self.storage, &path) {
                 tracing::error!(error = chain(&error), "cannot delete a partition's directory");
             }
         });
-        let mut wanted = Vec::new();
-        let cluster_changed = old.cluster_overrides() != new.cluster_overrides();
+    }
+
+    /// Deletes the partitions that `new` no longer has, and applies its configuration to the others.
+    pub(crate) fn follow(&self, old: &MetadataImage, new: &MetadataImage) {
+        self.discard_added(new, old);
+        let defaults_changed = old.cluster_overrides() != new.cluster_overrides()
+            || old.broker_overrides(self.node_id) != new.broker_overrides(self.node_id);
         for topic in new.topics() {
             let before = old.topic_by_id(topic.id);
-            if before.is_some_and(|before| Arc::ptr_eq(before, topic)) && !cluster_changed {
+            if before.is_none_or(|before| Arc::ptr_eq(before, topic) && !defaults_changed) {
                 continue;
             }
-            for index in 0..topic.partition_count() {
-                let id = PartitionId { topic_id: topic.id, index };
-                if let Some(partition) = self.get(id) {
-                    partition.with_log_mut(|log| log.set_config((self.log_config_of)(topic, new)));
-                } else {
-                    wanted.push((topic, id));
-                }
+            let config = (self.log_config_of)(topic, new);
+            let partition = |index| self.get(PartitionId { topic_id: topic.id, index });
+            for partition in (0..topic.partition_count()).filter_map(partition) {
+                partition.with_log_mut(|log| log.set_config(config.clone()));
             }
         }
-        at_once::for_each(wanted, |(topic, id)| {
-            if let Err(error) = self.open(new, topic, id.index, true) {
-                tracing::error!(error = chain(&error), "partition stays offline");
-                self.unopened.write().insert(id);
+    }
+
+    fn open_each(
+        &self,
+        image: &MetadataImage,
+        wanted: Vec<(&TopicImage, i32)>,
+        opening: Opening,
+    ) -> Result<(), OpenPartitionError> {
+        let failed = Mutex::new(None);
+        at_once::for_each(wanted, |(topic, index)| {
+            let go_on = failed.lock().is_none();
+            if go_on && let Err(error) = self.open(image, topic, index, opening) {
+                failed.lock().get_or_insert(error);
             }
         });
+        failed.into_inner().map_or(Ok(()), Err)
     }
 
     /// Applies retention and time-based rolls to every log.
@@ -203,7 +213,7 @@ impl Partitions {
         image: &MetadataImage,
         topic: &TopicImage,
         index: i32,
-        clean: bool,
+        opening: Opening,
     ) -> Result<(), OpenPartitionError> {
         let path = self.directory(&topic.name, index);
         let failed = |reason: OpenPartitionReason| OpenPartitionError {
@@ -212,12 +222,16 @@ impl Partitions {
             path: path.clone(),
             source: Box::new(reason),
         };
-        let named = self.remove_foreign(topic.id, &path).map_err(|error| failed(error.into()))?;
-        let config = (self.log_config_of)(topic, image);
+        let named = self.check_owner(image, topic.id, &path, opening).map_err(failed)?;
+        let (config, now) = ((self.log_config_of)(topic, image), self.clock.now());
         let storage = Arc::clone(&self.storage);
-        let (log, report) =
-            PartitionLog::open(storage, &path, config, OpenOptions { clean }, self.clock.now())
-                .map_err(|error| failed(error.into()))?;
+        let opened = match opening {
+            Opening::New => PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now),
+            Opening::Existing { clean } => {
+                PartitionLog::open_existing(storage, &path, config, OpenOptions { clean }, now)
+            }
+        };
+        let (log, report) = opened.map_err(|error| failed(error.into()))?;
         if !named {
             let metadata = PartitionMetadata { topic_id: topic.id };
             metadata.write(&*self.storage, &path).map_err(|error| failed(error.into()))?;
@@ -234,16 +248,28 @@ impl Partitions {
         Ok(())
     }
 
-    /// Removes a directory that holds a deleted topic of the same name; says whether one of `topic_id` is left.
-    fn remove_foreign(&self, topic_id: Uuid, path: &Path) -> Result<bool, PartitionMetadataError> {
-        match PartitionMetadata::read(&*self.storage, path)? {
-            Some(found) if found.topic_id == topic_id => Ok(true),
-            Some(found) => {
-                tracing::warn!(path = %path.display(), topic_id = %found.topic_id, "removing what is left of a deleted topic");
+    /// Says whether the directory is marked with `topic_id`. A new partition replaces the remains of a deleted topic.
+    fn check_owner(
+        &self,
+        image: &MetadataImage,
+        topic_id: Uuid,
+        path: &Path,
+        opening: Opening,
+    ) -> Result<bool, OpenPartitionReason> {
+        let Some(found) = PartitionMetadata::read(&*self.storage, path)?.map(|found| found.topic_id) else {
+            return Ok(false);
+        };
+        match (opening, image.topic_by_id(found)) {
+            _ if found == topic_id => Ok(true),
+            (Opening::Existing { .. }, _) => {
+                Err(OpenPartitionReason::OtherTopic { found, expected: topic_id })
+            }
+            (Opening::New, Some(owner)) => Err(OpenPartitionReason::SameDirectory(Arc::clone(&owner.name))),
+            (Opening::New, None) => {
+                tracing::warn!(path = %path.display(), topic_id = %found, "removing what is left of a deleted topic");
                 PartitionLog::delete_directory(&*self.storage, path)?;
                 Ok(false)
             }
-            None => Ok(false),
         }
     }
 
@@ -269,41 +295,6 @@ impl Partitions {
 
     fn directory(&self, topic: &str, index: i32) -> PathBuf {
         self.data_dir.join(partition_directory_name(topic, index))
-    }
-
-    /// Removes what a crash left of deleted partitions and puts aside what no metadata explains.
-    fn put_strays_aside(&self, image: &MetadataImage) {
-        let expected: HashSet<String> = image
-            .topics()
-            .flat_map(|topic| {
-                (0..topic.partition_count()).map(move |index| partition_directory_name(&topic.name, index))
-            })
-            .collect();
-        let entries = match self.storage.list(&self.data_dir) {
-            Ok(entries) => entries,
-            Err(error) => return tracing::warn!(%error, "cannot look for left-over directories"),
-        };
-        for entry in entries.into_iter().filter(|entry| entry.is_directory) {
-            if let Err(error) = self.put_aside(&entry.name, &expected) {
-                tracing::warn!(directory = entry.name, %error, "cannot put a left-over directory aside");
-            }
-        }
-    }
-
-    fn put_aside(&self, name: &str, expected: &HashSet<String>) -> Result<(), StorageError> {
-        let path = self.data_dir.join(name);
-        if is_deleted_directory_name(name) {
-            return PartitionLog::delete_directory(&*self.storage, &path);
-        }
-        let is_partition = parse_partition_directory_name(name).is_some();
-        if name == metadata_log::DIRECTORY || expected.contains(name) || !is_partition {
-            return Ok(());
-        }
-        tracing::warn!(
-            directory = name,
-            "directory belongs to no topic; it is kept with the ending {STRAY_SUFFIX}"
-        );
-        self.storage.rename(&path, &self.data_dir.join(format!("{name}{STRAY_SUFFIX}")))
     }
 }
 

@@ -30,7 +30,7 @@ fn value(described: &DescribeConfigsResult, key: &str) -> (Option<String>, i8) {
     (config.value.clone(), config.config_source)
 }
 
-fn alter(
+pub(crate) fn alter(
     wire: &mut Wire,
     (resource_type, name): (i8, &str),
     (key, operation, value): (&str, i8, Option<&str>),
@@ -128,4 +128,30 @@ fn an_address_gets_no_more_connections_than_its_limit_which_may_be_altered() {
     assert_eq!(altered.responses[0].error_code, 0, "{altered:?}");
     broker.connect().create_topic("payments", 1, &[]);
     drop(second);
+}
+
+#[test]
+fn a_broker_default_reaches_existing_partitions_at_either_level() {
+    for level in ["1", ""] {
+        let broker = TestBroker::start();
+        let mut wire = broker.connect();
+        wire.create_topic("orders", 1, &[]);
+        let produce = |wire: &mut Wire| wire.produce("orders", batch(&[&"x".repeat(500)]), -1).error_code;
+        assert_eq!(alter(&mut wire, (BROKER, level), ("message.max.bytes", SET, Some("200"))).error_code, 0);
+        assert_eq!(produce(&mut wire), ErrorCode::MessageTooLarge.code());
+        assert_eq!(alter(&mut wire, (BROKER, level), ("message.max.bytes", DELETE, None)).error_code, 0);
+        assert_eq!(produce(&mut wire), 0);
+    }
+}
+
+#[test]
+fn an_empty_list_of_keys_describes_all_keys() {
+    let broker = TestBroker::start();
+    let mut wire = broker.connect();
+    wire.create_topic("orders", 1, &[]);
+    let configuration_keys = Some(Vec::new());
+    let resource =
+        DescribeConfigsResource { resource_type: TOPIC, resource_name: "orders".into(), configuration_keys };
+    let described = wire.newest(&DescribeConfigsRequest { resources: vec![resource], ..Default::default() });
+    assert_eq!(described.results[0].configs.len(), describe(&mut wire, TOPIC, "orders").configs.len());
 }

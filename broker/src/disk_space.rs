@@ -1,0 +1,85 @@
+//! Watches the free space of the data directory, and keeps a reserve for a full disk.
+//!
+//! Starting the broker and deleting a topic both write a little. The file `.reserve` holds space for them: it is deleted
+//! when the metadata log opens or runs out of space, and allocated again from the space that is left.
+
+use std::fs::{self, OpenOptions};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use tokio::sync::watch;
+
+/// A file system with fewer usable bytes counts as full, in the log and in health checks.
+pub const FULL_DISK_BYTES: i64 = 1 << 20;
+
+const RESERVE_FILE: &str = ".reserve";
+const RESERVE_BYTES: u64 = 4 << 20;
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The size of a file system.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct DiskSpace {
+    pub(crate) total_bytes: i64,
+    /// Free for an unprivileged user; 0 if no inode is left.
+    pub(crate) usable_bytes: i64,
+}
+
+impl DiskSpace {
+    /// Measures the file system of `path`; `None` if it does not report a size.
+    pub(crate) fn of(path: &Path) -> Option<Self> {
+        let stat = statvfs(path).ok().filter(|stat| stat.f_blocks > 0)?;
+        let bytes = |blocks: u64| i64::try_from(blocks.saturating_mul(stat.f_frsize)).unwrap_or(i64::MAX);
+        let is_out_of_inodes = stat.f_files > 0 && stat.f_favail == 0;
+        let usable_bytes = if is_out_of_inodes { 0 } else { bytes(stat.f_bavail) };
+        Some(Self { total_bytes: bytes(stat.f_blocks), usable_bytes })
+    }
+}
+
+/// Says whether the file system of `path` is full.
+pub(crate) fn is_full(path: &Path) -> bool {
+    DiskSpace::of(path).is_some_and(|space| space.usable_bytes < FULL_DISK_BYTES)
+}
+
+/// Frees the reserve of a data directory, if it has one.
+pub(crate) fn release_reserve(data_dir: &Path) {
+    drop(fs::remove_file(data_dir.join(RESERVE_FILE)));
+}
+
+/// Grows the reserve as far as the free space allows.
+fn allocate_reserve(data_dir: &Path) -> io::Result<()> {
+    let file =
+        OpenOptions::new().create(true).truncate(false).write(true).open(data_dir.join(RESERVE_FILE))?;
+    let size = file.metadata()?.len();
+    let usable = DiskSpace::of(data_dir).map_or(0, |space| space.usable_bytes.unsigned_abs());
+    match RESERVE_BYTES.saturating_sub(size).min(usable) {
+        0 => Ok(()),
+        missing => Ok(fallocate(&file, FallocateFlags::empty(), size, missing)?),
+    }
+}
+
+/// Maintains the reserve and logs each time the disk fills up or has space again, until `stopping` turns true.
+pub(crate) async fn watch(data_dir: PathBuf, mut stopping: watch::Receiver<bool>) {
+    let mut was_full = false;
+    while !*stopping.borrow() {
+        let is_full = tokio::task::block_in_place(|| {
+            if let Err(error) = allocate_reserve(&data_dir) {
+                tracing::debug!(%error, "cannot allocate the disk reserve");
+            }
+            is_full(&data_dir)
+        });
+        let path = data_dir.display();
+        match (was_full, is_full) {
+            (false, true) => tracing::error!(%path,
+                "the disk is full and writes will fail; free some space, delete topics or lower their retention"),
+            (true, false) => tracing::info!(%path, "the disk has free space again"),
+            _ => {}
+        }
+        was_full = is_full;
+        tokio::select! {
+            () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            _ = stopping.changed() => {}
+        }
+    }
+}
