@@ -84,7 +84,22 @@ impl Reading {
             }
             self.advance(batch.topic_partition(), batch.next_offset());
         }
+        if printed == 0 {
+            self.skip_invisible_offsets();
+        }
         Ok(printed)
+    }
+
+    /// Catches up with the consumer, which steps over transaction markers and aborted records without returning them.
+    fn skip_invisible_offsets(&mut self) {
+        for partition in self.consumer.assignment() {
+            // The call fails if a rebalance has just revoked the partition.
+            if let Ok(position) = self.consumer.position(&partition)
+                && self.positions.get(&partition).is_some_and(|printed| *printed < position)
+            {
+                self.advance(&partition, position);
+            }
+        }
     }
 
     fn advance(&mut self, partition: &TopicPartition, next_offset: i64) {

@@ -1,6 +1,7 @@
 //! `tidemill produce` and `tidemill consume` against a running broker.
 
 use serde_json::{Value, json};
+use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
 
 use super::process::Broker;
 
@@ -153,4 +154,24 @@ fn produce_accepts_windows_line_endings() {
     broker.run_with_input(&["produce", "lines"], b"a\r\nb\rc\r\n").succeeded();
     let rows = broker.rows(&["consume", "lines", "--from-beginning", "--count", "2"]);
     assert_eq!([&rows[0]["value"], &rows[1]["value"]], ["a", "b\rc"]);
+}
+
+#[test]
+fn consume_ends_when_the_topic_ends_with_transaction_markers() {
+    let broker = Broker::start();
+    broker.run(&["topic", "create", "t"]).succeeded();
+    let config =
+        ProducerConfig { transactional_id: Some("t".into()), ..ProducerConfig::new(broker.address()) };
+    let producer = Producer::connect(config).unwrap().blocking();
+    producer.init_transactions().unwrap();
+    producer.begin_transaction().unwrap();
+    drop(producer.send(ProducerRecord::new("t").value("a")).unwrap());
+    producer.commit_transaction().unwrap();
+    // The next transaction cannot end before the first one's marker is in the log.
+    producer.begin_transaction().unwrap();
+    drop(producer.send(ProducerRecord::new("other").value("b")).unwrap());
+    producer.commit_transaction().unwrap();
+    for arguments in [&["consume", "t"][..], &["consume", "t", "--group", "g"]] {
+        assert_eq!(values(&broker.rows(arguments)), ["a"]);
+    }
 }
