@@ -33,7 +33,7 @@ pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 /// Our own checkpoint of a partition.
 pub(crate) const CHECKPOINT: &str = "tidemill-checkpoint";
 /// An empty file that an operator creates to open a log despite missing segments.
-pub(crate) const ACCEPT_DATA_LOSS: &str = "accept-data-loss";
+pub const ACCEPT_DATA_LOSS: &str = "accept-data-loss";
 
 const DELETE_SUFFIX: &str = "-delete";
 

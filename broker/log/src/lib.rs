@@ -39,7 +39,7 @@ pub use compaction::{
 };
 pub use config::{CleanupPolicy, LogConfig, TopicCompression};
 pub use file_names::{
-    deleted_directory_name, is_deleted_directory_name, parse_partition_directory_name,
+    ACCEPT_DATA_LOSS, deleted_directory_name, is_deleted_directory_name, parse_partition_directory_name,
     partition_directory_name,
 };
 pub use leader_epochs::EpochOffset;

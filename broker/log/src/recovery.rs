@@ -16,7 +16,7 @@ mod damage;
 
 use crate::batch_scan::{BatchScan, ScanError};
 use crate::entry_file::Entry;
-use crate::file_names::{OFFSET_INDEX, TIME_INDEX, TRANSACTION_INDEX, offset_file_name};
+use crate::file_names::{LOG, OFFSET_INDEX, TIME_INDEX, TRANSACTION_INDEX, offset_file_name};
 use crate::offset_index::OffsetEntry;
 use crate::segment::{FileSizes, Segment};
 use crate::storage::{Storage, StorageError};
@@ -73,8 +73,9 @@ pub enum RecoveryError {
     },
     /// A log that was closed does not end where it did then.
     #[error(
-        "{} ends at offset {end_offset}, but the log was closed at offset {recovery_point}; {RECOVERY_ADVICE}",
-        path.display()
+        "{} ends at offset {end_offset}, but the log was closed at offset {recovery_point}, so it is truncated or {} is missing; \
+         {RECOVERY_ADVICE}",
+        path.display(), offset_file_name(*end_offset, LOG)
     )]
     WrongEnd {
         /// The last segment file.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use tidemill_environment::Now;
 use tidemill_log::{
-    AppendError, AppendOptions, AppendOrigin, LogConfig, MaintenanceError, OpenError, OpenOptions,
-    PartitionLog, ReadError, Storage, StorageError, SyncError,
+    ACCEPT_DATA_LOSS, AppendError, AppendOptions, AppendOrigin, LogConfig, MaintenanceError, OpenError,
+    OpenOptions, PartitionLog, ReadError, Storage, StorageError, SyncError,
 };
 use tidemill_protocol::records::{BatchBuilder, BatchError, BatchOptions, RecordBatch};
 
@@ -25,6 +25,12 @@ pub(crate) enum MetadataLogError {
     /// The log cannot be opened.
     #[error("cannot open the metadata log")]
     Open(#[source] OpenError),
+    /// The log has lost records. Later changes depend on them, so the loss cannot be accepted.
+    #[error(
+        "the metadata log must be complete, and {ACCEPT_DATA_LOSS} does not apply to it; restore {DIRECTORY} from a \
+         backup, or move it and all partition directories away to start without topics"
+    )]
+    Incomplete,
     /// The log cannot be read back.
     #[error("cannot read the metadata log at offset {offset}")]
     Read { offset: i64, source: ReadError },
@@ -66,12 +72,18 @@ impl MetadataLog {
         clean: bool,
         now: Now,
     ) -> Result<(Self, MetadataImage), MetadataLogError> {
+        if data_dir.join(DIRECTORY).join(ACCEPT_DATA_LOSS).exists() {
+            return Err(MetadataLogError::Incomplete);
+        }
         // Recovery writes a little, also on a full disk.
         release_reserve(data_dir);
         let options = OpenOptions { clean };
         let (log, _) =
             PartitionLog::open(storage, &data_dir.join(DIRECTORY), LogConfig::default(), options, now)
                 .map_err(MetadataLogError::Open)?;
+        if log.start_offset() > 0 {
+            return Err(MetadataLogError::Incomplete);
+        }
         let mut image = MetadataImage::default();
         while image.end_offset() < log.end_offset() {
             image = fold_from(&log, image)?;

@@ -108,3 +108,12 @@ fn a_topic_whose_directory_cannot_be_created_does_not_exist() {
     broker.restart();
     assert_eq!(broker.connect().produce("orders", batch(&["a"]), -1).error_code, 0);
 }
+
+#[test]
+fn a_loss_of_metadata_cannot_be_accepted() {
+    let broker = stopped_with_records();
+    let directory = broker.dir.path().join("__cluster_metadata-0");
+    fs::remove_file(directory.join("00000000000000000000.log")).unwrap();
+    fs::write(directory.join("accept-data-loss"), "").unwrap();
+    assert_start_fails(&broker, &["must be complete", "restore __cluster_metadata-0"]);
+}

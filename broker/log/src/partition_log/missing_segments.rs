@@ -42,6 +42,10 @@ impl PartitionLog {
     /// Reports every range of offsets that the segments should hold and do not.
     pub(super) fn check_for_missing_segments(&mut self, accepts_loss: bool) -> Result<(), StorageError> {
         let checkpoint = self.checkpoint.written();
+        if accepts_loss {
+            tracing::warn!(directory = %self.directory.display(),
+                "opening with {ACCEPT_DATA_LOSS}; offsets from {} on may be assigned again", checkpoint.recovery_point);
+        }
         if let Some(first) = self.segments.first()
             && first.base_offset() > checkpoint.log_start_offset
         {
@@ -93,7 +97,8 @@ impl PartitionLog {
 
     fn report_missing(&self, offsets: Range<i64>, is_tolerated: bool) -> Result<(), StorageError> {
         let path = self.directory.join(offset_file_name(offsets.start, LOG));
-        let problem = format!("the records at offsets {} to {} are missing", offsets.start, offsets.end - 1);
+        let problem =
+            format!("at least the records at offsets {} to {} are missing", offsets.start, offsets.end - 1);
         if !is_tolerated {
             return Err(missing(&path, &problem));
         }

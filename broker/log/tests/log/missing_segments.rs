@@ -47,9 +47,7 @@ fn a_missing_segment_fails_the_open_until_it_is_restored() {
         fs::rename(&path, &backup).unwrap();
         for _ in 0..2 {
             let error = open(&folder, clean).unwrap_err();
-            // A clean log that ends early names its last remaining segment.
-            let named = if (missing, clean) == (2, true) { 1 } else { missing };
-            assert!(error.contains(&segment(named)) && error.contains("accept-data-loss"), "{error}");
+            assert!(error.contains(&segment(missing)) && error.contains("accept-data-loss"), "{error}");
         }
         fs::rename(&backup, &path).unwrap();
         assert_eq!(offsets(&open(&folder, false).unwrap()), [0, 1, 2]);
