@@ -84,12 +84,15 @@ test: setup-test ## Lint, unit, property and integration tests, and clients in o
 	@scripts/test $(TIDEMILL)
 
 .PHONY: lint
-lint: setup-test ## Formatting, clippy, rustdoc, shellcheck, ruff, mypy, house rules, licences
+lint: setup-test ## Formatting, shellcheck, ruff, mypy, clippy and the house rules
 	@cargo fmt --all --check
 	@scripts/lint-scripts
 	@cargo clippy --workspace --all-targets --quiet -- -D warnings
+	@cargo test -p tidemill-tidy --quiet --test tidy
+
+.PHONY: lint-release
+lint-release: setup-test ## Rustdoc warnings, and the licences and sources of dependencies
 	@RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --quiet
-	@cargo test -p tidemill-tidy --quiet
 	@# The crates of all platforms, of which a build fetches its own only.
 	@cargo fetch --locked --quiet
 	@cargo deny --offline --log-level error check bans licenses sources
