@@ -69,7 +69,7 @@ dist: release ## Writes a tarball of the optimised binary to DIST (default dist/
 
 .PHONY: package
 package: setup-build ## Packages every published crate and checks that each package compiles
-	@cargo package --workspace --locked \
+	@CARGO_PROFILE_DEV_DEBUG=false cargo package --workspace --locked \
 	  --exclude tidemill-benches --exclude tidemill-history --exclude tidemill-protocol-generator --exclude tidemill-tidy
 
 # Selecting `tidemill` as well keeps the dependency features of the whole workspace, so nothing is compiled twice.
