@@ -122,8 +122,9 @@ conformance-cases: setup-build ## Expectations of other projects' tests, read fr
 	@$(KSQL_CASES) --suite rqtt --jobs 2 --at-least 178
 
 .PHONY: test-kafka
-test-kafka: setup-build ## The tests of client and Streams against Apache Kafka, fetched from Maven Central
-	@scripts/setup kafka jdk
+test-kafka: build ## Client and Streams tests against Apache Kafka; Streams, SQL and Connect on three nodes under faults
+	@# The conformance group installs Python with venv.
+	@scripts/setup kafka jdk conformance
 	@broker/client/kafka/run.sh
 	@scripts/kafka libs >/dev/null
 	@TIDEMILL_TEST_KAFKA=$(CURDIR)/scripts/kafka cargo test --workspace --test streams -- --test-threads=2 \
@@ -132,6 +133,8 @@ test-kafka: setup-build ## The tests of client and Streams against Apache Kafka,
 	  javac -d $$classes -cp "$$libs/*" streams/tests/takeover/Visits.java streams/tests/smoke/Relations.java; \
 	  mvn -q -B dependency:copy -Dartifact=org.apache.kafka:kafka-streams:$(EOS_TEST):jar:test -DoutputDirectory=$$classes; \
 	  TIDEMILL_KAFKA_CLASSPATH="$$classes:$$libs/*:$$classes/*" cargo test --workspace --test takeover --test smoke
+	@cargo build --workspace --example word_count
+	@tests/kafka-cluster/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count
 
 .PHONY: faults
 faults: build setup-test ## Kills, power loss, torn writes, transactions and connectors under faults (ROUNDS=, SEEDS=)

@@ -1,0 +1,98 @@
+"""The scenarios on three nodes: first start, the faults in sequence, and the final results."""
+
+import time
+from functools import partial
+
+import connect_status
+from checks import require
+from cluster import NODE_IDS, Cluster
+from deployment import Deployment
+from kafka_admin import partitions_of
+from periodic import Periodic
+from processes import run_command
+from resume_times import ResumeTimer
+from workloads import WORKLOADS
+from workloads.connect import Connect
+from workloads.control import Control
+
+OUTAGE_SECONDS = 180
+# Shorter than the connection setup timeout of 10 s, which a request to the suspended node would wait for.
+HEALTHY_READ_TIMEOUT = 8
+
+
+def kill_node(node, cluster, _environment, start_timer):
+    cluster.kill(node)
+    start_timer().check()
+    cluster.start(node)
+
+
+def suspend_node(node, cluster, environment, start_timer):
+    partition = next(p for p in partitions_of(cluster.bootstrap, "control-input") if p.leader != node)
+    cluster.suspend(node)
+    timer = start_timer()
+    with environment.report.check("a read from a healthy broker does not wait for the suspended broker"):
+        consume = [environment.tidemill, "consume", "control-input", "--from-beginning", "--count", 1, "-o", "jsonl"]
+        target = ["--partition", partition.id, "--bootstrap-server", cluster.addresses[partition.leader]]
+        printed = run_command(consume + target, timeout=HEALTHY_READ_TIMEOUT)
+        require(len(printed.splitlines()) == 1, f"expected one record, got {printed!r}")
+    timer.check()
+    cluster.resume(node)
+
+
+def outage(cluster, _environment, start_timer):
+    cluster.kill(*NODE_IDS)
+    timer = start_timer()
+    time.sleep(OUTAGE_SECONDS)
+    cluster.start(*NODE_IDS)
+    timer.check()
+
+
+FAULTS = {
+    **{f"kill-{node}": partial(kill_node, node) for node in NODE_IDS},
+    **{f"stop-{node}": partial(suspend_node, node) for node in NODE_IDS},
+    "outage": outage,
+}
+
+
+def log_coordinators(cluster, report):
+    group, transaction = (
+        partitions_of(cluster.bootstrap, topic)[0].leader for topic in ("__consumer_offsets", "__transaction_state")
+    )
+    report.log(f"injecting the fault; group coordinator: node {group}, transaction coordinator: node {transaction}")
+
+
+def run(environment, workload_names, faults):
+    report = environment.report
+    report.scenario = "first-start"
+    cluster = Cluster(environment.processes)
+    cluster.format()
+    cluster.start(*NODE_IDS)
+    cluster.wait_until_healthy()
+    environment.bootstrap, environment.brokers = cluster.bootstrap, len(NODE_IDS)
+    report.log(f"three nodes listen on {cluster.bootstrap}")
+
+    with Deployment(environment) as deployment:
+        # The control starts last, so that Tidemill meets a cluster without coordinator topics.
+        deployment.start([*(workload for name in workload_names for workload in WORKLOADS[name]), Control])
+        control, connect = deployment.find(Control), deployment.find(Connect)
+        require(control, "the control is not running")
+        monitor = None
+        if connect:
+            monitor = connect_status.StatusMonitor(connect, control.outputs[0], report)
+            deployment.enter_context(Periodic(monitor.sample, connect_status.INTERVAL))
+        deployment.check_progress()
+        cluster.wait_until_healthy()
+
+        for name in faults:
+            report.scenario = name
+            log_coordinators(cluster, report)
+            FAULTS[name](cluster, environment, partial(ResumeTimer, deployment, control.outputs[0]))
+            cluster.wait_until_healthy()
+            deployment.check_progress()
+            if monitor:
+                monitor.check()
+
+        report.scenario = "results"
+        deployment.check_results()
+        if monitor:
+            monitor.check()

@@ -1,0 +1,39 @@
+"""Feeds numbered records to all workloads through an idempotent librdkafka producer."""
+
+from checks import require, require_none
+from confluent_kafka import Producer
+from kafka_admin import PARTITIONS, client_config
+
+INTERVAL = 0.1
+
+
+def input_partition(sequence):
+    return sequence % PARTITIONS
+
+
+class Feeder:
+    def __init__(self, bootstrap):
+        self.next_sequence = 0
+        self._errors = []
+        # Without a delivery timeout, records stay queued during an outage.
+        settings = {"enable.idempotence": True, "message.timeout.ms": 0, "request.timeout.ms": 3000}
+        self._producer = Producer({**client_config(bootstrap), **settings})
+
+    def send(self, topic, sequence, value, key=None):
+        self._producer.produce(topic, value, key, input_partition(sequence), on_delivery=self._on_delivery)
+
+    def _on_delivery(self, error, _message):
+        if error:
+            self._errors.append(error)
+
+    def feed(self, workloads):
+        # Incremented first, so that a record numbered `next_sequence` is always still to be produced.
+        sequence = self.next_sequence
+        self.next_sequence += 1
+        for workload in workloads:
+            workload.feed(sequence)
+        self._producer.poll(0)
+
+    def flush(self):
+        require(self._producer.flush(60) == 0, "the feeder has unacknowledged records")
+        require_none(self._errors, "records of the feeder were rejected")
