@@ -102,7 +102,7 @@ interop: build setup-test ## Clients of other languages against the broker and t
 	@interop/run $(TIDEMILL)
 
 .PHONY: conformance
-conformance: build ## Other projects' test suites against the broker: librdkafka, kafka-python, Java; writes docs/conformance.md
+conformance: build ## Other projects' test suites against the broker: librdkafka, kafka-python, Java, sarama, kafka-go; writes docs/conformance.md
 	@scripts/setup build conformance jdk
 	@conformance/run $(TIDEMILL)
 

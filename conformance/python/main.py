@@ -7,6 +7,7 @@ import sys
 import time
 from pathlib import Path
 
+import go_suites
 import java_suite
 import kafka_python
 import librdkafka
@@ -23,6 +24,7 @@ SUITES = {
     librdkafka.RF1_SUITE: librdkafka.Runner,
     kafka_python.SUITE: kafka_python.Runner,
     java_suite.SUITE: java_suite.Runner,
+    **dict.fromkeys(go_suites.SUITES, go_suites.Runner),
 }
 
 

@@ -16,11 +16,21 @@ Those inside the source package of kafka-python 3.0.12, all against one broker."
     "java": """Apache Kafka's Java clients and tools
 Classes of Kafka 4.3.1 from Maven Central, against one broker; each check asserts what the tool says
 (`conformance/python/java_checks.py`).""",
+    "sarama-1.43": """sarama 1.43
+Tidemill's tests (`conformance/go/sarama`) with IBM/sarama 1.43.3, which sends -1 as a batch's `maxTimestamp`. Most tests run once
+for each `Config.Version` that supports the feature, of 0.11, 1.0, 2.1, 2.4, 2.8 and 3.6. All pass against Apache Kafka 4.3.1.""",
+    "sarama": """sarama 1.62
+The same tests with IBM/sarama 1.62.0, and also with `Config.Version` 4.3.1.""",
+    "kafka-go": """kafka-go
+Tidemill's tests (`conformance/go/kafkago`) with segmentio/kafka-go 0.4.51, then a selection of kafka-go's own (`upstream/`). All
+pass against Apache Kafka 4.3.1. `conformance/go/kafka-go-upstream.toml` gives the reason for each exclusion. Three excluded
+subtests pass against Kafka but not against Tidemill: two expect topic auto-creation to finish after the Metadata response, and one
+meets the failure of `TestTopicDeletedDuringFetch`.""",
 }
 HEAD = """# Conformance
 
-Other people's test suites against `tidemill broker`. This page is written by `make conformance`, which downloads and builds the
-suites (nothing of them is in this repository) and fails on a missing suite, on an unexpected failure or skip, and on an expected
+Kafka clients' test suites against `tidemill broker`. This page is written by `make conformance`, which downloads and builds the
+suites (no third-party code is in this repository) and fails on a missing suite, on an unexpected failure or skip, and on an expected
 one that passes now. The expected non-passes and what they wait for are in `conformance/expected.toml`.
 
 | suite | tests | passed | failed | skipped | time |
