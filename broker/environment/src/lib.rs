@@ -13,6 +13,7 @@ mod number_text;
 mod random;
 mod recovery;
 mod stack;
+mod warning;
 
 pub use access::{Access, Authorizer, Operation, Resource};
 pub use clock::{Clock, ManualClock, Now, SystemClock};
@@ -23,3 +24,4 @@ pub use number_text::NumberText;
 pub use random::{Random, SeededRandom};
 pub use recovery::{Recoverable, Recovery};
 pub use stack::THREAD_STACK_BYTES;
+pub use warning::warn;

@@ -4,20 +4,25 @@ use std::collections::BTreeMap;
 
 use super::tree;
 
-/// The only edges that exist; every package may also depend on `tidemill-environment`.
-const ALLOWED: [(&str, &[&str]); 17] = [
+/// The only edges that exist; every package may also depend on `tidemill-environment` and `tidemill-config`.
+const ALLOWED: [(&str, &[&str]); 19] = [
     ("tidemill-environment", &[]),
+    ("tidemill-config", &[]),
+    ("tidemill-http", &[]),
     ("tidemill-protocol", &[]),
     ("tidemill-protocol-generator", &[]),
     ("tidemill-log", &["tidemill-protocol"]),
     ("tidemill-client", &["tidemill-protocol"]),
-    ("tidemill-broker", &["tidemill-protocol", "tidemill-log"]),
-    ("tidemill-streams", &["tidemill-client"]),
+    ("tidemill-broker", &["tidemill-protocol", "tidemill-log", "tidemill-http"]),
+    ("tidemill-streams", &["tidemill-client", "tidemill-http"]),
     ("tidemill-connect-api", &[]),
     ("tidemill-date-format", &[]),
-    ("tidemill-connect", &["tidemill-connect-api", "tidemill-date-format", "tidemill-client"]),
+    (
+        "tidemill-connect",
+        &["tidemill-connect-api", "tidemill-date-format", "tidemill-client", "tidemill-http"],
+    ),
     ("tidemill-connectors", &["tidemill-connect-api"]),
-    ("tidemill-sql", &["tidemill-date-format", "tidemill-streams", "tidemill-client"]),
+    ("tidemill-sql", &["tidemill-date-format", "tidemill-streams", "tidemill-client", "tidemill-http"]),
     ("tidemill-examples", &["tidemill-streams", "tidemill-client"]),
     (
         "tidemill",
@@ -84,7 +89,8 @@ fn packages_depend_only_on_what_the_design_allows() {
             manifest.sections.get("dependencies").into_iter().flatten().map(|line| dependency_name(line))
         {
             let ours = dependency == "tidemill" || dependency.starts_with("tidemill-");
-            if ours && dependency != "tidemill-environment" && !allowed.contains(&dependency) {
+            let is_shared = ["tidemill-environment", "tidemill-config"].contains(&dependency);
+            if ours && !is_shared && !allowed.contains(&dependency) {
                 findings.push(format!("{} must not depend on {dependency}", manifest.name));
             }
             if ONLY_USER.iter().any(|(name, user)| *name == dependency && *user != manifest.name) {
