@@ -1,6 +1,6 @@
 //! Native Kafka client: producer, consumer, admin.
 //!
-//! It speaks the public Kafka protocol to any broker of version 2.1 or later. The network runs on two threads of
+//! It speaks the public Kafka protocol to any broker of version 2.6 or later. The network runs on two threads of
 //! the process (`network`); every client has an async face that any executor can poll and a blocking face for
 //! plain threads. Logic that can be wrong (retries and sequences of a producer, group membership, fetching) is
 //! written as state machines without I/O, which the tests drive with a clock of their own.
@@ -27,7 +27,8 @@ pub use admin::{
 pub use cluster::{BrokerMetadata, Metadata, PartitionMetadata, SharedConnections, TopicMetadata};
 pub use config::{
     Acks, AdminConfig, AssignorChoice, AutoOffsetReset, ConfigError, ConfigWarning, ConnectionConfig,
-    ConsumerConfig, IsolationLevel, PartitionerChoice, ProducerConfig, Properties, WarningReason,
+    ConsumerConfig, IsolationLevel, PartitionerChoice, ProducerConfig, Properties, WarningReason, keys,
+    load_properties,
 };
 pub use connection::CallError;
 pub use consumer::{

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use tidemill_protocol::messages::describe_cluster::DescribeClusterRequest;
 use tidemill_protocol::messages::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResult};
 
-use super::handle::call_error;
+use super::handle::{call_error, metadata_request};
 use super::{Admin, AdminError, ItemResults};
 use crate::TopicPartition;
-use crate::cluster::BrokerMetadata;
+use crate::cluster::{BrokerMetadata, Metadata};
 use crate::network::within;
 
 /// A cluster.
@@ -52,19 +51,13 @@ impl Admin {
     /// # Errors
     /// [`AdminError`] if the call failed.
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, AdminError> {
-        let request = DescribeClusterRequest { endpoint_type: 1, ..DescribeClusterRequest::default() };
-        let answer = within(self.ask_any("describe cluster", |_| request.clone())).await?;
-        AdminError::check("describe cluster", answer.error_code, answer.error_message)?;
-        let brokers = answer.brokers.into_iter().map(|broker| BrokerMetadata {
-            node_id: broker.broker_id,
-            host: broker.host,
-            port: u16::try_from(broker.port).unwrap_or(0),
-            rack: broker.rack,
-        });
+        // Brokers before Kafka 2.8 lack DescribeCluster.
+        let answer = within(self.ask_any("describe cluster", |_| metadata_request(&[]))).await?;
+        let view = Metadata::from_response(answer);
         Ok(ClusterDescription {
-            cluster_id: answer.cluster_id,
-            controller_id: answer.controller_id,
-            brokers: brokers.collect(),
+            cluster_id: view.cluster_id.unwrap_or_default(),
+            controller_id: view.controller_id,
+            brokers: view.brokers.into_values().collect(),
         })
     }
 

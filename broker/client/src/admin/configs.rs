@@ -226,7 +226,13 @@ impl Admin {
             resources: alterations.iter().map(row).collect(),
             validate_only: false,
         };
-        let answer = within(self.ask_any("alter configurations", |_| request.clone())).await?;
+        // A ZooKeeper cluster accepts a change to one broker only at that broker.
+        let mut brokers =
+            alterations.iter().filter(|(resource, _)| resource.resource_type == ResourceType::Broker);
+        let node = brokers.find_map(|(resource, _)| resource.name.parse().ok());
+        let node = node.filter(|_| alterations.len() == 1);
+        let answer =
+            within(self.send_change("alter configurations", node, |_| request.clone(), |_| None)).await?;
         let results = answer.responses.into_iter().map(|altered| {
             let resource_type = ResourceType::from_code(altered.resource_type);
             let resource = ConfigResource { resource_type, name: altered.resource_name };

@@ -5,7 +5,6 @@ use tidemill_protocol::messages::delete_groups::DeleteGroupsRequest;
 use tidemill_protocol::messages::describe_groups::{DescribeGroupsRequest, DescribedGroup};
 use tidemill_protocol::messages::list_groups::ListGroupsRequest;
 
-use super::handle::call_error;
 use super::{Admin, AdminError, ItemResults};
 use crate::TopicPartition;
 use crate::consumer::decode_assignment;
@@ -70,9 +69,14 @@ impl Admin {
         let mut groups = Vec::new();
         for broker in cluster.brokers {
             let subject = format!("groups of broker {}", broker.node_id);
-            self.know_node(broker.node_id).await;
-            let answer = self.cluster.call_node(broker.node_id, |_| ListGroupsRequest::default()).await;
-            let answer = answer.map_err(|error| call_error(&subject, error))?;
+            let answer = self
+                .ask_node(
+                    &subject,
+                    broker.node_id,
+                    |_| ListGroupsRequest::default(),
+                    |answer| answer.error_code,
+                )
+                .await?;
             AdminError::check(&subject, answer.error_code, None)?;
             groups.extend(answer.groups.into_iter().map(|group| GroupListing {
                 group_id: group.group_id,

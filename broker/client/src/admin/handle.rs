@@ -1,8 +1,9 @@
 //! The administrative client and the ways its calls take.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use tidemill_protocol::messages::find_coordinator::FindCoordinatorResponse;
 use tidemill_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use tidemill_protocol::{ErrorCode, Request};
@@ -10,9 +11,12 @@ use tidemill_protocol::{ErrorCode, Request};
 use super::retry::Retry;
 use super::{AdminError, BlockingAdmin};
 use crate::TopicPartition;
-use crate::cluster::{Cluster, CoordinatorOf, Metadata, PartitionMetadata, find_coordinator};
+use crate::cluster::{Cluster, CoordinatorOf, Metadata, PartitionMetadata, TopicMetadata, find_coordinator};
 use crate::config::{AdminConfig, ConfigError};
 use crate::connection::CallError;
+
+/// Time between two checks that a broker has applied a change.
+const PROPAGATION_POLL: Duration = Duration::from_millis(20);
 
 /// What became of each thing a call was about, in the order asked.
 pub type ItemResults<K, T> = Vec<(K, Result<T, AdminError>)>;
@@ -31,7 +35,7 @@ impl Admin {
     /// [`ConfigError`] if the configuration contradicts itself.
     pub fn connect(config: AdminConfig) -> Result<Self, ConfigError> {
         for warning in &config.warnings {
-            tracing::warn!(client_id = %config.connection.client_id, "{warning}");
+            tidemill_environment::warn(warning);
         }
         let cluster = Cluster::start(config.connection.clone(), false)?;
         Ok(Self { cluster, config })
@@ -52,7 +56,7 @@ impl Admin {
         i32::try_from(self.cluster.request_timeout().as_millis()).unwrap_or(i32::MAX)
     }
 
-    /// Asks whichever broker answers, until one does.
+    /// Sends a read-only request to any broker, until one answers.
     pub(super) async fn ask_any<R: Request>(
         &self,
         subject: &str,
@@ -64,6 +68,88 @@ impl Admin {
                 Ok(answer) => return Ok(answer),
                 Err(error) => retry.after(call_error(subject, error)).await?,
             }
+        }
+    }
+
+    /// Asks one broker, and asks again while it is unreachable or its coordinator is loading.
+    pub(super) async fn ask_node<R: Request>(
+        &self,
+        subject: &str,
+        node: i32,
+        build: impl Fn(i16) -> R,
+        code_of: impl Fn(&R::Response) -> i16,
+    ) -> Result<R::Response, AdminError> {
+        let mut retry = self.retry(subject);
+        loop {
+            self.know_node(node).await;
+            let error = match self.cluster.call_node(node, &build).await {
+                Ok(answer) => match ErrorCode::from_code(code_of(&answer)) {
+                    code if is_busy(code) => {
+                        AdminError::Refused { subject: subject.to_owned(), code, message: None }
+                    }
+                    _ => return Ok(answer),
+                },
+                Err(error) => call_error(subject, error),
+            };
+            retry.after(error).await?;
+        }
+    }
+
+    /// Sends a change to `node`, or else to the controller, until the response is not NOT_CONTROLLER.
+    ///
+    /// In a ZooKeeper cluster only the controller accepts changes to topics. A KRaft cluster names a broker that forwards them.
+    pub(super) async fn send_change<R: Request>(
+        &self,
+        subject: &str,
+        node: Option<i32>,
+        build: impl Fn(i16) -> R,
+        first_code: impl Fn(&R::Response) -> Option<i16>,
+    ) -> Result<R::Response, AdminError> {
+        let mut retry = self.retry(subject);
+        loop {
+            let node = match node {
+                Some(node) => node,
+                None => self.ask_any(subject, |_| metadata_request(&[])).await?.controller_id,
+            };
+            self.know_node(node).await;
+            let code = ErrorCode::NotController;
+            let error = match self.cluster.call_node(node, &build).await {
+                Ok(answer) if first_code(&answer) != Some(code.code()) => return Ok(answer),
+                Ok(_) => AdminError::Refused { subject: subject.to_owned(), code, message: None },
+                Err(error) => call_error(subject, error),
+            };
+            retry.after(error).await?;
+        }
+    }
+
+    /// Waits at most `timeout` until every reachable broker reports each of `topics` in a state that `is_applied` accepts.
+    ///
+    /// Brokers learn of a change after the controller has acknowledged it, and the caller's next request may go to any of them.
+    pub(super) async fn await_propagation(
+        &self,
+        topics: &[&str],
+        timeout: Duration,
+        is_applied: impl Fn(&str, Option<&TopicMetadata>) -> bool,
+    ) {
+        if topics.is_empty() {
+            return;
+        }
+        let on_broker = |node: i32| {
+            let is_applied = &is_applied;
+            async move {
+                while let Ok(answer) = self.cluster.call_node(node, |_| metadata_request(topics)).await {
+                    let view = Metadata::from_response(answer);
+                    let found = |name: &str| view.topics.get(name).filter(|topic| topic.error.is_none());
+                    if topics.iter().all(|name| is_applied(name, found(name))) {
+                        return;
+                    }
+                    tokio::time::sleep(PROPAGATION_POLL).await;
+                }
+            }
+        };
+        let on_all = join_all(self.cluster.metadata().brokers.keys().copied().map(on_broker));
+        if tokio::time::timeout(timeout, on_all).await.is_err() {
+            tracing::debug!(?topics, "a change has not reached every broker yet");
         }
     }
 
@@ -131,16 +217,8 @@ impl Admin {
         &self,
         partitions: &[TopicPartition],
     ) -> (BTreeMap<i32, Vec<TopicPartition>>, ItemResults<TopicPartition, ()>) {
-        let topics: BTreeSet<&Arc<str>> = partitions.iter().map(|partition| &partition.topic).collect();
-        let topic = |name: &Arc<str>| MetadataRequestTopic {
-            name: Some(name.to_string()),
-            ..MetadataRequestTopic::default()
-        };
-        let request = MetadataRequest {
-            topics: Some(topics.into_iter().map(topic).collect()),
-            allow_auto_topic_creation: false,
-            ..MetadataRequest::default()
-        };
+        let topics: BTreeSet<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
+        let request = metadata_request(&Vec::from_iter(topics));
         let view = self.cluster.call_any(|_| request.clone()).await.map(Metadata::from_response);
         let mut by_leader: BTreeMap<i32, Vec<TopicPartition>> = BTreeMap::new();
         let mut unknown = Vec::new();
@@ -163,6 +241,19 @@ impl Admin {
             self.know_node(*leader).await;
         }
         (by_leader, unknown)
+    }
+}
+
+/// Builds a request for the brokers and these topics, without creating them.
+pub(super) fn metadata_request(topics: &[&str]) -> MetadataRequest {
+    let named = |name: &&str| MetadataRequestTopic {
+        name: Some((*name).to_owned()),
+        ..MetadataRequestTopic::default()
+    };
+    MetadataRequest {
+        topics: Some(topics.iter().map(named).collect()),
+        allow_auto_topic_creation: false,
+        ..MetadataRequest::default()
     }
 }
 

@@ -2,26 +2,32 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidemill_protocol::messages::create_partitions::{
-    CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic,
+    CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic,
 };
 use tidemill_protocol::messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreatableTopicResult,
-    CreateTopicsRequest,
+    CreateTopicsRequest, CreateTopicsResponse,
 };
 use tidemill_protocol::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
-use tidemill_protocol::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
-use tidemill_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
+use tidemill_protocol::messages::delete_topics::{
+    DeleteTopicState, DeleteTopicsRequest, DeleteTopicsResponse,
+};
+use tidemill_protocol::messages::metadata::MetadataRequest;
 use tidemill_protocol::{ErrorCode, Uuid};
 
-use super::handle::call_error;
+use super::handle::{call_error, metadata_request};
 use super::{Admin, AdminError, ItemResults};
 use crate::TopicPartition;
 use crate::cluster::{Metadata, TopicMetadata};
 use crate::network::within;
+
+/// How long a deletion waits for the brokers. It is short because another client may recreate the topic.
+const DELETION_PROPAGATION: Duration = Duration::from_secs(5);
 
 /// A topic to create.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,7 +99,7 @@ pub struct NewPartitions {
 }
 
 impl Admin {
-    /// Creates topics.
+    /// Creates topics, and waits until every reachable broker knows them.
     ///
     /// # Errors
     /// [`AdminError`] if the call failed; what became of each topic is in its own result.
@@ -118,7 +124,15 @@ impl Admin {
             timeout_ms: self.timeout_ms(),
             validate_only: options.validate_only,
         };
-        let answer = within(self.ask_any("create topics", |_| request.clone())).await?;
+        let first_code = |answer: &CreateTopicsResponse| Some(answer.topics.first()?.error_code);
+        let answer = within(self.send_change("create topics", None, |_| request.clone(), first_code)).await?;
+        if !options.validate_only {
+            let existing = [ErrorCode::None.code(), ErrorCode::TopicAlreadyExists.code()];
+            let topics = answer.topics.iter().filter(|topic| existing.contains(&topic.error_code));
+            let names: Vec<&str> = topics.map(|topic| topic.name.as_str()).collect();
+            let timeout = self.cluster.request_timeout();
+            within(self.await_propagation(&names, timeout, |_, topic| topic.is_some())).await;
+        }
         Ok(answer.topics.into_iter().map(created).collect())
     }
 
@@ -137,7 +151,11 @@ impl Admin {
                 timeout_ms: self.timeout_ms(),
             }
         };
-        let answer = within(self.ask_any("delete topics", build)).await?;
+        let first_code = |answer: &DeleteTopicsResponse| Some(answer.responses.first()?.error_code);
+        let answer = within(self.send_change("delete topics", None, build, first_code)).await?;
+        let deleted = answer.responses.iter().filter(|topic| topic.error_code == 0);
+        let deleted: Vec<&str> = deleted.filter_map(|topic| topic.name.as_deref()).collect();
+        within(self.await_propagation(&deleted, DELETION_PROPAGATION, |_, topic| topic.is_none())).await;
         let results = answer.responses.into_iter().map(|topic| {
             let name = topic.name.unwrap_or_default();
             let result = AdminError::check(&format!("topic {name}"), topic.error_code, topic.error_message);
@@ -171,16 +189,7 @@ impl Admin {
         &self,
         names: &[&str],
     ) -> Result<ItemResults<String, TopicMetadata>, AdminError> {
-        let named = |name: &&str| MetadataRequestTopic {
-            name: Some((*name).to_owned()),
-            ..MetadataRequestTopic::default()
-        };
-        let request = MetadataRequest {
-            topics: Some(names.iter().map(named).collect()),
-            allow_auto_topic_creation: false,
-            ..MetadataRequest::default()
-        };
-        let answer = within(self.ask_any("describe topics", |_| request.clone())).await?;
+        let answer = within(self.ask_any("describe topics", |_| metadata_request(names))).await?;
         let mut view = Metadata::from_response(answer);
         let results = names.iter().map(|name| {
             let subject = format!("topic {name}");
@@ -216,7 +225,16 @@ impl Admin {
             timeout_ms: self.timeout_ms(),
             validate_only: false,
         };
-        let answer = within(self.ask_any("create partitions", |_| request.clone())).await?;
+        let first_code = |answer: &CreatePartitionsResponse| Some(answer.results.first()?.error_code);
+        let answer =
+            within(self.send_change("create partitions", None, |_| request.clone(), first_code)).await?;
+        let grown = answer.results.iter().filter(|topic| topic.error_code == 0);
+        let grown: Vec<&str> = grown.map(|topic| topic.name.as_str()).collect();
+        let has_grown = |name: &str, topic: Option<&TopicMetadata>| {
+            let wanted = topics.iter().find(|(other, _)| *other == name);
+            wanted.zip(topic).is_some_and(|((_, wanted), topic)| topic.partition(wanted.total - 1).is_some())
+        };
+        within(self.await_propagation(&grown, self.cluster.request_timeout(), has_grown)).await;
         let results = answer.results.into_iter().map(|topic| {
             let subject = format!("topic {}", topic.name);
             let result = AdminError::check(&subject, topic.error_code, topic.error_message);

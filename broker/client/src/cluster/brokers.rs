@@ -10,6 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidemill_environment::SeededRandom;
 
+use super::failures;
 use crate::config::ConnectionConfig;
 use crate::connection::{self, Backoff, BrokerAddress, CallError, Channel};
 use crate::network;
@@ -37,6 +38,8 @@ struct SlotKey {
 struct Slot {
     channel: Option<Arc<Channel>>,
     failures: u32,
+    /// The last failed attempt: when it ended, and its error.
+    last_failure: Option<(Duration, CallError)>,
     not_before: Duration,
     last_used: Duration,
     random: SeededRandom,
@@ -64,6 +67,7 @@ impl Brokers {
         lane: Lane,
     ) -> Result<Arc<Channel>, CallError> {
         let slot = self.slot(address, lane);
+        let asked = network::now().monotonic;
         let mut slot = slot.lock().await;
         let now = network::now().monotonic;
         let idle = now.saturating_sub(slot.last_used) > self.config.connections_max_idle;
@@ -72,9 +76,14 @@ impl Brokers {
             slot.last_used = now;
             return Ok(channel);
         }
+        // Callers that queued behind a failed attempt share its error instead of each waiting for another timeout.
+        if let Some((_, error)) = slot.last_failure.as_ref().filter(|(ended, _)| *ended > asked) {
+            return Err(error.clone());
+        }
         slot.channel = None;
         tokio::time::sleep(slot.not_before.saturating_sub(now)).await;
         let opened = connection::open(address, &self.config).await;
+        failures::record(address, &opened);
         let now = network::now().monotonic;
         match opened {
             Ok(channel) => {
@@ -92,6 +101,7 @@ impl Brokers {
                 let failures = slot.failures;
                 slot.not_before = now + self.backoff().delay(failures, &mut slot.random);
                 tracing::debug!(%address, %error, failures, "cannot connect");
+                slot.last_failure = Some((now, error.clone()));
                 Err(error)
             }
         }
@@ -120,6 +130,7 @@ impl Brokers {
             Arc::new(tokio::sync::Mutex::new(Slot {
                 channel: None,
                 failures: 0,
+                last_failure: None,
                 not_before: Duration::ZERO,
                 last_used: Duration::ZERO,
                 random: network::random(),

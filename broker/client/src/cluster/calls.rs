@@ -3,18 +3,26 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tidemill_protocol::Request;
 use tokio::sync::{Notify, watch};
 
 use super::Metadata;
 use super::brokers::{Brokers, Lane};
+use super::failures;
 use super::refresh::{self, Interest};
 use super::shared::Share;
 use crate::config::{ConfigError, ConnectionConfig};
 use crate::connection::{Backoff, BrokerAddress, CallError, Channel};
 use crate::consumer::SharedFetches;
 use crate::network;
+
+/// How long a broker may take to answer before the same read-only request also goes to the next broker.
+const HEDGE_DELAY: Duration = Duration::from_secs(1);
+/// How often a pending request checks that its broker is still in the cluster's metadata.
+const REGISTRATION_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A cluster: its metadata and connections. Clones share both.
 #[derive(Debug, Clone)]
@@ -35,6 +43,8 @@ pub(super) struct Shared {
     pub(super) interest: Mutex<Interest>,
     pub(super) wanted: Arc<Notify>,
     pub(super) last_error: Mutex<Option<String>>,
+    /// Since when metadata requests have gone unanswered.
+    pub(super) unanswered_since: Mutex<Option<Duration>>,
 }
 
 impl Drop for Shared {
@@ -58,6 +68,7 @@ impl Cluster {
             interest: Mutex::new(Interest { may_create, ..Interest::default() }),
             wanted: Arc::new(Notify::new()),
             last_error: Mutex::new(None),
+            unanswered_since: Mutex::new(None),
             config,
         });
         let config = &shared.config;
@@ -89,6 +100,12 @@ impl Cluster {
     /// Returns what went wrong last while refreshing.
     pub(crate) fn last_error(&self) -> Option<String> {
         self.shared.last_error.lock().clone()
+    }
+
+    /// Returns how long metadata requests have gone unanswered by every broker.
+    pub(crate) fn unreachable_for(&self) -> Duration {
+        let since = *self.shared.unanswered_since.lock();
+        since.map_or(Duration::ZERO, |since| network::now().monotonic.saturating_sub(since))
     }
 
     /// Asks for a newer view; returns the number of the request.
@@ -143,7 +160,30 @@ impl Cluster {
 
     /// Returns a connection to broker `node_id`.
     pub(crate) async fn channel(&self, node_id: i32, lane: Lane) -> Result<Arc<Channel>, CallError> {
-        self.shared.channel(node_id, lane).await
+        self.while_registered(node_id, self.shared.channel(node_id, lane)).await
+    }
+
+    /// Awaits `call`, but fails as soon as broker `node_id` disappears from the metadata.
+    ///
+    /// The controller fences a frozen broker long before a request to that broker times out.
+    pub(crate) async fn while_registered<T>(
+        &self,
+        node_id: i32,
+        call: impl Future<Output = Result<T, CallError>>,
+    ) -> Result<T, CallError> {
+        let removed = async {
+            loop {
+                tokio::time::sleep(REGISTRATION_CHECK_INTERVAL).await;
+                if !self.refreshed(self.request_refresh()).await.brokers.contains_key(&node_id) {
+                    return;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            result = call => result,
+            () = removed => Err(CallError::UnknownNode { node_id }),
+        }
     }
 
     /// Returns a connection for a call that may wait, on which no other is made before [`Cluster::give_back`].
@@ -151,7 +191,7 @@ impl Cluster {
         match &self.shared.share {
             Some(share) if lane != Lane::Control => {
                 let address = self.shared.address(node_id).ok_or(CallError::UnknownNode { node_id })?;
-                share.cluster.lend(&address).await
+                self.while_registered(node_id, share.cluster.lend(&address)).await
             }
             _ => self.channel(node_id, lane).await,
         }
@@ -186,10 +226,10 @@ impl Cluster {
         build: impl FnOnce(i16) -> R,
     ) -> Result<R::Response, CallError> {
         let channel = self.channel(node_id, Lane::Control).await?;
-        self.shared.call(&channel, limit, build).await
+        self.while_registered(node_id, self.shared.call(&channel, limit, build)).await
     }
 
-    /// Calls whichever broker answers.
+    /// Sends a read-only request to any broker; several brokers may receive it.
     pub(crate) async fn call_any<R: Request>(
         &self,
         build: impl Fn(i16) -> R,
@@ -238,27 +278,55 @@ impl Shared {
         channel.call(&build(version), version, self.config.request_timeout).await
     }
 
-    /// Tries the known brokers, then the bootstrap servers, each once.
+    /// Tries each candidate once. The next one is asked when the previous one has failed or is slow.
     pub(super) async fn call_any<R: Request>(
         &self,
         build: impl Fn(i16) -> R,
     ) -> Result<R::Response, CallError> {
-        let known: Vec<BrokerAddress> = {
-            let view = self.published.borrow();
-            let of_broker = view.brokers.values();
-            of_broker.map(|broker| BrokerAddress { host: broker.host.clone(), port: broker.port }).collect()
-        };
-        let mut last = CallError::NoBroker { last: "the cluster has no known broker".to_owned() };
-        for address in known.iter().chain(&self.bootstrap) {
-            let answer = match self.brokers(Lane::Control).channel(address, Lane::Control).await {
-                Ok(channel) => self.call(&channel, i16::MAX, &build).await,
-                Err(error) => Err(error),
-            };
-            match answer {
-                Err(error) if error.is_retriable() => last = error,
-                answered => return answered,
+        let candidates = self.candidates();
+        let mut untried = candidates.iter().enumerate();
+        let mut pending = FuturesUnordered::new();
+        let mut last = "the cluster has no known broker".to_owned();
+        loop {
+            if let Some((index, address)) = untried.next() {
+                let build = &build;
+                pending.push(async move { (index, self.call_address(address, build).await) });
+            }
+            match tokio::time::timeout(HEDGE_DELAY, pending.next()).await {
+                Err(_) => {}
+                Ok(None) => return Err(CallError::NoBroker { last }),
+                Ok(Some((_, Err(error)))) if error.is_retriable() => last = error.to_string(),
+                Ok(Some((index, answered))) => {
+                    candidates[..index].iter().for_each(failures::record_slow);
+                    return answered;
+                }
             }
         }
-        Err(CallError::NoBroker { last: last.to_string() })
+    }
+
+    async fn call_address<R: Request>(
+        &self,
+        address: &BrokerAddress,
+        build: impl Fn(i16) -> R,
+    ) -> Result<R::Response, CallError> {
+        let channel = self.brokers(Lane::Control).channel(address, Lane::Control).await?;
+        let answer = self.call(&channel, i16::MAX, build).await;
+        failures::record(address, &answer);
+        answer
+    }
+
+    /// Returns the known brokers and then the bootstrap servers; brokers that failed come last, the oldest failure first.
+    fn candidates(&self) -> Vec<BrokerAddress> {
+        let view = Arc::clone(&self.published.borrow());
+        let known = view.brokers.values();
+        let mut candidates: Vec<BrokerAddress> =
+            known.map(|broker| BrokerAddress { host: broker.host.clone(), port: broker.port }).collect();
+        for address in &self.bootstrap {
+            if !candidates.contains(address) {
+                candidates.push(address.clone());
+            }
+        }
+        candidates.sort_by_cached_key(failures::last);
+        candidates
     }
 }

@@ -95,7 +95,7 @@ impl CoordinatorLink {
             let version = channel.version::<R>(call.limit)?;
             channel.call(&build(version), version, call.timeout).await
         };
-        let called = self.noticing(called.await)?;
+        let called = self.noticing(self.cluster.while_registered(node, called).await)?;
         self.cluster.give_back(call.lane, channel);
         Ok(called)
     }

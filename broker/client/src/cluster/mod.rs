@@ -2,11 +2,12 @@
 //!
 //! `metadata` is one view of the cluster, `brokers` keeps the connections, `shared` those that several clients use, `refresh`
 //! renews the view in the background, `calls` is what producers, consumers and admins hold, `coordinator` finds who
-//! coordinates a group or a producer's transactions.
+//! coordinates a group or a producer's transactions, `failures` remembers unreachable brokers.
 
 mod brokers;
 mod calls;
 mod coordinator;
+mod failures;
 mod metadata;
 mod refresh;
 mod shared;

@@ -61,9 +61,16 @@ async fn refresh(client: &Shared) -> bool {
         let interest = client.interest.lock();
         (metadata_request(&interest), interest.requests)
     };
+    client.unanswered_since.lock().get_or_insert(network::now().monotonic);
     let answer: Result<MetadataResponse, CallError> = client.call_any(|_| request.clone()).await;
     match answer {
+        // A broker that is starting or shutting down may know no brokers yet.
+        Ok(response) if response.brokers.is_empty() => {
+            *client.last_error.lock() = Some("the metadata response lists no brokers".to_owned());
+            false
+        }
         Ok(response) => {
+            *client.unanswered_since.lock() = None;
             client.published.send_modify(|view| *view = Arc::new(view.succeeded_by(response, number)));
             true
         }

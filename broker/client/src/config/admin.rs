@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use super::{ConfigError, ConfigWarning, ConnectionConfig, Properties, PropertyReader};
+use super::properties::warnings;
+use super::{ConfigError, ConfigWarning, ConnectionConfig, Properties, keys};
 
 /// Configuration of an [`Admin`](crate::Admin).
 #[derive(Debug, Clone)]
@@ -31,9 +32,11 @@ impl AdminConfig {
     /// # Errors
     /// [`ConfigError`] names the first key that is missing or cannot be read.
     pub fn from_properties(properties: &Properties) -> Result<Self, ConfigError> {
-        let mut reader = PropertyReader::new(properties);
-        let connection = ConnectionConfig::read(&mut reader)?;
-        let api_timeout = reader.millis("default.api.timeout.ms", 60_000)?;
-        Ok(Self { connection, api_timeout, warnings: reader.warnings() })
+        let settings = keys::ADMIN.read(properties)?;
+        Ok(Self {
+            connection: ConnectionConfig::read(&settings)?,
+            api_timeout: settings.millis("default.api.timeout.ms"),
+            warnings: warnings(&settings),
+        })
     }
 }

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use tidemill_config::Settings;
+
+use super::ConfigError;
 use super::properties::invalid;
-use super::{ConfigError, PropertyReader};
 use crate::cluster::SharedConnections;
 
 /// How a client reaches its cluster.
@@ -44,7 +46,7 @@ impl ConnectionConfig {
                 .split(',')
                 .map(str::trim)
                 .filter(|server| !server.is_empty())
-                .map(String::from)
+                .map(|server| server.strip_prefix("PLAINTEXT://").unwrap_or(server).to_owned())
                 .collect(),
             client_id: "tidemill".to_owned(),
             request_timeout: Duration::from_secs(30),
@@ -61,28 +63,24 @@ impl ConnectionConfig {
     }
 
     /// Reads the keys of this group.
-    pub(crate) fn read(reader: &mut PropertyReader<'_>) -> Result<Self, ConfigError> {
-        let bootstrap =
-            reader.text("bootstrap.servers").ok_or(ConfigError::Missing { key: "bootstrap.servers" })?;
+    pub(crate) fn read(settings: &Settings<'_>) -> Result<Self, ConfigError> {
+        let bootstrap = settings
+            .optional("bootstrap.servers")
+            .ok_or(ConfigError::Missing { key: "bootstrap.servers" })?;
         let default = Self::new(bootstrap);
-        let protocol = reader.text("security.protocol").unwrap_or("PLAINTEXT");
-        if !protocol.eq_ignore_ascii_case("PLAINTEXT") {
-            return Err(invalid("security.protocol", protocol, "PLAINTEXT"));
-        }
-        let setup_max = reader.millis("socket.connection.setup.timeout.max.ms", 30_000)?;
+        let setup_max = settings.millis("socket.connection.setup.timeout.max.ms");
+        let max_idle_ms: i64 = settings.integer("connections.max.idle.ms");
         let config = Self {
-            client_id: reader.text("client.id").map_or_else(|| default.client_id.clone(), String::from),
-            request_timeout: reader.millis("request.timeout.ms", 30_000)?,
-            reconnect_backoff: reader.millis("reconnect.backoff.ms", 50)?,
-            reconnect_backoff_max: reader.millis("reconnect.backoff.max.ms", 1_000)?,
-            retry_backoff: reader.millis("retry.backoff.ms", 100)?,
-            retry_backoff_max: reader.millis("retry.backoff.max.ms", 1_000)?,
-            connection_setup_timeout: reader
-                .millis("socket.connection.setup.timeout.ms", 10_000)?
-                .min(setup_max),
-            connections_max_idle: reader.millis("connections.max.idle.ms", 540_000)?,
-            metadata_max_age: reader.millis("metadata.max.age.ms", 300_000)?,
-            max_response_bytes: reader.bytes("receive.message.max.bytes", default.max_response_bytes)?,
+            client_id: settings.text("client.id").to_owned(),
+            request_timeout: settings.millis("request.timeout.ms"),
+            reconnect_backoff: settings.millis("reconnect.backoff.ms"),
+            reconnect_backoff_max: settings.millis("reconnect.backoff.max.ms"),
+            retry_backoff: settings.millis("retry.backoff.ms"),
+            retry_backoff_max: settings.millis("retry.backoff.max.ms"),
+            connection_setup_timeout: settings.millis("socket.connection.setup.timeout.ms").min(setup_max),
+            connections_max_idle: u64::try_from(max_idle_ms).map_or(Duration::MAX, Duration::from_millis),
+            metadata_max_age: settings.millis("metadata.max.age.ms"),
+            max_response_bytes: settings.integer("receive.message.max.bytes"),
             ..default
         };
         config.validate()?;
@@ -97,7 +95,7 @@ impl ConnectionConfig {
         for server in &self.bootstrap_servers {
             let port = server.rsplit_once(':').and_then(|(host, port)| {
                 let port = port.parse::<u16>().ok()?;
-                (!host.is_empty() && port > 0).then_some(port)
+                (!host.is_empty() && !host.contains("://") && port > 0).then_some(port)
             });
             if port.is_none() {
                 return Err(invalid("bootstrap.servers", server, "host:port"));

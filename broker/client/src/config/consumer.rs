@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use super::properties::invalid;
-use super::{ConfigError, ConfigWarning, ConnectionConfig, Properties, PropertyReader};
+use tidemill_config::Settings;
+
+use super::properties::{invalid, warnings};
+use super::{ConfigError, ConfigWarning, ConnectionConfig, Properties, keys};
 
 /// `auto.offset.reset`: where to begin without a valid offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -125,37 +127,35 @@ impl ConsumerConfig {
     /// # Errors
     /// [`ConfigError`] names the first key that is missing, cannot be read, or contradicts another.
     pub fn from_properties(properties: &Properties) -> Result<Self, ConfigError> {
-        let mut reader = PropertyReader::new(properties);
-        let connection = ConnectionConfig::read(&mut reader)?;
-        if let Some(protocol) =
-            reader.text("group.protocol").filter(|text| !text.eq_ignore_ascii_case("classic"))
-        {
-            return Err(invalid("group.protocol", protocol, "classic"));
-        }
-        let buffer = reader.integer("tidemill.fetch.buffer.bytes", 64 * 1024 * 1024, 1..=i64::MAX)?;
-        let most = reader.integer("max.poll.records", 500, 1..=i64::from(i32::MAX))?;
-        let group_id = reader.text("group.id").map(String::from);
+        let settings = keys::CONSUMER.read(properties)?;
+        let connection = ConnectionConfig::read(&settings)?;
+        let group_id = settings.optional("group.id").map(String::from);
         let config = Self {
-            group_instance_id: reader.text("group.instance.id").map(String::from),
-            assignors: read_assignors(&mut reader)?,
-            auto_offset_reset: read_offset_reset(&mut reader)?,
-            enable_auto_commit: reader.boolean("enable.auto.commit", group_id.is_some())?,
-            auto_commit_interval: reader.millis("auto.commit.interval.ms", 5_000)?,
-            isolation_level: read_isolation_level(&mut reader)?,
-            fetch_min_bytes: reader.bytes("fetch.min.bytes", 1)?,
-            fetch_max_bytes: reader.bytes("fetch.max.bytes", 50 * 1024 * 1024)?,
-            fetch_max_wait: reader.millis("fetch.max.wait.ms", 500)?,
-            max_partition_fetch_bytes: reader.bytes("max.partition.fetch.bytes", 1024 * 1024)?,
-            fetch_buffer_bytes: buffer.unsigned_abs(),
-            max_poll_records: u32::try_from(most).expect("the range was checked"),
-            max_poll_interval: reader.millis("max.poll.interval.ms", 300_000)?,
-            session_timeout: reader.millis("session.timeout.ms", 45_000)?,
-            heartbeat_interval: reader.millis("heartbeat.interval.ms", 3_000)?,
-            check_crcs: reader.boolean("check.crcs", true)?,
-            api_timeout: reader.millis("default.api.timeout.ms", 60_000)?,
-            allow_auto_create_topics: reader.boolean("allow.auto.create.topics", true)?,
-            exclude_internal_topics: reader.boolean("exclude.internal.topics", true)?,
-            warnings: reader.warnings(),
+            group_instance_id: settings.optional("group.instance.id").map(String::from),
+            assignors: read_assignors(&settings)?,
+            auto_offset_reset: read_offset_reset(&settings)?,
+            enable_auto_commit: settings
+                .optional("enable.auto.commit")
+                .map_or(group_id.is_some(), |value| value == "true"),
+            auto_commit_interval: settings.millis("auto.commit.interval.ms"),
+            isolation_level: match settings.text("isolation.level") {
+                "read_committed" => IsolationLevel::ReadCommitted,
+                _ => IsolationLevel::ReadUncommitted,
+            },
+            fetch_min_bytes: settings.integer("fetch.min.bytes"),
+            fetch_max_bytes: settings.integer("fetch.max.bytes"),
+            fetch_max_wait: settings.millis("fetch.max.wait.ms"),
+            max_partition_fetch_bytes: settings.integer("max.partition.fetch.bytes"),
+            fetch_buffer_bytes: settings.integer("tidemill.fetch.buffer.bytes"),
+            max_poll_records: settings.integer("max.poll.records"),
+            max_poll_interval: settings.millis("max.poll.interval.ms"),
+            session_timeout: settings.millis("session.timeout.ms"),
+            heartbeat_interval: settings.millis("heartbeat.interval.ms"),
+            check_crcs: settings.boolean("check.crcs"),
+            api_timeout: settings.millis("default.api.timeout.ms"),
+            allow_auto_create_topics: settings.boolean("allow.auto.create.topics"),
+            exclude_internal_topics: settings.boolean("exclude.internal.topics"),
+            warnings: warnings(&settings),
             group_id,
             connection,
         };
@@ -178,8 +178,8 @@ impl ConsumerConfig {
     }
 }
 
-fn read_assignors(reader: &mut PropertyReader<'_>) -> Result<Vec<AssignorChoice>, ConfigError> {
-    let names = reader.list("partition.assignment.strategy");
+fn read_assignors(settings: &Settings<'_>) -> Result<Vec<AssignorChoice>, ConfigError> {
+    let names = settings.list("partition.assignment.strategy");
     if names.is_empty() {
         return Ok(vec![AssignorChoice::Range, AssignorChoice::CooperativeSticky]);
     }
@@ -199,10 +199,10 @@ fn read_assignors(reader: &mut PropertyReader<'_>) -> Result<Vec<AssignorChoice>
         .collect()
 }
 
-fn read_offset_reset(reader: &mut PropertyReader<'_>) -> Result<AutoOffsetReset, ConfigError> {
+fn read_offset_reset(settings: &Settings<'_>) -> Result<AutoOffsetReset, ConfigError> {
     const KEY: &str = "auto.offset.reset";
     let expected = "earliest, latest, none or by_duration:<ISO 8601 duration>";
-    match reader.text(KEY) {
+    match settings.optional(KEY) {
         None => Ok(AutoOffsetReset::Latest),
         Some(text) => match (text.to_ascii_lowercase().as_str(), text.split_once(':')) {
             ("earliest", _) => Ok(AutoOffsetReset::Earliest),
@@ -213,14 +213,6 @@ fn read_offset_reset(reader: &mut PropertyReader<'_>) -> Result<AutoOffsetReset,
                 .ok_or_else(|| invalid(KEY, text, expected)),
             _ => Err(invalid(KEY, text, expected)),
         },
-    }
-}
-
-fn read_isolation_level(reader: &mut PropertyReader<'_>) -> Result<IsolationLevel, ConfigError> {
-    match reader.text("isolation.level") {
-        None | Some("read_uncommitted") => Ok(IsolationLevel::ReadUncommitted),
-        Some("read_committed") => Ok(IsolationLevel::ReadCommitted),
-        Some(other) => Err(invalid("isolation.level", other, "read_uncommitted or read_committed")),
     }
 }
 

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use tidemill_config::Settings;
 use tidemill_protocol::records::Compression;
 
-use super::properties::invalid;
-use super::{ConfigError, ConfigWarning, ConnectionConfig, Properties, PropertyReader};
+use super::properties::{invalid, warnings};
+use super::{ConfigError, ConfigWarning, ConnectionConfig, Properties, keys};
 
 /// `acks`: who must have a record before it counts as written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,35 +119,39 @@ impl ProducerConfig {
     /// # Errors
     /// [`ConfigError`] names the first key that is missing, cannot be read, or contradicts another.
     pub fn from_properties(properties: &Properties) -> Result<Self, ConfigError> {
-        let mut reader = PropertyReader::new(properties);
-        let connection = ConnectionConfig::read(&mut reader)?;
-        let acks = read_acks(&mut reader)?;
-        let max_in_flight =
-            reader.integer("max.in.flight.requests.per.connection", 5, 1..=i64::from(i32::MAX))?;
+        let settings = keys::PRODUCER.read(properties)?;
+        let connection = ConnectionConfig::read(&settings)?;
+        let acks = match settings.text("acks") {
+            "0" => Acks::None,
+            "1" => Acks::Leader,
+            _ => Acks::All,
+        };
+        let max_in_flight = settings.integer("max.in.flight.requests.per.connection");
+        let retries = settings.integer("retries");
         // As in Java: a default gives way to an explicit key it contradicts, two explicit keys are an error.
-        let explicit_idempotence = reader.text("enable.idempotence").is_some();
-        let wanted = explicit_idempotence || (acks == Acks::All && max_in_flight <= 5);
-        let (compression, compression_level) = read_compression(&mut reader)?;
-        let delivery_timeout = read_delivery_timeout(&mut reader, &connection)?;
+        let wanted =
+            settings.is_set("enable.idempotence") || (acks == Acks::All && max_in_flight <= 5 && retries > 0);
+        let (compression, compression_level) = read_compression(&settings);
+        let delivery_timeout = read_delivery_timeout(&settings, &connection);
         let config = Self {
             acks,
-            enable_idempotence: reader.boolean("enable.idempotence", true)? && wanted,
-            batch_size: reader.bytes("batch.size", 16_384)?.max(1),
-            linger: reader.millis("linger.ms", 5)?,
-            buffer_memory: reader.integer("buffer.memory", 32 * 1024 * 1024, 0..=i64::MAX)?.unsigned_abs(),
-            max_block: reader.millis("max.block.ms", 60_000)?,
-            max_request_size: reader.bytes("max.request.size", 1024 * 1024)?,
-            max_in_flight: u32::try_from(max_in_flight).expect("the range was checked"),
+            enable_idempotence: settings.boolean("enable.idempotence") && wanted,
+            batch_size: settings.integer::<u32>("batch.size").max(1),
+            linger: settings.millis("linger.ms"),
+            buffer_memory: settings.integer("buffer.memory"),
+            max_block: settings.millis("max.block.ms"),
+            max_request_size: settings.integer("max.request.size"),
+            max_in_flight,
             delivery_timeout,
-            retries: reader.bytes("retries", i32::MAX.unsigned_abs())?,
+            retries,
             compression,
             compression_level,
-            partitioner: read_partitioner(&mut reader)?,
-            partitioner_ignore_keys: reader.boolean("partitioner.ignore.keys", false)?,
-            transactional_id: reader.text("transactional.id").map(String::from),
-            transaction_timeout: reader.millis("transaction.timeout.ms", 60_000)?,
+            partitioner: read_partitioner(&settings)?,
+            partitioner_ignore_keys: settings.boolean("partitioner.ignore.keys"),
+            transactional_id: settings.optional("transactional.id").map(String::from),
+            transaction_timeout: settings.millis("transaction.timeout.ms"),
             max_transaction_version: i16::MAX,
-            warnings: reader.warnings(),
+            warnings: warnings(&settings),
             connection,
         };
         config.validate()?;
@@ -180,43 +185,26 @@ impl ProducerConfig {
     }
 }
 
-fn read_delivery_timeout(
-    reader: &mut PropertyReader<'_>,
-    connection: &ConnectionConfig,
-) -> Result<Duration, ConfigError> {
-    let explicit = reader.text("delivery.timeout.ms").is_some();
-    let timeout = reader.millis("delivery.timeout.ms", 120_000)?;
-    let least = reader.millis("linger.ms", 5)? + connection.request_timeout;
+fn read_delivery_timeout(settings: &Settings<'_>, connection: &ConnectionConfig) -> Duration {
+    let timeout = settings.millis("delivery.timeout.ms");
+    let least = settings.millis("linger.ms") + connection.request_timeout;
     // As in Java: the default grows with what it must contain, an explicit value is checked.
-    Ok(if explicit { timeout } else { timeout.max(least) })
+    if settings.is_set("delivery.timeout.ms") { timeout } else { timeout.max(least) }
 }
 
-fn read_acks(reader: &mut PropertyReader<'_>) -> Result<Acks, ConfigError> {
-    match reader.text("acks") {
-        None | Some("all" | "-1") => Ok(Acks::All),
-        Some("0") => Ok(Acks::None),
-        Some("1") => Ok(Acks::Leader),
-        Some(other) => Err(invalid("acks", other, "all, -1, 0 or 1")),
+fn read_compression(settings: &Settings<'_>) -> (Compression, Option<i32>) {
+    let level = |key| settings.optional_integer::<i32>(key);
+    match settings.text("compression.type") {
+        "gzip" => (Compression::Gzip, level("compression.gzip.level").filter(|level| *level >= 0)),
+        "snappy" => (Compression::Snappy, None),
+        "lz4" => (Compression::Lz4, level("compression.lz4.level")),
+        "zstd" => (Compression::Zstd, level("compression.zstd.level")),
+        _ => (Compression::None, None),
     }
 }
 
-fn read_compression(reader: &mut PropertyReader<'_>) -> Result<(Compression, Option<i32>), ConfigError> {
-    let gzip = reader.integer("compression.gzip.level", -1, -1..=9)?;
-    let lz4 = reader.integer("compression.lz4.level", 9, 1..=17)?;
-    let zstd = reader.integer("compression.zstd.level", 3, -131_072..=22)?;
-    let level = |level: i64| Some(i32::try_from(level).expect("the range was checked"));
-    match reader.text("compression.type") {
-        None | Some("none") => Ok((Compression::None, None)),
-        Some("gzip") => Ok((Compression::Gzip, if gzip < 0 { None } else { level(gzip) })),
-        Some("snappy") => Ok((Compression::Snappy, None)),
-        Some("lz4") => Ok((Compression::Lz4, level(lz4))),
-        Some("zstd") => Ok((Compression::Zstd, level(zstd))),
-        Some(other) => Err(invalid("compression.type", other, "none, gzip, snappy, lz4 or zstd")),
-    }
-}
-
-fn read_partitioner(reader: &mut PropertyReader<'_>) -> Result<PartitionerChoice, ConfigError> {
-    let Some(class) = reader.text("partitioner.class") else {
+fn read_partitioner(settings: &Settings<'_>) -> Result<PartitionerChoice, ConfigError> {
+    let Some(class) = settings.optional("partitioner.class") else {
         return Ok(PartitionerChoice::Default);
     };
     match class.rsplit('.').next().unwrap_or(class) {

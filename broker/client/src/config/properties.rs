@@ -1,14 +1,13 @@
-//! Typed reading of `key=value` properties.
-//!
-//! A [`PropertyReader`] remembers which keys were asked for, so that what remains is reported by name: a
-//! misspelt key never passes silently.
+//! Client properties: loading a file, errors and warnings.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
-use std::ops::RangeInclusive;
-use std::time::Duration;
+use std::path::Path;
 
+use tidemill_config::{InvalidSetting, Settings, Status, Warning, read_properties, resolve_references};
 use tidemill_environment::{Recoverable, Recovery};
+
+use super::keys::ANY_CLIENT;
 
 /// Keys and values as Java's clients name them.
 pub type Properties = BTreeMap<String, String>;
@@ -74,148 +73,92 @@ pub struct ConfigWarning {
 
 impl fmt::Display for ConfigWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.reason {
-            WarningReason::Unknown => write!(f, "{} is not a known configuration key", self.key),
-            WarningReason::NoEffect => write!(f, "{} has no effect in this client", self.key),
-        }
-    }
-}
-
-/// Keys of Java's clients that have no counterpart here.
-const NO_EFFECT: &[&str] = &[
-    "auto.include.jmx.reporter",
-    "client.dns.lookup",
-    "client.rack",
-    "enable.metrics.push",
-    "interceptor.classes",
-    "key.deserializer",
-    "key.serializer",
-    "metric.reporters",
-    "metrics.num.samples",
-    "metrics.recording.level",
-    "metrics.sample.window.ms",
-    "partitioner.adaptive.partitioning.enable",
-    "partitioner.availability.timeout.ms",
-    "send.buffer.bytes",
-    "receive.buffer.bytes",
-    "value.deserializer",
-    "value.serializer",
-];
-
-/// Reads typed values out of [`Properties`] and remembers which keys it was asked for.
-pub(crate) struct PropertyReader<'a> {
-    properties: &'a Properties,
-    asked: BTreeSet<&'static str>,
-}
-
-impl<'a> PropertyReader<'a> {
-    /// Makes a reader of `properties`.
-    pub(crate) fn new(properties: &'a Properties) -> Self {
-        Self { properties, asked: BTreeSet::new() }
-    }
-
-    /// Returns the trimmed text of `key`; empty text counts as absent.
-    pub(crate) fn text(&mut self, key: &'static str) -> Option<&'a str> {
-        self.asked.insert(key);
-        self.properties.get(key).map(|value| value.trim()).filter(|value| !value.is_empty())
-    }
-
-    /// Returns an integer of `range`, or `default`.
-    pub(crate) fn integer(
-        &mut self,
-        key: &'static str,
-        default: i64,
-        range: RangeInclusive<i64>,
-    ) -> Result<i64, ConfigError> {
-        let Some(text) = self.text(key) else {
-            return Ok(default);
+        let warning = match ANY_CLIENT.find(&self.key) {
+            None => Warning::unknown(&self.key, ANY_CLIENT.names()),
+            Some(key) if key.status == Status::Ignored => Warning::no_effect(&self.key, key.meaning),
+            Some(_) => Warning::no_effect(&self.key, "It does not apply to this client."),
         };
-        text.parse().ok().filter(|value| range.contains(value)).ok_or_else(|| {
-            let expected = format!("an integer from {} to {}", range.start(), range.end());
-            invalid(key, text, &expected)
-        })
+        warning.fmt(f)
     }
+}
 
-    /// Returns a number of bytes of `1..=max`, or `default`.
-    pub(crate) fn bytes(&mut self, key: &'static str, default: u32) -> Result<u32, ConfigError> {
-        let value = self.integer(key, i64::from(default), 0..=i64::from(i32::MAX))?;
-        Ok(u32::try_from(value).expect("the range was checked"))
+impl From<InvalidSetting> for ConfigError {
+    fn from(InvalidSetting { key, value, expected, .. }: InvalidSetting) -> Self {
+        Self::Invalid { key, value, expected }
     }
+}
 
-    /// Returns milliseconds as a duration, or `default_ms`.
-    pub(crate) fn millis(&mut self, key: &'static str, default_ms: i64) -> Result<Duration, ConfigError> {
-        let value = self.integer(key, default_ms, 0..=i64::MAX)?;
-        Ok(Duration::from_millis(value.unsigned_abs()))
-    }
+/// Reads a `.properties` file and resolves its references, such as `${env:NAME}`, by its `config.providers`.
+///
+/// # Errors
+/// [`ConfigError::Invalid`] if the file cannot be read or a reference cannot be resolved.
+pub fn load_properties(path: impl AsRef<Path>) -> Result<Properties, ConfigError> {
+    let path = path.as_ref();
+    let properties = read_properties(path).map_err(|error| {
+        let cause = std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default();
+        invalid("file", &path.display().to_string(), &format!("a readable properties file ({cause})"))
+    })?;
+    let mut resolved = resolve_references(&properties)?;
+    resolved.retain(|key, _| !key.starts_with("config.providers"));
+    Ok(resolved)
+}
 
-    /// Returns `true` or `false`, or `default`.
-    pub(crate) fn boolean(&mut self, key: &'static str, default: bool) -> Result<bool, ConfigError> {
-        match self.text(key).map(|text| (text, text.to_ascii_lowercase())) {
-            None => Ok(default),
-            Some((_, lower)) if lower == "true" => Ok(true),
-            Some((_, lower)) if lower == "false" => Ok(false),
-            Some((text, _)) => Err(invalid(key, text, "true or false")),
-        }
-    }
-
-    /// Returns the comma-separated entries of `key`.
-    pub(crate) fn list(&mut self, key: &'static str) -> Vec<String> {
-        self.text(key)
-            .map(|text| {
-                text.split(',').map(str::trim).filter(|item| !item.is_empty()).map(String::from).collect()
-            })
-            .unwrap_or_default()
-    }
-
-    /// Returns what was given but never asked for.
-    pub(crate) fn warnings(&self) -> Vec<ConfigWarning> {
-        self.properties
-            .keys()
-            .filter(|key| !self.asked.contains(key.as_str()))
-            .map(|key| {
-                let known = NO_EFFECT.contains(&key.as_str());
-                let reason = if known { WarningReason::NoEffect } else { WarningReason::Unknown };
-                ConfigWarning { key: key.clone(), reason }
-            })
-            .collect()
-    }
+/// Returns the keys that were given and have no effect.
+pub(super) fn warnings(settings: &Settings<'_>) -> Vec<ConfigWarning> {
+    let warning = |warning: &Warning| {
+        let is_known = ANY_CLIENT.find(&warning.key).is_some();
+        let reason = if is_known { WarningReason::NoEffect } else { WarningReason::Unknown };
+        ConfigWarning { key: warning.key.clone(), reason }
+    };
+    settings.warnings().iter().map(warning).collect()
 }
 
 /// Makes the error of a value that cannot be used.
 pub(crate) fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
-    ConfigError::Invalid { key: key.to_owned(), value: value.to_owned(), expected: expected.to_owned() }
+    InvalidSetting::new(key, value, expected).into()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ProducerConfig;
 
-    fn properties(pairs: &[(&str, &str)]) -> Properties {
-        pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+    fn producer(pairs: &[(&str, &str)]) -> Result<ProducerConfig, ConfigError> {
+        let pairs = [("bootstrap.servers", "PLAINTEXT://localhost:9092")].iter().chain(pairs);
+        ProducerConfig::from_properties(
+            &pairs.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
+        )
     }
 
     #[test]
     fn a_value_out_of_range_is_refused_with_key_value_and_range() {
-        let given = properties(&[("retries", "-1")]);
-        let error = PropertyReader::new(&given).integer("retries", 3, 0..=10).unwrap_err();
-        assert_eq!(error.to_string(), "retries=-1: expected an integer from 0 to 10");
+        let error = producer(&[("retries", "-1")]).unwrap_err();
+        assert_eq!(error.to_string(), "retries=-1: expected a value of at least 0");
     }
 
     #[test]
-    fn what_was_never_asked_for_is_reported_by_name() {
-        let given = properties(&[("linger.ms", "5"), ("lingerms", "5"), ("key.serializer", "x")]);
-        let mut reader = PropertyReader::new(&given);
-        reader.millis("linger.ms", 0).unwrap();
-        let warnings: Vec<String> = reader.warnings().iter().map(ToString::to_string).collect();
-        assert_eq!(
-            warnings,
-            ["key.serializer has no effect in this client", "lingerms is not a known configuration key"]
-        );
+    fn keys_without_effect_are_reported_by_name() {
+        let config = producer(&[("lingerms", "5"), ("key.serializer", "x"), ("group.id", "g")]).unwrap();
+        let warnings: Vec<String> = config.warnings.iter().map(ToString::to_string).collect();
+        let expected = [
+            "group.id has no effect. It does not apply to this client.",
+            "key.serializer has no effect. Serializers are chosen in code.",
+            "unknown configuration key lingerms is ignored; did you mean linger.ms?",
+        ];
+        assert_eq!(warnings, expected);
     }
 
     #[test]
     fn blank_text_counts_as_absent() {
-        let given = properties(&[("client.id", "  ")]);
-        assert_eq!(PropertyReader::new(&given).text("client.id"), None);
+        let connection = producer(&[("client.id", "  ")]).unwrap().connection;
+        assert_eq!(
+            (&*connection.client_id, &*connection.bootstrap_servers[0]),
+            ("tidemill", "localhost:9092")
+        );
+    }
+
+    #[test]
+    fn a_secure_address_is_not_used_in_plain_text() {
+        assert!(producer(&[("bootstrap.servers", "SASL_SSL://localhost:9092")]).is_err());
     }
 }

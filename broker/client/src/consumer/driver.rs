@@ -12,6 +12,7 @@ use super::fetch_plan::{FetchEffect, FetchTarget, ResetTarget};
 use super::membership_calls;
 use super::state::Shared;
 use crate::committed;
+use crate::connection::CallError;
 use crate::list_offsets;
 use crate::network;
 use crate::{OffsetAndMetadata, OffsetAndTimestamp, TopicPartition};
@@ -64,10 +65,11 @@ pub(super) async fn run(shared: Arc<Shared>) {
 async fn fetch(shared: Arc<Shared>, node: i32, targets: Vec<FetchTarget>, max_wait: Duration) {
     let answers = match fetch_call::fetch(&shared.cluster, &shared.config, node, &targets, max_wait).await {
         Ok(answers) => Some(answers),
-        Err(error) => {
+        Err(error) if error.is_retriable() => {
             tracing::debug!(node, %error, "fetch failed");
             None
         }
+        Err(error) => Some(fetch_call::all_failed(&targets, permanent_code(node, &error))),
     };
     let now = network::now().monotonic;
     shared.change(|state| state.fetcher.on_fetch(node, targets, answers, now));
@@ -86,9 +88,13 @@ async fn reset(shared: Arc<Shared>, node: i32, targets: Vec<ResetTarget>) {
     let request = list_offsets::request(&wanted, shared.config.isolation_level);
     let mut answers: HashMap<TopicPartition, Result<Option<OffsetAndTimestamp>, ErrorCode>> =
         match shared.cluster.call_node(node, |_| request).await {
-            Err(error) => {
+            Err(error) if error.is_retriable() => {
                 tracing::debug!(node, %error, "offsets not listed");
                 HashMap::new()
+            }
+            Err(error) => {
+                let code = permanent_code(node, &error);
+                targets.iter().map(|target| (target.partition.clone(), Err(code))).collect()
             }
             Ok(answer) => list_offsets::answers(answer).into_iter().map(by_partition).collect(),
         };
@@ -137,6 +143,13 @@ async fn read_committed(shared: Arc<Shared>, partitions: Vec<(TopicPartition, u6
         }
     });
     shared.ready.notify_one();
+}
+
+/// Logs an error that no retry can fix, and returns the code under which `poll` reports it.
+fn permanent_code(node: i32, error: &CallError) -> ErrorCode {
+    let cause = std::error::Error::source(error).map(ToString::to_string);
+    tracing::error!(node, %error, cause, "the broker is not compatible with this client");
+    ErrorCode::UnsupportedVersion
 }
 
 fn by_partition<T>(row: (TopicPartition, ErrorCode, T)) -> (TopicPartition, Result<T, ErrorCode>) {

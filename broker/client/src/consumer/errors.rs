@@ -81,7 +81,7 @@ pub enum PollError {
 impl Recoverable for PollError {
     fn recovery(&self) -> Recovery {
         match self {
-            Self::Corrupt { .. } => Recovery::Corrupt,
+            Self::Corrupt { .. } | Self::Refused { code: ErrorCode::CorruptMessage, .. } => Recovery::Corrupt,
             Self::Group { code: ErrorCode::FencedInstanceId, .. } => Recovery::Fenced,
             Self::Group { code, .. } | Self::Refused { code, .. } if code.is_retriable() => Recovery::Retry,
             Self::Assignor { .. } => Recovery::Retry,

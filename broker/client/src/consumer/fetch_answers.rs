@@ -100,6 +100,17 @@ impl Fetcher {
         match answer.code {
             ErrorCode::None => {}
             ErrorCode::OffsetOutOfRange => return self.on_out_of_range(partition),
+            // The throttle time has passed already.
+            ErrorCode::ThrottlingQuotaExceeded => return,
+            ErrorCode::UnknownServerError => {
+                tracing::warn!(%partition, "the broker answered a fetch with UNKNOWN_SERVER_ERROR; retrying");
+                return self.back_off(partition, now);
+            }
+            // Kafka marks it retriable for producers. Another replica may be intact, so fetching continues.
+            code @ ErrorCode::CorruptMessage => {
+                self.report(PollError::Refused { partition: partition.clone(), code });
+                return self.back_off(partition, now);
+            }
             code if code.is_retriable() => return self.back_off(partition, now),
             code => return self.stop(partition, code),
         }

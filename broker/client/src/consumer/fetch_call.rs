@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tidemill_environment::Random;
 use tidemill_protocol::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, PartitionData,
 };
@@ -20,9 +21,12 @@ use crate::cluster::{Cluster, Lane, Metadata};
 use crate::config::ConsumerConfig;
 use crate::connection::CallError;
 use crate::list_offsets::isolation_code;
+use crate::network;
 
 /// First version of Fetch that names topics by id.
 const TOPIC_IDS_SINCE: i16 = 13;
+/// First version of Fetch that carries the epoch of the last fetched record.
+const LAST_FETCHED_EPOCH_SINCE: i16 = 12;
 /// Epoch of a request outside any session.
 const NO_SESSION: i32 = -1;
 
@@ -59,10 +63,32 @@ async fn ask(
     let ids_known = topics.iter().all(|topic| !topic.topic_id.is_zero());
     let version = channel.version::<FetchRequest>(if ids_known { i16::MAX } else { TOPIC_IDS_SINCE - 1 })?;
     let mut request = fetch_request(config, max_wait);
-    request.topics = with_partitions(topics, targets, config);
-    let answer = channel.call(&request, version, cluster.request_timeout()).await?;
+    request.topics = with_partitions(topics, targets, config, version);
+    rotate(&mut request.topics, &mut network::random());
+    let call = channel.call(&request, version, cluster.request_timeout());
+    let answer = cluster.while_registered(node, call).await?;
     cluster.give_back(Lane::Data, channel);
+    if answer.throttle_time_ms > 0 && answer.responses.is_empty() {
+        // The broker reads nothing from this connection until the throttle time has passed.
+        tokio::time::sleep(Duration::from_millis(answer.throttle_time_ms.unsigned_abs().into())).await;
+        return Ok(all_failed(targets, ErrorCode::ThrottlingQuotaExceeded));
+    }
     Ok(read_response(answer, &view))
+}
+
+/// Returns the same error for every partition.
+pub(super) fn all_failed(targets: &[FetchTarget], code: ErrorCode) -> Answers {
+    targets.iter().map(|target| (target.partition.clone(), answer(PartitionData::default(), code))).collect()
+}
+
+/// Starts the request at a random partition: the broker fills `fetch.max.bytes` in request order.
+fn rotate(topics: &mut [FetchTopic], random: &mut dyn Random) {
+    let mut index_below = |length: usize| usize::try_from(random.below(length.max(1) as u64)).unwrap_or(0);
+    topics.rotate_left(index_below(topics.len()));
+    for topic in topics {
+        let first = index_below(topic.partitions.len());
+        topic.partitions.rotate_left(first);
+    }
 }
 
 /// The topics of the request, without their partitions.
@@ -83,6 +109,7 @@ fn with_partitions(
     mut topics: Vec<FetchTopic>,
     targets: &[FetchTarget],
     config: &ConsumerConfig,
+    version: i16,
 ) -> Vec<FetchTopic> {
     let partition_max_bytes = i32::try_from(config.max_partition_fetch_bytes).unwrap_or(i32::MAX);
     for target in targets {
@@ -95,7 +122,7 @@ fn with_partitions(
             partition: target.partition.partition,
             current_leader_epoch: target.leader_epoch,
             fetch_offset: target.position.offset,
-            last_fetched_epoch: target.position.epoch,
+            last_fetched_epoch: if version >= LAST_FETCHED_EPOCH_SINCE { target.position.epoch } else { -1 },
             partition_max_bytes,
             ..FetchPartition::default()
         });
@@ -149,5 +176,31 @@ fn answer(row: PartitionData, whole: ErrorCode) -> FetchAnswer {
             Some(Records::Inline(bytes)) => bytes,
             Some(Records::Deferred(_)) | None => Bytes::new(),
         },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tidemill_protocol::{Message, Writer};
+
+    use super::super::partition_state::Position;
+    use super::*;
+
+    #[test]
+    fn a_request_can_be_encoded_in_every_version() {
+        let config = ConsumerConfig::new("localhost:9092");
+        let position = Position { offset: 7, epoch: 3 };
+        let targets = [FetchTarget {
+            partition: TopicPartition::new("t", 0),
+            generation: 1,
+            position,
+            leader_epoch: 3,
+        }];
+        for version in FetchRequest::VERSIONS {
+            let mut request = fetch_request(&config, Duration::ZERO);
+            request.topics =
+                with_partitions(topics(&targets, &Metadata::default()), &targets, &config, version);
+            assert!(request.encode(&mut Writer::default(), version).is_ok(), "version {version}");
+        }
     }
 }

@@ -224,10 +224,10 @@ impl Fetcher {
                 break;
             };
             self.take_from(&partition, &mut left, &mut batches)?;
+            self.turn.rotate_left(1);
             if left == 0 {
                 break;
             }
-            self.turn.rotate_left(1);
         }
         Ok(batches)
     }

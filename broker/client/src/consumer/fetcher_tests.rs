@@ -255,3 +255,34 @@ fn partitions_the_owner_does_not_know_of_are_not_fetched() {
     fetcher.release_held();
     assert_eq!(fetcher.drain(at(0), &cluster(&[("t", 1)])).0.len(), 1);
 }
+
+#[test]
+fn polls_serve_partitions_in_turn() {
+    let mut fetcher = fetcher(AutoOffsetReset::Earliest);
+    for partition in of_t(&[0, 1]) {
+        fetcher.add(partition.clone(), false, false);
+        fetcher.seek(&partition, Position { offset: 0, epoch: 3 });
+    }
+    let targets = fetches(&fetcher.drain(at(0), &cluster(&[("t", 2)])).0);
+    let answers =
+        of_t(&[0, 1]).into_iter().map(|partition| (partition, answer(ErrorCode::None, batch(0, 6))));
+    fetcher.on_fetch(1, targets, Some(answers.collect()), Duration::ZERO);
+    let served = [(); 4].map(|()| fetcher.take(2).unwrap()[0].partition());
+    assert_eq!(served, [0, 1, 0, 1]);
+}
+
+#[test]
+fn fetch_errors_are_retried_and_reported_as_in_java() {
+    for (code, is_reported, waits) in [
+        (ErrorCode::UnknownServerError, false, true),
+        (ErrorCode::CorruptMessage, true, true),
+        (ErrorCode::ThrottlingQuotaExceeded, false, false),
+    ] {
+        let (mut fetcher, targets) = fetching();
+        answered(&mut fetcher, targets, answer(code, Bytes::new()));
+        assert_eq!(fetcher.take_error().is_some(), is_reported, "{code:?}");
+        let (effects, _) = fetcher.drain(at(if waits { 2_000 } else { 0 }), &cluster(&[("t", 2)]));
+        assert_eq!(fetches(&effects).len(), 1, "{code:?}");
+        assert_eq!(effects.contains(&FetchEffect::RefreshMetadata), waits, "{code:?}");
+    }
+}

@@ -136,6 +136,12 @@ impl Consumer {
         Some(network::now().monotonic.saturating_sub(state.membership.as_ref()?.confirmed))
     }
 
+    /// Returns how long no broker has answered this consumer's metadata requests; zero while the cluster is reachable.
+    #[must_use]
+    pub fn cluster_unreachable_for(&self) -> Duration {
+        self.shared.cluster.unreachable_for()
+    }
+
     /// Has the group rebalance soon, for example because what the assignor looks at has changed.
     pub fn enforce_rebalance(&self) {
         self.shared.change_member(|member, _| member.request_rejoin());

@@ -218,6 +218,7 @@ impl Dispatch {
             ProduceOutcome::Answered { request, answers, throttle } => {
                 self.sender.on_answer(request, answers, throttle, now);
             }
+            ProduceOutcome::Unsent { request, reason } => self.sender.on_unsent(request, &reason, now),
             ProduceOutcome::Failed { request, reason } => {
                 tracing::debug!(request, %reason, "produce request failed");
                 self.sender.on_failure(request, &reason, now);

@@ -101,7 +101,7 @@ impl Recoverable for SendError {
 /// An accepted record was not acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DeliveryError {
-    /// The broker refused the batch; it is not in the log.
+    /// The broker refused the batch, so it is not in the log. With NETWORK_EXCEPTION or REQUEST_TIMED_OUT it may be.
     #[error("{partition} refused a batch with {}{}", code.name(), detail(message.as_ref()))]
     Refused {
         /// Where the batch was to go.

@@ -37,6 +37,7 @@ pub(super) struct ProduceJob {
 pub(super) enum ProduceOutcome {
     Answered { request: u64, answers: Vec<(SlotId, BatchAnswer)>, throttle: Duration },
     Failed { request: u64, reason: String },
+    Unsent { request: u64, reason: String },
 }
 
 /// What every request has in common.
@@ -66,7 +67,7 @@ pub(super) async fn run(
     while let Some(job) = jobs.recv().await {
         let request = job.request;
         if let Err(error) = send(&cluster, node, &options, job, &outcomes).await {
-            let failed = ProduceOutcome::Failed { request, reason: error.to_string() };
+            let failed = ProduceOutcome::Unsent { request, reason: error.to_string() };
             if outcomes.send(failed).await.is_err() {
                 return;
             }
@@ -100,15 +101,21 @@ async fn send(
     }
     let pending = channel.send(&request, version).await?;
     let timeout = options.request_timeout;
+    let cluster = cluster.clone();
     network::spawn(async move {
-        let answer = tokio::time::timeout(timeout, channel.answer::<ProduceRequest>(pending)).await;
+        let answer = cluster.while_registered(node, channel.answer::<ProduceRequest>(pending));
+        let answer = tokio::time::timeout(timeout, answer).await;
         let outcome = match answer {
             Ok(Ok(response)) => {
                 let throttle = Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
                 answers.extend(read_response(response, &destinations));
                 ProduceOutcome::Answered { request: number, answers, throttle }
             }
-            Ok(Err(error)) => ProduceOutcome::Failed { request: number, reason: error.to_string() },
+            Ok(Err(error)) => {
+                // Requests behind this one must not overtake its retry.
+                channel.close();
+                ProduceOutcome::Failed { request: number, reason: error.to_string() }
+            }
             Err(_) => {
                 channel.close();
                 let reason = format!("{} did not answer Produce within {timeout:?}", channel.address());

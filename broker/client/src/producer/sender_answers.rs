@@ -38,6 +38,15 @@ impl<B: Clone + Divisible> Sender<B> {
 
     /// Takes in that request `request` got no answer: whether its batches are in the log is unknown.
     pub(super) fn on_failure(&mut self, request: u64, reason: &str, now: Duration) {
+        self.end_unanswered(request, reason, self.settings.retries, now);
+    }
+
+    /// Handles a request that never reached a connection. Sending it again cannot duplicate records, so `retries` does not apply.
+    pub(super) fn on_unsent(&mut self, request: u64, reason: &str, now: Duration) {
+        self.end_unanswered(request, reason, u32::MAX, now);
+    }
+
+    fn end_unanswered(&mut self, request: u64, reason: &str, retries: u32, now: Duration) {
         let Some((node, slots)) = self.requests.remove(&request) else {
             return;
         };
@@ -47,8 +56,15 @@ impl<B: Clone + Divisible> Sender<B> {
         self.effects.push(Effect::RefreshMetadata);
         let reason: Arc<str> = Arc::from(reason);
         for slot in slots {
-            if let Some(index) = self.partition(slot).carried_by(request) {
+            let Some(index) = self.partition(slot).carried_by(request) else { continue };
+            let batch = &self.partition(slot).batches[index];
+            if batch.attempts <= retries || batch.expired {
                 self.retry_later(slot, index, Arc::clone(&reason), now);
+            } else {
+                let message =
+                    format!("{reason}; no retries are left, and the batch may or may not be in the log");
+                let code = ErrorCode::NetworkException;
+                self.give_up(slot, index, Failure::Refused { code, message: Some(message.into()) });
             }
         }
     }

@@ -391,3 +391,21 @@ fn a_producer_id_is_not_asked_for_when_nothing_waits_for_it() {
     assert!(sender.drain(ms(1), &mut source).0.is_empty());
     assert!(sender.is_idle());
 }
+
+#[test]
+fn without_retries_an_unanswered_batch_fails_and_an_unsent_one_waits() {
+    let mut world = World::new(SenderSettings { idempotent: false, retries: 0, ..settings() }, 1);
+    world.add(0, 0..1);
+    world.drain();
+    let unsent = world.next_request();
+    world.sender.on_unsent(unsent.0, "connection refused", world.now);
+    world.pass(ms(200));
+    let unanswered = world.next_request();
+    world.sender.on_failure(unanswered.0, "cut", world.now);
+    world.pass(ms(200));
+    assert!(world.requests.is_empty());
+    assert!(matches!(
+        world.finished[..],
+        [(0, Err(Failure::Refused { code: ErrorCode::NetworkException, .. }))]
+    ));
+}

@@ -167,3 +167,18 @@ fn groups_are_listed_described_and_deleted_with_their_offsets() {
     admin.delete_groups(&[&group]).unwrap().remove(0).1.unwrap();
     assert!(admin.list_groups().unwrap().iter().all(|listed| listed.group_id != group));
 }
+
+#[test]
+fn a_frozen_bootstrap_server_is_bypassed_and_then_asked_last() {
+    // The kernel accepts connections, but nothing answers them.
+    let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    frozen.set_nonblocking(true).unwrap();
+    let servers = format!("{},{}", frozen.local_addr().unwrap(), crate::cluster::bootstrap());
+    let mut config = tidemill_client::AdminConfig::new(&servers);
+    config.connection.connection_setup_timeout = std::time::Duration::from_secs(3_600);
+    for _ in 0..3 {
+        let admin = tidemill_client::Admin::connect(config.clone()).unwrap().blocking();
+        assert!(!admin.describe_cluster().unwrap().brokers.is_empty());
+    }
+    assert_eq!(frozen.incoming().take_while(Result::is_ok).count(), 1);
+}

@@ -170,3 +170,16 @@ fn subscription_and_manual_assignment_exclude_each_other() {
     let without_group = crate::cluster::consumer(|_| ());
     assert_eq!(without_group.subscribe(&[&name]), Err(SubscribeError::NoGroup));
 }
+
+#[test]
+fn a_small_fetch_limit_does_not_starve_later_partitions() {
+    let topic = topic("fair", 2);
+    let producer = crate::cluster::producer(|_| ());
+    for number in 0..200 {
+        let record = tidemill_client::ProducerRecord::new(topic.as_str()).partition(number % 2).value("x");
+        producer.send(record).unwrap().wait().unwrap();
+    }
+    let consumer = consumer(|config| (config.fetch_max_bytes, config.max_poll_records) = (1, 1));
+    consumer.assign(partitions(&topic, 2)).unwrap();
+    assert_eq!(read(&consumer, 90).len(), 2);
+}
