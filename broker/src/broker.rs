@@ -26,6 +26,7 @@ use crate::catalog::metadata_log::{MetadataLog, MetadataLogError};
 use crate::catalog::producer_ids::ProducerIds;
 use crate::catalog::topics::RESERVED_NAME;
 use crate::config::broker_config::BrokerConfig;
+use crate::config::flush_policy::FlushPolicy;
 use crate::config::layers::BrokerLayers;
 use crate::config::listeners::{Listener, SecurityProtocol};
 use crate::config::topic_config::TopicConfig;
@@ -150,8 +151,8 @@ impl Broker {
                 runtime.spawn(listener::run(socket, name, Arc::clone(&state), stop.clone()))
             })
             .collect();
-        if let Some(socket) = http_listener {
-            tasks.push(runtime.spawn(http::run(socket, Arc::clone(&state), stop.clone())));
+        if let Some((socket, address)) = http_listener.zip(http_address) {
+            tasks.push(runtime.spawn(http::run(socket, address, Arc::clone(&state), stop.clone())));
         }
         tasks.push(runtime.spawn(disk_space::watch(state.data_dir_path().to_owned(), stop.clone())));
         tasks.push(runtime.spawn(tidy_regularly(Arc::clone(&state), stop)));
@@ -373,14 +374,15 @@ fn log_config_of(config: &BrokerConfig) -> LogConfigOf {
         };
         let altered = layers.altered_integer("producer.id.expiration.ms");
         let producer_expiration = altered.map_or(producer_expiration, Duration::from_millis);
-        match TopicConfig::new(&topic.overrides, layers) {
+        let log_config = match TopicConfig::new(&topic.overrides, layers) {
             Ok(topic_config) => crate::partition::log_config::of(&topic_config, producer_expiration),
             Err(error) => {
                 // Checked when it was set; only a change of the rules since then leads here.
                 tracing::error!(topic = %topic.name, %error, "topic has a value that is not valid; it runs with defaults");
                 LogConfig::default()
             }
-        }
+        };
+        (log_config, FlushPolicy::of(&topic.overrides, layers))
     })
 }
 

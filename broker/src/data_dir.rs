@@ -19,6 +19,9 @@ use tidemill_protocol::Uuid;
 const LOCK: &str = ".lock";
 const META: &str = "meta.properties";
 const CLEAN: &str = ".kafka_cleanshutdown";
+/// Files that only Apache Kafka writes.
+const KAFKA_FILES: [&str; 3] =
+    ["bootstrap.checkpoint", "recovery-point-offset-checkpoint", "replication-offset-checkpoint"];
 
 /// Why a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -82,6 +85,11 @@ impl DataDir {
         random: &mut dyn Random,
     ) -> Result<Self, DataDirError> {
         fs::create_dir_all(path).map_err(io_error("create", path))?;
+        if KAFKA_FILES.iter().any(|name| path.join(name).exists()) {
+            let reason =
+                "Apache Kafka wrote this data directory, and Tidemill cannot open it; use an empty directory";
+            return Err(DataDirError::Meta { path: path.to_owned(), reason: reason.to_owned() });
+        }
         let lock = lock(path)?;
         let meta = path.join(META);
         let cluster_id = match fs::read_to_string(&meta) {

@@ -1,5 +1,6 @@
 //! `/metrics`, `/health/live` and `/health/ready` over HTTP, where `http.listener` says so.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use axum::Router;
@@ -7,6 +8,7 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
+use tidemill_http::RequestGuard;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
@@ -19,6 +21,7 @@ const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset
 /// Serves until `stopping` turns true.
 pub(crate) async fn run(
     listener: TcpListener,
+    address: SocketAddr,
     broker: Arc<BrokerState>,
     mut stopping: watch::Receiver<bool>,
 ) {
@@ -26,7 +29,10 @@ pub(crate) async fn run(
         .route("/metrics", get(metrics))
         .route("/health/live", get(async || "live\n"))
         .route("/health/ready", get(ready))
-        .with_state(broker);
+        .with_state(Arc::clone(&broker));
+    let guard = RequestGuard::new(&broker.config.fixed);
+    let guard = guard.allowing_host(broker.config.http_listener.as_deref().unwrap_or_default());
+    let router = guard.protect(router, address);
     let stopped = async move {
         // An error means that the broker is gone already.
         let _ = stopping.wait_for(|stopping| *stopping).await;

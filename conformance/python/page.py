@@ -23,9 +23,8 @@ for each `Config.Version` that supports the feature, of 0.11, 1.0, 2.1, 2.4, 2.8
 The same tests with IBM/sarama 1.62.0, and also with `Config.Version` 4.3.1.""",
     "kafka-go": """kafka-go
 Tidemill's tests (`conformance/go/kafkago`) with segmentio/kafka-go 0.4.51, then a selection of kafka-go's own (`upstream/`). All
-pass against Apache Kafka 4.3.1. `conformance/go/kafka-go-upstream.toml` gives the reason for each exclusion. Three excluded
-subtests pass against Kafka but not against Tidemill: two expect topic auto-creation to finish after the Metadata response, and one
-meets the failure of `TestTopicDeletedDuringFetch`.""",
+pass against Apache Kafka 4.3.1. `conformance/go/kafka-go-upstream.toml` gives the reason for each exclusion. Two excluded
+subtests pass against Kafka but not against Tidemill: they expect topic auto-creation to finish after the Metadata response.""",
 }
 HEAD = """# Conformance
 

@@ -91,7 +91,7 @@ pub enum ValidationError {
         faults: Vec<RecordFault>,
     },
     /// A timestamp is outside the topic's bounds: INVALID_TIMESTAMP.
-    #[error("timestamp {found} is outside {min}..={max}")]
+    #[error("{}", timestamp_fault(*found, *min, *max))]
     InvalidTimestamp {
         /// The timestamp, milliseconds.
         found: i64,
@@ -183,6 +183,18 @@ fn check_header(header: &BatchHeader, origin: AppendOrigin) -> Result<(), Valida
     Err(ValidationError::InvalidRecord { rule: broken, faults: Vec::new() })
 }
 
+fn timestamp_fault(found: i64, min: i64, max: i64) -> String {
+    if found > max {
+        format!(
+            "timestamp {found} is too far in the future: message.timestamp.after.max.ms allows at most {max}"
+        )
+    } else {
+        format!(
+            "a timestamp is too far in the past: message.timestamp.before.max.ms allows none before {min}"
+        )
+    }
+}
+
 fn check_timestamps(batch: &RecordBatch, config: &LogConfig, wall_ms: i64) -> Result<(), ValidationError> {
     if config.timestamp_type == TimestampType::LogAppendTime || batch.is_control() {
         return Ok(());
@@ -195,8 +207,7 @@ fn check_timestamps(batch: &RecordBatch, config: &LogConfig, wall_ms: i64) -> Re
         return Ok(());
     }
     let fault = |record: &RecordRef<'_>| {
-        (!allowed(record.timestamp))
-            .then(|| format!("timestamp {} is outside {min}..={max}", record.timestamp))
+        (!allowed(record.timestamp)).then(|| timestamp_fault(record.timestamp, min, max))
     };
     let faults = find_faults(batch, fault)?;
     if faults.is_empty() && allowed(largest) {

@@ -53,7 +53,9 @@ pub(crate) enum TopicError {
     )]
     NotAnIncrease { current: i32, requested: i32 },
     /// More replicas than brokers.
-    #[error("replication factor {found} is not in 1..={brokers}, the number of brokers")]
+    #[error(
+        "replication factor {found} must be at least 1 and at most the number of brokers, which is {brokers}"
+    )]
     InvalidReplicationFactor { found: i16, brokers: usize },
     /// A manual assignment is inconsistent.
     #[error("replica assignment is not valid: {reason}")]

@@ -176,9 +176,10 @@ fn dynamic_broker_key(resource: BrokerResource, name: &str) -> Result<&'static C
 }
 
 fn check_topic(overrides: &Properties, broker: BrokerLayers<'_>) -> Result<(), ConfigError> {
-    for (name, value) in overrides {
-        topic_key(name)?.check(value)?;
+    for name in overrides.keys() {
+        topic_key(name)?;
     }
+    registry::TOPIC.read(overrides)?;
     TopicConfig::new(overrides, broker)?;
     let compaction_lag = |name: &str| -> Result<i64, ConfigError> {
         let key = topic_key(name)?;

@@ -6,6 +6,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use tidemill_config::{Status, Warning};
+
 use super::error::ConfigError;
 use super::layers::BrokerLayers;
 use super::listeners::{self, ClientListeners, Listener};
@@ -157,7 +159,8 @@ impl BrokerConfig {
     ///
     /// # Errors
     /// [`ConfigError`] that names the key, the value and what was expected.
-    pub fn from_properties(mut fixed: Properties) -> Result<Self, ConfigError> {
+    pub fn from_properties(fixed: Properties) -> Result<Self, ConfigError> {
+        let mut fixed = tidemill_config::resolve_references(&fixed)?;
         let mut warnings = check_all(&fixed)?;
         if let Some(derived) = listeners::derive_from_advertised(&fixed)? {
             warnings
@@ -167,6 +170,7 @@ impl BrokerConfig {
         let ClientListeners { listeners, advertised_listeners } = ClientListeners::new(&fixed)?;
         let none = Properties::new();
         let layers = BrokerLayers { dynamic_broker: &none, dynamic_default: &none, fixed: &fixed };
+        check_single_node(layers)?;
         Ok(Self {
             node_id: node_id(layers)?,
             rack: layers.value("broker.rack")?,
@@ -293,20 +297,39 @@ impl TransactionConfig {
 
 /// Checks every value that was given and says what has no effect.
 fn check_all(fixed: &Properties) -> Result<Vec<String>, ConfigError> {
-    let mut warnings = Vec::new();
-    for (name, value) in fixed {
-        match registry::broker_key(name) {
-            None => warnings.push(format!("unknown configuration key {name} is ignored")),
-            Some(key) => {
-                let value = super::kind::check(name, key.kind, &key.accepts, value)?;
-                if !key.honoured && Some(value.as_str()) != key.default {
-                    warnings
-                        .push(format!("configuration key {name} is known but has no effect in this broker"));
-                }
-            }
+    let (overrides, general): (Properties, Properties) =
+        fixed.clone().into_iter().partition(|(name, _)| registry::is_listener_override(name));
+    let mut warnings = registry::BROKER.read(&general)?.warnings().to_vec();
+    for name in overrides.keys() {
+        let key =
+            registry::BROKER.find(registry::base_name(name)).filter(|key| key.status == Status::Ignored);
+        warnings
+            .push(Warning::no_effect(name, key.map_or(registry::NO_LISTENER_OVERRIDES, |key| key.meaning)));
+    }
+    Ok(warnings.iter().map(ToString::to_string).collect())
+}
+
+/// Rejects a configuration that describes a cluster: each of its nodes would run as a separate, unreplicated broker.
+fn check_single_node(layers: BrokerLayers<'_>) -> Result<(), ConfigError> {
+    const REASON: &str = "because this broker is a single node and does not join a cluster";
+    for key in ["controller.quorum.voters", "controller.quorum.bootstrap.servers"] {
+        let nodes = layers.list(key)?;
+        if nodes.len() > 1 {
+            return Err(invalid(key, &nodes.join(","), &format!("this node only, {REASON}")));
         }
     }
-    Ok(warnings)
+    let node_id = node_id(layers)?;
+    let voter = layers.text("controller.quorum.voters")?;
+    if voter.split_once('@').is_some_and(|(id, _)| id.parse() != Ok(node_id)) {
+        return Err(invalid("controller.quorum.voters", &voter, &format!("node {node_id}, {REASON}")));
+    }
+    for topics in ["default", "offsets.topic", "transaction.state.log"] {
+        let key = format!("{topics}.replication.factor");
+        if layers.integer::<i64>(&key)? > 1 {
+            return Err(invalid(&key, &layers.text(&key)?, &format!("1, {REASON}")));
+        }
+    }
+    Ok(())
 }
 
 fn node_id(layers: BrokerLayers<'_>) -> Result<i32, ConfigError> {

@@ -4,13 +4,14 @@
 //! KAFKA_LOG_RETENTION_MS -> log.retention.ms     the prefix goes, the rest in lower case, _ becomes .
 //! __ -> _                                        ___ -> -
 //! ```
-//! The Confluent image swaps the last two; that reading is tried when Apache's names no key. The variables are a
+//! Bitnami's `KAFKA_CFG_*` follows the same rule and takes precedence. The Confluent image swaps the last two; that reading is tried when Apache's names no key. The variables are a
 //! parameter: this module never reads the environment.
 
 use super::properties::Properties;
 use super::registry;
 
 const PREFIX: &str = "KAFKA_";
+const CLUSTER_ID_VARIABLES: [&str; 3] = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
 
 /// Variables of the images' start scripts, which are no configuration.
 const SCRIPT_VARIABLES: [&str; 7] = [
@@ -38,9 +39,11 @@ pub struct EnvironmentProperties {
 /// Reads the configuration out of environment `variables`, pairs of name and value.
 pub fn read<'a>(variables: impl IntoIterator<Item = (&'a str, &'a str)>) -> EnvironmentProperties {
     let mut found = EnvironmentProperties::default();
+    let mut bitnami = Properties::new();
     for (name, value) in variables {
-        if name == "CLUSTER_ID" && !value.is_empty() {
-            found.cluster_id = Some(value.to_owned());
+        if CLUSTER_ID_VARIABLES.contains(&name) {
+            found.cluster_id = Some(value.to_owned()).filter(|id| !id.is_empty()).or(found.cluster_id);
+            continue;
         }
         let Some(rest) = name.strip_prefix(PREFIX) else {
             continue;
@@ -49,10 +52,13 @@ pub fn read<'a>(variables: impl IntoIterator<Item = (&'a str, &'a str)>) -> Envi
             SCRIPT_VARIABLES.contains(&name) || SCRIPT_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
         if is_script_variable || rest.is_empty() {
             found.ignored.push(name.to_owned());
+        } else if let Some(rest) = rest.strip_prefix("CFG_") {
+            bitnami.insert(key_of(rest), value.to_owned());
         } else {
             found.properties.insert(key_of(rest), value.to_owned());
         }
     }
+    found.properties.extend(bitnami);
     found
 }
 
@@ -110,6 +116,14 @@ mod tests {
         let found = read([("KAFKA_HEAP_OPTS", "-Xmx1g"), ("KAFKA_JMX_PORT", "1"), ("KAFKA_NODE_ID", "7")]);
         assert_eq!(found.ignored, ["KAFKA_HEAP_OPTS", "KAFKA_JMX_PORT"]);
         assert_eq!(found.properties.len(), 1);
+    }
+
+    #[test]
+    fn bitnami_variables_are_read() {
+        let found =
+            read([("KAFKA_CFG_NODE_ID", "0"), ("KAFKA_NODE_ID", "7"), ("KAFKA_KRAFT_CLUSTER_ID", "abc")]);
+        assert_eq!(found.properties, Properties::from([("node.id".to_owned(), "0".to_owned())]));
+        assert_eq!(found.cluster_id.as_deref(), Some("abc"));
     }
 
     #[test]

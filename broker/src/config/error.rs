@@ -1,6 +1,10 @@
 //! What can be wrong with a configuration, and the code Kafka answers for it.
 
+use tidemill_config::InvalidSetting;
+use tidemill_environment::nearest;
 use tidemill_protocol::ErrorCode;
+
+use super::registry;
 
 /// Whose configuration a key belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -34,7 +38,7 @@ pub enum ConfigError {
         expected: String,
     },
     /// No such key exists in this scope.
-    #[error("unknown {scope} configuration {key}")]
+    #[error("unknown {scope} configuration {key}{}", suggestion(*scope, key))]
     UnknownKey {
         /// The scope that was asked.
         scope: ConfigScope,
@@ -126,4 +130,17 @@ impl ConfigError {
             | Self::NotAList { .. } => ErrorCode::InvalidConfig,
         }
     }
+}
+
+impl From<InvalidSetting> for ConfigError {
+    fn from(InvalidSetting { key, value, expected, .. }: InvalidSetting) -> Self {
+        Self::InvalidValue { key, value, expected }
+    }
+}
+
+fn suggestion(scope: ConfigScope, key: &str) -> String {
+    let catalog = if scope == ConfigScope::Topic { &registry::TOPIC } else { &registry::BROKER };
+    nearest(key, catalog.names(), String::as_str)
+        .map(|name| format!("; did you mean {name}?"))
+        .unwrap_or_default()
 }

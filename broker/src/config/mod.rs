@@ -11,7 +11,7 @@
 //! * [`describe`]: what DescribeConfigs answers;
 //! * [`alter`]: what CreateTopics, AlterConfigs and IncrementalAlterConfigs may set.
 //!
-//! Nothing here reads a file, the environment or a clock.
+//! Only config providers read a file or the environment, and nothing here reads a clock.
 
 pub mod alter;
 pub(crate) mod background_config;
@@ -19,6 +19,7 @@ pub mod broker_config;
 pub mod describe;
 pub mod environment;
 pub mod error;
+pub(crate) mod flush_policy;
 pub mod kind;
 pub mod layers;
 pub mod listeners;

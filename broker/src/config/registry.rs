@@ -1,15 +1,6 @@
 //! Every broker and topic key of Kafka 4.3, with type, default and bounds.
 //!
-//! The keys are data: `broker_keys.txt` and `topic_keys.txt`, one line each, columns separated by blanks:
-//!
-//! ```text
-//! name  type  default  accepts  flags  [broker keys]
-//! ```
-//! `-` stands for nothing, `""` for the empty text. `accepts` is `>=min`, `min..max`, `min..max|or`,
-//! `one-of:a,b`, `any-case:a,b`, `non-empty` or `throttled-replicas`. Flags: `honoured` (the key has an effect in
-//! this broker; others are kept and shown, and warned about when set), `dynamic` (may be altered while the broker
-//! runs), `internal` (accepted, not listed). The last column names, for a topic key, the broker keys that give its
-//! default, strongest first, with the factor between their units.
+//! The keys are declared in `broker_keys.txt` and `topic_keys.txt`, in the format of [`Catalog`].
 //!
 //! Defaults are Kafka's except where one node needs another: replication of internal topics is 1, and request
 //! memory, the number of connections and the size of a group are finite.
@@ -17,8 +8,15 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use tidemill_config::{Catalog, Key, Status};
+
 use super::error::ConfigError;
 use super::kind::{self, Accepts, Kind};
+
+/// The start of the documentation of a key that has no effect in this broker.
+pub const NO_EFFECT: &str = "No effect. ";
+/// Why `listener.name.<listener>.<key>` has no effect.
+pub(super) const NO_LISTENER_OVERRIDES: &str = "Settings apply to all listeners alike.";
 
 /// A broker key that gives a topic key its default.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,23 +63,18 @@ impl ConfigKey {
         self.kind == Kind::Password
     }
 
-    fn from_line(line: &'static str) -> Option<Self> {
-        let mut columns = line.split_ascii_whitespace();
-        let name = columns.next()?;
-        let kind = Kind::from_word(columns.next()?)?;
-        let default = match columns.next()? {
-            "-" => None,
-            "\"\"" => Some(""),
-            value => Some(value),
-        };
-        let accepts = Accepts::from_rule(columns.next()?)?;
-        let flags: Vec<_> = columns.next()?.split(',').collect();
-        let synonyms = columns.next().filter(|column| *column != "-");
-        let broker_keys = synonyms
-            .map_or(Some(Vec::new()), |column| column.split(',').map(BrokerSynonym::from_column).collect())?;
-        let has = |flag: &str| flags.contains(&flag);
-        let (honoured, dynamic, internal) = (has("honoured"), has("dynamic"), has("internal"));
-        Some(Self { name, kind, default, accepts, honoured, dynamic, internal, broker_keys })
+    fn new(key: &Key) -> Self {
+        let synonym = |column| BrokerSynonym::from_column(column).expect("a test parses the tables");
+        Self {
+            name: key.name,
+            kind: key.kind,
+            default: key.default,
+            accepts: key.accepts.clone(),
+            honoured: key.status == Status::Honoured,
+            dynamic: key.has_flag("dynamic"),
+            internal: key.has_flag("internal"),
+            broker_keys: key.flag_arguments("from").map(synonym).collect(),
+        }
     }
 }
 
@@ -94,17 +87,31 @@ impl BrokerSynonym {
 
 type Table = BTreeMap<&'static str, ConfigKey>;
 
-static BROKER_KEYS: LazyLock<Table> = LazyLock::new(|| parse(include_str!("broker_keys.txt")));
-static TOPIC_KEYS: LazyLock<Table> = LazyLock::new(|| parse(include_str!("topic_keys.txt")));
+/// The declarations of the broker keys.
+pub static BROKER: LazyLock<Catalog> =
+    LazyLock::new(|| Catalog::new(include_str!("broker_keys.txt")).including("", &tidemill_http::KEYS));
+/// The declarations of the topic keys.
+pub static TOPIC: LazyLock<Catalog> = LazyLock::new(|| Catalog::new(include_str!("topic_keys.txt")));
 
-fn parse(text: &'static str) -> Table {
-    text.lines()
-        .filter(|line| !line.starts_with('#'))
-        .map(|line| {
-            let key = ConfigKey::from_line(line).expect("a test parses every line of the tables");
-            (key.name, key)
-        })
+static BROKER_KEYS: LazyLock<Table> = LazyLock::new(|| table(&BROKER));
+static TOPIC_KEYS: LazyLock<Table> = LazyLock::new(|| table(&TOPIC));
+
+fn table(catalog: &Catalog) -> Table {
+    catalog
+        .keys()
+        .filter(|key| !key.has_flag("unlisted"))
+        .map(|key| (key.name, ConfigKey::new(key)))
         .collect()
+}
+
+/// Returns the documentation that DescribeConfigs gives for a key; that of an ignored key starts with [`NO_EFFECT`].
+pub(crate) fn documentation(catalog: &Catalog, name: &str) -> Option<String> {
+    let key = catalog.find(base_name(name))?;
+    Some(match key.status {
+        Status::Ignored => format!("{NO_EFFECT}{}", key.meaning),
+        _ if is_listener_override(name) => format!("{NO_EFFECT}{NO_LISTENER_OVERRIDES}"),
+        _ => key.meaning.to_owned(),
+    })
 }
 
 /// Returns every broker key in the order of names.
@@ -141,7 +148,7 @@ pub(super) fn is_listener_override(name: &str) -> bool {
 }
 
 /// Strips `listener.name.<listener>.` and, before keys of a SASL mechanism, `<mechanism>.`.
-fn base_name(name: &str) -> &str {
+pub(super) fn base_name(name: &str) -> &str {
     let Some((_, rest)) = name.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.')) else {
         return name;
     };

@@ -14,7 +14,7 @@ use crate::config::layers::BrokerLayers;
 
 use super::errors;
 
-const TOPIC: i8 = 2;
+pub(super) const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 
 /// Why a config request is refused for one resource.

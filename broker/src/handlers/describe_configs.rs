@@ -10,9 +10,10 @@ use tidemill_protocol::messages::describe_configs::{
 };
 
 use super::RequestContext;
-use super::configs::Target;
+use super::configs::{TOPIC, Target};
 use crate::broker_state::BrokerState;
 use crate::config::describe::DescribedConfig;
+use crate::config::registry;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 1..=4;
 
@@ -22,9 +23,19 @@ pub(super) async fn handle(
     request: DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
     let synonyms = request.include_synonyms;
-    let results =
+    let mut results: Vec<DescribeConfigsResult> =
         request.resources.into_iter().map(|resource| describe(broker, resource, synonyms)).collect();
+    if request.include_documentation {
+        results.iter_mut().for_each(document);
+    }
     DescribeConfigsResponse { results, ..DescribeConfigsResponse::default() }
+}
+
+fn document(result: &mut DescribeConfigsResult) {
+    let catalog = if result.resource_type == TOPIC { &registry::TOPIC } else { &registry::BROKER };
+    for config in &mut result.configs {
+        config.documentation = registry::documentation(catalog, &config.name);
+    }
 }
 
 fn describe(

@@ -228,9 +228,14 @@ fn read_one(
         at_least_one: budget.first,
     };
     let found = partition.read(options).map_err(|error| {
-        log_read_error(partition, &error);
         let mut data = empty(partition, wanted.partition);
-        data.error_code = errors::of_read(&error).code();
+        // The topic was deleted after this fetch had looked the partition up.
+        data.error_code = if partition.is_closed() {
+            ErrorCode::NotLeaderOrFollower.code()
+        } else {
+            log_read_error(partition, &error);
+            errors::of_read(&error).code()
+        };
         Box::new(data)
     })?;
     let PartitionRead { read, high_watermark, last_stable_offset, log_start_offset, aborted_transactions } =

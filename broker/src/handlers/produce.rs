@@ -24,6 +24,7 @@ use super::errors;
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
 use crate::catalog::topics;
+use crate::config::flush_policy::FlushPolicy;
 use crate::error_chain::chain;
 use crate::partition::group_commit::AppendFailure;
 use crate::partition::partition::{Partition, PartitionId};
@@ -266,7 +267,8 @@ async fn finish(
         let records = u64::try_from(appended.last_offset - appended.base_offset + 1).unwrap_or(0);
         broker.metrics.count_produced(partition.topic(), records, u64::try_from(size_bytes).unwrap_or(0));
     }
-    if acks == Acks::All {
+    if acks == Acks::All || (acks == Acks::Leader && partition.flush_policy() == FlushPolicy::BeforeEveryAck)
+    {
         let durable = partition.when_durable(appended.last_offset + 1);
         match tokio::time::timeout_at(deadline, durable).await {
             Ok(Ok(Ok(()))) => {}

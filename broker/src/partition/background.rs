@@ -23,14 +23,8 @@ impl BackgroundThreads {
     pub(crate) fn start(broker: &Arc<BrokerState>) -> io::Result<Self> {
         let paces = [0, 1].map(|_| Arc::new(IoPace::new(Arc::clone(&broker.clock))));
         let mut running = Self { paces, threads: Vec::new() };
-        let cleaner = Arc::new(Cleaner::new(Arc::clone(broker), Arc::clone(&running.paces[0])));
-        let config = cleaner.config();
-        for number in 0..if config.enabled { config.threads } else { 0 } {
-            let cleaner = Arc::clone(&cleaner);
-            running
-                .threads
-                .push(Builder::new().name(format!("cleaner-{number}")).spawn(move || cleaner.run())?);
-        }
+        let cleaner = Cleaner::new(Arc::clone(broker), Arc::clone(&running.paces[0]));
+        running.threads.push(Builder::new().name("cleaner".to_owned()).spawn(move || cleaner.run())?);
         let scrubber = Scrubber::new(Arc::clone(broker), Arc::clone(&running.paces[1]));
         running.threads.push(Builder::new().name("scrub".to_owned()).spawn(move || scrubber.run())?);
         Ok(running)

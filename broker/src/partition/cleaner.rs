@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::panic::{self, AssertUnwindSafe};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -16,7 +17,7 @@ use tidemill_log::{
 };
 
 use super::cleaner_checkpoint::{self, CleanedOffsets};
-use super::io_pace::IoPace;
+use super::io_pace::{CONFIG_POLL, IoPace};
 use super::partition::{Partition, PartitionId};
 use crate::broker_state::BrokerState;
 use crate::config::background_config::CleanerConfig;
@@ -75,7 +76,7 @@ impl Cleaner {
     }
 
     /// What the configuration says now.
-    pub(super) fn config(&self) -> CleanerConfig {
+    fn config(&self) -> CleanerConfig {
         let image = self.broker.metadata.image();
         CleanerConfig::new(self.broker.layers(&image)).unwrap_or_else(|error| {
             tracing::error!(%error, "the cleaner rests until its configuration is right");
@@ -91,12 +92,35 @@ impl Cleaner {
         })
     }
 
-    /// Compacts whatever is due until the broker stops.
+    /// Keeps `log.cleaner.threads` threads running until the broker stops.
     pub(super) fn run(&self) {
+        thread::scope(|scope| {
+            let mut started = 0;
+            loop {
+                while started < self.config().threads {
+                    let number = started;
+                    let builder = thread::Builder::new().name(format!("cleaner-{number}"));
+                    if let Err(error) = builder.spawn_scoped(scope, move || self.work(number)) {
+                        tracing::error!(%error, "cannot start a cleaner thread");
+                        break;
+                    }
+                    started += 1;
+                }
+                if !self.pace.rest(CONFIG_POLL) {
+                    return;
+                }
+            }
+        });
+    }
+
+    /// Compacts the logs that are due. A thread whose `number` is beyond `log.cleaner.threads` idles.
+    fn work(&self, number: usize) {
         loop {
             let config = self.config();
             let mut tried = HashSet::new();
             while config.enabled
+                && number < config.threads
+                && config == self.config()
                 && let Some(work) = self.take_dirtiest(&tried)
             {
                 let id = work.partition.id();
@@ -107,7 +131,7 @@ impl Cleaner {
                     tried.insert(id);
                 }
             }
-            if !self.pace.rest(config.backoff.max(MIN_BACKOFF)) {
+            if !self.pace.rest_for(|| self.config().backoff.max(MIN_BACKOFF)) {
                 return;
             }
         }
@@ -172,7 +196,8 @@ impl Cleaner {
             seed: self.seed,
         };
         let options = CompactionOptions { key_map, io_buffer_bytes: share(config.io_buffer_bytes) };
-        let goes_on = || !partition.is_closed();
+        // A pass that is abandoned starts again under the new configuration.
+        let goes_on = || !partition.is_closed() && self.config() == *config;
         let mut pace = |bytes| self.pace.spend(bytes, config.bytes_per_second, goes_on);
         let now = self.broker.clock.now();
         let mut pass = partition.with_log(|log| log.begin_compaction(&work.state, options, now))?;
@@ -194,11 +219,7 @@ impl Cleaner {
     }
 
     /// Notes how a pass ended; says whether the same partition may be looked at again at once.
-    fn note(
-        &self,
-        work: &Work,
-        result: std::thread::Result<Result<Option<CompactionReport>, PassError>>,
-    ) -> bool {
+    fn note(&self, work: &Work, result: thread::Result<Result<Option<CompactionReport>, PassError>>) -> bool {
         let partition = &work.partition;
         let (topic, index) = (partition.topic(), partition.id().index);
         let reason = match result {

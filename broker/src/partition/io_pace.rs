@@ -9,6 +9,9 @@ use tidemill_environment::Clock;
 /// Longest wait without a look at whether there is still something to wait for.
 const SLICE: Duration = Duration::from_millis(100);
 
+/// How soon a resting thread notices a configuration change.
+pub(super) const CONFIG_POLL: Duration = Duration::from_secs(1);
+
 /// Debts shorter than this gather instead of being slept off one by one.
 const MIN_WAIT: Duration = Duration::from_millis(10);
 
@@ -24,11 +27,28 @@ struct State {
     stopping: bool,
     /// When what was done so far is paid for.
     paid_at: Duration,
+    /// The limit under which `paid_at` was computed.
+    bytes_per_second: f64,
 }
 
 impl IoPace {
     pub(super) fn new(clock: Arc<dyn Clock>) -> Self {
         Self { clock, state: Mutex::default(), stopped: Condvar::new() }
+    }
+
+    /// Rests for `duration`, which is evaluated again every second because it is configurable; `false` if the broker stops.
+    pub(super) fn rest_for(&self, duration: impl Fn() -> Duration) -> bool {
+        let mut rested = Duration::ZERO;
+        loop {
+            let step = duration().saturating_sub(rested).min(CONFIG_POLL);
+            if !self.rest(step) {
+                return false;
+            }
+            if step < CONFIG_POLL {
+                return true;
+            }
+            rested += step;
+        }
     }
 
     /// Waits until `bytes` more are within `bytes_per_second`; `false` if the work has to end, also because `goes_on`
@@ -38,6 +58,9 @@ impl IoPace {
         let seconds = bytes as f64 / bytes_per_second.max(1.0);
         let cost = Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX);
         let mut state = self.state.lock();
+        if std::mem::replace(&mut state.bytes_per_second, bytes_per_second) != bytes_per_second {
+            state.paid_at = Duration::ZERO;
+        }
         let begin = state.paid_at.max(self.clock.now().monotonic);
         state.paid_at = begin.saturating_add(cost);
         let until = state.paid_at;

@@ -18,6 +18,7 @@ use tokio::sync::oneshot;
 
 use super::waiters::{Closed, FetchWaiter, Waiters};
 use crate::config::broker_config::FlushBeforeAck;
+use crate::config::flush_policy::FlushPolicy;
 use crate::error_chain::chain;
 
 /// A partition's identity inside the broker. Names can be reused, ids cannot.
@@ -43,6 +44,7 @@ pub(crate) struct Partition {
     topic: Arc<str>,
     leader_epoch: i32,
     flush_before_ack: FlushBeforeAck,
+    flush_policy: Mutex<FlushPolicy>,
     log: RwLock<PartitionLog>,
     high_watermark: AtomicI64,
     waiters: Mutex<Waiters>,
@@ -99,6 +101,7 @@ impl Partition {
             topic,
             leader_epoch,
             flush_before_ack,
+            flush_policy: Mutex::default(),
             high_watermark: AtomicI64::new(log.end_offset()),
             log: RwLock::new(log),
             waiters: Mutex::default(),
@@ -120,6 +123,14 @@ impl Partition {
 
     pub(crate) fn leader_epoch(&self) -> i32 {
         self.leader_epoch
+    }
+
+    pub(crate) fn flush_policy(&self) -> FlushPolicy {
+        *self.flush_policy.lock()
+    }
+
+    pub(super) fn set_flush_policy(&self, policy: FlushPolicy) {
+        *self.flush_policy.lock() = policy;
     }
 
     /// The first offset that a consumer may not see yet.
@@ -156,11 +167,11 @@ impl Partition {
             (appended?, log.end_offset(), log.has_unsynced_closed_segments())
         };
         let wanted = match self.flush_before_ack {
-            FlushBeforeAck::All => true,
-            FlushBeforeAck::Never => {
+            FlushBeforeAck::Never if self.flush_policy() == FlushPolicy::Unset => {
                 self.raise_high_watermark(end_offset);
                 closed_segments
             }
+            FlushBeforeAck::All | FlushBeforeAck::Never => true,
         };
         // The first to ask puts the partition on the list; it stands there until the sync begins.
         Ok((appended, MustSync(wanted && !self.awaits_sync.swap(true, Ordering::AcqRel))))

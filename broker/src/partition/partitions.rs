@@ -19,10 +19,12 @@ use super::partition::{Partition, PartitionId, PartitionOptions};
 use super::waiters::Closed;
 use crate::catalog::image::{MetadataImage, TopicImage};
 use crate::config::broker_config::FlushBeforeAck;
+use crate::config::flush_policy::FlushPolicy;
 use crate::error_chain::chain;
 
 /// Derives the log configuration of a topic from its overrides and the broker's defaults.
-pub(crate) type LogConfigOf = Box<dyn Fn(&TopicImage, &MetadataImage) -> LogConfig + Send + Sync>;
+pub(crate) type LogConfigOf =
+    Box<dyn Fn(&TopicImage, &MetadataImage) -> (LogConfig, FlushPolicy) + Send + Sync>;
 
 /// Every partition that this broker leads.
 pub(crate) struct Partitions {
@@ -148,10 +150,11 @@ impl Partitions {
             if before.is_none_or(|before| Arc::ptr_eq(before, topic) && !defaults_changed) {
                 continue;
             }
-            let config = (self.log_config_of)(topic, new);
+            let (config, flush_policy) = (self.log_config_of)(topic, new);
             let partition = |index| self.get(PartitionId { topic_id: topic.id, index });
             for partition in (0..topic.partition_count()).filter_map(partition) {
                 partition.with_log_mut(|log| log.set_config(config.clone()));
+                partition.set_flush_policy(flush_policy);
             }
         }
     }
@@ -223,7 +226,8 @@ impl Partitions {
             source: Box::new(reason),
         };
         let named = self.check_owner(image, topic.id, &path, opening).map_err(failed)?;
-        let (config, now) = ((self.log_config_of)(topic, image), self.clock.now());
+        let (config, flush_policy) = (self.log_config_of)(topic, image);
+        let now = self.clock.now();
         let storage = Arc::clone(&self.storage);
         let opened = match opening {
             Opening::New => PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now),
@@ -244,6 +248,7 @@ impl Partitions {
             flush_before_ack: self.flush_before_ack,
         };
         let partition = Arc::new(Partition::new(options, log));
+        partition.set_flush_policy(flush_policy);
         self.by_id.write().insert(partition.id(), partition);
         Ok(())
     }

@@ -14,9 +14,6 @@ use crate::error_chain::chain;
 /// Longest time from the start of the broker to the first walk.
 const FIRST_WALK: Duration = Duration::from_mins(10);
 
-/// Rest before another look at a configuration that turns the scrub off.
-const OFF: Duration = Duration::from_mins(1);
-
 pub(super) struct Scrubber {
     broker: Arc<BrokerState>,
     pace: Arc<IoPace>,
@@ -37,23 +34,20 @@ impl Scrubber {
 
     /// Walks until the broker stops.
     pub(super) fn run(&self) {
-        let first = self.config().map_or(OFF, |(interval, _)| interval.min(FIRST_WALK));
-        let mut rest = first;
-        while self.pace.rest(rest) {
-            let Some((interval, bytes_per_second)) = self.config() else {
-                rest = OFF;
-                continue;
-            };
-            if !self.walk(bytes_per_second) {
+        let interval = || self.config().map_or(Duration::MAX, |(interval, _)| interval);
+        let mut longest_rest = FIRST_WALK;
+        while self.pace.rest_for(|| interval().min(longest_rest)) {
+            longest_rest = Duration::MAX;
+            if self.config().is_some_and(|(_, bytes_per_second)| !self.walk(bytes_per_second)) {
                 return;
             }
-            rest = interval;
         }
     }
 
     /// One walk over all logs; `false` if the broker stops.
     fn walk(&self, bytes_per_second: f64) -> bool {
         let metrics = &self.broker.metrics.cleaner;
+        let is_current = || self.config().is_some_and(|(_, now)| now == bytes_per_second);
         let mut damaged = 0;
         for partition in self.broker.partitions.all() {
             let mut offset = 0;
@@ -61,13 +55,16 @@ impl Scrubber {
                 offset = segment.end_offset();
                 let mut pace = |bytes| {
                     metrics.bytes_scrubbed.inc_by(bytes);
-                    self.pace.spend(bytes, bytes_per_second, || !partition.is_closed())
+                    self.pace.spend(bytes, bytes_per_second, || !partition.is_closed() && is_current())
                 };
                 match segment.verify(&mut pace) {
                     Ok(found) if found.is_empty() => {}
                     Ok(found) => report(&partition, &segment, found),
                     Err(ScrubError::Stopped) if partition.is_closed() => break,
-                    Err(ScrubError::Stopped) => return false,
+                    Err(ScrubError::Stopped) if is_current() => return false,
+                    Err(ScrubError::Stopped) => {
+                        return self.config().is_none_or(|(_, bytes_per_second)| self.walk(bytes_per_second));
+                    }
                     Err(error) => {
                         tracing::error!(topic = %partition.topic(), partition = partition.id().index,
                         error = chain(&error), "cannot read a segment again")

@@ -1,10 +1,6 @@
-//! `docs/compatibility.md` says what the broker does: APIs and versions, configuration keys, KIPs.
-//!
-//! The section of configuration keys is generated: `UPDATE_COMPATIBILITY=1 cargo test -p tidemill-broker --test broker
-//! compatibility` writes it anew from the key tables.
+//! `docs/compatibility.md` matches the APIs, versions and KIPs of the broker.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -13,8 +9,6 @@ use tidemill_protocol::messages::api_versions::ApiVersionsRequest;
 
 use crate::wire::TestBroker;
 
-const BEGIN: &str = "<!-- generated: configuration keys -->\n";
-const END: &str = "<!-- end of generated -->";
 const STATES: [&str; 3] = ["works", "partly", "not"];
 
 fn root() -> PathBuf {
@@ -80,72 +74,6 @@ fn the_page_tells_every_api_with_the_versions_that_the_broker_advertises() {
     }
     let invented: Vec<&String> = told.keys().filter(|name| !served.contains_key(*name)).collect();
     assert!(invented.is_empty(), "these are no APIs: {invented:?}");
-}
-
-/// One line of a key table: name, type, default, flags.
-fn keys(file: &str) -> Vec<[String; 4]> {
-    let text = fs::read_to_string(root().join("broker/src/config").join(file)).unwrap();
-    let fields = |line: &str| {
-        let columns: Vec<&str> = line.split_whitespace().collect();
-        [columns[0], columns[1], columns[2], columns[4]].map(str::to_owned)
-    };
-    text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty()).map(fields).collect()
-}
-
-fn generated_keys(kind: &str, file: &str) -> String {
-    let mut text = format!(
-        "### {kind} keys that have an effect\n\n| key | type | default | changes take effect |\n|---|---|---|---|\n"
-    );
-    let (honoured, other): (Vec<_>, Vec<_>) =
-        keys(file).into_iter().partition(|[_, _, _, flags]| flags.split(',').any(|flag| flag == "honoured"));
-    for [name, value_kind, default, flags] in honoured {
-        let default = match default.as_str() {
-            "-" => "none".to_owned(),
-            "\"\"" => "empty".to_owned(),
-            value => format!("`{}`", value.replace('|', "\\|")),
-        };
-        let live = kind == "Topic" || flags.split(',').any(|flag| flag == "dynamic");
-        let live = if live { "at once" } else { "at the next start" };
-        writeln!(text, "| `{name}` | {value_kind} | {default} | {live} |").unwrap();
-    }
-    write!(
-        text,
-        "\n### {kind} keys that have none yet\n\nKnown, checked, shown, and warned about when set:\n"
-    )
-    .unwrap();
-    let mut column = usize::MAX;
-    for [name, ..] in other {
-        let word = format!("`{name}`");
-        if column.saturating_add(word.len()) > 115 {
-            text.push('\n');
-            column = 0;
-        } else {
-            text.push(' ');
-        }
-        column += word.len() + 1;
-        text.push_str(&word);
-    }
-    text.push_str("\n\n");
-    text
-}
-
-#[test]
-fn the_page_lists_every_configuration_key_and_whether_it_has_an_effect() {
-    let generated = generated_keys("Broker", "broker_keys.txt") + &generated_keys("Topic", "topic_keys.txt");
-    let page = page();
-    let (before, rest) = page.split_once(BEGIN).unwrap();
-    let (told, after) = rest.split_once(END).unwrap();
-    if std::env::var_os("UPDATE_COMPATIBILITY").is_some() {
-        fs::write(root().join("docs/compatibility.md"), format!("{before}{BEGIN}\n{generated}{END}{after}"))
-            .unwrap();
-        return;
-    }
-    let first_difference = generated.lines().zip(told.trim_start().lines()).find(|(is, told)| is != told);
-    assert_eq!(
-        told.trim(),
-        generated.trim(),
-        "run UPDATE_COMPATIBILITY=1 cargo test -p tidemill-broker --test broker compatibility; first: {first_difference:?}"
-    );
 }
 
 /// The numbers of the KIPs that a text names.

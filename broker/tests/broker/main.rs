@@ -7,6 +7,7 @@ mod bad_input;
 mod compacted_state;
 mod compatibility;
 mod configs;
+mod dynamic_keys;
 mod fetch_sessions;
 mod groups;
 mod limits;
