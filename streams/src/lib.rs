@@ -56,10 +56,10 @@ pub use queries::{
 };
 pub use record::{Data, Header, Headers, Record};
 pub use runtime::{
-    Application, ApplicationState, DeserializationExceptionHandler, ProcessError, ProcessingGuarantee,
-    PunctuationId, PunctuationType, RecordFailureHandler, RecordFailureResponse, RestoreProgress,
-    SharedRuntime, StartError, StateHost, StreamsConfig, TaskError, TaskMetrics, ThreadError,
-    ThreadFailureHandler, ThreadFailureResponse,
+    Application, ApplicationState, CONFIG_KEYS, DeserializationExceptionHandler, ProcessError,
+    ProcessingGuarantee, PunctuationId, PunctuationType, RecordFailureHandler, RecordFailureResponse,
+    RestoreProgress, SharedRuntime, StartError, StateHost, StreamsConfig, TaskError, TaskMetrics,
+    ThreadError, ThreadFailureHandler, ThreadFailureResponse,
 };
 pub use state::{
     CustomChange, CustomStore, Emission, KeyValueStore, ReadOnlyKeyValueStore, ReadOnlySessionStore,

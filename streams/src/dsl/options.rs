@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemill_client::Properties;
+
 use crate::record::{Data, Record};
 use crate::runtime::TimestampExtractor;
-use crate::serde::Serde;
+use crate::serde::{NoKey, Serde};
 use crate::state::Emission;
 use crate::topology::SourceChangelog;
 use crate::windows::saturating_ms;
@@ -18,8 +20,20 @@ pub struct Consumed<K, V> {
     pub(super) name: Option<String>,
 }
 
+impl<V: Data> Consumed<(), V> {
+    /// Reads only values, whether or not the records have keys. The stream's key is `()`, which is written as null.
+    ///
+    /// Choose a key with [`select_key`](crate::KStream::select_key) or [`group_by`](crate::KStream::group_by) before
+    /// aggregating or joining.
+    pub fn keyless(value: impl Serde<V>) -> Self {
+        Self::with(NoKey, value)
+    }
+}
+
 impl<K: Data, V: Data> Consumed<K, V> {
     /// Reads keys and values by these serdes and takes the records' timestamps as event time.
+    ///
+    /// A record with a null key or value is dropped with a warning, unless that serde is [`nullable`](crate::serde::nullable).
     pub fn with(key: impl Serde<K>, value: impl Serde<V>) -> Self {
         Self { key: Arc::new(key), value: Arc::new(value), extractor: None, name: None }
     }
@@ -185,6 +199,7 @@ pub struct StreamJoined<K, V, V2> {
     pub(super) store_name: Option<String>,
     pub(super) persistent: bool,
     pub(super) logged: bool,
+    pub(super) changelog_configs: Properties,
 }
 
 impl<K: Data, V: Data, V2: Data> StreamJoined<K, V, V2> {
@@ -209,6 +224,7 @@ impl<K: Data, V: Data, V2: Data> StreamJoined<K, V, V2> {
             store_name: None,
             persistent: true,
             logged: true,
+            changelog_configs: Properties::new(),
         }
     }
 
@@ -230,6 +246,12 @@ impl<K: Data, V: Data, V2: Data> StreamJoined<K, V, V2> {
         Self { persistent: false, ..self }
     }
 
+    /// Keeps changelogs, which are created with these topic settings, such as `("max.message.bytes", "5000000")`.
+    #[must_use]
+    pub fn logging_enabled(self, configs: &[(&str, &str)]) -> Self {
+        Self { logged: true, changelog_configs: topic_configs(configs), ..self }
+    }
+
     /// Keeps no changelogs: what waits for its match is lost when the task moves.
     #[must_use]
     pub fn logging_disabled(self) -> Self {
@@ -243,6 +265,7 @@ pub struct Materialized<V> {
     pub(super) value: Option<Arc<dyn Serde<V>>>,
     pub(super) persistent: bool,
     pub(super) logged: bool,
+    pub(super) changelog_configs: Properties,
     pub(super) emission: Option<Emission>,
     pub(super) retention_ms: Option<i64>,
     pub(super) history_ms: Option<i64>,
@@ -259,6 +282,7 @@ impl<V: Data> Default for Materialized<V> {
             value: None,
             persistent: true,
             logged: true,
+            changelog_configs: Properties::new(),
             emission: None,
             retention_ms: None,
             history_ms: None,
@@ -301,6 +325,12 @@ impl<V: Data> Materialized<V> {
         Self { persistent: false, ..self }
     }
 
+    /// Keeps a changelog, which is created with these topic settings, such as `("max.message.bytes", "5000000")`.
+    #[must_use]
+    pub fn logging_enabled(self, configs: &[(&str, &str)]) -> Self {
+        Self { logged: true, changelog_configs: topic_configs(configs), ..self }
+    }
+
     /// Keeps no changelog: the store is lost with its machine, and when its task moves.
     #[must_use]
     pub fn logging_disabled(self) -> Self {
@@ -325,4 +355,9 @@ impl<V: Data> Materialized<V> {
     pub fn versioned(self, history: Duration) -> Self {
         Self { history_ms: Some(saturating_ms(history)), ..self }
     }
+}
+
+/// Copies topic settings.
+pub(super) fn topic_configs(configs: &[(&str, &str)]) -> Properties {
+    configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
 }

@@ -18,7 +18,7 @@ pub(super) fn source_changelog<K: Data, V: Data>(
     stored: StoreSerdes<K, V>,
 ) -> SourceChangelog {
     let read = move |record: &SourceRecord<'_>, partition_time: i64| {
-        let decoded = source.decode(record, partition_time)?;
+        let decoded = source.decode(record, partition_time)?.ok();
         decoded.map_or(Ok(None), |decoded| stored_row(&decoded, record.offset, &stored))
     };
     SourceChangelog { topic: topic.into(), read: Arc::new(read) }

@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use tidemill_client::Properties;
+
+use super::options::topic_configs;
 use crate::record::Data;
 use crate::serde::{Serde, bytes};
 use crate::state::{CustomStateStore, CustomStore, SeriesStore, StoreKind, StoreSerdes, TableStore};
@@ -19,6 +22,7 @@ pub struct StoreBuilder<K, V> {
     window_size_ms: Option<i64>,
     persistent: bool,
     logged: bool,
+    changelog_configs: Properties,
     /// Makes a store of the user's own kind.
     custom: Option<StoreFactory>,
 }
@@ -102,7 +106,16 @@ impl<K: Data, V: Data> StoreBuilder<K, V> {
     pub fn key_value(name: &str, key: impl Serde<K>, value: impl Serde<V>) -> Self {
         let serdes = StoreSerdes { key: Arc::new(key), value: Arc::new(value) };
         let (kind, name) = (StoreKind::KeyValue, name.to_owned());
-        Self { name, kind, serdes, window_size_ms: None, persistent: true, logged: true, custom: None }
+        Self {
+            name,
+            kind,
+            serdes,
+            window_size_ms: None,
+            persistent: true,
+            logged: true,
+            changelog_configs: Properties::new(),
+            custom: None,
+        }
     }
 
     /// Describes a store of one value per key and window of `size`, on disk and with a changelog. A window is kept until
@@ -174,6 +187,12 @@ impl<K: Data, V: Data> StoreBuilder<K, V> {
         Self { persistent: false, ..self }
     }
 
+    /// Keeps a changelog, which is created with these topic settings, such as `("max.message.bytes", "5000000")`.
+    #[must_use]
+    pub fn logging_enabled(self, configs: &[(&str, &str)]) -> Self {
+        Self { logged: true, changelog_configs: topic_configs(configs), ..self }
+    }
+
     /// Keeps no changelog: the store is lost with its machine, and when its task moves.
     #[must_use]
     pub fn logging_disabled(self) -> Self {
@@ -200,6 +219,13 @@ impl<K: Data, V: Data> StoreBuilder<K, V> {
         };
         let (persistent, logged, window_size_ms) = (self.persistent, self.logged, self.window_size_ms);
         let factory = self.custom.unwrap_or_else(|| Arc::clone(&spec.factory));
-        StoreSpec { persistent, logged, window_size_ms, factory, ..spec }
+        StoreSpec {
+            persistent,
+            logged,
+            changelog_configs: self.changelog_configs,
+            window_size_ms,
+            factory,
+            ..spec
+        }
     }
 }

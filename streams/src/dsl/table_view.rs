@@ -88,6 +88,8 @@ pub(super) struct TableStorage<K, V> {
     node: usize,
     state: TableState,
     spec: RefCell<Option<StoreSpec>>,
+    /// The part without a serde, if there is no `spec`.
+    missing: &'static str,
     is_versioned: bool,
     types: std::marker::PhantomData<fn(K, V)>,
 }
@@ -104,9 +106,11 @@ impl<K: Data, V: Data> TableStorage<K, V> {
         let kind = materialized
             .history_ms
             .map_or(StoreKind::KeyValue, |history_ms| StoreKind::Versioned { history_ms });
+        let missing = if materialized.value.is_some() { "keys" } else { "values" };
         let spec = serdes.map(|serdes| StoreSpec {
             persistent: materialized.persistent,
             logged: materialized.logged && materialized.source.is_none(),
+            changelog_configs: materialized.changelog_configs.clone(),
             source: materialized.source.clone(),
             emission: materialized.emission,
             old_values: state.old_values.clone(),
@@ -117,6 +121,7 @@ impl<K: Data, V: Data> TableStorage<K, V> {
             node,
             state,
             spec: RefCell::new(spec),
+            missing,
             is_versioned: kind != StoreKind::KeyValue,
             types: std::marker::PhantomData,
         })
@@ -134,7 +139,7 @@ impl<K: Data, V: Data> TableStorage<K, V> {
                 }
                 None => {
                     let node = graph.node_name(self.node).to_owned();
-                    graph.report(TopologyError::NoSerde { node, part: "keys or values" });
+                    graph.report(TopologyError::NoSerde { node, part: self.missing });
                     // Never used: the topology cannot be built.
                     usize::MAX
                 }

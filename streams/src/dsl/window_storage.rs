@@ -45,12 +45,16 @@ impl WindowStorage {
         let is_session = matches!(kind, StoreKind::Session { .. });
         let serdes = key.zip(materialized.value.clone()).map(|(key, value)| StoreSerdes { key, value });
         let Some(serdes) = serdes else {
-            graph.report(TopologyError::NoSerde { node: name, part: "keys or values" });
+            graph.report(TopologyError::NoSerde {
+                node: name,
+                part: if materialized.value.is_some() { "keys" } else { "values" },
+            });
             return Rc::new(Self { store: usize::MAX, old_values, is_session, grace_ms });
         };
         let store = graph.add_store(StoreSpec {
             persistent: materialized.persistent,
             logged: materialized.logged,
+            changelog_configs: materialized.changelog_configs.clone(),
             emission: if emits_on_close { Some(Emission::EveryUpdate) } else { materialized.emission },
             old_values: old_values.clone(),
             window_size_ms: size_ms,

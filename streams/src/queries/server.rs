@@ -34,8 +34,8 @@ pub(super) const MAX_ENTRIES: usize = 1_000;
 /// ```
 ///
 /// An answer is JSON: `{"partition":1,"entries":[{"timestamp":17,"value":"<hexadecimal>"}]}`; windows and sessions have `start`
-/// and `end` as well, and there are `limit=1000` at most. It has no access control: listen on loopback, or behind something
-/// that has.
+/// and `end` as well, and there are `limit=1000` at most. It rejects foreign web origins (see `access.control.allow.origin`)
+/// but has no authentication: listen on loopback, or behind a proxy.
 pub struct QueryServer {
     address: SocketAddr,
     /// Dropped, it ends the service.
@@ -60,6 +60,7 @@ impl QueryServer {
             .route("/hosts", get(hosts))
             .with_state(application.finder())
             .merge(Router::new().route("/metrics", get(metrics)).with_state(application.figures()));
+        let router = application.guard().allowing_host(listen).protect(router, address);
         let (stop, stopped) = oneshot::channel::<()>();
         let stopped = async move { drop(stopped.await) };
         runtime.spawn(async move {

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemill_client::{Admin, BlockingAdmin, Consumer};
-use tidemill_environment::{Clock, SystemClock};
+use tidemill_environment::{SystemClock, warn};
+use tidemill_http::RequestGuard;
 
 use super::assignor::{GroupView, StandbyRules};
 use super::config::StreamsConfig;
@@ -59,6 +60,7 @@ pub struct Application {
     published: Arc<PublishedState>,
     finder: Arc<Finder>,
     figures: Arc<Figures>,
+    guard: RequestGuard,
     /// Nothing after the end: then the state directory is free.
     threads: Mutex<Option<Arc<StreamThreads>>>,
     running: Mutex<Vec<RunningThread>>,
@@ -76,12 +78,14 @@ impl Application {
     /// [`StartError`] if the configuration, the topics or the state directory do not allow it.
     pub fn start(topology: &Topology, config: &StreamsConfig) -> Result<Self, StartError> {
         check_names(topology, config)?;
+        config.warnings().map_err(StartError::Config)?.iter().for_each(|warning| warn(warning));
+        let settings = config.extra_settings().map_err(StartError::Config)?;
         let admin =
             Admin::connect(config.admin().map_err(StartError::Config)?).map_err(StartError::Config)?;
         let blocking_admin = admin.blocking();
         let (sources, plan) = SourceTopics::look_up(topology, &config.application_id, &blocking_admin)?;
         let sources = Arc::new(sources);
-        internal_topics::ensure(&blocking_admin, &plan.internal, config.replication_factor)?;
+        internal_topics::ensure(&blocking_admin, &plan.internal, config.replication_factor, &settings)?;
         topic_checks::check_source_changelogs(&blocking_admin, topology)?;
         let directory = open_directory(topology, config).map_err(StartError::State)?;
         let memory = config.databases();
@@ -90,7 +94,6 @@ impl Application {
         globals.publish(&published);
         let node_counts = Arc::new(AllNodeCounts::default());
         let status = Arc::new(Status::new());
-        let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let surroundings = Arc::new(TaskSurroundings {
             topology: topology.clone(),
             application_id: config.application_id.clone(),
@@ -109,13 +112,14 @@ impl Application {
             undecodable: Undecodable::from(&config.deserialization_exceptions),
             failure_handlers: config.failure_handlers(),
             standby_rules: StandbyRules::from(config),
-            clock,
+            clock: Arc::new(SystemClock::new()),
             status: Arc::clone(&status),
         });
         let group = Arc::new(GroupView::new(config.application_server.as_deref()));
         let locations = Locations::new(topology, &plan, Arc::clone(&group));
         let finder = Arc::new(Finder::new(Arc::clone(&published), locations));
-        let threads = StreamThreads { config: config.clone(), surroundings, admin, group };
+        let task_timeout = settings.millis("task.timeout.ms");
+        let threads = StreamThreads { config: config.clone(), surroundings, admin, group, task_timeout };
         let figures = Figures {
             application_id: config.application_id.clone(),
             topology: topology.clone(),
@@ -129,6 +133,7 @@ impl Application {
             published,
             finder,
             figures: Arc::new(figures),
+            guard: request_guard(config),
             threads: Mutex::new(Some(Arc::new(threads))),
             running: Mutex::default(),
         };
@@ -170,7 +175,7 @@ impl Application {
         partitions_of: impl Fn(&str) -> i32,
     ) -> Result<(), StartError> {
         let consumer =
-            config.restore_consumer().and_then(Consumer::connect).map_err(StartError::Config)?.blocking();
+            config.global_consumer().and_then(Consumer::connect).map_err(StartError::Config)?.blocking();
         let failed = |error| StartError::Global(Arc::new(error));
         let mut thread = GlobalThread::new(globals, consumer, admin, partitions_of).map_err(failed)?;
         thread.catch_up().map_err(failed)?;
@@ -200,7 +205,7 @@ impl Application {
         self.status.failure()
     }
 
-    /// Says whether a thread failed and the one in its place has committed nothing yet: it may fail in the same way.
+    /// Says whether a thread failed and the one in its place has committed nothing yet, or the cluster is unreachable.
     #[must_use]
     pub fn is_failing(&self) -> bool {
         self.status.is_failing()
@@ -217,6 +222,23 @@ impl Application {
     pub fn wait_until_stopped(&self, timeout: Duration) -> ApplicationState {
         self.status
             .wait_for(timeout, |state| matches!(state, ApplicationState::Stopped | ApplicationState::Failed))
+    }
+
+    /// Completes when the application has stopped or failed, and returns that state. Any executor can poll it.
+    pub async fn stopped(&self) -> ApplicationState {
+        let has_ended = || matches!(self.state(), ApplicationState::Stopped | ApplicationState::Failed);
+        self.status.until(has_ended).await;
+        self.state()
+    }
+
+    /// Like [`close`](Self::close), but without blocking the caller's thread. Any executor can poll it.
+    pub async fn close_async(&self, timeout: Duration) -> ApplicationState {
+        self.status.stop();
+        tokio::select! {
+            () = self.status.until(|| self.status.wait_for_threads(Duration::ZERO)) => {}
+            () = tidemill_client::sleep(timeout) => {}
+        }
+        self.close(Duration::ZERO)
     }
 
     /// Stops processing until [`resume`](Self::resume). Tasks stay where they are, and restore their state (KIP-834).
@@ -303,6 +325,11 @@ impl Application {
         Arc::clone(&self.figures)
     }
 
+    /// Returns the allow-lists for its HTTP endpoints.
+    pub(crate) fn guard(&self) -> RequestGuard {
+        self.guard.clone()
+    }
+
     /// Returns what finds the state of the application.
     pub(crate) fn finder(&self) -> Arc<Finder> {
         Arc::clone(&self.finder)
@@ -323,6 +350,11 @@ impl Drop for Application {
     fn drop(&mut self) {
         self.close(DROP_TIMEOUT);
     }
+}
+
+fn request_guard(config: &StreamsConfig) -> RequestGuard {
+    let advertised = config.application_server.as_deref().unwrap_or_default();
+    RequestGuard::new(&config.client_properties).allowing_host(advertised)
 }
 
 /// Opens the state directory, unless the topology would take what is in it for something else.
@@ -349,7 +381,19 @@ fn open_globals(
 
 fn check_names(topology: &Topology, config: &StreamsConfig) -> Result<(), StartError> {
     let names = topology.generated_names();
-    if !config.explicit_names || names.is_empty() {
+    if names.is_empty() {
+        return Ok(());
+    }
+    // The host of a shared runtime, such as the SQL server, generates its topologies: its users cannot name anything.
+    if !config.explicit_names && config.runtime.is_some() {
+        return Ok(());
+    }
+    if !config.explicit_names {
+        warn(&format_args!(
+            "these stores and internal topics have generated names, so changing the topology can lose their state: {}; name \
+             them with Materialized::named, Grouped::named and the like",
+            names.join(", ")
+        ));
         return Ok(());
     }
     Err(StartError::GeneratedNames { names: names.to_vec() })

@@ -95,6 +95,7 @@ impl AssignedPartitions {
         &mut self,
         running: &mut BTreeMap<TaskId, Task>,
         consumer: &BlockingConsumer,
+        repartition_topics: &BTreeSet<String>,
     ) -> Result<Vec<TopicPartition>, ThreadError> {
         let is_ready = |partition: &&TopicPartition| {
             self.task_of(partition).is_some_and(|task| running.contains_key(&task))
@@ -103,6 +104,11 @@ impl AssignedPartitions {
         let times = partition_time::committed(consumer, &ready)?;
         for partition in &ready {
             self.waiting.remove(partition);
+            if !times.contains_key(partition) && repartition_topics.contains(&*partition.topic) {
+                // `auto.offset.reset=latest` would skip records that other tasks have already repartitioned.
+                let sought = consumer.seek_to_beginning(std::slice::from_ref(partition));
+                sought.map_err(consumer_refused("seek in a repartition topic"))?;
+            }
             let Some(reader) = self.readers.get(partition) else { continue };
             if let Some(task) = running.get_mut(&reader.task) {
                 task.add_topic(reader.source, &partition.topic);
@@ -147,7 +153,7 @@ pub(super) fn note_positions(
     for partition in partitions {
         if let Entry::Vacant(unknown) = positions.entry(partition.clone()) {
             let position = consumer.position(partition);
-            unknown.insert(position.map_err(consumer_refused("find committed offsets"))?);
+            unknown.insert(position.map_err(ThreadError::of_offsets)?);
         }
     }
     Ok(())

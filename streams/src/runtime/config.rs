@@ -1,17 +1,17 @@
 //! How an application runs: Kafka Streams' keys, parsed once.
 //!
-//! Keys of clients are handed to the clients: `producer.`, `consumer.` and `admin.` address one kind, keys without prefix
-//! all of them.
+//! The keys are declared in `config/keys.txt`. A client key without a prefix applies to every client that knows it; `producer.`,
+//! `admin.`, `consumer.`, `main.consumer.`, `restore.consumer.` and `global.consumer.` address single clients.
 
-use std::path::PathBuf;
-use std::str::FromStr;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use tidemill_client::{
     AdminConfig, AutoOffsetReset, ConfigError, ConsumerConfig, IsolationLevel, ProducerConfig, Properties,
-    SharedConnections,
+    SharedConnections, keys, load_properties,
 };
+use tidemill_config::{Catalog, Settings, Status, Warning};
 
 use super::failure_handlers::{FailureHandlers, RecordFailureHandler, RecordFailureResponse};
 use super::overlay_memory::OverlayMemory;
@@ -19,9 +19,21 @@ use super::shared_runtime::SharedRuntime;
 use super::uncaught::ThreadFailureHandler;
 use crate::state::{Emission, StateMemory};
 
+/// The declarations of the keys of an application, including those of its clients.
+pub static KEYS: LazyLock<Catalog> = LazyLock::new(|| {
+    Catalog::new(include_str!("config/keys.txt"))
+        .including("", &tidemill_http::KEYS)
+        .including("", &keys::ANY_CLIENT)
+        .including("producer.", &keys::PRODUCER)
+        .including("admin.", &keys::ADMIN)
+        .including("consumer.", &keys::CONSUMER)
+        .including("main.consumer.", &keys::CONSUMER)
+        .including("restore.consumer.", &keys::CONSUMER)
+        .including("global.consumer.", &keys::CONSUMER)
+});
+
 const MIB: usize = 1024 * 1024;
 const STATE_MEMORY: &str = "tidemill.state.memory.bytes";
-const CACHE: &str = "statestore.cache.max.bytes";
 /// Block cache and write buffers of the databases, unless the whole is given.
 const DATABASE_BYTES: usize = 160 * MIB;
 /// The part of the memory for state that nobody is given.
@@ -136,7 +148,7 @@ pub struct StreamsConfig {
     /// What it shares with other applications of the process; the memory for state is that of all of them then. No key; default
     /// nothing.
     pub runtime: Option<SharedRuntime>,
-    /// `session.timeout.ms` and what else concerns clients, without prefix or with one.
+    /// Every key without a field here: those of the clients, `topic.*`, `task.timeout.ms` and the HTTP allow-lists.
     pub client_properties: Properties,
 }
 
@@ -191,40 +203,61 @@ impl StreamsConfig {
         Self { guarantee: ProcessingGuarantee::ExactlyOnce, commit_interval, ..self }
     }
 
+    /// Reads a `.properties` file of Kafka Streams, resolving references such as `${env:NAME}` by its `config.providers`.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if the file cannot be read, or as [`from_properties`](Self::from_properties).
+    pub fn from_file(path: impl AsRef<Path>) -> Result<Self, ConfigError> {
+        Self::from_properties(&load_properties(path)?)
+    }
+
     /// Reads Kafka Streams' keys; `application.id` and `bootstrap.servers` must be there.
     ///
     /// # Errors
-    /// [`ConfigError`] names the first key that is missing or cannot be read.
+    /// [`ConfigError`] names the first key that is missing, malformed or unsupported.
     pub fn from_properties(properties: &Properties) -> Result<Self, ConfigError> {
+        let settings = KEYS.read(properties)?;
         let application_id =
-            properties.get("application.id").ok_or(ConfigError::Missing { key: "application.id" })?;
+            settings.optional("application.id").ok_or(ConfigError::Missing { key: "application.id" })?;
         let mut config = Self::new(application_id, "");
-        config.client_properties.clear();
-        config = match properties.get("processing.guarantee").map(String::as_str) {
-            None | Some("at_least_once") => config,
-            Some("exactly_once_v2") => config.exactly_once(),
-            Some(other) => {
-                return Err(invalid("processing.guarantee", other, "at_least_once or exactly_once_v2"));
-            }
-        };
-        if let Some(name) = properties.get(DESERIALIZATION_HANDLER) {
-            let dead_letter_topic = properties.get(DEAD_LETTER_TOPIC).cloned();
-            config.deserialization_exceptions = exception_handler(name, dead_letter_topic)?;
+        if settings.text("processing.guarantee") != "at_least_once" {
+            config = config.exactly_once();
         }
-        let names = ["LogAndFailProcessingExceptionHandler", "LogAndContinueProcessingExceptionHandler"];
-        config.processing_exceptions = failure_handler(properties, PROCESSING_HANDLER, names)?;
-        // The second one is of Kafka's own tests: applications bring one along.
-        let names = ["DefaultProductionExceptionHandler", "AlwaysContinueProductionExceptionHandler"];
-        config.production_exceptions = failure_handler(properties, PRODUCTION_HANDLER, names)?;
-        for (key, value) in properties {
-            config.set(key, value)?;
-        }
-        if !properties.contains_key(STATE_MEMORY) {
-            // A cache of Kafka Streams' was chosen without the databases in mind: they get as much, at least.
-            let database_bytes = config.overlay_bytes.max(DATABASE_BYTES);
-            config.state_memory_bytes = with_reserve(config.overlay_bytes.saturating_add(database_bytes));
-        }
+        config.read_handlers(&settings)?;
+        config.read_fields(&settings);
+        config.client_properties = properties.clone();
+        config.client_properties.retain(|key, _| !has_field(key));
+        // `warnings` reports the others, which stay in `client_properties`.
+        let of_fields = settings.warnings().iter().filter(|warning| has_field(&warning.key));
+        of_fields.for_each(|warning| tidemill_environment::warn(warning));
         Ok(config)
+    }
+
+    /// Returns a warning for each key of `client_properties` that has no effect. Starting an application logs them.
+    ///
+    /// # Errors
+    /// [`ConfigError`] names the first key that is malformed or unsupported.
+    pub fn warnings(&self) -> Result<Vec<String>, ConfigError> {
+        let settings = self.extra_settings()?;
+        let mut warnings = settings.warnings().to_vec();
+        for (key, value) in settings.values() {
+            if has_field(key) {
+                warnings.push(Warning::no_effect(
+                    key,
+                    "Set the field of StreamsConfig instead of client_properties.",
+                ));
+            } else if self.is_exactly_once() && key.ends_with("isolation.level") && value != "read_committed"
+            {
+                warnings
+                    .push(Warning::no_effect(key, "Exactly-once processing reads committed records only."));
+            }
+        }
+        Ok(warnings.iter().map(ToString::to_string).collect())
+    }
+
+    /// Returns the validated keys that have no field.
+    pub(super) fn extra_settings(&self) -> Result<Settings<'static>, ConfigError> {
+        Ok(KEYS.read(&self.client_properties)?)
     }
 
     /// Returns what values above the databases may take, of all threads together.
@@ -254,65 +287,51 @@ impl StreamsConfig {
         self.state_memory_bytes - self.state_memory_bytes / RESERVE
     }
 
-    fn set(&mut self, key: &str, value: &str) -> Result<(), ConfigError> {
-        match key {
-            "application.id"
-            | "processing.guarantee"
-            | DESERIALIZATION_HANDLER
-            | PROCESSING_HANDLER
-            | PRODUCTION_HANDLER
-            | DEAD_LETTER_TOPIC => {}
-            "state.dir" => self.state_dir = PathBuf::from(value),
-            "num.stream.threads" => {
-                let threads = value.parse().ok().filter(|threads| *threads >= 1);
-                self.threads = threads.ok_or_else(|| invalid(key, value, "1 or more"))?;
-            }
-            "commit.interval.ms" => self.commit_interval = milliseconds(key, value)?,
-            "tidemill.commit.interval.behind.ms" => self.behind_commit_interval = milliseconds(key, value)?,
-            "max.task.idle.ms" if value == "-1" => self.max_task_idle = None,
-            "max.task.idle.ms" => self.max_task_idle = Some(milliseconds(key, value)?),
-            "buffered.records.per.partition" => {
-                self.buffered_records = number(key, value)?;
-            }
-            "ensure.explicit.internal.resource.naming" => {
-                self.explicit_names = value.parse().map_err(|_| invalid(key, value, "true or false"))?;
-            }
-            "repartition.purge.interval.ms" => self.purge_interval = milliseconds(key, value)?,
-            "num.standby.replicas" => self.standby_replicas = number(key, value)?,
-            "max.warmup.replicas" => self.max_warm_ups = number(key, value)?,
-            "acceptable.recovery.lag" => self.acceptable_recovery_lag = number(key, value)?,
-            "application.server" => {
-                self.application_server = Some(value.to_owned()).filter(|value| !value.is_empty())
-            }
-            "poll.ms" => self.poll = milliseconds(key, value)?,
-            "tidemill.run.max.records" => {
-                let records = value.parse().ok().filter(|records| *records >= 1);
-                self.max_run_records = records.ok_or_else(|| invalid(key, value, "1 or more"))?;
-            }
-            "tidemill.emission" => {
-                self.emission = match value {
-                    "coalesced" => Emission::Coalesced,
-                    "every-update" => Emission::EveryUpdate,
-                    _ => return Err(invalid(key, value, "coalesced or every-update")),
-                }
-            }
-            CACHE => match bytes(key, value)? {
-                0 => self.emission = Emission::EveryUpdate,
-                bytes => self.overlay_bytes = bytes,
-            },
-            STATE_MEMORY => self.state_memory_bytes = bytes(key, value)?,
-            "tidemill.static.membership" => {
-                let choice = value.parse().map_err(|_| invalid(key, value, "true or false"))?;
-                self.static_membership = choice;
-            }
-            "replication.factor" => {
-                self.replication_factor = number(key, value)?;
-            }
-            _ => {
-                self.client_properties.insert(key.to_owned(), value.to_owned());
-            }
-        }
+    fn read_handlers(&mut self, settings: &Settings<'_>) -> Result<(), ConfigError> {
+        let dead_letter_topic = settings.optional(DEAD_LETTER_TOPIC).map(str::to_owned);
+        self.deserialization_exceptions =
+            exception_handler(settings.text(DESERIALIZATION_HANDLER), dead_letter_topic)?;
+        let names = ["LogAndFailProcessingExceptionHandler", "LogAndContinueProcessingExceptionHandler"];
+        self.processing_exceptions = failure_handler(settings, PROCESSING_HANDLER, names)?;
+        // The second one is of Kafka's own tests: applications bring one along.
+        let names = ["DefaultProductionExceptionHandler", "AlwaysContinueProductionExceptionHandler"];
+        self.production_exceptions = failure_handler(settings, PRODUCTION_HANDLER, names)?;
         Ok(())
+    }
+
+    fn read_fields(&mut self, settings: &Settings<'_>) {
+        if let Some(directory) = settings.optional("state.dir") {
+            self.state_dir = directory.into();
+        }
+        if settings.is_set("commit.interval.ms") {
+            self.commit_interval = settings.millis("commit.interval.ms");
+        }
+        self.threads = settings.integer("num.stream.threads");
+        self.behind_commit_interval = settings.millis("tidemill.commit.interval.behind.ms");
+        let max_idle_ms: i64 = settings.integer("max.task.idle.ms");
+        self.max_task_idle = u64::try_from(max_idle_ms).ok().map(Duration::from_millis);
+        self.buffered_records = settings.integer("buffered.records.per.partition");
+        self.explicit_names = settings.boolean("ensure.explicit.internal.resource.naming");
+        self.purge_interval = settings.millis("repartition.purge.interval.ms");
+        self.standby_replicas = settings.integer("num.standby.replicas");
+        self.max_warm_ups = settings.integer("max.warmup.replicas");
+        self.acceptable_recovery_lag = settings.integer("acceptable.recovery.lag");
+        self.application_server = settings.optional("application.server").map(str::to_owned);
+        self.poll = settings.millis("poll.ms");
+        self.max_run_records = settings.integer("tidemill.run.max.records");
+        self.static_membership = settings.boolean("tidemill.static.membership");
+        self.replication_factor = settings.integer("replication.factor");
+        match settings.integer("statestore.cache.max.bytes") {
+            0 => self.emission = Emission::EveryUpdate,
+            bytes => self.overlay_bytes = bytes,
+        }
+        if settings.is_set("tidemill.emission") {
+            let is_coalesced = settings.text("tidemill.emission") == "coalesced";
+            self.emission = if is_coalesced { Emission::Coalesced } else { Emission::EveryUpdate };
+        }
+        // A cache of Kafka Streams' was chosen without the databases in mind: they get as much, at least.
+        let derived = with_reserve(self.overlay_bytes.saturating_add(self.overlay_bytes.max(DATABASE_BYTES)));
+        self.state_memory_bytes = settings.optional_integer(STATE_MEMORY).unwrap_or(derived);
     }
 
     /// Returns what happens with records that cannot be processed or sent.
@@ -328,7 +347,7 @@ impl StreamsConfig {
 
     /// Returns the configuration of the producer of thread `number` of a process.
     pub(super) fn producer(&self, process_id: &str, number: usize) -> Result<ProducerConfig, ConfigError> {
-        let mut properties = self.properties_of("producer.");
+        let mut properties = self.properties_of(&keys::PRODUCER, &["", "producer."]);
         // As Kafka Streams has it: a commit waits for nothing.
         properties.entry("linger.ms".to_owned()).or_insert_with(|| "100".to_owned());
         properties.entry("batch.size".to_owned()).or_insert_with(|| BATCH_BYTES.to_owned());
@@ -351,7 +370,7 @@ impl StreamsConfig {
 
     /// Returns the admin's configuration.
     pub(super) fn admin(&self) -> Result<AdminConfig, ConfigError> {
-        let mut config = AdminConfig::from_properties(&self.properties_of("admin."))?;
+        let mut config = AdminConfig::from_properties(&self.properties_of(&keys::ADMIN, &["", "admin."]))?;
         config.connection.shared = self.shared_connections();
         Ok(config)
     }
@@ -367,16 +386,19 @@ impl StreamsConfig {
         number: usize,
     ) -> Result<ConsumerConfig, ConfigError> {
         let is_shared = self.runtime.is_some();
-        let mut config = self.consumer(if is_shared { SHARED_POLL_RECORDS } else { POLL_RECORDS })?;
+        let poll_records = if is_shared { SHARED_POLL_RECORDS } else { POLL_RECORDS };
+        let mut config = self.consumer("main.consumer.", poll_records)?;
         config.group_id = Some(self.application_id.clone());
-        config.group_instance_id = self.static_membership.then(|| format!("{process_id}-{}", number + 1));
+        let instance =
+            config.group_instance_id.or_else(|| self.static_membership.then(|| process_id.to_owned()));
+        config.group_instance_id = instance.map(|instance| format!("{instance}-{}", number + 1));
         Ok(config)
     }
 
     /// Returns the configuration of a consumer that begins at the beginning and commits only when told to. It takes `poll_records` at a
     /// time, unless something else is said.
-    fn consumer(&self, poll_records: &str) -> Result<ConsumerConfig, ConfigError> {
-        let mut properties = self.properties_of("consumer.");
+    fn consumer(&self, prefix: &str, poll_records: &str) -> Result<ConsumerConfig, ConfigError> {
+        let mut properties = self.properties_of(&keys::CONSUMER, &["", "consumer.", prefix]);
         properties.entry("auto.offset.reset".to_owned()).or_insert_with(|| "earliest".to_owned());
         properties.entry("max.poll.records".to_owned()).or_insert_with(|| poll_records.to_owned());
         let mut config = ConsumerConfig::from_properties(&properties)?;
@@ -390,29 +412,30 @@ impl StreamsConfig {
 
     /// Returns the configuration of a consumer that reads changelogs, in no group.
     pub(super) fn restore_consumer(&self) -> Result<ConsumerConfig, ConfigError> {
-        let mut config = self.consumer(POLL_RECORDS)?;
-        config.auto_offset_reset = AutoOffsetReset::Earliest;
-        config.group_id = None;
-        Ok(config)
+        self.state_consumer("restore.consumer.")
     }
 
-    /// Returns the client properties: those without prefix, and above them those with this one.
-    fn properties_of(&self, prefix: &str) -> Properties {
-        const PREFIXES: [&str; 3] = ["producer.", "consumer.", "admin."];
-        let unprefixed = |key: &&String| !PREFIXES.iter().any(|prefix| key.starts_with(prefix));
-        let mut properties: Properties = self
-            .client_properties
-            .iter()
-            .filter(|(key, _)| unprefixed(key))
-            .map(|(key, value)| (key.clone(), value.clone()))
-            .collect();
-        for (key, value) in &self.client_properties {
-            if let Some(key) = key.strip_prefix(prefix) {
-                properties.insert(key.to_owned(), value.clone());
-            }
-        }
-        properties
+    /// Returns the configuration of the consumer that reads global tables.
+    pub(super) fn global_consumer(&self) -> Result<ConsumerConfig, ConfigError> {
+        self.state_consumer("global.consumer.")
     }
+
+    fn state_consumer(&self, prefix: &str) -> Result<ConsumerConfig, ConfigError> {
+        let config = self.consumer(prefix, POLL_RECORDS)?;
+        let auto_offset_reset = AutoOffsetReset::Earliest;
+        Ok(ConsumerConfig { auto_offset_reset, group_id: None, group_instance_id: None, ..config })
+    }
+
+    /// Returns the properties of one client; a later prefix takes precedence.
+    fn properties_of(&self, client: &Catalog, prefixes: &[&str]) -> Properties {
+        let mut properties = self.client_properties.clone();
+        properties.retain(|key, _| KEYS.find(key).is_some_and(|key| key.status != Status::Ignored));
+        client.select(&properties, prefixes)
+    }
+}
+
+fn has_field(key: &str) -> bool {
+    KEYS.find(key).is_some_and(|key| key.has_flag("field"))
 }
 
 /// Reads the name of one of Kafka Streams' handlers, with or without its package.
@@ -434,148 +457,22 @@ fn exception_handler(
 
 /// Reads which of two handlers `key` names, with or without its package: one that fails or one that goes on.
 fn failure_handler(
-    properties: &Properties,
+    settings: &Settings<'_>,
     key: &str,
     [fails, continues]: [&str; 2],
 ) -> Result<RecordFailureHandler, ConfigError> {
-    let Some(name) = properties.get(key) else {
+    let Some(name) = settings.optional(key) else {
         return Ok(RecordFailureHandler::default());
     };
     let response = match name.rsplit('.').next() {
         Some(last) if last == fails => RecordFailureResponse::Fail,
-        Some(last) if last == continues => {
-            RecordFailureResponse::Continue { dead_letter_topic: properties.get(DEAD_LETTER_TOPIC).cloned() }
-        }
+        Some(last) if last == continues => RecordFailureResponse::Continue {
+            dead_letter_topic: settings.optional(DEAD_LETTER_TOPIC).map(str::to_owned),
+        },
         _ => return Err(invalid(key, name, &format!("{fails} or {continues}"))),
     };
     Ok(response.into())
 }
 
-fn milliseconds(key: &str, value: &str) -> Result<Duration, ConfigError> {
-    value.parse().map(Duration::from_millis).map_err(|_| invalid(key, value, "a number of milliseconds"))
-}
-
-fn number<T: FromStr>(key: &str, value: &str) -> Result<T, ConfigError> {
-    value.parse().map_err(|_| invalid(key, value, "a number"))
-}
-
-fn bytes(key: &str, value: &str) -> Result<usize, ConfigError> {
-    value.parse().map_err(|_| invalid(key, value, "a number of bytes"))
-}
-
 #[cfg(test)]
-mod tests {
-    use tidemill_client::SendError;
-
-    use super::*;
-
-    fn properties(entries: &[(&str, &str)]) -> Properties {
-        entries.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
-    }
-
-    #[test]
-    fn streams_keys_are_read_and_the_others_are_left_to_the_clients() {
-        let given = [
-            ("application.id", "flights"),
-            ("bootstrap.servers", "localhost:9092"),
-            ("num.stream.threads", "2"),
-            ("commit.interval.ms", "100"),
-            ("consumer.max.poll.records", "7"),
-            ("linger.ms", "1"),
-        ];
-        let config = StreamsConfig::from_properties(&properties(&given)).unwrap();
-        assert_eq!((config.threads, config.commit_interval), (2, Duration::from_millis(100)));
-        assert_eq!(config.group_consumer("p", 0).unwrap().max_poll_records, 7);
-        assert_eq!(config.producer("p", 0).unwrap().linger, Duration::from_millis(1));
-    }
-
-    #[test]
-    fn exactly_once_means_transactions_and_short_commits_unless_told_otherwise() {
-        let mut given = properties(&[
-            ("application.id", "a"),
-            ("bootstrap.servers", "localhost:9092"),
-            ("processing.guarantee", "exactly_once_v2"),
-        ]);
-        let config = StreamsConfig::from_properties(&given).unwrap();
-        assert_eq!(config.commit_interval, Duration::from_millis(100));
-        assert_eq!(config.producer("p", 1).unwrap().transactional_id.as_deref(), Some("a-p-2"));
-        assert_eq!(config.group_consumer("p", 0).unwrap().isolation_level, IsolationLevel::ReadCommitted);
-        given.insert("commit.interval.ms".to_owned(), "7".to_owned());
-        let config = StreamsConfig::from_properties(&given).unwrap();
-        assert_eq!(config.commit_interval, Duration::from_millis(7));
-    }
-
-    #[test]
-    fn a_transaction_lasts_longer_than_from_one_commit_to_the_next() {
-        let exactly_once = [
-            ("application.id", "a"),
-            ("bootstrap.servers", "localhost:9092"),
-            ("processing.guarantee", "exactly_once_v2"),
-        ];
-        let timeout = |given: &[(&str, &str)]| {
-            let given = properties(&[exactly_once.as_slice(), given].concat());
-            let producer = StreamsConfig::from_properties(&given).unwrap().producer("p", 0);
-            producer.map(|producer| producer.transaction_timeout.as_millis())
-        };
-        assert_eq!(timeout(&[]), Ok(10_100));
-        assert_eq!(timeout(&[("commit.interval.ms", "30000")]), Ok(40_000));
-        assert_eq!(timeout(&[("tidemill.commit.interval.behind.ms", "20000")]), Ok(30_000));
-        let given = [("commit.interval.ms", "30000"), ("producer.transaction.timeout.ms", "30000")];
-        let refused = timeout(&given).unwrap_err().to_string();
-        assert_eq!(
-            refused,
-            "transaction.timeout.ms=30000: expected more than the 30000 ms between two commits"
-        );
-    }
-
-    #[test]
-    fn handlers_of_exceptions_have_the_names_of_kafka_streams() {
-        let package = "org.apache.kafka.streams.errors";
-        let response = |name: &str| {
-            let name = format!("{package}.{name}ProcessingExceptionHandler");
-            let given =
-                [("application.id", "a"), (PROCESSING_HANDLER, name.as_str()), (DEAD_LETTER_TOPIC, "dead")];
-            let config = StreamsConfig::from_properties(&properties(&given)).unwrap();
-            config.processing_exceptions.response_to(&SendError::Closed)
-        };
-        assert_eq!(response("LogAndFail"), RecordFailureResponse::Fail);
-        let dead_letter_topic = Some("dead".to_owned());
-        assert_eq!(response("LogAndContinue"), RecordFailureResponse::Continue { dead_letter_topic });
-    }
-
-    #[test]
-    fn a_cache_of_no_bytes_means_every_update() {
-        let given = properties(&[("application.id", "a"), ("statestore.cache.max.bytes", "0")]);
-        assert_eq!(StreamsConfig::from_properties(&given).unwrap().emission, Emission::EveryUpdate);
-    }
-
-    #[test]
-    fn the_cache_is_a_part_of_the_memory_for_state() {
-        let divided = |given: &[(&str, &str)]| {
-            let given = [&[("application.id", "a")], given].concat();
-            let config = StreamsConfig::from_properties(&properties(&given)).unwrap();
-            [config.overlay_limit_bytes(), config.database_bytes()].map(|bytes| bytes / MIB)
-        };
-        assert_eq!(divided(&[]), [128, 160]);
-        assert_eq!(divided(&[(CACHE, "536870912")]), [512, 512]);
-        assert_eq!(divided(&[(STATE_MEMORY, "134217728")]), [48, 48]);
-        assert_eq!(divided(&[(STATE_MEMORY, "268435456"), (CACHE, "33554432")]), [32, 160]);
-        assert_eq!(divided(&[(STATE_MEMORY, "67108864"), (CACHE, "0")]), [24, 24]);
-    }
-
-    #[test]
-    fn a_wrong_value_names_its_key() {
-        for (key, value) in [
-            ("num.stream.threads", "0"),
-            ("poll.ms", "soon"),
-            ("tidemill.emission", "never"),
-            ("processing.guarantee", "exactly_once"),
-            ("processing.exception.handler", "LogAndContinueExceptionHandler"),
-        ] {
-            let given = properties(&[("application.id", "a"), (key, value)]);
-            let message = StreamsConfig::from_properties(&given).unwrap_err().to_string();
-            assert!(message.contains(key) && message.contains(value), "{message}");
-        }
-        assert!(StreamsConfig::from_properties(&Properties::new()).is_err());
-    }
-}
+mod tests;

@@ -4,8 +4,8 @@ use std::io;
 use std::sync::Arc;
 
 use tidemill_client::{
-    AdminError, BatchError, CommitError, ConfigError, DeliveryError, PollError, SendError, TopicPartition,
-    TransactionError,
+    AdminError, BatchError, CommitError, ConfigError, DeliveryError, OffsetError, PollError, SendError,
+    TopicPartition, TransactionError,
 };
 use tidemill_environment::{Recoverable, Recovery};
 
@@ -322,6 +322,23 @@ pub enum ThreadError {
     Panicked,
 }
 
+/// The action of a [`ThreadError::Consumer`] that is a timeout.
+const OFFSETS_IN_TIME: &str = "find committed offsets in time";
+
+impl ThreadError {
+    /// Wraps a failed lookup of committed offsets or positions.
+    pub(super) fn of_offsets(error: OffsetError) -> Self {
+        let is_timeout = error.recovery() == Recovery::Retry;
+        let action = if is_timeout { OFFSETS_IN_TIME } else { "find committed offsets" };
+        Self::Consumer { action, reason: error.to_string() }
+    }
+
+    /// Says whether the cluster did not answer in time, so that the same work may succeed later.
+    pub(super) fn is_cluster_timeout(&self) -> bool {
+        !matches!(self, Self::Task(_) | Self::Open { .. }) && self.recovery() == Recovery::Retry
+    }
+}
+
 impl Recoverable for ThreadError {
     fn recovery(&self) -> Recovery {
         match self {
@@ -334,6 +351,7 @@ impl Recoverable for ThreadError {
             Self::Transaction(source) => source.recovery(),
             Self::Commit(source) => source.recovery(),
             Self::Changelog(source) => source.recovery(),
+            Self::Consumer { action: OFFSETS_IN_TIME, .. } => Recovery::Retry,
             Self::Consumer { .. }
             | Self::Producer(_)
             | Self::NewPartition(_)

@@ -12,6 +12,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use super::dead_letter::{RawRecord, Reason};
+use super::drop_log::{DropLog, DropReason};
 use super::error::{ProcessError, TaskError};
 use super::failure_handlers::{FailureHandlers, RecordFailureResponse};
 use super::metrics::TaskMetrics;
@@ -154,12 +155,11 @@ impl FailedRecords {
         Ok(())
     }
 
-    /// Logs and counts what was left out since the last call, and writes its dead letters. `wall_ms` is what the machine's clock
-    /// shows.
+    /// Logs and counts what was left out since the last call, and writes its dead letters.
     pub(super) fn report(
         &mut self,
         task: TaskId,
-        wall_ms: i64,
+        drops: &mut DropLog,
         metrics: &mut TaskMetrics,
         output: &mut Vec<OutgoingRecord>,
     ) {
@@ -168,8 +168,10 @@ impl FailedRecords {
             let only = || self.kept.keys().next().filter(|_| self.kept.len() == 1).cloned();
             let topic = topic.or_else(only);
             let (name, partition) = (topic.as_deref(), task.partition);
-            tracing::warn!(%task, topic = name, partition, offset, %error, "a record that cannot be processed is left out");
-            metrics.dropped_records += 1;
+            let wall_ms = drops.wall_ms;
+            drops.topic.clone_from(&topic);
+            drops.add(metrics, DropReason::Unprocessable(error.to_string()), offset);
+            drops.topic = None;
             let Some(dead_letter_topic) = dead_letter_topic else { continue };
             let reason = Reason {
                 exception: type_name::<TaskError>(),

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tidemill_client::TopicPartition;
 
+use super::drop_log::{DropLog, DropReason};
 use super::error::TaskError;
 use super::failure_handlers::FailureHandlers;
 use super::partition_queue::SourceRecord;
@@ -40,6 +41,7 @@ struct GlobalTable {
     sub_topology: usize,
     /// The tasks of the user's own processor by partition, where it has one.
     tasks: Mutex<BTreeMap<i32, Task>>,
+    drops: Mutex<DropLog>,
 }
 
 impl GlobalTables {
@@ -63,6 +65,7 @@ impl GlobalTables {
                         store: *store,
                         sub_topology: number,
                         tasks: Mutex::default(),
+                        drops: Mutex::default(),
                     }));
                 }
             }
@@ -120,12 +123,16 @@ impl GlobalTables {
         let failed = |source| TaskError::State { task: id, source };
         if !self.topology.stores()[table.store].is_processed {
             let mut changes = Changes::default();
+            let mut drops = table.drops.lock();
+            (drops.topic, drops.partition) = (Some(Arc::clone(&partition.topic)), Some(partition.partition));
+            drops.wall_ms = wall_ms;
             for record in records {
-                // Those without key are no rows.
-                if let Some(key) = record.key {
-                    let value = (record.value, record.timestamp);
-                    restore_change(&mut changes, (table.store, StoreKind::KeyValue), key, value);
-                }
+                let Some(key) = record.key else {
+                    drops.warn(DropReason::NullKey, record.offset);
+                    continue;
+                };
+                let value = (record.value, record.timestamp);
+                restore_change(&mut changes, (table.store, StoreKind::KeyValue), key, value);
             }
             return self
                 .backend

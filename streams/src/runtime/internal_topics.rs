@@ -6,7 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use tidemill_client::{BlockingAdmin, ErrorCode, NewTopic};
+use tidemill_client::{BlockingAdmin, ErrorCode, NewTopic, Properties};
+use tidemill_config::Settings;
 
 use super::error::StartError;
 use super::topic_checks;
@@ -32,9 +33,41 @@ pub(crate) struct InternalTopic {
     pub(crate) partitions: i32,
     /// Its configuration.
     pub(crate) configs: Vec<(&'static str, String)>,
+    /// The settings that the topology gives for this topic, which take precedence.
+    pub(crate) overrides: Properties,
 }
 
 impl InternalTopic {
+    /// Returns the settings to create it with: the defaults, then `topic.*`, then the topology's overrides.
+    pub(super) fn creation_configs(&self, settings: &Settings<'_>) -> Properties {
+        let mut configs: Properties =
+            self.configs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
+        configs.extend(self.user_configs(settings));
+        for key in self.window_keys().filter(|key| !self.overrides.contains_key(*key)) {
+            let default_ms: i64 = self.config(key).and_then(|value| value.parse().ok()).unwrap_or(i64::MAX);
+            let additional_ms = settings.integer("windowstore.changelog.additional.retention.ms");
+            configs.insert(
+                key.to_owned(),
+                (default_ms - ADDITIONAL_RETENTION_MS).saturating_add(additional_ms).to_string(),
+            );
+        }
+        configs
+    }
+
+    /// Returns the settings that the user chose for it.
+    pub(super) fn user_configs(&self, settings: &Settings<'_>) -> Properties {
+        let prefixed =
+            settings.values().iter().filter_map(|(key, value)| Some((key.strip_prefix("topic.")?, value)));
+        let prefixed = prefixed.filter(|(key, _)| self.window_keys().all(|derived| derived != *key));
+        prefixed.map(|(key, value)| (key.to_owned(), value.clone())).chain(self.overrides.clone()).collect()
+    }
+
+    /// Returns the keys whose values are derived from the retention of a store.
+    fn window_keys(&self) -> impl Iterator<Item = &'static str> {
+        let keys = ["retention.ms", "min.compaction.lag.ms"].into_iter();
+        keys.filter(|key| self.config(key).is_some_and(|value| value != "-1"))
+    }
+
     /// Returns the value that a key of its configuration is to have.
     pub(super) fn config(&self, key: &str) -> Option<&str> {
         self.configs.iter().find(|(other, _)| *other == key).map(|(_, value)| value.as_str())
@@ -91,7 +124,12 @@ pub(crate) fn plan(
             sub_topology.stores.iter().map(|store| &topology.stores()[*store]).filter(|store| store.logged)
         {
             let name = store.changelog_topic(application_id);
-            planned.internal.push(InternalTopic { name, partitions, configs: changelog_configs(store.kind) });
+            planned.internal.push(InternalTopic {
+                name,
+                partitions,
+                configs: changelog_configs(store.kind),
+                overrides: store.changelog_configs.clone(),
+            });
         }
     }
     Ok(planned)
@@ -120,7 +158,12 @@ fn plan_repartition_topics(topology: &Topology, application_id: &str, planned: &
                 let (name, partitions) = (topic.resolve(application_id), partitions.unwrap_or(tasks));
                 if partitions > 0 && !planned.source_partitions.contains_key(&name) {
                     planned.source_partitions.insert(name.clone(), partitions);
-                    planned.internal.push(InternalTopic { name, partitions, configs: repartition_configs() });
+                    planned.internal.push(InternalTopic {
+                        name,
+                        partitions,
+                        configs: repartition_configs(),
+                        overrides: Properties::new(),
+                    });
                 }
             }
         }
@@ -252,11 +295,17 @@ pub(crate) fn ensure(
     admin: &BlockingAdmin,
     topics: &[InternalTopic],
     replication_factor: i16,
+    settings: &Settings<'_>,
 ) -> Result<(), StartError> {
     let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
     let mut existing = partitions_of(admin, &names)?;
     let missing = topics.iter().filter(|topic| !existing.contains_key(&topic.name));
-    let new_topics: Vec<NewTopic> = missing.map(|topic| new_topic(topic, replication_factor)).collect();
+    let new_topic = |topic: &InternalTopic| NewTopic {
+        replication_factor,
+        configs: topic.creation_configs(settings),
+        ..NewTopic::new(topic.name.clone(), topic.partitions)
+    };
+    let new_topics: Vec<NewTopic> = missing.map(new_topic).collect();
     if !new_topics.is_empty() {
         let created = admin.create_topics(new_topics).map_err(StartError::admin("create internal topics"))?;
         for (_, result) in created {
@@ -279,7 +328,7 @@ pub(crate) fn ensure(
             return Err(StartError::InternalTopic { topic: topic.name.clone(), mismatch });
         }
     }
-    topic_checks::check(admin, topics)
+    topic_checks::check(admin, topics, settings)
 }
 
 /// Returns the partitions of topics that were created a moment ago: the controller knows them before the brokers do.
@@ -296,11 +345,6 @@ fn wait_until_known(
         std::thread::sleep(TIME_BETWEEN_LOOKS);
     }
     partitions_of(admin, names)
-}
-
-fn new_topic(topic: &InternalTopic, replication_factor: i16) -> NewTopic {
-    let new = NewTopic::new(topic.name.clone(), topic.partitions).replication_factor(replication_factor);
-    topic.configs.iter().fold(new, |new, (key, value)| new.config(*key, value.clone()))
 }
 
 #[cfg(test)]
@@ -330,6 +374,16 @@ mod tests {
         assert!(changelog.configs.contains(&("retention.ms", "86460000".to_owned())));
         assert!(repartition.configs.contains(&("retention.ms", "-1".to_owned())));
         assert_eq!((planned.tasks_of(0), planned.tasks_of(1)), (3, 3));
+    }
+
+    #[test]
+    fn user_settings_reach_internal_topics_but_do_not_shorten_window_retention() {
+        let given = [("topic.retention.ms", "5"), ("windowstore.changelog.additional.retention.ms", "1000")];
+        let given = given.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+        let settings = crate::CONFIG_KEYS.read(&given).unwrap();
+        let planned = plan(&topology(), "app", &HashMap::from([("clicks".to_owned(), 3)])).unwrap();
+        let retention = |topic: &InternalTopic| topic.creation_configs(&settings)["retention.ms"].clone();
+        assert_eq!(planned.internal.iter().map(retention).collect::<Vec<_>>(), ["5", "61000"]);
     }
 
     #[test]

@@ -17,7 +17,7 @@
 //!
 //! Whether an application goes on without a record that cannot be processed or sent, its `failure_handlers` say. `failed_records` is
 //! how a task does so, `failed_tasks` how one begins again for it, `sent_records` what a cluster may refuse, `dead_letter` what is kept of
-//! them all.
+//! them all. `drop_log` warns about every dropped record.
 //!
 //! Applications of a process may have a `shared_runtime`: then their threads take turns on `shared_threads`. `waiting` is what
 //! belongs to a thread that waits, whether it shares or not.
@@ -33,6 +33,7 @@ mod changelogs;
 mod commit_pace;
 mod config;
 mod dead_letter;
+mod drop_log;
 mod error;
 mod failed_records;
 mod failed_tasks;
@@ -79,7 +80,7 @@ mod waiting;
 
 pub use application::Application;
 pub use assignor::StateHost;
-pub use config::{DeserializationExceptionHandler, ProcessingGuarantee, StreamsConfig};
+pub use config::{DeserializationExceptionHandler, KEYS as CONFIG_KEYS, ProcessingGuarantee, StreamsConfig};
 pub use error::{ProcessError, StartError, TaskError, ThreadError};
 pub use failure_handlers::{RecordFailureHandler, RecordFailureResponse};
 pub use metrics::TaskMetrics;
@@ -90,6 +91,7 @@ pub use status::ApplicationState;
 pub use uncaught::{ThreadFailureHandler, ThreadFailureResponse};
 
 pub(crate) use assignor::GroupView;
+pub(crate) use drop_log::{DropLog, DropReason};
 pub(crate) use failure_handlers::FailureHandlers;
 pub(crate) use figures::Figures;
 pub(crate) use global_tables::GlobalTables;

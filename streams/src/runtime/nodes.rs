@@ -8,6 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread;
 
+use super::drop_log::DropLog;
 use super::error::{ProcessError, TaskError};
 use super::failed_records::FailedRecords;
 use super::metrics::TaskMetrics;
@@ -30,6 +31,7 @@ pub(super) struct Nodes {
     pub(super) stores: TaskStores,
     pub(super) output: Vec<OutgoingRecord>,
     pub(super) metrics: TaskMetrics,
+    pub(super) drops: DropLog,
     pub(super) counts: Arc<NodeCounts>,
     pub(super) failed_records: FailedRecords,
     punctuations: Punctuations,
@@ -62,6 +64,7 @@ impl Nodes {
             stores,
             output: Vec::new(),
             metrics: TaskMetrics::default(),
+            drops: DropLog::new(id.partition),
             counts: Arc::new(NodeCounts::new(topology.nodes().len())),
             failed_records: FailedRecords::default(),
             punctuations: Punctuations::default(),
@@ -77,6 +80,7 @@ impl Nodes {
     /// Says what the machine's clock shows.
     pub(super) fn set_wall_clock(&mut self, wall_ms: i64) {
         self.time.wall_ms = wall_ms;
+        self.drops.wall_ms = wall_ms;
     }
 
     /// Says how far stream time had come when the task ran before.
@@ -120,9 +124,10 @@ impl Nodes {
         self.time.stream_ms = taken.progress.last_ms();
         self.progress = taken.progress;
         self.topic = Some(Arc::clone(topic));
+        self.drops.topic.clone_from(&self.topic);
         self.counts.add(source, taken.run.len());
         self.guarded(|nodes| nodes.forward(source, taken.run))?;
-        self.topic = None;
+        (self.topic, self.drops.topic) = (None, None);
         Ok(())
     }
 
@@ -208,6 +213,7 @@ impl Nodes {
             stores: &mut self.stores,
             output: &mut self.output,
             metrics: &mut self.metrics,
+            drops: &mut self.drops,
             task: self.id,
             time: self.time,
             topic: self.topic.as_ref(),
@@ -281,7 +287,7 @@ impl Nodes {
 
     /// See [`FailedRecords::report`].
     pub(super) fn report_failed_records(&mut self) {
-        self.failed_records.report(self.id, self.time.wall_ms, &mut self.metrics, &mut self.output);
+        self.failed_records.report(self.id, &mut self.drops, &mut self.metrics, &mut self.output);
     }
 }
 

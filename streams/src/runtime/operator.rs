@@ -6,6 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::drop_log::{DropLog, DropReason};
 use super::error::{ProcessError, TaskError};
 use super::failed_records::FailedRecords;
 use super::metrics::TaskMetrics;
@@ -35,6 +36,8 @@ pub(crate) struct OperatorContext<'a> {
     pub(crate) output: &'a mut Vec<OutgoingRecord>,
     /// The task's counts.
     pub(crate) metrics: &'a mut TaskMetrics,
+    /// Counts and logs dropped records.
+    pub(crate) drops: &'a mut DropLog,
     /// The task.
     pub(crate) task: TaskId,
     /// What time it is.
@@ -62,6 +65,23 @@ impl OperatorContext<'_> {
     /// Returns the stream time when the source record with this offset was processed; that of now for -1.
     pub(crate) fn stream_time_at(&self, offset: i64) -> i64 {
         if offset < 0 { self.time.stream_ms } else { self.progress.at(offset) }
+    }
+
+    /// Drops the records of `run` that `is_dropped` selects.
+    pub(crate) fn drop_records<K, V>(
+        &mut self,
+        run: &mut Vec<Record<K, V>>,
+        reason: &DropReason,
+        is_dropped: impl Fn(&Record<K, V>) -> bool,
+    ) {
+        for record in run.extract_if(.., |record| is_dropped(record)) {
+            self.drops.add(self.metrics, reason.clone(), record.offset());
+        }
+    }
+
+    /// Counts and logs the records that a store rejected, given by offset.
+    pub(crate) fn report_drops(&mut self, dropped: Vec<(i64, DropReason)>) {
+        dropped.into_iter().for_each(|(offset, reason)| self.drops.add(self.metrics, reason, offset));
     }
 
     /// Forwards a run to every child.

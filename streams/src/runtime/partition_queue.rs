@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::metrics::TaskMetrics;
+use super::drop_log::DropReason;
 use super::progress::Progress;
 use super::run::ErasedRun;
 use crate::record::{Data, Headers, Origin, Record};
@@ -68,12 +68,12 @@ pub(crate) struct TakenRun {
 
 /// A queue as tasks see it.
 pub(crate) trait PartitionQueue: Send {
-    /// Decodes and appends records; `end_offset` is the offset after the last fetched one.
+    /// Decodes and appends records; `end_offset` is the offset after the last fetched one. `dropped` is told the offset of each dropped record.
     fn push(
         &mut self,
         records: &[SourceRecord<'_>],
         end_offset: i64,
-        metrics: &mut TaskMetrics,
+        dropped: &mut dyn FnMut(DropReason, i64),
     ) -> Result<(), QueueError>;
 
     /// Returns how many records wait.
@@ -132,18 +132,25 @@ impl<K: Data, V: Data> TypedQueue<K, V> {
 }
 
 impl<K: Data, V: Data> SourceSerdes<K, V> {
-    /// Returns the decoded record, or nothing for one that is dropped; `partition_time` is the greatest event time before it.
+    /// Returns the decoded record, or why it is dropped; `partition_time` is the greatest event time before it.
     pub(crate) fn decode(
         &self,
         record: &SourceRecord<'_>,
         partition_time: i64,
-    ) -> Result<Option<Record<K, V>>, QueueError> {
+    ) -> Result<Result<Record<K, V>, DropReason>, QueueError> {
         let offset = record.offset;
         let parts =
             self.key.deserialize(record.key).and_then(|key| Ok((key, self.value.deserialize(record.value)?)));
         let (key, value) = match parts {
             Ok(parts) => parts,
-            Err(SerdeError::Null { .. }) => return Ok(None),
+            Err(SerdeError::Null { .. }) => {
+                let has_key = self.key.deserialize(record.key).is_ok();
+                return Ok(Err(if has_key {
+                    DropReason::SourceWithoutValue
+                } else {
+                    DropReason::SourceWithoutKey
+                }));
+            }
             Err(source) => return Err(QueueError::Deserialize { offset, source }),
         };
         let origin = Origin { headers: record.headers.clone(), offset, timestamp: record.timestamp };
@@ -155,7 +162,7 @@ impl<K: Data, V: Data> SourceSerdes<K, V> {
             }
             None => {}
         }
-        Ok(Some(decoded).filter(|decoded| decoded.timestamp >= 0))
+        Ok(if decoded.timestamp >= 0 { Ok(decoded) } else { Err(DropReason::NegativeTimestamp) })
     }
 }
 
@@ -164,15 +171,15 @@ impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
         &mut self,
         records: &[SourceRecord<'_>],
         end_offset: i64,
-        metrics: &mut TaskMetrics,
+        dropped: &mut dyn FnMut(DropReason, i64),
     ) -> Result<(), QueueError> {
         for record in records {
             match self.serdes.decode(record, self.partition_time)? {
-                Some(decoded) => {
+                Ok(decoded) => {
                     self.partition_time = self.partition_time.max(decoded.timestamp);
                     self.records.push_back(decoded);
                 }
-                None => metrics.dropped_records += 1,
+                Err(reason) => dropped(reason, record.offset),
             }
         }
         self.end_offset = Some(end_offset);
@@ -243,7 +250,7 @@ mod tests {
     fn a_run_ends_where_another_queue_would_be_served() {
         let mut queue = queue();
         let records = [record(0, 5, ONE), record(1, 9, ONE), record(2, 7, ONE)];
-        queue.push(&records, 3, &mut TaskMetrics::default()).unwrap();
+        queue.push(&records, 3, &mut |_, _| ()).unwrap();
         assert_eq!(queue.take_run(at_most(8, None)).run.len(), 1);
         assert_eq!((queue.head_timestamp(), queue.next_offset()), (Some(9), Some(1)));
         assert_eq!(queue.take_run(at_most(9, None)).run.len(), 2);
@@ -254,26 +261,25 @@ mod tests {
     fn a_run_ends_with_the_record_that_makes_something_due() {
         let mut queue = queue();
         let records = [record(0, 5, ONE), record(1, 9, ONE), record(2, 3, ONE)];
-        queue.push(&records, 3, &mut TaskMetrics::default()).unwrap();
+        queue.push(&records, 3, &mut |_, _| ()).unwrap();
         let taken = queue.take_run(at_most(i64::MAX, Some(8)));
         assert_eq!((taken.run.len(), taken.progress.last_ms()), (2, 9));
     }
 
     #[test]
     fn dropped_records_are_counted_and_advance_the_offset() {
-        let (mut queue, mut metrics) = (queue(), TaskMetrics::default());
-        queue.push(&[record(4, 5, None)], 9, &mut metrics).unwrap();
-        assert_eq!((queue.records.len(), queue.next_offset(), metrics.dropped_records), (0, Some(9), 1));
+        let (mut queue, mut dropped) = (queue(), Vec::new());
+        queue.push(&[record(4, 5, None)], 9, &mut |_, offset| dropped.push(offset)).unwrap();
+        assert_eq!((queue.records.len(), queue.next_offset(), dropped), (0, Some(9), vec![4]));
     }
 
     #[test]
     fn a_record_without_event_time_is_refused_unless_an_extractor_finds_one() {
-        let mut metrics = TaskMetrics::default();
-        let refused = queue().push(&[record(4, -1, ONE)], 5, &mut metrics);
+        let refused = queue().push(&[record(4, -1, ONE)], 5, &mut |_, _| ());
         assert!(matches!(refused, Err(QueueError::InvalidTimestamp { offset: 4, timestamp: -1 })));
         let mut queue = queue();
         queue.serdes.extractor = Some(Arc::new(|_, partition_time| partition_time + 10));
-        queue.push(&[record(4, -1, ONE), record(5, -1, ONE)], 6, &mut metrics).unwrap();
+        queue.push(&[record(4, -1, ONE), record(5, -1, ONE)], 6, &mut |_, _| ()).unwrap();
         assert_eq!(queue.head_timestamp(), Some(9));
         assert_eq!(
             queue.take_run(at_most(i64::MAX, None)).run.downcast::<Option<String>, i64>()[1].timestamp,
@@ -283,7 +289,7 @@ mod tests {
 
     #[test]
     fn bytes_that_are_no_value_name_their_offset() {
-        let refused = queue().push(&[record(4, 0, Some(b"x"))], 5, &mut TaskMetrics::default());
+        let refused = queue().push(&[record(4, 0, Some(b"x"))], 5, &mut |_, _| ());
         assert!(matches!(refused, Err(QueueError::Deserialize { offset: 4, .. })));
     }
 }

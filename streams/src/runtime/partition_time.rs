@@ -11,7 +11,6 @@ use base64::engine::general_purpose::STANDARD;
 use tidemill_client::{BlockingConsumer, TopicPartition};
 
 use super::error::ThreadError;
-use super::restore::consumer_refused;
 
 const VERSION: u8 = 2;
 
@@ -33,7 +32,7 @@ pub(super) fn committed(
     if partitions.is_empty() {
         return Ok(BTreeMap::new());
     }
-    let committed = consumer.committed(partitions).map_err(consumer_refused("find committed offsets"))?;
+    let committed = consumer.committed(partitions).map_err(ThreadError::of_offsets)?;
     Ok(committed.into_iter().map(|(partition, next)| (partition, decode(&next.metadata))).collect())
 }
 

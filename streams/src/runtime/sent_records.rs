@@ -8,8 +8,10 @@ use std::any::type_name;
 
 use bytes::Bytes;
 use tidemill_client::{Delivery, DeliveryError, ErrorCode, SendError};
+use tidemill_environment::{Clock, SystemClock};
 
 use super::dead_letter::{RawRecord, Reason};
+use super::drop_log::{DropLog, DropReason};
 use super::error::ThreadError;
 use super::failure_handlers::{RecordFailureHandler, RecordFailureResponse};
 use super::output::OutgoingRecord;
@@ -30,12 +32,20 @@ pub(super) struct SentRecords {
     /// What aborted transactions since the last commit.
     refused: Vec<(OutgoingRecord, DeliveryError)>,
     dropped_records: u64,
+    drops: DropLog,
 }
 
 impl SentRecords {
     /// Makes an empty list.
     pub(super) fn new(handler: RecordFailureHandler) -> Self {
-        Self { handler, sent: Vec::new(), sent_bytes: 0, refused: Vec::new(), dropped_records: 0 }
+        Self {
+            handler,
+            sent: Vec::new(),
+            sent_bytes: 0,
+            refused: Vec::new(),
+            dropped_records: 0,
+            drops: DropLog::default(),
+        }
     }
 
     /// Says whether records are to be kept.
@@ -86,7 +96,9 @@ impl SentRecords {
         let RecordFailureResponse::Continue { dead_letter_topic } = response else {
             return Err(error);
         };
-        tracing::warn!(topic = &*record.topic, %error, "a record that cannot be sent is left out");
+        (self.drops.topic, self.drops.wall_ms) =
+            (Some(record.topic.clone()), SystemClock::new().now().wall_ms);
+        self.drops.warn(DropReason::Unsendable(error.to_string()), -1);
         self.dropped_records += 1;
         // A letter that is refused has none itself.
         let Some(dead_letter_topic) = dead_letter_topic.filter(|topic| **topic != *record.topic) else {

@@ -6,16 +6,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
+use tidemill_client::Consumer;
 use tokio::sync::Notify;
 
 use super::error::ThreadError;
 use super::metrics::TaskMetrics;
 use super::restore_progress::RestoreProgress;
 
+/// How long the cluster may be unreachable before an application no longer counts as running.
+const MIN_OUTAGE: Duration = Duration::from_secs(10);
+
 /// What an application is doing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ApplicationState {
-    /// Tasks are being assigned or restored.
+    /// Tasks are being assigned or restored, or the cluster has been unreachable for ten seconds.
     Starting,
     /// Every thread runs all of its tasks.
     Running,
@@ -44,6 +48,8 @@ pub(super) struct Status {
     changed: Condvar,
     /// Tells threads that wait for records.
     news: Notify,
+    /// The counterpart of `changed` for async waiters.
+    changed_async: Notify,
 }
 
 #[derive(Default)]
@@ -63,6 +69,14 @@ struct Thread {
     is_recovering: bool,
     metrics: TaskMetrics,
     restoring: RestoreProgress,
+    /// Asked directly, because a thread that is blocked by an outage reports nothing.
+    consumer: Option<Consumer>,
+}
+
+impl Thread {
+    fn is_cut_off(&self) -> bool {
+        self.consumer.as_ref().is_some_and(|consumer| consumer.cluster_unreachable_for() > MIN_OUTAGE)
+    }
 }
 
 impl Status {
@@ -74,6 +88,7 @@ impl Status {
             threads: Mutex::new(Threads::default()),
             changed: Condvar::new(),
             news: Notify::new(),
+            changed_async: Notify::new(),
         }
     }
 
@@ -85,6 +100,7 @@ impl Status {
             is_recovering: false,
             metrics: TaskMetrics::default(),
             restoring: RestoreProgress::default(),
+            consumer: None,
         };
         let mut threads = self.threads.lock();
         let free = threads.all.iter().position(|thread| thread.phase == ThreadPhase::Stopped);
@@ -117,8 +133,29 @@ impl Status {
         let threads = self.threads.lock();
         self.stopping.store(true, Ordering::Release);
         drop(threads);
-        self.changed.notify_all();
+        self.notify_changed();
         self.tell();
+    }
+
+    fn notify_changed(&self) {
+        self.changed.notify_all();
+        self.changed_async.notify_waiters();
+    }
+
+    /// Completes once `is_reached` holds, which is checked after each change of state.
+    pub(super) async fn until(&self, is_reached: impl Fn() -> bool) {
+        loop {
+            let changed = self.changed_async.notified();
+            if is_reached() {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    /// Registers the consumer of a thread, which tells whether the cluster is reachable.
+    pub(super) fn watch(&self, thread: usize, consumer: Consumer) {
+        self.threads.lock().all[thread].consumer = Some(consumer);
     }
 
     /// Has threads that wait for records look at what else there is.
@@ -190,12 +227,13 @@ impl Status {
         if thread.phase != phase {
             thread.phase = phase;
             drop(threads);
-            self.changed.notify_all();
+            self.notify_changed();
         }
     }
 
     /// Takes note of the end of a thread.
     pub(super) fn note_stopped(&self, thread: usize, metrics: TaskMetrics) {
+        self.threads.lock().all[thread].consumer = None;
         self.report(thread, ThreadPhase::Stopped, metrics, RestoreProgress::default());
     }
 
@@ -211,7 +249,11 @@ impl Status {
     /// Says whether a thread failed, and the one in its place has not come further yet. One that is idle has nothing to do.
     pub(super) fn is_failing(&self) -> bool {
         let is_stuck = |phase| matches!(phase, ThreadPhase::Starting | ThreadPhase::Running);
-        self.threads.lock().all.iter().any(|thread| thread.is_recovering && is_stuck(thread.phase))
+        self.threads
+            .lock()
+            .all
+            .iter()
+            .any(|thread| (thread.is_recovering && is_stuck(thread.phase)) || thread.is_cut_off())
     }
 
     /// Takes note of what ended a thread, and asks the others to stop.
@@ -274,7 +316,8 @@ impl Status {
     fn state_of(&self, threads: &Threads) -> ApplicationState {
         let stopped = threads.all.iter().all(|thread| thread.phase == ThreadPhase::Stopped);
         // Threads that were removed say nothing of the others.
-        let run = threads.all.iter().all(|thread| thread.phase != ThreadPhase::Starting);
+        let run =
+            threads.all.iter().all(|thread| thread.phase != ThreadPhase::Starting && !thread.is_cut_off());
         match &threads.failure {
             Some(_) => ApplicationState::Failed,
             None if stopped => ApplicationState::Stopped,

@@ -139,6 +139,7 @@ impl StreamThread {
     /// # Errors
     /// [`ThreadError`] if anything fails; what is not committed is dropped then.
     pub(super) async fn run(&mut self) -> Result<(), ThreadError> {
+        self.options.status.watch(self.options.number, Consumer::clone(&self.consumer));
         self.owned.with_tasks(ThreadTasks::register)?;
         let listener: Arc<dyn RebalanceListener> = Arc::clone(&self.owned) as _;
         let subscribed = self.options.sources.subscribe(&self.consumer, listener);
@@ -192,6 +193,11 @@ impl StreamThread {
             }
         }
         tracing::warn!("the other members were not told to stop");
+    }
+
+    /// Says whether any of its tasks has committed.
+    pub(super) fn has_committed(&self) -> bool {
+        self.owned.tasks.lock().as_ref().is_some_and(|tasks| tasks.metrics().commits > 0)
     }
 
     /// Lets go of the tasks and returns what they counted; the thread is of no more use.

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use tidemill_client::RunRecord;
 
+use super::drop_log::DropReason;
 use super::error::TaskError;
 use super::failed_records::{FailedRecords, RECORDS_AFTER_FAILURE};
 use super::failure_handlers::FailureHandlers;
@@ -175,16 +176,20 @@ impl Task {
         self.nodes.failed_records.keep(&source.topic, records);
         let (queue, mut rest) = (&mut source.queue, records);
         loop {
-            let metrics = &mut self.nodes.metrics;
-            let pushed = catch_unwind(AssertUnwindSafe(|| queue.push(rest, end_offset, metrics)));
+            let Nodes { metrics, drops, .. } = &mut self.nodes;
+            let mut dropped = |reason, offset| {
+                drops.topic = Some(Arc::clone(&source.topic));
+                drops.add(metrics, reason, offset);
+                drops.topic = None;
+            };
+            let pushed = catch_unwind(AssertUnwindSafe(|| queue.push(rest, end_offset, &mut dropped)));
             let topic = || topic.to_owned();
             return match pushed {
                 Ok(Ok(())) => Ok(()),
                 Ok(Err(QueueError::Deserialize { offset, source: error })) => {
                     let failed = rest.iter().position(|record| record.offset == offset);
                     if let Some(failed) = failed.filter(|_| self.undecodable.is_left_out) {
-                        tracing::warn!(%task, topic = topic(), offset, %error, "a record that cannot be read is left out");
-                        metrics.dropped_records += 1;
+                        dropped(DropReason::Undecodable(error.to_string()), offset);
                         let letter =
                             self.undecodable.dead_letter(&source.topic, partition, &rest[failed], &error);
                         source.dead_letters.extend(letter.map(|letter| (offset, letter)));

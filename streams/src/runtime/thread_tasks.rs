@@ -240,7 +240,8 @@ impl ThreadTasks {
             self.surroundings.node_counts.add_task(id, task.node_counts());
             self.running.insert(id, task);
         }
-        let partitions = self.assigned.begin(&mut self.running, consumer)?;
+        let partitions =
+            self.assigned.begin(&mut self.running, consumer, &self.surroundings.repartition_topics)?;
         if is_transactional {
             note_positions(&mut self.committed, consumer, &partitions)?;
         }
@@ -411,8 +412,7 @@ impl ThreadTasks {
             let partitions = self.assigned.hold(id);
             consumer.pause(&partitions).map_err(consumer_refused("pause source topics"))?;
             // Whoever asked for the commit may not have heard that it took place.
-            let committed =
-                consumer.committed(&partitions).map_err(consumer_refused("find committed offsets"))?;
+            let committed = consumer.committed(&partitions).map_err(ThreadError::of_offsets)?;
             self.committed.extend(committed.into_iter().map(|(partition, next)| (partition, next.offset)));
             for partition in &partitions {
                 if let Some(offset) = self.committed.get(partition) {

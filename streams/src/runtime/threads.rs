@@ -34,6 +34,8 @@ pub(super) struct StreamThreads {
     pub(super) surroundings: Arc<TaskSurroundings>,
     pub(super) admin: Admin,
     pub(super) group: Arc<GroupView>,
+    /// `task.timeout.ms`.
+    pub(super) task_timeout: Duration,
 }
 
 /// A thread of an application that was started.
@@ -82,6 +84,7 @@ impl StreamThreads {
     async fn run(&self, number: usize, mut thread: StreamThread) {
         let status = &self.surroundings.status;
         let mut pause = FIRST_PAUSE;
+        let mut timing_out_since = None;
         loop {
             let started = self.surroundings.clock.now().monotonic;
             let failure = match caught(thread.run()).await {
@@ -91,10 +94,10 @@ impl StreamThreads {
             };
             tracing::error!(thread = number, error = %failure, "stream thread failed");
             let after_refusal = failure.is_refused_record();
-            let response = match failure {
-                ThreadError::StoppedByGroup => ThreadFailureResponse::ShutDownClient,
-                _ => self.config.thread_failures.response_to(&failure),
-            };
+            if thread.has_committed() {
+                timing_out_since = None;
+            }
+            let response = self.response_to(&failure, &mut timing_out_since);
             if self.surroundings.clock.now().monotonic.saturating_sub(started) > MAX_PAUSE {
                 pause = FIRST_PAUSE;
             }
@@ -131,6 +134,24 @@ impl StreamThreads {
             }
         }
         status.note_stopped(number, thread.take_metrics());
+    }
+
+    /// Decides what follows a failure. Timeouts of the cluster restart the thread until they have lasted `task.timeout.ms`.
+    fn response_to(
+        &self,
+        failure: &ThreadError,
+        timing_out_since: &mut Option<Duration>,
+    ) -> ThreadFailureResponse {
+        let now = self.surroundings.clock.now().monotonic;
+        if matches!(failure, ThreadError::StoppedByGroup) {
+            ThreadFailureResponse::ShutDownClient
+        } else if failure.is_cluster_timeout()
+            && now - *timing_out_since.get_or_insert(now) < self.task_timeout
+        {
+            ThreadFailureResponse::ReplaceThread
+        } else {
+            self.config.thread_failures.response_to(failure)
+        }
     }
 
     /// Returns how many changelog records the state of each task lacks that is in this process.

@@ -1,6 +1,7 @@
 //! Whether topics that exist already are configured as stores need them, as Kafka Streams' `InternalTopicManager` checks it.
 
 use tidemill_client::{AdminError, BlockingAdmin, ConfigDescription, ConfigResource, ErrorCode};
+use tidemill_config::Settings;
 
 use super::error::StartError;
 use super::internal_topics::{ADDITIONAL_RETENTION_MS, InternalTopic};
@@ -13,12 +14,23 @@ const RETENTION_MS: &str = "retention.ms";
 ///
 /// # Errors
 /// [`StartError::InternalTopic`] or [`StartError::ShortRetention`] names the first topic that does not fit.
-pub(super) fn check(admin: &BlockingAdmin, topics: &[InternalTopic]) -> Result<(), StartError> {
+pub(super) fn check(
+    admin: &BlockingAdmin,
+    topics: &[InternalTopic],
+    settings: &Settings<'_>,
+) -> Result<(), StartError> {
     let names = topics.iter().map(|topic| topic.name.clone());
     for (name, found) in describe(admin, names)? {
         if let Some(topic) = topics.iter().find(|topic| topic.name == name) {
             check_cleanup_policy(topic, found.value(CLEANUP_POLICY))?;
             check_retention(topic, found.value(RETENTION_MS))?;
+            for (key, wanted) in topic.user_configs(settings) {
+                if let Some(found) = found.value(&key).filter(|found| *found != wanted) {
+                    tidemill_environment::warn(&format_args!(
+                        "topic {name} exists with {key}={found}; {key}={wanted} applies only when a topic is created"
+                    ));
+                }
+            }
         }
     }
     Ok(())
@@ -68,7 +80,7 @@ fn describe(
 }
 
 fn check_cleanup_policy(topic: &InternalTopic, found: Option<&str>) -> Result<(), StartError> {
-    let wanted = topic.config(CLEANUP_POLICY);
+    let wanted = topic.overrides.get(CLEANUP_POLICY).map(String::as_str).or(topic.config(CLEANUP_POLICY));
     if sorted_policies(wanted) == sorted_policies(found) {
         return Ok(());
     }
@@ -105,7 +117,12 @@ mod tests {
     fn a_changelog_may_keep_windows_as_long_as_their_store_longer_or_for_ever() {
         let retention_ms = (60_000 + ADDITIONAL_RETENTION_MS).to_string();
         let configs = vec![(RETENTION_MS, retention_ms)];
-        let topic = InternalTopic { name: "app-counts-changelog".to_owned(), partitions: 1, configs };
+        let topic = InternalTopic {
+            name: "app-counts-changelog".to_owned(),
+            partitions: 1,
+            configs,
+            overrides: [].into(),
+        };
         let fits = |found| check_retention(&topic, Some(found)).is_ok();
         assert_eq!(["59999", "60000", "86460000", "-1"].map(fits), [false, true, true, true]);
         let repartition = InternalTopic { configs: vec![(RETENTION_MS, "-1".to_owned())], ..topic };
@@ -115,7 +132,12 @@ mod tests {
     #[test]
     fn the_order_of_cleanup_policies_does_not_matter() {
         let configs = vec![(CLEANUP_POLICY, "compact,delete".to_owned())];
-        let topic = InternalTopic { name: "app-counts-changelog".to_owned(), partitions: 1, configs };
+        let topic = InternalTopic {
+            name: "app-counts-changelog".to_owned(),
+            partitions: 1,
+            configs,
+            overrides: [].into(),
+        };
         assert!(check_cleanup_policy(&topic, Some("delete, compact")).is_ok());
         let refused = check_cleanup_policy(&topic, Some("delete")).unwrap_err().to_string();
         assert!(refused.contains("its cleanup.policy is delete, compact,delete is needed"), "{refused}");

@@ -1,8 +1,9 @@
 //! How keys and values become bytes: the trait, and serdes for the types that most topics hold.
 //!
 //! In reading order: `numbers` and `text_and_bytes` have Kafka's own formats (big-endian numbers, UTF-8), `nullable` admits
-//! null, `parsed` turns any type that prints and parses into a serde, `windowed` is the key of a windowed table.
+//! null, `json` serves any serde type, `parsed` turns any type that prints and parses into a serde, `windowed` is the key of a windowed table.
 
+mod json;
 mod nullable;
 mod numbers;
 mod parsed;
@@ -11,6 +12,8 @@ mod windowed;
 
 use std::sync::Arc;
 
+pub use json::{Json, json};
+pub(crate) use nullable::NoKey;
 pub use nullable::{Nullable, nullable};
 pub use numbers::{Double, Integer, Long, f64, i32, i64};
 pub use parsed::{Parsed, parsed};
@@ -27,6 +30,8 @@ pub enum Presence {
 }
 
 /// Turns values of one type into bytes and back.
+///
+/// Equal keys must serialise to equal bytes, because Kafka partitions and compacts by them. Values need not.
 ///
 /// Deserialisation borrows the bytes of the fetched batch: nothing is copied before the serde decides what to own.
 pub trait Serde<T>: Send + Sync + 'static {

@@ -40,3 +40,20 @@ impl<T, S: Serde<T>> Serde<Option<T>> for Nullable<S> {
         self.0.partitioning_part(serialized)
     }
 }
+
+/// The key serde of [`Consumed::keyless`](crate::Consumed::keyless): it ignores any key and writes null.
+pub(crate) struct NoKey;
+
+impl Serde<()> for NoKey {
+    fn serialize(&self, (): &(), _output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+        Ok(Presence::Null)
+    }
+
+    fn deserialize(&self, _bytes: Option<&[u8]>) -> Result<(), SerdeError> {
+        Ok(())
+    }
+
+    fn is_null(&self, (): &()) -> bool {
+        true
+    }
+}

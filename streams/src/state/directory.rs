@@ -111,12 +111,20 @@ impl StateDirectory {
         let written = read_if_present(&path)?.unwrap_or_default();
         let mut kinds: BTreeMap<&str, &str> =
             written.lines().filter_map(|line| line.split_once(' ')).collect();
+        let mut unused = kinds.clone();
         for (store, wanted) in stores {
+            unused.remove(store);
             let found = kinds.insert(store, wanted).unwrap_or(wanted);
             if found != wanted {
                 let difference = format!("{store} (a {found} store, not a {wanted} store)");
                 return Err(StateError::ChangedStore { path: self.path.clone(), difference });
             }
+        }
+        for store in unused.keys() {
+            tidemill_environment::warn(&format_args!(
+                "{} holds the state of store {store}, which the topology no longer has; a renamed store starts empty",
+                self.path.display()
+            ));
         }
         let lines: String = kinds.iter().map(|(store, kind)| format!("{store} {kind}\n")).collect();
         if lines == written { Ok(()) } else { write_atomically(&path, &lines) }

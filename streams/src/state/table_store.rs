@@ -6,6 +6,7 @@ use super::key_value_store::KeyValueStore;
 use super::store::{StateStore, StoreKind, StoreSerdes, StoreSetup, StoreTimes, Update};
 use super::versioned_store::{Put, VersionedStore};
 use crate::record::{Change, Data, Record};
+use crate::runtime::DropReason;
 
 /// See the module.
 pub(crate) enum TableStore<K, V> {
@@ -19,8 +20,8 @@ pub(crate) enum TableStore<K, V> {
 pub(crate) struct UpdatedRun<K, V> {
     /// The updates to forward now.
     pub(crate) updates: Vec<Record<K, Change<V>>>,
-    /// How many records had no key.
-    pub(crate) without_key: u64,
+    /// The offsets of the records that were not stored, with the reason.
+    pub(crate) dropped: Vec<(i64, DropReason)>,
 }
 
 /// Value and timestamp of a row before a change; no value and -1 for a new one.
@@ -55,7 +56,7 @@ impl<K: Data, V: Data> TableStore<K, V> {
     where
         F: FnMut(&K, I, i64, Row<V>) -> (Option<V>, i64),
     {
-        let mut updated = UpdatedRun { updates: Vec::new(), without_key: 0 };
+        let mut updated = UpdatedRun { updates: Vec::new(), dropped: Vec::new() };
         let store = match self {
             Self::Latest(store) => store,
             Self::Versioned(store) => {
@@ -67,8 +68,8 @@ impl<K: Data, V: Data> TableStore<K, V> {
                     };
                     let (new, timestamp) = change(&key, input, timestamp, row);
                     match store.put(&key, new.clone(), timestamp)? {
-                        Put::NoKey => updated.without_key += 1,
-                        Put::TooOld => {}
+                        Put::NoKey => updated.dropped.push((origin.offset, DropReason::NullKey)),
+                        Put::TooOld => updated.dropped.push((origin.offset, DropReason::BeyondHistory)),
                         Put::Stored { old, is_latest } => {
                             let change = Change { new, old, is_latest };
                             updated.updates.push(Record::caused_by(origin, key, change, timestamp));
@@ -82,7 +83,7 @@ impl<K: Data, V: Data> TableStore<K, V> {
         let places = store.places(run.iter().map(|record| &record.key))?;
         for (record, place) in run.into_iter().zip(places) {
             let Some(place) = place else {
-                updated.without_key += 1;
+                updated.dropped.push((record.offset(), DropReason::NullKey));
                 continue;
             };
             let (key, input, timestamp, origin) = record.into_parts();

@@ -34,7 +34,10 @@ pub enum TopologyError {
         reason: String,
     },
     /// A serde is needed and none is known.
-    #[error("node {node} needs a serde for its {part}: the operators before it changed the type")]
+    #[error(
+        "node {node} needs a serde for its {part}, because an operator before it changed the type; pass one with Grouped::with, \
+         Materialized::value_serde, Produced::with, Joined::with or StreamJoined::with"
+    )]
     NoSerde {
         /// The node that stores or sends the value.
         node: String,

@@ -168,6 +168,11 @@ impl TopologyGraph {
         }
     }
 
+    /// Returns the stores that were added so far.
+    pub(crate) fn stores_mut(&mut self) -> &mut [StoreSpec] {
+        &mut self.stores
+    }
+
     /// Keeps `mistake` for [`build`](Self::build) unless there was one before.
     pub(crate) fn report(&mut self, mistake: TopologyError) {
         self.mistake.get_or_insert(mistake);

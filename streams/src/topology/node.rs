@@ -167,6 +167,8 @@ pub(crate) struct StoreSpec {
     pub(crate) persistent: bool,
     /// Whether it has a changelog topic of its own.
     pub(crate) logged: bool,
+    /// Topic settings of that changelog.
+    pub(crate) changelog_configs: tidemill_client::Properties,
     /// What it is restored from instead.
     pub(crate) source: Option<SourceChangelog>,
     /// When its updates are forwarded, unless the application's setting stands.
@@ -199,6 +201,7 @@ impl StoreSpec {
             kind,
             persistent: true,
             logged: true,
+            changelog_configs: tidemill_client::Properties::new(),
             source: None,
             emission: Some(Emission::EveryUpdate),
             old_values: OldValues::default(),

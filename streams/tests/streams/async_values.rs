@@ -112,3 +112,12 @@ fn a_call_that_fails_ends_the_task_and_what_was_not_committed_is_asked_again() {
     eventually("all answers", || answers(&cluster), |answers| *answers == expected);
     application.close(PATIENCE);
 }
+
+#[tokio::test]
+async fn the_test_driver_runs_calls_inside_a_tokio_test() {
+    let driver = tidemill_streams::TopologyTestDriver::new(&asking(&Arc::default())).unwrap();
+    let record = tidemill_streams::Record::new("key".to_owned(), "how".to_owned(), 1);
+    driver.input_topic("questions", string(), string()).pipe_queued(vec![record]).unwrap();
+    let answers = driver.output_topic("answers", string(), string()).read_records().unwrap();
+    assert_eq!(answers[0].value, "how!");
+}

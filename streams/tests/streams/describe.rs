@@ -107,10 +107,9 @@ fn mistakes_in_a_topology_are_named_when_it_is_built() {
         let words = builder.stream("words", Consumed::with(string(), string()));
         words.map_values(|word| word.len() as i64).to("lengths", Produced::inherited());
     });
-    assert_eq!(
-        no_serde.to_string(),
-        "node KSTREAM-SINK-0000000002 needs a serde for its values: the operators before it changed the type"
-    );
+    let message = no_serde.to_string();
+    assert!(message.starts_with("node KSTREAM-SINK-0000000002 needs a serde for its values"), "{message}");
+    assert!(message.contains("Produced::with"), "{message}");
     let same_store = built(&|builder| {
         let words = builder.stream("words", Consumed::with(string(), string()));
         let grouped = words.group_by_key(Grouped::inherited());

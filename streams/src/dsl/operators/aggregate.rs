@@ -9,7 +9,7 @@ use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{TableState, TableStorage, TableView};
 use crate::dsl::{KGroupedStream, KTable, Materialized};
 use crate::record::{Data, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde;
 use crate::state::{Row, StoreSerdes, TableStore};
 
@@ -146,9 +146,7 @@ impl<K: Data, V: Data, A: Data> Operator for Aggregate<K, V, A> {
         mut run: Vec<Record<K, V>>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        let length = run.len();
-        run.retain(|record| !self.fold.is_null(&record.value));
-        context.metrics.dropped_records += (length - run.len()) as u64;
+        context.drop_records(&mut run, &DropReason::NullValue, |record| self.fold.is_null(&record.value));
         let store = context.stores.get::<TableStore<K, A>>(self.state.stored());
         let aggregator = &self.fold.aggregator;
         let mut updated = store.update_run(run, |key, value, timestamp, row: Row<A>| {
@@ -160,7 +158,7 @@ impl<K: Data, V: Data, A: Data> Operator for Aggregate<K, V, A> {
                 update.value.old = self.fold.initial();
             }
         }
-        context.metrics.dropped_records += updated.without_key;
+        context.report_drops(updated.dropped);
         context.forward(updated.updates);
         Ok(())
     }

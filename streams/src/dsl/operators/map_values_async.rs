@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::runtime::Runtime;
+use tokio::task::coop::unconstrained;
 use tokio::task::{Id, JoinError, JoinSet};
 
 use crate::async_runtime::async_runtime;
@@ -200,7 +201,8 @@ where
         let runtime = async_runtime().map_err(ProcessError::user)?;
         while self.calls.len() >= limit {
             self.begin(runtime);
-            if let Some(ended) = runtime.block_on(self.running.join_next()) {
+            // The test driver may run inside the caller's runtime, where `block_on` panics and the task budget runs out.
+            if let Some(ended) = tidemill_client::park_until(unconstrained(self.running.join_next())) {
                 self.note(ended, context)?;
             }
             self.forward(context);

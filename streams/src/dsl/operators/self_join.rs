@@ -8,7 +8,7 @@ use super::join_names::Names;
 use super::stream_join::{JoinSerdes, Joiner, StoreOptions, add_window_store};
 use crate::dsl::roles::{forwarding_role, operator_role};
 use crate::record::{Data, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::Serde;
 use crate::state::{SeriesStore, StoreSerdes};
 use crate::topology::TopologyGraph;
@@ -69,7 +69,9 @@ impl<K: Data, V: Data, V2: Data, R: Data> Operator for SelfJoin<K, V, V2, R> {
         for record in run {
             let (key, value, timestamp, origin) = record.into_parts();
             if self.keys.is_null(&key) || self.values.is_null(&value) {
-                context.metrics.dropped_records += 1;
+                let reason =
+                    if self.keys.is_null(&key) { DropReason::NullKey } else { DropReason::NullValue };
+                context.drops.add(context.metrics, reason, origin.offset);
                 continue;
             }
             store.select(&key)?;

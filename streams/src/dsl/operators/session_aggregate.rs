@@ -12,7 +12,7 @@ use crate::dsl::table_view::TableView;
 use crate::dsl::window_storage::{WindowStorage, WindowStoreSetup};
 use crate::dsl::{EmitStrategy, KTable, Materialized, SessionWindowedKStream};
 use crate::record::{Change, Data, Headers, Origin, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::{self, Serde, session_windowed};
 use crate::state::{SeriesStore, StoreKind, Update, WindowUpdates};
 use crate::topology::NodeRole;
@@ -240,7 +240,7 @@ impl<K: Data, V: Data, A: Data> Operator for SessionAggregate<K, V, A> {
         for record in run {
             let (key, value, timestamp, origin) = record.into_parts();
             if !store.select(&key)? {
-                context.metrics.dropped_records += 1;
+                context.drops.add(context.metrics, DropReason::NullKey, origin.offset);
                 continue;
             }
             self.stream_time_ms = self.stream_time_ms.max(timestamp);
@@ -252,8 +252,11 @@ impl<K: Data, V: Data, A: Data> Operator for SessionAggregate<K, V, A> {
                 Some(entered) if !self.emits_on_close => updates.extend(entered),
                 Some(_) => {}
                 None => {
-                    context.metrics.dropped_records += 1;
-                    context.metrics.late_records += 1;
+                    context.drops.add(
+                        context.metrics,
+                        DropReason::Late { timestamp, close_ms },
+                        origin.offset,
+                    );
                 }
             }
             if self.emits_on_close {

@@ -13,7 +13,7 @@ use super::windowed_aggregate::{take_closed, window_at};
 use crate::dsl::fold::Fold;
 use crate::dsl::roles::operator_role;
 use crate::record::{Change, Data, Origin, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError, TaskMetrics};
+use crate::runtime::{DropLog, DropReason, Operator, OperatorContext, ProcessError, TaskMetrics};
 use crate::state::{OldValues, SeriesStore, Update, WindowUpdates};
 use crate::topology::NodeRole;
 use crate::windows::{SlidingWindows, Windowed};
@@ -67,6 +67,7 @@ struct Entering<'a, K, V, A> {
     operator: &'a SlidingAggregate<K, V, A>,
     store: &'a mut SeriesStore<K, A>,
     metrics: &'a mut TaskMetrics,
+    drops: &'a mut DropLog,
     updates: &'a mut WindowUpdates<K, A>,
     key: &'a K,
     value: &'a V,
@@ -101,21 +102,23 @@ impl<K: Data, V: Data, A: Data> Operator for SlidingAggregate<K, V, A> {
             let (key, value, timestamp, origin) = record.into_parts();
             let store = context.stores.get::<SeriesStore<K, A>>(self.store);
             if self.fold.is_null(&value) || !store.select(&key)? {
-                context.metrics.dropped_records += 1;
+                let reason =
+                    if self.fold.is_null(&value) { DropReason::NullValue } else { DropReason::NullKey };
+                context.drops.add(context.metrics, reason, origin.offset);
                 continue;
             }
             self.stream_time_ms = self.stream_time_ms.max(timestamp);
             store.observe(timestamp);
             let close_ms = self.stream_time_ms.saturating_sub(self.windows.grace_ms());
             if timestamp.saturating_add(difference_ms) < close_ms {
-                context.metrics.dropped_records += 1;
-                context.metrics.late_records += 1;
+                context.drops.add(context.metrics, DropReason::Late { timestamp, close_ms }, origin.offset);
                 continue;
             }
             let mut entering = Entering {
                 operator: self,
                 store,
                 metrics: context.metrics,
+                drops: context.drops,
                 updates: &mut updates,
                 key: &key,
                 value: &value,
@@ -253,8 +256,8 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
     /// Adds the record to what the window at `start_ms` holds; nothing stands for an empty one.
     fn update(&mut self, start_ms: i64, held: Option<Aggregated<A>>) -> Result<(), ProcessError> {
         if start_ms.saturating_add(self.operator.windows.difference_ms()) < self.close_ms {
-            self.metrics.dropped_records += 1;
-            self.metrics.late_records += 1;
+            let reason = DropReason::Late { timestamp: self.timestamp, close_ms: self.close_ms };
+            self.drops.add(self.metrics, reason, self.origin.offset);
             return Ok(());
         }
         let fold = &self.operator.fold;

@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use crate::dsl::KStream;
 use crate::dsl::roles::{forwarding_role, operator_role};
 use crate::record::{Data, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 
 type Predicate<K, V> = Box<dyn Fn(&K, &V) -> bool + Send + Sync>;
 
@@ -133,7 +133,7 @@ impl<K: Data, V: Data> Operator for Split<K, V> {
             let wanted = predicates.iter().position(|predicate| predicate(&record.key, &record.value));
             match wanted {
                 Some(branch) => branches[branch].push(record),
-                None => context.metrics.dropped_records += 1,
+                None => context.drops.add(context.metrics, DropReason::NoBranch, record.offset()),
             }
         }
         for (branch, run) in branches.into_iter().enumerate() {

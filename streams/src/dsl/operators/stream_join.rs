@@ -19,7 +19,7 @@ use super::self_join::add_self_join;
 use crate::dsl::roles::{forwarding_role, operator_role};
 use crate::dsl::{KStream, StreamJoined};
 use crate::record::{Data, Origin, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::Serde;
 use crate::state::{SeriesStore, StoreKind, StoreSerdes};
 use crate::topology::{StoreSpec, TopologyError, TopologyGraph};
@@ -137,11 +137,15 @@ impl<K: Data, V: Data> KStream<K, V> {
         };
         let options = (windows, joined.persistent, joined.logged);
         let serdes = (keys, left_values, right_values);
+        let first_store = graph.stores_mut().len();
         let merge = if graph.optimization().single_store_self_join && left.node == right.node {
             add_self_join(&mut graph, names, left.node, serdes, (joiner, options))
         } else {
             add_join(&mut graph, names, [left.node, right.node], serdes, (joiner, outer, options))
         };
+        for store in &mut graph.stores_mut()[first_store..] {
+            store.changelog_configs.clone_from(&joined.changelog_configs);
+        }
         if outer.left {
             graph.use_null_keys(merge);
         }
@@ -419,7 +423,8 @@ where
                 continue;
             }
             if no_key || no_value {
-                context.metrics.dropped_records += 1;
+                let reason = if no_key { DropReason::NullKey } else { DropReason::NullValue };
+                context.drops.add(context.metrics, reason, origin.offset);
                 continue;
             }
             if let Some(unmatched) = self.unmatched

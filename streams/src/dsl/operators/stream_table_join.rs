@@ -12,7 +12,7 @@ use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{Lookup, TableValues};
 use crate::dsl::{GlobalKTable, Joined, KStream, KTable};
 use crate::record::{Data, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError, TaskStores};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError, TaskStores};
 use crate::serde::Serde;
 use crate::state::{StateError, TableStore};
 use crate::topology::TopologyError;
@@ -316,7 +316,7 @@ impl<K: Data, V: Data, V2: Data, R: Data> LookupJoin<K, V, V2, R> {
     ) -> Result<Option<Record<K, R>>, ProcessError> {
         let found = self.rows.find(context.stores, &record)?;
         if matches!(found, Found::NoKey) && !self.is_left {
-            context.metrics.dropped_records += 1;
+            context.drops.add(context.metrics, DropReason::NullKey, record.offset());
             return Ok(None);
         }
         let row = if let Found::Row(row) = found { row } else { None };
@@ -338,9 +338,9 @@ impl<K: Data, V: Data, V2: Data, R: Data> Operator for LookupJoin<K, V, V2, R> {
         mut run: Vec<Record<K, V>>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        let length = run.len();
-        run.retain(|record| !self.values.as_ref().is_some_and(|values| values.is_null(&record.value)));
-        context.metrics.dropped_records += (length - run.len()) as u64;
+        context.drop_records(&mut run, &DropReason::NullValue, |record| {
+            self.values.as_ref().is_some_and(|values| values.is_null(&record.value))
+        });
         let mut joined = Vec::with_capacity(run.len());
         if let Some(buffer) = &mut self.buffer {
             let mut due = Vec::new();

@@ -338,7 +338,7 @@ impl<K: Data, V: Data, A: Data> Operator for GroupAggregate<K, V, A> {
             };
             (added, timestamp.max(row.timestamp))
         })?;
-        context.metrics.dropped_records += updated.without_key;
+        context.report_drops(updated.dropped);
         context.forward(updated.updates);
         Ok(())
     }

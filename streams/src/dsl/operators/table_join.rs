@@ -9,7 +9,7 @@ use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{Lookup, TableState, TableStorage, TableValues, TableView};
 use crate::dsl::{KTable, Materialized};
 use crate::record::{Change, Data, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError, TaskStores};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError, TaskStores};
 use crate::state::{OldValues, StateError, StoreSerdes, TableStore};
 use crate::topology::NodeRole;
 
@@ -56,7 +56,6 @@ impl<K: Data, V: Data> KTable<K, V> {
     }
 
     /// Like [`join`](Self::join), in a store.
-    #[must_use]
     pub fn join_materialized<V2, R, J>(
         &self,
         other: &KTable<K, V2>,
@@ -106,7 +105,6 @@ impl<K: Data, V: Data> KTable<K, V> {
     }
 
     /// Like [`left_join`](Self::left_join), in a store.
-    #[must_use]
     pub fn left_join_materialized<V2, R, J>(
         &self,
         other: &KTable<K, V2>,
@@ -138,7 +136,6 @@ impl<K: Data, V: Data> KTable<K, V> {
     }
 
     /// Like [`outer_join`](Self::outer_join), in a store.
-    #[must_use]
     pub fn outer_join_materialized<V2, R, J>(
         &self,
         other: &KTable<K, V2>,
@@ -331,7 +328,7 @@ impl<K: Data, V: Data, V2: Data, R: Data> Operator for JoinSide<K, V, V2, R> {
             let (key, Change { new, old, is_latest }, timestamp, origin) = record.into_parts();
             if self.is_versioned && !is_latest {
                 // It changes the past alone.
-                context.metrics.dropped_records += 1;
+                context.drops.add(context.metrics, DropReason::OutOfOrder, origin.offset);
                 continue;
             }
             let other = self.other.get(context.stores, &key)?;

@@ -62,7 +62,6 @@ impl<K: Data, V: Data> KTable<K, V> {
     }
 
     /// Keeps the rows for which `predicate` holds, in a store.
-    #[must_use]
     pub fn filter_materialized<P>(&self, predicate: P, materialized: Materialized<V>) -> Self
     where
         P: Fn(&K, &V) -> bool + Send + Sync + 'static,
@@ -124,7 +123,6 @@ impl<K: Data, V: Data> KTable<K, V> {
     }
 
     /// Replaces each value by what `mapper` makes of key and value, in a store.
-    #[must_use]
     pub fn map_values_materialized<V2, F>(&self, mapper: F, materialized: Materialized<V2>) -> KTable<K, V2>
     where
         V2: Data,
@@ -162,7 +160,6 @@ impl<K: Data, V: Data> KTable<K, V> {
     }
 
     /// Like [`transform_values`](Self::transform_values), in a store.
-    #[must_use]
     pub fn transform_values_materialized<V2, F>(
         &self,
         transformer: F,

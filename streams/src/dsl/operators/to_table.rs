@@ -12,7 +12,7 @@ use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{TableState, TableStorage, TableView};
 use crate::dsl::{KStream, KTable, Materialized};
 use crate::record::{Change, Data, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::{Serde, nullable};
 use crate::state::{StoreSerdes, TableStore};
 
@@ -99,9 +99,9 @@ impl<K: Data, V: Data> Operator for TableSource<K, V> {
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
         let Some(store) = self.state.store() else {
-            let length = run.len();
-            run.retain(|record| !self.keys.as_ref().is_some_and(|keys| keys.is_null(&record.key)));
-            context.metrics.dropped_records += (length - run.len()) as u64;
+            context.drop_records(&mut run, &DropReason::NullKey, |record| {
+                self.keys.as_ref().is_some_and(|keys| keys.is_null(&record.key))
+            });
             let change = |record: Record<K, Option<V>>| {
                 let (key, new, timestamp, origin) = record.into_parts();
                 Record::caused_by(origin, key, Change::new(new, None), timestamp)
@@ -111,7 +111,7 @@ impl<K: Data, V: Data> Operator for TableSource<K, V> {
         };
         let store = context.stores.get::<TableStore<K, V>>(store);
         let updated = store.update_run(run, |_, new, timestamp, _| (new, timestamp))?;
-        context.metrics.dropped_records += updated.without_key;
+        context.report_drops(updated.dropped);
         context.forward(updated.updates);
         Ok(())
     }

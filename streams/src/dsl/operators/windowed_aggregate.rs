@@ -15,7 +15,7 @@ use crate::dsl::table_view::TableView;
 use crate::dsl::window_storage::{WindowStorage, WindowStoreSetup};
 use crate::dsl::{EmitStrategy, KTable, Materialized, TimeWindowedKStream};
 use crate::record::{Change, Data, Origin, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::{self, Serde, time_windowed};
 use crate::state::{OldValues, SeriesStore, StateError, StoreKind, Update, WindowUpdates};
 use crate::topology::NodeRole;
@@ -197,7 +197,7 @@ impl<K: Data, V: Data, A: Data> Operator for WindowedAggregate<K, V, A> {
         for record in run {
             let (key, value, timestamp, origin) = record.into_parts();
             if !store.select(&key)? {
-                context.metrics.dropped_records += 1;
+                context.drops.add(context.metrics, DropReason::NullKey, origin.offset);
                 continue;
             }
             self.stream_time_ms = self.stream_time_ms.max(timestamp);
@@ -205,8 +205,11 @@ impl<K: Data, V: Data, A: Data> Operator for WindowedAggregate<K, V, A> {
             let close_ms = self.stream_time_ms.saturating_sub(self.windows.grace_ms());
             for window in self.windows.windows_for(timestamp) {
                 if window.end_ms <= close_ms {
-                    context.metrics.dropped_records += 1;
-                    context.metrics.late_records += 1;
+                    context.drops.add(
+                        context.metrics,
+                        DropReason::Late { timestamp, close_ms },
+                        origin.offset,
+                    );
                     continue;
                 }
                 let update = store.update((window.start_ms, 0), &origin, |old, old_timestamp| {

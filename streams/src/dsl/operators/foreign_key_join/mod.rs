@@ -6,10 +6,11 @@
 //!                                              right table -> tell referrers /
 //! ```
 //!
-//! A row subscribes to the row it refers to, which may be in another task. Responses say which value of the left row they
-//! are for, by its hash (`messages`), so that those for a value that was replaced meanwhile are dropped. `subscribers` runs
+//! A row subscribes to the row it refers to, which may be in another task. Responses name the left value by
+//! its hash (`messages`) and the foreign key (`key_header`), so that outdated ones are dropped. `subscribers` runs
 //! where the right table is, `referrer` where the left one is.
 
+mod key_header;
 mod messages;
 mod referrer;
 mod subscribers;
@@ -137,7 +138,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         };
         drop(graph);
         let Referral { extractor, joiner, is_left } = referral;
-        let subscriptions = self.add_subscribing(&names, &serdes, extractor, is_left);
+        let subscriptions = self.add_subscribing(&names, &serdes, Arc::clone(&extractor), is_left);
         let responses = other.add_answering(&names, &serdes, subscriptions);
 
         // Back where the left table is.
@@ -146,7 +147,13 @@ impl<K: Data, V: Data> KTable<K, V> {
         let mut sources: BTreeSet<usize> = self.sources.as_ref().clone();
         sources.insert(responses);
         graph.copartition(sources.clone());
-        let resolve = Resolve { table: lookup, values: serdes.value, joiner, types: PhantomData::<fn(K)> };
+        let resolve = Resolve {
+            table: lookup,
+            values: serdes.value,
+            joiner,
+            extractor,
+            foreign_keys: serdes.foreign_key,
+        };
         let role = operator_role(stores, move |_| resolve.clone());
         let resolve = graph.add_node(names.resolve, role, &[responses]);
         drop(graph);
@@ -190,7 +197,11 @@ impl<K: Data, V: Data> KTable<K, V> {
         let receive = Receive { store, types: PhantomData::<fn(K, KL)> };
         let role = operator_role(vec![store], move |_| receive.clone());
         let receive = graph.add_node(names.receive.clone(), role, &[subscriptions]);
-        let answer = Answer { table: lookup, types: PhantomData::<fn(KL)> };
+        let answer = Answer {
+            table: lookup,
+            foreign_keys: Arc::clone(&serdes.foreign_key),
+            types: PhantomData::<fn(KL)>,
+        };
         let role = operator_role(stores, move |_| answer.clone());
         let answer = graph.add_node(names.answer.clone(), role, &[receive]);
         let tell = TellReferrers::<K, KL, V> {

@@ -1,13 +1,13 @@
 //! The left side of a foreign-key join: it subscribes, and makes results of the responses.
 
-use std::marker::PhantomData;
 use std::sync::Arc;
 
+use super::key_header::{key_bytes, take_foreign_key};
 use super::messages::{Instruction, Response, Subscription, ValueHash, hash_of};
 use super::{Extractor, Joiner};
 use crate::dsl::table_view::Lookup;
 use crate::record::{Change, Data, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::{Presence, Serde};
 
 /// Sends subscriptions for the updates of the left table.
@@ -51,13 +51,7 @@ fn hash_value<V: 'static>(
 
 impl<K: Data, V: Data, KO: Data> Subscribe<K, V, KO> {
     fn is_same(&self, one: Option<&KO>, other: Option<&KO>) -> Result<bool, ProcessError> {
-        let bytes = |key: Option<&KO>| {
-            let mut bytes = Vec::new();
-            key.map_or(Ok(Presence::Null), |key| self.foreign_keys.serialize(key, &mut bytes))
-                .map(|presence| (presence == Presence::Present).then_some(bytes))
-                .map_err(|source| ProcessError::Serialize { part: "key", source })
-        };
-        Ok(bytes(one)? == bytes(other)?)
+        Ok(key_bytes(&*self.foreign_keys, one)? == key_bytes(&*self.foreign_keys, other)?)
     }
 
     /// Returns whom to tell what, and whether a foreign key is missing that must be there.
@@ -103,11 +97,13 @@ impl<K: Data, V: Data, KO: Data> Operator for Subscribe<K, V, KO> {
         for record in run {
             let (key, change, timestamp, origin) = record.into_parts();
             if self.is_versioned && !change.is_latest {
-                context.metrics.dropped_records += 1;
+                context.drops.add(context.metrics, DropReason::OutOfOrder, origin.offset);
                 continue;
             }
             let (instructions, misses_key) = self.instructions(&key, &change)?;
-            context.metrics.dropped_records += u64::from(misses_key);
+            if misses_key {
+                context.drops.add(context.metrics, DropReason::NullForeignKey, origin.offset);
+            }
             let hash = hash_value(self.values.as_ref(), change.new.as_ref())?;
             let partition = context.task.partition;
             for (foreign_key, instruction) in instructions {
@@ -120,26 +116,28 @@ impl<K: Data, V: Data, KO: Data> Operator for Subscribe<K, V, KO> {
     }
 }
 
-/// Makes results of responses, unless they are for a value that was replaced meanwhile.
-pub(super) struct Resolve<K, V, VO, R> {
+/// Makes results of responses, unless the row has been deleted or refers to another key by now.
+pub(super) struct Resolve<K, V, KO, VO, R> {
     pub(super) table: Arc<dyn Lookup<K, V>>,
     pub(super) values: Arc<dyn Serde<V>>,
     pub(super) joiner: Joiner<V, VO, R>,
-    pub(super) types: PhantomData<fn(K)>,
+    pub(super) extractor: Extractor<K, V, KO>,
+    pub(super) foreign_keys: Arc<dyn Serde<KO>>,
 }
 
-impl<K, V, VO, R> Clone for Resolve<K, V, VO, R> {
+impl<K, V, KO, VO, R> Clone for Resolve<K, V, KO, VO, R> {
     fn clone(&self) -> Self {
         Self {
             table: Arc::clone(&self.table),
             values: Arc::clone(&self.values),
             joiner: Arc::clone(&self.joiner),
-            types: PhantomData,
+            extractor: Arc::clone(&self.extractor),
+            foreign_keys: Arc::clone(&self.foreign_keys),
         }
     }
 }
 
-impl<K: Data, V: Data, VO: Data, R: Data> Operator for Resolve<K, V, VO, R> {
+impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> Operator for Resolve<K, V, KO, VO, R> {
     type InKey = K;
     type InValue = Response<VO>;
 
@@ -150,9 +148,19 @@ impl<K: Data, V: Data, VO: Data, R: Data> Operator for Resolve<K, V, VO, R> {
     ) -> Result<(), ProcessError> {
         self.table.prefetch(context.stores, &mut run.iter().map(|record| &record.key))?;
         let mut results = Vec::with_capacity(run.len());
-        for record in run {
+        for mut record in run {
+            let answered_key = take_foreign_key(&mut record.headers);
             let current = self.table.get(context.stores, &record.key)?.map(|(value, _)| value);
-            if hash_value(self.values.as_ref(), current.as_ref())? != record.value.hash {
+            let is_for_current_key = match (&current, answered_key) {
+                (Some(value), Some(answered)) if record.value.hash.is_some() => {
+                    let foreign_key = (self.extractor)(&record.key, value);
+                    key_bytes(&*self.foreign_keys, foreign_key.as_ref())? == answered.value
+                }
+                _ => false,
+            };
+            if !is_for_current_key && hash_value(self.values.as_ref(), current.as_ref())? != record.value.hash
+            {
+                // Nothing is lost, so there is no warning: the response to the newer subscription follows.
                 context.metrics.dropped_records += 1;
                 continue;
             }

@@ -3,10 +3,12 @@
 use std::marker::PhantomData;
 use std::sync::Arc;
 
+use super::key_header::{key_bytes, with_foreign_key};
 use super::messages::{CombinedKeySerde, Instruction, Response, Subscription};
 use crate::dsl::table_view::Lookup;
 use crate::record::{Change, Data, Origin, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError};
+use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
+use crate::serde::Serde;
 use crate::state::KeyValueStore;
 
 /// Keeps the subscriptions.
@@ -30,11 +32,11 @@ impl<KO: Data, K: Data> Operator for Receive<KO, K> {
         mut run: Vec<Record<Option<KO>, Subscription<K>>>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        let store = context.stores.get::<KeyValueStore<(KO, K), Subscription<K>>>(self.store);
-        let length = run.len();
         // Without a foreign key there is nothing to subscribe to, but a left join must hear that.
-        run.retain(|record| record.key.is_some() || record.value.instruction == Instruction::AnswerAlways);
-        context.metrics.dropped_records += (length - run.len()) as u64;
+        context.drop_records(&mut run, &DropReason::NullForeignKey, |record| {
+            record.key.is_none() && record.value.instruction != Instruction::AnswerAlways
+        });
+        let store = context.stores.get::<KeyValueStore<(KO, K), Subscription<K>>>(self.store);
         for record in &run {
             let Some(foreign_key) = record.key.clone() else {
                 continue;
@@ -55,12 +57,17 @@ impl<KO: Data, K: Data> Operator for Receive<KO, K> {
 /// Answers subscriptions.
 pub(super) struct Answer<KO, K, VO> {
     pub(super) table: Arc<dyn Lookup<KO, VO>>,
+    pub(super) foreign_keys: Arc<dyn Serde<KO>>,
     pub(super) types: PhantomData<fn(K)>,
 }
 
 impl<KO, K, VO> Clone for Answer<KO, K, VO> {
     fn clone(&self) -> Self {
-        Self { table: Arc::clone(&self.table), types: PhantomData }
+        Self {
+            table: Arc::clone(&self.table),
+            foreign_keys: Arc::clone(&self.foreign_keys),
+            types: PhantomData,
+        }
     }
 }
 
@@ -76,7 +83,7 @@ impl<KO: Data, K: Data, VO: Data> Operator for Answer<KO, K, VO> {
         self.table.prefetch(context.stores, &mut run.iter().filter_map(|record| record.key.as_ref()))?;
         let mut responses = Vec::with_capacity(run.len());
         for record in run {
-            let (foreign_key, subscription, timestamp, origin) = record.into_parts();
+            let (foreign_key, subscription, timestamp, mut origin) = record.into_parts();
             let row = match &foreign_key {
                 Some(foreign_key) => self.table.get(context.stores, foreign_key)?,
                 None => None,
@@ -87,6 +94,10 @@ impl<KO: Data, K: Data, VO: Data> Operator for Answer<KO, K, VO> {
                 (Instruction::DeleteAndTell, _) => None,
                 (Instruction::AnswerAlways | Instruction::AnswerIfFound, row) => row.map(|(value, _)| value),
             };
+            // That instruction is sent to the previous foreign key of a row that has none now.
+            let referred =
+                foreign_key.as_ref().filter(|_| subscription.instruction != Instruction::DeleteAndTell);
+            origin.headers = with_foreign_key(&origin.headers, key_bytes(&*self.foreign_keys, referred)?);
             let response = Response { hash: subscription.hash, value, partition: subscription.partition };
             responses.push(Record::caused_by(origin, subscription.key, response, latest));
         }
@@ -126,15 +137,17 @@ impl<KO: Data, K: Data, VO: Data> Operator for TellReferrers<KO, K, VO> {
         let store = context.stores.get::<KeyValueStore<(KO, K), Subscription<K>>>(self.store);
         let mut responses = Vec::new();
         for record in run {
-            let (foreign_key, change, timestamp, origin) = record.into_parts();
+            let (foreign_key, change, timestamp, mut origin) = record.into_parts();
             if self.is_versioned && !change.is_latest {
-                context.metrics.dropped_records += 1;
+                context.drops.add(context.metrics, DropReason::OutOfOrder, origin.offset);
                 continue;
             }
             let mut prefix = Vec::new();
             self.keys
                 .write_prefix(&foreign_key, &mut prefix)
                 .map_err(|source| ProcessError::Serialize { part: "key", source })?;
+            origin.headers =
+                with_foreign_key(&origin.headers, key_bytes(&*self.keys.foreign, Some(&foreign_key))?);
             for entry in store.prefix_scan(&prefix) {
                 let Subscription { hash, key, partition, .. } = entry?.value;
                 let response = Response { hash, value: change.new.clone(), partition };

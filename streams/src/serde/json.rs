@@ -1,0 +1,63 @@
+//! JSON for any type that implements serde's `Serialize` and `Deserialize`.
+
+use std::any::type_name;
+use std::fmt;
+use std::marker::PhantomData;
+
+use ::serde::Serialize;
+use ::serde::de::DeserializeOwned;
+
+use super::{Presence, Serde, SerdeError, present};
+
+/// The JSON serde of `T`; see [`json`].
+pub struct Json<T> {
+    value: PhantomData<fn() -> T>,
+}
+
+/// Reads and writes values as JSON. Wrap it in [`nullable`](super::nullable) to receive tombstones.
+///
+/// Keys are compared by their bytes, so a key type must not contain a `HashMap` or `HashSet`.
+///
+/// ```
+/// use tidemill_streams::serde::{Serde, json};
+///
+/// #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+/// struct Order {
+///     item: String,
+/// }
+///
+/// assert_eq!(json().deserialize(Some(br#"{"item":"tea"}"#)), Ok(Order { item: "tea".to_owned() }));
+/// assert!(json::<Order>().deserialize(Some(b"{oops")).is_err());
+/// ```
+#[must_use]
+pub fn json<T>() -> Json<T> {
+    Json { value: PhantomData }
+}
+
+impl<T> Clone for Json<T> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<T> Copy for Json<T> {}
+
+impl<T> fmt::Debug for Json<T> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "Json<{}>", type_name::<T>())
+    }
+}
+
+impl<T: Serialize + DeserializeOwned + 'static> Serde<T> for Json<T> {
+    fn serialize(&self, value: &T, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+        serde_json::to_writer(output, value).map(|()| Presence::Present).map_err(invalid::<T>)
+    }
+
+    fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {
+        serde_json::from_slice(present(bytes, type_name::<T>())?).map_err(invalid::<T>)
+    }
+}
+
+fn invalid<T>(error: serde_json::Error) -> SerdeError {
+    SerdeError::Invalid { type_name: type_name::<T>(), reason: error.to_string() }
+}
