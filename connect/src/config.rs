@@ -1,17 +1,41 @@
 //! `worker.properties`: how a worker runs. Keys are those of Kafka Connect.
 //!
-//! Keys of clients are handed to the clients: `producer.`, `consumer.` and `admin.` address one kind, keys without prefix all.
+//! The keys are declared in `worker_keys.txt`. `producer.`, `consumer.` and `admin.` address one kind of client, and connection
+//! keys without a prefix apply to all.
 
 use std::path::PathBuf;
-use std::str::FromStr;
+use std::sync::LazyLock;
 use std::time::Duration;
 
-use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, ProducerConfig, Properties};
+use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, ProducerConfig, Properties, keys};
+use tidemill_config::{Catalog, Providers, Settings, Warning, resolve_references};
 use tidemill_connect_api::Config;
+use tidemill_http::RequestGuard;
 
-use crate::secrets::SecretSources;
 use crate::transforms::keys_with_prefix;
-use crate::worker_keys;
+
+const OFFSET_FILE: &str = "offset.storage.file.filename";
+
+/// The declarations of the keys of a worker, including those of its clients.
+pub static KEYS: LazyLock<Catalog> = LazyLock::new(|| {
+    Catalog::new(include_str!("worker_keys.txt"))
+        .empty_is_unset()
+        .including("", &tidemill_http::KEYS)
+        .including("", &keys::CONNECTION)
+        .including("producer.", &keys::PRODUCER)
+        .including("consumer.", &keys::CONSUMER)
+        .including("admin.", &keys::ADMIN)
+});
+
+/// The client keys that a connector may override.
+pub(crate) static OVERRIDE_KEYS: LazyLock<Catalog> = LazyLock::new(|| {
+    let own = "consumer.override.enable.auto.commit boolean false - ignored The worker commits offsets.\n\
+               producer.override.transactional.id - - - ignored The worker chooses the transactional id.";
+    Catalog::new(own)
+        .including("producer.override.", &keys::PRODUCER)
+        .including("consumer.override.", &keys::CONSUMER)
+        .including("admin.override.", &keys::ADMIN)
+});
 
 /// A topic in which the worker keeps something.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +45,8 @@ pub(crate) struct StorageTopic {
     pub(crate) partitions: i32,
     /// Used when it is created; the broker's default if it is not given.
     pub(crate) replicas: Option<i16>,
+    /// Topic keys, used when it is created.
+    pub(crate) configs: Properties,
 }
 
 /// How workers with the same `group.id` share connectors.
@@ -59,7 +85,7 @@ pub struct WorkerConfig {
     /// `topic.tracking.allow.reset`: whether they may be forgotten. Default true.
     pub(crate) resets_topics: bool,
     /// `config.providers`: where secrets come from.
-    pub(crate) secrets: SecretSources,
+    pub(crate) secrets: Providers,
     /// `offset.flush.interval.ms`: how often the places that tasks have come to are stored. Default 60 s.
     pub offset_flush_interval: Duration,
     /// `tidemill.task.call.timeout.ms`, a key of this worker only: how long a connector may be busy with one call before its task
@@ -77,7 +103,7 @@ pub struct WorkerConfig {
     pub(crate) status_topic: StorageTopic,
     /// Keys that were given and have no effect, each with the reason.
     pub warnings: Vec<String>,
-    /// All keys, as given.
+    /// The keys that were set and take effect.
     properties: Properties,
 }
 
@@ -96,30 +122,35 @@ impl WorkerConfig {
     /// # Errors
     /// [`ConfigError`] names the first key that cannot be read.
     pub fn from_properties(properties: &Properties) -> Result<Self, ConfigError> {
-        let text =
-            |key: &str, default: &str| properties.get(key).map_or(default, |value| value.trim()).to_owned();
-        let milliseconds = |key, default| milliseconds(properties, key, default);
-        let advertised_host = properties.get("rest.advertised.host.name").map(|host| host.trim().to_owned());
+        let resolved = resolve_references(properties)?;
+        let settings = KEYS.read(&resolved)?;
+        let mut warnings = settings.warnings().to_vec();
+        if settings.is_set(OFFSET_FILE) {
+            warnings
+                .push(Warning::no_effect(OFFSET_FILE, "Only a standalone worker keeps offsets in a file."));
+        }
+        let advertised_host = settings.optional("rest.advertised.host.name").map(str::to_owned);
+        let listen = listener(&settings, &mut warnings)?;
         Ok(Self {
-            listen: listener(&text("listeners", "http://127.0.0.1:8083"))?,
-            key_converter: text("key.converter", "org.apache.kafka.connect.json.JsonConverter"),
-            value_converter: text("value.converter", "org.apache.kafka.connect.json.JsonConverter"),
-            group: group(properties)?,
-            advertised: (advertised_host, optional_number(properties, "rest.advertised.port")?),
-            is_exactly_once: text("exactly.once.source.support", "disabled").eq_ignore_ascii_case("enabled"),
-            creates_topics: boolean(properties, "topic.creation.enable")?,
-            tracks_topics: boolean(properties, "topic.tracking.enable")?,
-            resets_topics: boolean(properties, "topic.tracking.allow.reset")?,
-            secrets: SecretSources::new(properties)?,
-            offset_flush_interval: milliseconds("offset.flush.interval.ms", 60_000)?,
-            call_timeout: milliseconds("tidemill.task.call.timeout.ms", 300_000)?,
-            shutdown_timeout: milliseconds("task.shutdown.graceful.timeout.ms", 5_000)?,
-            config_topic: storage_topic(properties, ("config", "connect-configs"), 1)?,
+            listen,
+            key_converter: settings.text("key.converter").to_owned(),
+            value_converter: settings.text("value.converter").to_owned(),
+            group: group(&settings),
+            advertised: (advertised_host, settings.optional_integer("rest.advertised.port")),
+            is_exactly_once: settings.text("exactly.once.source.support") == "enabled",
+            creates_topics: settings.boolean("topic.creation.enable"),
+            tracks_topics: settings.boolean("topic.tracking.enable"),
+            resets_topics: settings.boolean("topic.tracking.allow.reset"),
+            secrets: Providers::restricted(properties)?,
+            offset_flush_interval: settings.millis("offset.flush.interval.ms"),
+            call_timeout: settings.millis("tidemill.task.call.timeout.ms"),
+            shutdown_timeout: settings.millis("task.shutdown.graceful.timeout.ms"),
+            config_topic: storage_topic(&settings, "config"),
             offset_file: None,
-            offset_topic: storage_topic(properties, ("offset", "connect-offsets"), 25)?,
-            status_topic: storage_topic(properties, ("status", "connect-status"), 5)?,
-            warnings: worker_keys::warnings(properties),
-            properties: properties.clone(),
+            offset_topic: storage_topic(&settings, "offset"),
+            status_topic: storage_topic(&settings, "status"),
+            warnings: warnings.iter().map(ToString::to_string).collect(),
+            properties: settings.values().clone(),
         })
     }
 
@@ -128,8 +159,7 @@ impl WorkerConfig {
     /// # Errors
     /// [`ConfigError`] if a key cannot be read, there is no file, or it is to write exactly once.
     pub fn standalone(properties: &Properties) -> Result<Self, ConfigError> {
-        const FILE: &str = "offset.storage.file.filename";
-        let config = Self::from_properties(properties)?;
+        let mut config = Self::from_properties(properties)?;
         if config.is_exactly_once {
             return Err(invalid(
                 "exactly.once.source.support",
@@ -137,11 +167,21 @@ impl WorkerConfig {
                 "disabled for a standalone worker",
             ));
         }
-        let file = properties.get(FILE).map(|file| file.trim()).filter(|file| !file.is_empty());
-        let file =
-            file.ok_or_else(|| invalid(FILE, "", "the file in which a standalone worker keeps offsets"))?;
-        let warnings = worker_keys::warnings(&without(properties, FILE));
-        Ok(Self { group: None, offset_file: Some(file.into()), warnings, ..config })
+        let missing = || invalid(OFFSET_FILE, "", "the file in which a standalone worker keeps offsets");
+        config.offset_file = Some(config.properties.get(OFFSET_FILE).ok_or_else(missing)?.into());
+        config.warnings.retain(|warning| !warning.starts_with(OFFSET_FILE));
+        if config.group.take().is_some() {
+            config
+                .warnings
+                .push(Warning::no_effect("group.id", "A standalone worker joins no group.").to_string());
+        }
+        Ok(config)
+    }
+
+    /// Returns the allow-lists of the REST API.
+    pub(crate) fn request_guard(&self) -> RequestGuard {
+        let advertised = self.advertised.0.as_deref().unwrap_or_default();
+        RequestGuard::new(&self.properties).allowing_host(&self.listen).allowing_host(advertised)
     }
 
     /// Returns what distinguishes the workers that share their state from others on the cluster.
@@ -162,8 +202,8 @@ impl WorkerConfig {
     /// Returns the configuration of a producer that loses nothing and keeps the order, with what a connector sets for it
     /// (`producer.override.`).
     pub(crate) fn producer(&self, connector: &Config) -> Result<ProducerConfig, ConfigError> {
-        let mut properties = self.of_client("producer.");
-        properties.extend(keys_with_prefix(connector, "producer.override."));
+        let mut properties = self.of_client(&keys::PRODUCER, "producer.", connector);
+        properties.remove("transactional.id");
         properties.entry("acks".to_owned()).or_insert_with(|| "all".to_owned());
         ProducerConfig::from_properties(&properties)
     }
@@ -175,8 +215,7 @@ impl WorkerConfig {
         group: Option<&str>,
         connector: &Config,
     ) -> Result<ConsumerConfig, ConfigError> {
-        let mut properties = self.of_client("consumer.");
-        properties.extend(keys_with_prefix(connector, "consumer.override."));
+        let mut properties = self.of_client(&keys::CONSUMER, "consumer.", connector);
         properties.entry("auto.offset.reset".to_owned()).or_insert_with(|| "earliest".to_owned());
         let mut config = ConsumerConfig::from_properties(&properties)?;
         config.enable_auto_commit = false;
@@ -194,22 +233,14 @@ impl WorkerConfig {
 
     /// Returns the configuration of an admin, with what a connector sets for it (`admin.override.`).
     pub(crate) fn admin(&self, connector: &Config) -> Result<AdminConfig, ConfigError> {
-        let mut properties = self.of_client("admin.");
-        properties.extend(keys_with_prefix(connector, "admin.override."));
-        AdminConfig::from_properties(&properties)
+        AdminConfig::from_properties(&self.of_client(&keys::ADMIN, "admin.", connector))
     }
 
-    /// Returns what concerns the connection, and what has the prefix of one kind of client.
-    fn of_client(&self, prefix: &str) -> Properties {
-        const CONNECTION: [&str; 5] = ["bootstrap.servers", "client.", "security.", "ssl.", "sasl."];
-        let is_of_connection = |key: &&String| CONNECTION.iter().any(|part| key.starts_with(part));
-        let mut properties: Properties = self
-            .properties
-            .iter()
-            .filter(|(key, _)| is_of_connection(key))
-            .map(|(key, value)| (key.clone(), value.clone()))
-            .collect();
-        properties.extend(self.with_prefix(prefix));
+    /// Returns the properties of one kind of client: connection keys, then keys with `prefix`, then the connector's overrides.
+    fn of_client(&self, client: &Catalog, prefix: &str, connector: &Config) -> Properties {
+        let mut properties = keys::CONNECTION.select(&self.properties, &[""]);
+        properties.extend(client.select(&self.properties, &[prefix]));
+        properties.extend(client.select(connector, &[&format!("{prefix}override.")]));
         properties
     }
 }
@@ -218,63 +249,37 @@ fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
     ConfigError::Invalid { key: key.to_owned(), value: value.to_owned(), expected: expected.to_owned() }
 }
 
-fn without(properties: &Properties, key: &str) -> Properties {
-    let others = properties.iter().filter(|(name, _)| *name != key);
-    others.map(|(name, value)| (name.clone(), value.clone())).collect()
-}
-
-fn optional_number<T: FromStr>(properties: &Properties, key: &str) -> Result<Option<T>, ConfigError> {
-    let value = properties.get(key).map(|value| value.trim()).filter(|value| !value.is_empty());
-    value.map(|value| value.parse().map_err(|_| invalid(key, value, "a number"))).transpose()
-}
-
-fn milliseconds(properties: &Properties, key: &str, default: u64) -> Result<Duration, ConfigError> {
-    Ok(Duration::from_millis(optional_number(properties, key)?.unwrap_or(default)))
-}
-
-/// Reads a key that is true unless it is given.
-fn boolean(properties: &Properties, key: &str) -> Result<bool, ConfigError> {
-    let Some(value) = properties.get(key) else { return Ok(true) };
-    value.trim().to_ascii_lowercase().parse().map_err(|_| invalid(key, value, "true or false"))
-}
-
-fn storage_topic(
-    properties: &Properties,
-    (kind, default_name): (&str, &str),
-    partitions: i32,
-) -> Result<StorageTopic, ConfigError> {
+fn storage_topic(settings: &Settings<'_>, kind: &str) -> StorageTopic {
     let key = |name: &str| format!("{kind}.storage.{name}");
-    // The order of configurations matters.
-    let given = if kind == "config" { None } else { optional_number(properties, &key("partitions"))? };
-    Ok(StorageTopic {
-        name: properties.get(&key("topic")).map_or(default_name, |name| name.trim()).to_owned(),
-        partitions: given.unwrap_or(partitions),
-        replicas: optional_number(properties, &key("replication.factor"))?,
+    let mut configs = keys_with_prefix(settings.values(), &key(""));
+    configs.retain(|name, _| KEYS.find(&key(name)).is_some_and(|key| key.name.ends_with('*')));
+    StorageTopic {
+        name: settings.text(&key("topic")).to_owned(),
+        // The configuration topic has one partition, because the order of its records matters.
+        partitions: settings.optional_integer(&key("partitions")).unwrap_or(1),
+        replicas: settings.optional_integer(&key("replication.factor")),
+        configs,
+    }
+}
+
+fn group(settings: &Settings<'_>) -> Option<GroupConfig> {
+    Some(GroupConfig {
+        id: settings.optional("group.id")?.to_owned(),
+        session_timeout: settings.millis("session.timeout.ms"),
+        heartbeat_interval: settings.millis("heartbeat.interval.ms"),
+        rebalance_timeout: settings.millis("rebalance.timeout.ms"),
+        max_delay: settings.millis("scheduled.rebalance.max.delay.ms"),
     })
 }
 
-fn group(properties: &Properties) -> Result<Option<GroupConfig>, ConfigError> {
-    let id = properties.get("group.id").map(|id| id.trim()).filter(|id| !id.is_empty());
-    let Some(id) = id else { return Ok(None) };
-    Ok(Some(GroupConfig {
-        id: id.to_owned(),
-        session_timeout: milliseconds(properties, "session.timeout.ms", 10_000)?,
-        heartbeat_interval: milliseconds(properties, "heartbeat.interval.ms", 3_000)?,
-        rebalance_timeout: milliseconds(properties, "rebalance.timeout.ms", 60_000)?,
-        max_delay: milliseconds(properties, "scheduled.rebalance.max.delay.ms", 300_000)?,
-    }))
-}
-
-/// Reads `http://host:port`; without a host it is that of loopback.
-fn listener(listeners: &str) -> Result<String, ConfigError> {
-    let first = listeners.split(',').next().unwrap_or_default().trim();
-    let (protocol, address) = first.split_once("://").unwrap_or(("http", first));
-    match address.rsplit_once(':') {
-        Some((host, port)) if protocol.eq_ignore_ascii_case("http") && port.parse::<u16>().is_ok() => {
-            Ok(format!("{}:{port}", if host.is_empty() { "127.0.0.1" } else { host }))
-        }
-        _ => Err(invalid("listeners", listeners, "http://host:port")),
+fn listener(settings: &Settings<'_>, warnings: &mut Vec<Warning>) -> Result<String, ConfigError> {
+    let older = ["rest.host.name", "rest.port"].into_iter().filter(|key| settings.is_set(key));
+    if !settings.is_set("listeners") {
+        let host = settings.optional("rest.host.name").unwrap_or("127.0.0.1");
+        return Ok(format!("{host}:{}", settings.optional("rest.port").unwrap_or("8083")));
     }
+    warnings.extend(older.map(|key| Warning::no_effect(key, "listeners is also set and takes precedence.")));
+    Ok(tidemill_http::listen_address("listeners", settings.text("listeners"), warnings)?)
 }
 
 #[cfg(test)]
@@ -292,6 +297,7 @@ mod tests {
             ("value.converter", "org.apache.kafka.connect.storage.StringConverter"),
             ("offset.storage.topic", "offsets"),
             ("offset.storage.replication.factor", "1"),
+            ("offset.storage.min.insync.replicas", "2"),
             ("offset.flush.interval.ms", "10000"),
             ("consumer.max.poll.records", "7"),
             ("listeners", "HTTP://:8084"),
@@ -299,7 +305,12 @@ mod tests {
         let config = WorkerConfig::from_properties(&properties(&given)).unwrap();
         assert_eq!(
             config.offset_topic,
-            StorageTopic { name: "offsets".to_owned(), partitions: 25, replicas: Some(1) }
+            StorageTopic {
+                name: "offsets".to_owned(),
+                partitions: 25,
+                replicas: Some(1),
+                configs: properties(&[("min.insync.replicas", "2")])
+            }
         );
         assert_eq!(config.offset_flush_interval, Duration::from_secs(10));
         assert_eq!(config.consumer(Some("connect-a"), &Config::new()).unwrap().max_poll_records, 7);
@@ -310,5 +321,29 @@ mod tests {
         let error =
             WorkerConfig::from_properties(&properties(&[("listeners", "https://:8083")])).unwrap_err();
         assert!(error.to_string().contains("http://host:port"), "{error}");
+    }
+
+    #[test]
+    fn keys_are_honoured_ignored_with_a_warning_or_rejected() {
+        let read = |key: &str, value: &str| {
+            WorkerConfig::from_properties(&[(key.to_owned(), value.to_owned())].into())
+        };
+        assert_eq!(read("rest.port", "28082").unwrap().listen, "127.0.0.1:28082");
+        assert_eq!(
+            read("plugin.path", "/a").unwrap().warnings,
+            ["plugin.path has no effect. Connectors are built in."]
+        );
+        assert!(
+            read("producer.lingr.ms", "1").unwrap().warnings[0].ends_with("did you mean producer.linger.ms?")
+        );
+        for (key, value) in [
+            ("exactly.once.source.support", "true"),
+            ("rest.extension.classes", "BasicAuthSecurityRestExtension"),
+            ("connector.client.config.override.policy", "None"),
+            ("consumer.security.protocol", "SSL"),
+            ("listeners", "http://:8083,https://:8443"),
+        ] {
+            assert!(read(key, value).unwrap_err().to_string().starts_with(key), "{key}");
+        }
     }
 }

@@ -27,9 +27,8 @@ mod service;
 mod storage;
 mod transforms;
 mod worker;
-mod worker_keys;
 
-pub use config::WorkerConfig;
+pub use config::{KEYS as CONFIG_KEYS, WorkerConfig};
 pub use plugins::Plugins;
 pub use service::{StartError, Worker, WorkerBuilder};
 pub use tidemill_environment::{Access, Operation, Resource};

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use tidemill_config::{Providers, Warning};
 use tidemill_connect_api::{
     Config, ConfigKey, ConfigProblem, ConfigType, Connector, Settings, Task, nearest,
 };
 
-use crate::config::WorkerConfig;
+use crate::config::{OVERRIDE_KEYS, WorkerConfig};
 use crate::converters;
-use crate::secrets::{HIDDEN, Masked, SecretSources, is_secret_name};
+use crate::secrets::{HIDDEN, Masked, is_secret_name};
 use crate::transforms::{Chain, keys_with_prefix, whole};
 use crate::worker::{ERROR_KEYS, SOURCE_KEYS, TopicRules};
 
@@ -118,7 +119,7 @@ impl Plugins {
     }
 
     /// Returns a configuration as it may be shown: secrets are hidden, references to them are not.
-    pub(crate) fn shown(&self, config: &Config, sources: &SecretSources) -> Config {
+    pub(crate) fn shown(&self, config: &Config, sources: &Providers) -> Config {
         let shown = |(key, value): (&String, &String)| {
             let is_hidden = self.is_secret(key) && !value.is_empty() && !sources.is_reference(value);
             (key.clone(), if is_hidden { HIDDEN.to_owned() } else { value.clone() })
@@ -127,7 +128,7 @@ impl Plugins {
     }
 
     /// Returns the secrets that a configuration contains.
-    pub(crate) fn secrets_in(&self, config: &Config, sources: &SecretSources) -> Vec<String> {
+    pub(crate) fn secrets_in(&self, config: &Config, sources: &Providers) -> Vec<String> {
         let secrets =
             config.iter().filter(|(key, value)| self.is_secret(key) && !sources.is_reference(value));
         secrets.map(|(_, value)| value.clone()).collect()
@@ -143,9 +144,13 @@ impl Plugins {
         };
         let warning = |name: &String| match WITHOUT_EFFECT.iter().find(|(known, _)| known == name) {
             Some((_, reason)) => format!("{name} has no effect: {reason}"),
-            None => format!("{name} has no effect with {}", connector.class()),
+            None => Warning::unknown(name, own.iter().map(|key| key.name)).message,
         };
-        config.keys().filter(|name| !is_known(name)).map(warning).collect()
+        let mut warnings: Vec<String> = config.keys().filter(|name| !is_known(name)).map(warning).collect();
+        for settings in client_overrides(config).filter_map(|one| OVERRIDE_KEYS.read(&one).ok()) {
+            warnings.extend(settings.warnings().iter().map(ToString::to_string));
+        }
+        warnings
     }
 
     /// Checks a configuration: every value by itself, what stands between connector and topics, then the systems that it
@@ -165,6 +170,8 @@ impl Plugins {
         );
         problems.extend(TopicRules::new(config).err().into_iter().flatten());
         problems.extend(name_problem(config));
+        let invalid = client_overrides(config).filter_map(|one| OVERRIDE_KEYS.read(&one).err());
+        problems.extend(invalid.map(|error| ConfigProblem::new(&error.key, error.to_string())));
         problems.extend(exactly_once_problem(config, worker));
         problems.extend(config.iter().filter(|(_, value)| *value == HIDDEN).map(|(key, _)| {
             ConfigProblem::new(
@@ -220,6 +227,14 @@ impl Plugins {
         let hint = meant.map(|name| format!("Did you mean {name}? ")).unwrap_or_default();
         format!("{hint}There are {}", classes.join(", "))
     }
+}
+
+/// Returns each client override as a configuration of its own, so that one invalid value hides no other.
+fn client_overrides(config: &Config) -> impl Iterator<Item = Config> {
+    let prefixes = ["producer.override.", "consumer.override.", "admin.override."];
+    let overrides =
+        config.iter().filter(move |(key, _)| prefixes.iter().any(|prefix| key.starts_with(prefix)));
+    overrides.map(|(key, value)| Config::from([(key.clone(), value.clone())]))
 }
 
 fn without_package(class: &str) -> &str {

@@ -107,7 +107,7 @@ impl WorkerBuilder {
     /// [`StartError`] if the address is taken or the cluster does not answer.
     pub fn start(self) -> Result<Worker, StartError> {
         let Self { config, connectors, log_filter, authorizer } = self;
-        config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        config.warnings.iter().for_each(|warning| tidemill_environment::warn(warning));
         let runtime = Runtime::new().map_err(StartError::Threads)?;
         let (herder, address, ends) = runtime.block_on(async {
             let failed = |source| StartError::Listen { address: config.listen.clone(), source };
@@ -121,7 +121,7 @@ impl WorkerBuilder {
             let following = tokio::spawn(Arc::clone(&herder).follow());
             let (stop, stopped) = oneshot::channel::<()>();
             let stopped = async move { drop(stopped.await) };
-            let router = rest::router(Arc::clone(&herder));
+            let router = herder.config().request_guard().protect(rest::router(Arc::clone(&herder)), address);
             tokio::spawn(async move {
                 if let Err(error) = axum::serve(listener, router).with_graceful_shutdown(stopped).await {
                     tracing::error!(%error, "the REST API does not answer any more");

@@ -50,6 +50,10 @@ struct State {
     leader: Option<String>,
     /// What this worker is to run.
     ordered: BTreeSet<TaskId>,
+    /// Tasks that the leader assigned to no worker.
+    unassigned: BTreeSet<TaskId>,
+    /// Whether the session may have expired, and no assignment has arrived since.
+    is_cut_off: bool,
     /// What it may still run, and nobody else must.
     held: BTreeSet<TaskId>,
     /// How often the group has shared its tasks since this worker is a member, and when it did last.
@@ -74,6 +78,8 @@ impl Member {
             divided: BTreeSet::new(),
             leader: None,
             ordered: BTreeSet::new(),
+            unassigned: BTreeSet::new(),
+            is_cut_off: false,
             held: BTreeSet::new(),
             rebalances: (0, clock.now().monotonic),
         };
@@ -108,6 +114,16 @@ impl Member {
     /// Says whether this worker is to run a task.
     pub(crate) fn has(&self, task: &TaskId) -> bool {
         self.shared.state.lock().ordered.contains(task)
+    }
+
+    /// Says whether this worker has lost contact with its group, so that its view of all statuses is stale.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.shared.state.lock().is_cut_off
+    }
+
+    /// Says whether the leader assigned a task to no worker.
+    pub(crate) fn is_unassigned(&self, task: &TaskId) -> bool {
+        self.shared.state.lock().unassigned.contains(task)
     }
 
     /// Told which tasks there are, and which of them run here. Has the group rebalance if that asks for it.
@@ -163,14 +179,15 @@ impl Shared {
     /// away that wait for workers which are gone.
     fn needs_rebalance(&self, silence: Duration) -> bool {
         let mut state = self.state.lock();
-        if silence > self.session_timeout && !state.ordered.is_empty() {
+        if silence > self.session_timeout && state.leader.is_some() {
             tracing::warn!(
                 ?silence,
-                "the group's coordinator does not answer: others may run the tasks by now"
+                "the group coordinator does not answer; stopping all tasks until the worker has rejoined"
             );
             state.ordered.clear();
-            state.leader = None;
+            (state.leader, state.is_cut_off) = (None, true);
             self.changed.notify_one();
+            return true;
         }
         let now = self.clock.now().monotonic;
         state.planner.waits_until().is_some_and(|until| until <= now)
@@ -197,7 +214,10 @@ impl Assignor for Shared {
     }
 
     fn user_data(&self, _topics: &BTreeSet<Arc<str>>) -> Option<Bytes> {
-        Some(message::encode(&Report { tasks: self.state.lock().held.clone() }))
+        Some(message::encode(&Report {
+            tasks: self.state.lock().held.clone(),
+            address: Some(self.address.clone()),
+        }))
     }
 
     fn assign(
@@ -205,13 +225,17 @@ impl Assignor for Shared {
         _metadata: &Metadata,
         members: &[MemberSubscription],
     ) -> Result<BTreeMap<String, MemberAssignment>, AssignError> {
-        let running = |member: &MemberSubscription| {
+        let (mut running, mut member_ids) = (Tasks::new(), BTreeMap::new());
+        for member in members {
             let report: Report = message::decode(member.user_data.as_ref()).ok_or_else(|| AssignError {
                 reason: format!("worker {} does not say what it runs", member.member_id),
             })?;
-            Ok((member.member_id.clone(), report.tasks))
-        };
-        let running: Tasks = members.iter().map(running).collect::<Result<_, AssignError>>()?;
+            // A worker keeps its address when its session expires, but not its member id.
+            let address = report.address.filter(|address| !running.contains_key(address));
+            let name = address.unwrap_or_else(|| member.member_id.clone());
+            member_ids.insert(name.clone(), member.member_id.clone());
+            running.insert(name, report.tasks);
+        }
         let state = &mut *self.state.lock();
         let plan = state.planner.plan(&state.all, &running, self.clock.now().monotonic);
         state.divided.clone_from(&state.all);
@@ -221,15 +245,18 @@ impl Assignor for Shared {
             waits = state.planner.waits_until().is_some(),
             "divided the tasks among workers"
         );
-        let order = |(member, tasks)| {
-            let order = Order { leader: self.address.clone(), tasks };
-            (member, MemberAssignment { partitions: Vec::new(), user_data: Some(message::encode(&order)) })
+        let mut unassigned = state.all.clone();
+        unassigned.retain(|task| !plan.values().any(|tasks| tasks.contains(task)));
+        let order = |(name, tasks): (String, BTreeSet<TaskId>)| {
+            let order = Order { leader: self.address.clone(), tasks, unassigned: unassigned.clone() };
+            let user_data = Some(message::encode(&order));
+            (member_ids[&name].clone(), MemberAssignment { partitions: Vec::new(), user_data })
         };
         Ok(plan.into_iter().map(order).collect())
     }
 
     fn on_assignment(&self, assignment: &MemberAssignment, _group: &ConsumerGroupMetadata) {
-        if let Some(Order { leader, tasks }) = message::decode(assignment.user_data.as_ref()) {
+        if let Some(Order { leader, tasks, unassigned }) = message::decode(assignment.user_data.as_ref()) {
             let now = self.clock.now().monotonic;
             let mut state = self.state.lock();
             state.rebalances = (state.rebalances.0 + 1, now);
@@ -239,6 +266,7 @@ impl Assignor for Shared {
             }
             state.held.extend(tasks.iter().cloned());
             (state.leader, state.ordered) = (Some(leader), tasks);
+            (state.unassigned, state.is_cut_off) = (unassigned, false);
         }
         self.changed.notify_one();
     }

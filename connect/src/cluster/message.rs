@@ -12,6 +12,9 @@ use crate::storage::TaskId;
 pub(super) struct Report {
     /// What it runs, or was told to.
     pub(super) tasks: BTreeSet<TaskId>,
+    /// The address of its REST API; version 0.1.0 does not send it.
+    #[serde(default)]
+    pub(super) address: Option<String>,
 }
 
 /// What the leader tells a worker.
@@ -21,6 +24,9 @@ pub(super) struct Order {
     pub(super) leader: String,
     /// All that it is to run.
     pub(super) tasks: BTreeSet<TaskId>,
+    /// Tasks that no worker is to run in this generation; version 0.1.0 does not send them.
+    #[serde(default)]
+    pub(super) unassigned: BTreeSet<TaskId>,
 }
 
 /// Writes a message.

@@ -11,24 +11,22 @@ use std::time::Duration;
 
 use crate::storage::TaskId;
 
-/// What each member runs, by its id.
+/// The tasks of each worker, by a name that outlasts its membership.
 pub(super) type Tasks = BTreeMap<String, BTreeSet<TaskId>>;
 
 /// What the leader remembers from one generation to the next. A new leader remembers nothing: then nothing waits.
 #[derive(Debug)]
 pub(super) struct Planner {
     max_delay: Duration,
-    /// Tasks that were given to somebody.
-    given: BTreeSet<TaskId>,
-    /// Tasks that were taken from somebody to give them to another.
-    moving: BTreeSet<TaskId>,
+    /// The worker that each task was last assigned to.
+    owners: BTreeMap<TaskId, String>,
     /// Until when tasks wait whose workers are gone.
     waits_until: Option<Duration>,
 }
 
 impl Planner {
     pub(super) fn new(max_delay: Duration) -> Self {
-        Self { max_delay, given: BTreeSet::new(), moving: BTreeSet::new(), waits_until: None }
+        Self { max_delay, owners: BTreeMap::new(), waits_until: None }
     }
 
     /// Told that somebody else leads.
@@ -46,7 +44,8 @@ impl Planner {
         let claimed: BTreeSet<&TaskId> = running.values().flatten().collect();
         let mut plan = keep(all, running);
         let mut free: BTreeSet<TaskId> = all.iter().filter(|task| !claimed.contains(task)).cloned().collect();
-        let is_lost = |task: &&TaskId| self.given.contains(*task) && !self.moving.contains(*task);
+        let is_lost =
+            |task: &&TaskId| self.owners.get(*task).is_some_and(|owner| !running.contains_key(owner));
         let lost: BTreeSet<TaskId> = free.iter().filter(is_lost).cloned().collect();
         self.waits_until = if lost.is_empty() {
             None
@@ -57,8 +56,13 @@ impl Planner {
             free.retain(|task| !lost.contains(task));
         }
         free.into_iter().for_each(|task| give(&mut plan, task));
-        self.moving = if self.waits_until.is_some() { BTreeSet::new() } else { level(&mut plan) };
-        self.given = plan.values().flatten().chain(&lost).chain(&self.moving).cloned().collect();
+        if self.waits_until.is_none() {
+            level(&mut plan);
+        }
+        self.owners.retain(|task, _| lost.contains(task));
+        for (worker, tasks) in &plan {
+            self.owners.extend(tasks.iter().map(|task| (task.clone(), worker.clone())));
+        }
         plan
     }
 }
@@ -83,21 +87,19 @@ fn give(plan: &mut Tasks, task: TaskId) {
     }
 }
 
-/// Takes tasks from members that have more than their share, and returns them: others get them once they are let go.
-fn level(plan: &mut Tasks) -> BTreeSet<TaskId> {
+/// Revokes tasks from workers that have more than their share; the next rebalance assigns them.
+fn level(plan: &mut Tasks) {
     let total: usize = plan.values().map(BTreeSet::len).sum();
-    let Some(share) = total.checked_div(plan.len()) else { return BTreeSet::new() };
+    let Some(share) = total.checked_div(plan.len()) else { return };
     // So many members may have one more; those that have the most keep it.
     let mut extra = total % plan.len();
     let mut members: Vec<&mut BTreeSet<TaskId>> = plan.values_mut().collect();
     members.sort_by_key(|tasks| std::cmp::Reverse(tasks.len()));
-    let mut taken = BTreeSet::new();
     for tasks in members {
         let may_keep = share + usize::from(extra > 0);
         extra = extra.saturating_sub(1);
         while tasks.len() > may_keep {
-            taken.extend(tasks.pop_last());
+            tasks.pop_last();
         }
     }
-    taken
 }

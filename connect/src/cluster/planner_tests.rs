@@ -52,6 +52,19 @@ fn the_tasks_of_a_worker_that_is_gone_wait_for_its_return_and_new_ones_do_not() 
 }
 
 #[test]
+fn a_worker_that_dropped_its_tasks_or_returns_gets_them_without_delay() {
+    let (mut planner, all) = (Planner::new(DELAY), tasks("a", 4));
+    planner.plan(&all, &workers(&["one", "two"]), Duration::ZERO);
+    let mut running = planner.plan(&all, &workers(&["one", "two"]), Duration::from_secs(15));
+    assert_eq!((sizes(&running), planner.waits_until()), (vec![2, 2], None));
+    running.remove("one");
+    let mut running = planner.plan(&all, &running, Duration::from_secs(20));
+    running.insert("one".to_owned(), BTreeSet::new());
+    let returned = planner.plan(&all, &running, Duration::from_secs(25));
+    assert_eq!((sizes(&returned), planner.waits_until()), (vec![2, 2], None));
+}
+
+#[test]
 fn of_two_workers_that_run_the_same_task_one_goes_on() {
     let (mut planner, all) = (Planner::new(DELAY), tasks("a", 1));
     let running = [("one".to_owned(), all.clone()), ("two".to_owned(), all.clone())].into();

@@ -23,6 +23,20 @@ fn info_of(herder: &Herder, name: &str, connector: &StoredConnector) -> Json {
     json!({ "name": name, "config": config, "tasks": tasks, "type": kind(herder, connector) })
 }
 
+/// Returns the response to a new configuration, with a warning for each key that has no effect.
+fn configured(herder: &Herder, name: &str, connector: &StoredConnector) -> Json {
+    with_warnings(info_of(herder, name, connector), herder, &connector.config)
+}
+
+/// Adds `warnings` to a response, unless there are none: Kafka Connect has no such field.
+pub(super) fn with_warnings(mut response: Json, herder: &Herder, config: &Config) -> Json {
+    let warnings = herder.plugins().warnings(config);
+    if !warnings.is_empty() {
+        response["warnings"] = warnings.into();
+    }
+    response
+}
+
 fn kind(herder: &Herder, connector: &StoredConnector) -> &'static str {
     let class = connector.config.get("connector.class");
     match class.and_then(|class| herder.plugins().find(class)) {
@@ -78,7 +92,7 @@ fn named(name: &str, mut config: Config) -> Result<Config, ErrorAnswer> {
 
 fn created(herder: &Herder, name: &str, connector: &StoredConnector) -> Response {
     let location = [(header::LOCATION, format!("/connectors/{name}"))];
-    (location, with_status(StatusCode::CREATED, &info_of(herder, name, connector))).into_response()
+    (location, with_status(StatusCode::CREATED, &configured(herder, name, connector))).into_response()
 }
 
 /// Lists the connectors that whoever asks may see.
@@ -142,7 +156,7 @@ pub(super) async fn put_config(State(herder): Worker, Path(name): Path<String>, 
     if is_new {
         return Ok(created(&herder, &name, &connector));
     }
-    ok(&info_of(&herder, &name, &connector))
+    ok(&configured(&herder, &name, &connector))
 }
 
 /// Merges: null removes a key (KIP-477).
@@ -159,7 +173,7 @@ pub(super) async fn patch_config(State(herder): Worker, Path(name): Path<String>
     }
     config.extend(config_of(&patch)?);
     let (connector, _) = herder.put(&name, named(&name, config)?).await?;
-    ok(&info_of(&herder, &name, &connector))
+    ok(&configured(&herder, &name, &connector))
 }
 
 pub(super) async fn status(State(herder): Worker, Path(name): Path<String>) -> Answer {

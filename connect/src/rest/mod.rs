@@ -89,6 +89,10 @@ async fn figures(State(herder): State<Arc<Herder>>) -> Answer {
 }
 
 async fn health(State(herder): State<Arc<Herder>>) -> Answer {
+    if let Some(message) = herder.outage() {
+        let body = json!({ "status": "unhealthy", "message": message });
+        return Ok(with_status(StatusCode::INTERNAL_SERVER_ERROR, &body));
+    }
     // Whoever changes something is done in time, or the worker is not healthy.
     if tokio::time::timeout(PATIENCE, herder.rest()).await.is_err() {
         let message = "A change of connectors lasts for longer than 10 s.";

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use tidemill_connect_api::{Config, ConfigKey, ConfigType, Connector, DefaultValue, Importance};
 
 use super::answer::{Answer, ErrorAnswer, ok, parse};
-use super::connectors::config_of;
+use super::connectors::{config_of, with_warnings};
 use crate::converters;
 use crate::plugins::{CheckedKey, is_sink};
 use crate::worker::Herder;
@@ -127,7 +127,7 @@ pub(super) async fn validate(State(herder): Worker, Path(class): Path<String>, b
         }
     }
     let configs: Vec<Json> = (1..).zip(&checked).map(one).collect();
-    ok(&json!({
-        "name": connector.class(), "error_count": count, "groups": groups, "configs": configs,
-    }))
+    let response =
+        json!({ "name": connector.class(), "error_count": count, "groups": groups, "configs": configs });
+    ok(&with_warnings(response, &herder, &config))
 }

@@ -1,11 +1,8 @@
-//! Secrets that configurations refer to instead of containing them, with the names of Kafka's config providers.
+//! Secrets that connector configurations refer to through config providers instead of containing them.
 //!
-//! A reference is resolved when a task starts, and nowhere else: what is stored, shown, checked and logged has the reference.
-//! Texts about a task that uses secrets are rid of them (`masked`). `source` is where secrets come from.
+//! A reference is resolved only when a task starts: stored, displayed, validated and logged configurations keep the
+//! reference. `masked` removes the resolved secrets from messages about the task.
 
 mod masked;
-mod properties_file;
-mod source;
 
 pub(crate) use masked::{HIDDEN, Masked, is_secret_name};
-pub(crate) use source::{SecretError, SecretSources};

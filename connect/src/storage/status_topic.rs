@@ -7,7 +7,9 @@
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
 use super::config_state::TaskId;
@@ -41,6 +43,11 @@ impl TaskState {
         Self::ALL.iter().find(|(state, _)| *state == self).map_or("UNASSIGNED", |(_, name)| name)
     }
 
+    /// Says whether the state claims that a worker is running the task.
+    pub(crate) fn is_active(self) -> bool {
+        matches!(self, Self::Running | Self::Restarting)
+    }
+
     fn named(name: &str) -> Self {
         Self::ALL.iter().find(|(_, known)| *known == name).map_or(Self::Unassigned, |(state, _)| *state)
     }
@@ -66,6 +73,8 @@ struct StatusState {
 pub(crate) struct StatusTopic {
     table: Table<StatusState>,
     worker_id: String,
+    /// The status of each task on this worker. The topic lags behind it while the cluster is unreachable.
+    local: Mutex<BTreeMap<TaskId, Status>>,
 }
 
 /// Names a connector, or one of its tasks.
@@ -83,13 +92,44 @@ fn topic_key(topic: &str, connector: &str) -> String {
 impl StatusTopic {
     /// Reads what is stored; `worker_id` signs what this worker says.
     pub(crate) async fn open(config: &WorkerConfig, worker_id: String) -> Result<Self, StorageError> {
-        Ok(Self { table: Table::open(config, &config.status_topic).await?, worker_id })
+        Ok(Self {
+            table: Table::open(config, &config.status_topic).await?,
+            worker_id,
+            local: Mutex::default(),
+        })
     }
 
     /// Returns the status of a connector, or of one of its tasks.
     pub(crate) fn get(&self, connector: &str, task: Option<usize>) -> Status {
-        let status = self.table.state().statuses.get(&key(connector, task)).cloned();
-        status.unwrap_or_else(|| self.status(TaskState::Unassigned, None))
+        let id = task.map(|number| TaskId { connector: connector.to_owned(), number });
+        if let Some(local) = id.as_ref().and_then(|id| self.local.lock().get(id).cloned()) {
+            return local;
+        }
+        let stored = self.table.state().statuses.get(&key(connector, task)).cloned();
+        let is_stopped_here =
+            |status: &Status| id.is_some() && status.state.is_active() && status.worker_id == self.worker_id;
+        let stored = stored.filter(|status| !is_stopped_here(status));
+        stored.unwrap_or_else(|| self.status(TaskState::Unassigned, None))
+    }
+
+    /// Notes that a task no longer runs on this worker.
+    pub(crate) fn release(&self, task: &TaskId) {
+        self.local.lock().remove(task);
+    }
+
+    /// Stores the statuses of local tasks that an outage kept from being written.
+    pub(crate) async fn republish(&self) {
+        let local = self.local.lock().clone();
+        for (task, status) in local {
+            if self.local.lock().get(&task) == Some(&status) {
+                self.store(&task.connector, Some(task.number), status).await;
+            }
+        }
+    }
+
+    /// Returns how long the cluster has been unreachable.
+    pub(crate) fn cluster_unreachable_for(&self) -> Duration {
+        self.table.cluster_unreachable_for()
     }
 
     fn status(&self, state: TaskState, trace: Option<String>) -> Status {
@@ -105,12 +145,20 @@ impl StatusTopic {
         state: TaskState,
         trace: Option<String>,
     ) {
-        let (key, status) = (key(connector, task), self.status(state, trace));
+        let status = self.status(state, trace);
+        if let Some(number) = task {
+            self.local.lock().insert(TaskId { connector: connector.to_owned(), number }, status.clone());
+        }
+        self.store(connector, task, status).await;
+    }
+
+    async fn store(&self, connector: &str, task: Option<usize>, status: Status) {
+        let key = key(connector, task);
         if self.table.state().statuses.get(&key) == Some(&status) {
             return;
         }
         let value = json!({
-            "state": state.name(), "trace": status.trace, "worker_id": status.worker_id, "generation": 1,
+            "state": status.state.name(), "trace": status.trace, "worker_id": status.worker_id, "generation": 1,
         });
         if let Err(error) = self.table.put(vec![(key.into(), Some(value.to_string().into()))]).await {
             tracing::warn!(%error, connector, "a state was not stored");

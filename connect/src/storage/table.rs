@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::MutexGuard;
@@ -62,6 +63,14 @@ impl<F: Fold> Table<F> {
         match self {
             Self::Topic(table) => table.changes(),
             Self::Local(table) => table.changes(),
+        }
+    }
+
+    /// Returns how long the cluster has been unreachable; always zero for a local table.
+    pub(super) fn cluster_unreachable_for(&self) -> Duration {
+        match self {
+            Self::Topic(table) => table.cluster_unreachable_for(),
+            Self::Local(_) => Duration::ZERO,
         }
     }
 

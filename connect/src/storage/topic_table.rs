@@ -32,6 +32,7 @@ pub(super) struct TopicTable<F> {
     partitions: Vec<TopicPartition>,
     admin: Admin,
     producer: Producer,
+    consumer: Consumer,
     state: Arc<Mutex<F>>,
     read: watch::Receiver<Ends>,
     /// Has the reader say how far it is.
@@ -57,9 +58,9 @@ impl<F: Fold> TopicTable<F> {
         let state = Arc::<Mutex<F>>::default();
         let (progress, read) = watch::channel(begins);
         let wanted = Arc::<Notify>::default();
-        tokio::spawn(follow(consumer, Arc::clone(&state), progress, Arc::clone(&wanted)));
+        tokio::spawn(follow(consumer.clone(), Arc::clone(&state), progress, Arc::clone(&wanted)));
         let topic = topic.name.as_str().into();
-        let table = Self { topic, partitions, admin, producer, state, read, wanted };
+        let table = Self { topic, partitions, admin, producer, consumer, state, read, wanted };
         table.wait_for(ends.into_iter().map(|(partition, end)| (partition.partition, end)).collect()).await?;
         Ok(table)
     }
@@ -72,6 +73,11 @@ impl<F: Fold> TopicTable<F> {
     /// Returns what is notified of each change.
     pub(super) fn changes(&self) -> watch::Receiver<Ends> {
         self.read.clone()
+    }
+
+    /// Returns how long the cluster has been unreachable.
+    pub(super) fn cluster_unreachable_for(&self) -> Duration {
+        self.consumer.cluster_unreachable_for()
     }
 
     /// Waits until everything was applied that the topic has now, transactions that are open in it included.
@@ -130,7 +136,9 @@ impl<F: Fold> TopicTable<F> {
 
 /// Creates the topic if it is missing, and returns its partitions.
 async fn create(admin: &Admin, topic: &StorageTopic) -> Result<Vec<TopicPartition>, Cause> {
-    let new = NewTopic::new(topic.name.as_str(), topic.partitions).config("cleanup.policy", "compact");
+    let new =
+        NewTopic { configs: topic.configs.clone(), ..NewTopic::new(topic.name.as_str(), topic.partitions) };
+    let new = new.config("cleanup.policy", "compact");
     missing_topic::create(admin, new.replication_factor(topic.replicas.unwrap_or(-1))).await?;
     let described = admin.describe_topics(&[&topic.name]).await?.pop();
     let (_, described) = described.ok_or("the broker does not describe it")?;

@@ -21,7 +21,9 @@ use crate::cluster::Member;
 use crate::config::WorkerConfig;
 use crate::loggers::{self, Loggers};
 use crate::plugins::{Plugins, is_sink};
-use crate::storage::{ConfigTopic, OffsetTopic, Status, StatusTopic, StorageError, StoredConnector, TaskId};
+use crate::storage::{
+    ConfigTopic, OffsetTopic, Status, StatusTopic, StorageError, StoredConnector, TaskId, TaskState,
+};
 
 /// Why a worker does not start.
 #[derive(Debug, thiserror::Error)]
@@ -112,6 +114,9 @@ impl Herder {
             self.follow_levels();
             let _changes = self.changes.lock().await;
             self.settle().await;
+            if self.outage().is_none() {
+                self.surroundings.statuses.republish().await;
+            }
         }
     }
 
@@ -212,7 +217,29 @@ impl Herder {
 
     /// Returns what a connector, or one of its tasks, is doing.
     pub(crate) fn status(&self, name: &str, task: Option<usize>) -> Status {
-        self.surroundings.statuses.get(name, task)
+        let mut status = self.surroundings.statuses.get(name, task);
+        if !status.state.is_active() {
+            return status;
+        }
+        let id = task.map(|number| TaskId { connector: name.to_owned(), number });
+        let is_unassigned =
+            self.member.as_ref().zip(id).is_some_and(|(member, id)| member.is_unassigned(&id));
+        let outage = self.outage();
+        if is_unassigned || outage.is_some() {
+            (status.state, status.trace) = (TaskState::Unassigned, outage.map(str::to_owned));
+        }
+        status
+    }
+
+    /// Returns why no task can make progress, if the worker has lost its cluster or its group.
+    pub(crate) fn outage(&self) -> Option<&'static str> {
+        /// Shorter interruptions, such as a leader election, are not reported.
+        const MIN_OUTAGE: Duration = Duration::from_secs(10);
+        if self.surroundings.statuses.cluster_unreachable_for() > MIN_OUTAGE {
+            return Some("The worker cannot reach any Kafka broker.");
+        }
+        let is_cut_off = self.member.as_ref().is_some_and(Member::is_cut_off);
+        is_cut_off.then_some("The worker has lost its group coordinator and is rejoining the group.")
     }
 
     /// Returns the figures of all tasks that run here.

@@ -27,7 +27,7 @@ impl Herder {
         if !self.is_sink(&connector.config) {
             return Ok(self.surroundings.offsets.all(name));
         }
-        let offsets = self.admin(name)?.list_group_offsets(&group(name), None).await;
+        let offsets = self.admin(name)?.list_group_offsets(&group(name, &connector.config), None).await;
         let entry = |(partition, offset): (TopicPartition, OffsetAndMetadata)| {
             let TopicPartition { topic, partition } = partition;
             (
@@ -78,7 +78,7 @@ impl Herder {
         let of_sink = |(TopicPartition { topic, partition }, offset): &(TopicPartition, Option<i64>)| {
             (SinkPartition { topic: Arc::clone(topic), partition: *partition }, *offset)
         };
-        let (admin, group) = (self.admin(name)?, group(name));
+        let (admin, group) = (self.admin(name)?, group(name, &self.connector(name)?.config));
         // The group comes last: a request to forget everything finds there what that is, also when it is sent again.
         self.alter_kept_offsets(name, connector, places.iter().map(of_sink).collect()).await?;
         let mut offsets = BTreeMap::new();
@@ -108,8 +108,9 @@ impl Herder {
 }
 
 /// Returns the consumer group of a sink.
-pub(super) fn group(connector: &str) -> String {
-    format!("connect-{connector}")
+pub(super) fn group(connector: &str, config: &Config) -> String {
+    let chosen = config.get("consumer.override.group.id").map(|id| id.trim()).filter(|id| !id.is_empty());
+    chosen.map_or_else(|| format!("connect-{connector}"), str::to_owned)
 }
 
 fn failed(connector: &str, error: &dyn Error) -> RequestError {

@@ -46,8 +46,9 @@ impl RunningTask {
     }
 
     /// Says whether one of the requests concerns it that came since it was asked last.
-    pub(super) fn is_to_restart(&mut self, number: usize, requests: &[Restart]) -> bool {
-        let has_failed = !self.version.is_paused && self.supervisor.is_finished();
+    pub(super) fn is_to_restart(&mut self, number: usize, requests: &[Restart], state: TaskState) -> bool {
+        // Users see FAILED before the supervisor has stored that status and finished.
+        let has_failed = state == TaskState::Failed || self.supervisor.is_finished();
         let since = self.since;
         let new = requests.iter().filter(|request| request.offset >= since);
         let mut meant = new.clone().filter(|request| request.task.is_none_or(|task| task == number));

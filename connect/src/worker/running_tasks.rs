@@ -37,10 +37,12 @@ impl RunningTasks {
         }
         let ended = running.extract_if(.., |id, task| {
             let is_same = wanted.get(id).is_some_and(|(version, _)| *version == task.version);
-            !is_same || task.is_to_restart(id.number, &configs.restarts(&id.connector))
+            let state = statuses.get(&id.connector, Some(id.number)).state;
+            !is_same || task.is_to_restart(id.number, &configs.restarts(&id.connector), state)
         });
-        let ended = ended.map(|(_, task)| task).collect();
+        let (ended_ids, ended): (Vec<TaskId>, Vec<RunningTask>) = ended.unzip();
         RunningTask::stop(ended, config.shutdown_timeout).await;
+        ended_ids.iter().for_each(|id| statuses.release(id));
         for (id, (version, connector)) in wanted {
             if running.contains_key(&id) {
                 continue;

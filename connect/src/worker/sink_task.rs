@@ -90,7 +90,7 @@ fn lag(consumer: &BlockingConsumer) -> u64 {
 }
 
 fn subscribed(job: &TaskJob, listener: Arc<Rebalances>) -> Result<BlockingConsumer, TaskError> {
-    let group = offsets::group(&job.id.connector);
+    let group = offsets::group(&job.id.connector, &job.connector_config);
     let config = job.surroundings.config.consumer(Some(&group), &job.connector_config);
     let consumer = config.and_then(Consumer::connect).map_err(TaskError::Client)?;
     let text = |key: &str| job.connector_config.get(key).map_or("", |value| value.trim());

@@ -8,11 +8,11 @@ use tidemill_client::{
     AdminError, BatchError, CommitError, ConfigError, DeliveryError, ErrorCode, OffsetError, PollError,
     SendError, SubscribeError, TransactionError,
 };
+use tidemill_config::ProviderError;
 use tidemill_connect_api::{ConfigProblem, ConnectorError, DataError};
 use tidemill_environment::{Recoverable, Recovery};
 
 use super::error_policy::Stage;
-use crate::secrets::SecretError;
 use crate::storage::StorageError;
 
 /// See the module.
@@ -23,7 +23,7 @@ pub(super) enum TaskError {
     #[error("the configuration is wrong: {}", .problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Config { problems: Vec<ConfigProblem> },
     #[error("a secret is missing")]
-    Secret(#[source] SecretError),
+    Secret(#[source] ProviderError),
     #[error("{} failed for {record} (errors.tolerance=all skips such records)", .stage.name())]
     Data { stage: Stage, record: String, source: DataError },
     #[error("cannot make a Kafka client")]
@@ -72,6 +72,7 @@ impl TaskError {
             Self::Delivery(error) => is_temporary(error),
             Self::Poll(error) => is_temporary(error),
             Self::Seek(error) => is_temporary(error),
+            Self::Topics(error) => is_temporary(error),
             // Others have its partitions; it begins anew where they are now.
             Self::Commit(error) => is_temporary(error) || error.recovery() == Recovery::Fenced,
             // The next transaction may succeed; whoever fenced this task is gone, or the herder ends it.

@@ -45,10 +45,15 @@ impl TaskJob {
     pub(super) fn with_secrets(&self) -> Result<Self, TaskError> {
         let Surroundings { config: worker, plugins, .. } = &*self.surroundings;
         let configs = [&self.connector_config, &self.config];
-        let known = configs.map(|config| plugins.secrets_in(config, &worker.secrets)).concat();
-        let resolved = worker.secrets.resolve(configs, known);
-        let ([connector_config, config], masked) = resolved.map_err(TaskError::Secret)?;
-        Ok(Self { connector_config, config, masked, ..self.clone() })
+        let mut secrets = configs.map(|config| plugins.secrets_in(config, &worker.secrets)).concat();
+        let [connector_config, config] = configs.map(|config| {
+            let resolve = |(key, value): (&String, &String)| {
+                Ok((key.clone(), worker.secrets.resolve(key, value, &mut secrets)?))
+            };
+            config.iter().map(resolve).collect::<Result<Config, _>>().map_err(TaskError::Secret)
+        });
+        let masked = Masked::new(secrets);
+        Ok(Self { connector_config: connector_config?, config: config?, masked, ..self.clone() })
     }
 
     /// Returns what the connector's task is started with.
