@@ -31,5 +31,5 @@ pub use engine::{
     ValueCodec,
 };
 pub use reference::{function_reference, sql_reference, statement_help};
-pub use server::{SqlServer, SqlServerBuilder, SqlServerConfig, StartError};
+pub use server::{CONFIG_KEYS, SqlServer, SqlServerBuilder, SqlServerConfig, StartError};
 pub use tidemill_environment::{Access, Operation, Resource};

@@ -8,7 +8,6 @@ use std::fmt::Write;
 use crate::analyzer::{PROPERTIES, PROPERTIES_OF_DEFINITIONS};
 use crate::catalog::{PSEUDO_COLUMNS, WINDOW_BOUNDS};
 use crate::parser::{COMPOSED_TYPES, PLAIN_TYPES};
-use crate::server::SETTINGS;
 use crate::{aggregates, formats, functions};
 
 const MADE_BY: &str = "Made by `cargo run -p tidemill-sql --example reference`.";
@@ -25,19 +24,12 @@ const PROPERTIES_TITLE: &str = "\
 Properties
 
 `WITH (property = value, ...)` says how a stream or table lies in its topic. The last three are only for statements that list columns.";
-const SETTINGS_TITLE: &str = "\
-Settings
+const SETTINGS: &str = "
+## Settings
 
-For `SET` and `ALTER SYSTEM`, and for the file of a server: there, names have `ksql.streams.` in front unless they begin with `ksql.`. Other
-keys of Kafka Streams and of its clients are settings, too.";
-const SERVER_TITLE: &str = "\
-Server
-
-`tidemill sql --config FILE` reads a file like `ksql-server.properties`; what `-X KEY=VALUE` says is stronger. `bootstrap.servers` and the
-keys of Kafka's clients say how to reach the cluster, `ksql.streams.state.dir` where queries keep their state.";
+[Configuration](configuration.md#sql-server) lists the keys of `SET`, `ALTER SYSTEM` and the server's file.
+";
 const STATEMENTS: &str = include_str!("reference/statements.md");
-/// The documentation of its fields begins with their keys.
-const SERVER_CONFIG: &str = include_str!("server/config.rs");
 
 /// Returns the syntax, the purpose and examples of the statements that begin with these words; nothing if there are none.
 #[must_use]
@@ -77,11 +69,7 @@ pub fn sql_reference() -> String {
     for (name, kind, description) in PSEUDO_COLUMNS.into_iter().chain(WINDOW_BOUNDS) {
         row(&mut page, &format!("{name} {kind}"), description);
     }
-    heading(&mut page, SETTINGS_TITLE, "setting");
-    for (name, description) in SETTINGS {
-        row(&mut page, name, description);
-    }
-    server_properties(&mut page);
+    page.push_str(SETTINGS);
     page
 }
 
@@ -114,22 +102,6 @@ pub fn function_reference() -> String {
 /// Returns the sections about statements, with their titles.
 fn sections() -> impl Iterator<Item = (&'static str, &'static str)> {
     STATEMENTS.split("### ").skip(1).map(|section| (section.lines().next().unwrap_or_default(), section))
-}
-
-fn server_properties(page: &mut String) {
-    // Writing to a text does not fail.
-    let _ = write!(page, "\n## {SERVER_TITLE}\n\n");
-    let mut documentation = String::new();
-    for line in SERVER_CONFIG.lines() {
-        if let Some(more) = line.trim().strip_prefix("/// ") {
-            documentation.extend([more, " "]);
-            continue;
-        }
-        if documentation.starts_with('`') {
-            let _ = writeln!(page, "* {}", documentation.trim_end());
-        }
-        documentation.clear();
-    }
 }
 
 /// Begins a table. Behind the title there can be paragraphs.

@@ -14,7 +14,10 @@ use crate::schema::{Column, Schema};
 pub(crate) const PROPERTIES: &[(&str, &str)] = &[
     ("KAFKA_TOPIC", "the topic; default for `AS SELECT`: the name of the stream or table"),
     ("PARTITIONS", "of a topic that is made; default for `AS SELECT`: as many as what is read has"),
-    ("REPLICAS", "of a topic that is made; default: the broker's"),
+    (
+        "REPLICAS",
+        "the replication factor of a new topic; default: that of the first source, or else the broker's",
+    ),
     ("RETENTION_MS", "how long a topic that is made keeps records; default: the broker's"),
     (
         "CLEANUP_POLICY",

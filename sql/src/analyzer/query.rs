@@ -36,7 +36,7 @@ pub(crate) struct Defaults {
     pub(crate) topic_prefix: String,
     /// `tidemill.replace.rebuild`
     pub(crate) rebuilds: bool,
-    /// What queries are told: `ksql.functions...` and `ksql.timestamp...`
+    /// The properties that running queries read: function limits and the handling of bad records.
     pub(crate) for_queries: BTreeMap<String, String>,
 }
 
@@ -45,15 +45,19 @@ impl Defaults {
     pub(crate) fn of(properties: &BTreeMap<String, String>) -> Self {
         let text = |key: &str| properties.get(key).cloned().filter(|value| !value.is_empty());
         let usual = Self::default();
-        let is_for_queries =
-            |key: &str| key.starts_with("ksql.functions.") || key.starts_with("ksql.timestamp.");
+        let is_on = |key: &str| text(key).map(|value| value.trim().eq_ignore_ascii_case("true"));
+        let is_for_queries = |key: &str| {
+            key.starts_with("ksql.functions.")
+                || key.starts_with("ksql.timestamp.")
+                || key.contains(".deserialization.")
+        };
         let for_queries = properties.iter().filter(|(key, _)| is_for_queries(key));
         Self {
             key_format: text("ksql.persistence.default.format.key").unwrap_or(usual.key_format),
             value_format: text("ksql.persistence.default.format.value"),
-            wraps_single: text("ksql.persistence.wrap.single.values").map(|value| value == "true"),
+            wraps_single: is_on("ksql.persistence.wrap.single.values"),
             topic_prefix: text("ksql.output.topic.name.prefix").unwrap_or_default(),
-            rebuilds: text(&format!("ksql.streams.{REBUILD}")).is_some_and(|value| value == "true"),
+            rebuilds: is_on(&format!("ksql.streams.{REBUILD}")).unwrap_or(false),
             for_queries: for_queries.map(|(key, value)| (key.clone(), value.clone())).collect(),
         }
     }

@@ -25,6 +25,8 @@ pub(super) type Stream = KStream<Key, Option<Row>>;
 
 /// Whether a query fails at a record whose `TIMESTAMP` column says no time, in place of leaving it out.
 const THROWS: &str = "ksql.timestamp.throw.on.invalid";
+/// Whether a query fails at an unreadable record instead of skipping it.
+const FAILS_IF_UNREADABLE: &str = "ksql.fail.on.deserialization.error";
 /// The time of records whose `TIMESTAMP` column says none: a negative one would leave them out before anybody knows which ones they are.
 const NO_TIME: i64 = 0;
 
@@ -41,6 +43,13 @@ pub(super) fn read(
     let key = KeySerde::new(&source.schema, &source.topic.key)?;
     let mut consumed = Consumed::with(SourceKeySerde(key.clone()), value);
     let mut extension = Extension::new(source, problems);
+    extension.must_be_readable = properties.iter().any(|(key, value)| match key.as_str() {
+        FAILS_IF_UNREADABLE => value.eq_ignore_ascii_case("true"),
+        _ => {
+            key.ends_with(".deserialization.exception.handler")
+                && value.ends_with("LogAndFailExceptionHandler")
+        }
+    });
     if let Some(timestamp) = &source.timestamp {
         let time = Arc::new(EventTime::new(timestamp, source, &columns)?);
         extension.time = Some(Arc::clone(&time));
@@ -186,6 +195,8 @@ struct Extension {
     time: Option<Arc<EventTime>>,
     /// Rows without a time are not left out: the query fails.
     needs_time: bool,
+    /// The query fails at an unreadable record.
+    must_be_readable: bool,
 }
 
 impl Processor<Key, Read, Key, Option<Row>> for Extension {
@@ -196,6 +207,15 @@ impl Processor<Key, Read, Key, Option<Row>> for Extension {
     ) -> Result<(), ProcessError> {
         let place = context.record_position().unwrap_or_default();
         let is_row = record.key.problem.is_none() && matches!(record.value, Ok(Some(_)));
+        if self.must_be_readable && !is_row {
+            let of_key = record.key.problem.as_ref().map(ToString::to_string);
+            if let Some(reason) = of_key.or_else(|| record.value.as_ref().err().map(ToString::to_string)) {
+                return Err(ProcessError::user(format!(
+                    "cannot deserialize record {} of {}-{}: {reason} ({FAILS_IF_UNREADABLE})",
+                    place.1, self.source.topic.name, place.0
+                )));
+            }
+        }
         if self.needs_time && is_row && !self.has_time(&record) {
             return Err(ProcessError::user(format!(
                 "Fatal user code error in TimestampExtractor callback for record {} of {}-{}: its TIMESTAMP column says no time ({THROWS})",
@@ -222,6 +242,7 @@ impl Extension {
             problems: problems.clone(),
             time: None,
             needs_time: false,
+            must_be_readable: false,
         }
     }
 

@@ -79,3 +79,19 @@ pub(super) async fn blocking<T: Send + 'static>(
 pub(super) async fn not_found(uri: Uri) -> RequestError {
     RequestError::NotFound(format!("Path not found: {}", uri.path()))
 }
+
+/// Adds a `Warning` header for each warning: `SET`, `INSERT` and queries have no entity that could carry one.
+pub(super) fn with_warnings(mut response: Response, warnings: &[String]) -> Response {
+    const MAX_WARNINGS: usize = 8;
+    const MAX_CHARACTERS: usize = 400;
+    for warning in warnings.iter().take(MAX_WARNINGS) {
+        let plain = |character: char| {
+            if matches!(character, ' '..='~') && !matches!(character, '"' | '\\') { character } else { '?' }
+        };
+        let text: String = warning.chars().take(MAX_CHARACTERS).map(plain).collect();
+        if let Ok(value) = format!("299 - \"{text}\"").parse() {
+            response.headers_mut().append(header::WARNING, value);
+        }
+    }
+    response
+}

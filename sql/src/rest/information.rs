@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Redirect};
 use serde_json::{Value as Json, json};
 
 use super::answer::{Answer, blocking, ok};
-use crate::server::{Instance, RequestError, check_name, prohibited};
+use crate::server::{Instance, RequestError, check_name};
 
 type Server = State<Arc<Instance>>;
 
@@ -69,13 +69,6 @@ pub(super) async fn status(
 }
 
 pub(super) async fn is_valid_property(Path(name): Path<String>, headers: HeaderMap) -> Answer {
-    // Those of Kafka's clients and of Kafka Streams are many, and pass.
-    let is_of_server = name.starts_with("ksql.") && !name.starts_with("ksql.streams.");
-    let is_changeable =
-        ["ksql.query.", "ksql.functions.", "ksql.persistence.", "ksql.output.", "ksql.timestamp."];
-    if is_of_server && !is_changeable.iter().any(|prefix| name.starts_with(prefix)) {
-        return Err(prohibited(&name));
-    }
     check_name(&name)?;
     ok(&headers, &json!(true))
 }

@@ -11,7 +11,7 @@ use serde_json::{Value as Json, json};
 use tokio::sync::mpsc;
 
 use super::access::caller;
-use super::answer::{Answer, JSON, KSQL_JSON, accepted, blocking, media_type, ok};
+use super::answer::{Answer, JSON, KSQL_JSON, accepted, blocking, media_type, ok, with_warnings};
 use super::parts::body;
 use super::row_text::{Form, RowText};
 use crate::engine::AnswerRow;
@@ -63,16 +63,18 @@ async fn answer(instance: Arc<Instance>, headers: &HeaderMap, body: &str, form: 
         Form::Lines => DELIMITED,
         Form::Objects | Form::Arrays => media_type(headers),
     };
+    let warnings = std::mem::take(&mut request.warnings);
     let answered = match instance.look_up(&mut request) {
         Some(answered) => answered?,
         None => blocking(move || instance.query(&request)).await?,
     };
-    Ok(match answered {
+    let response = match answered {
         Answered::Rows(answer) => {
             ([(header::CONTENT_TYPE, media_type)], text(*answer, form)?).into_response()
         }
         Answered::Lines(printed) => lines(printed).into_response(),
-    })
+    };
+    Ok(with_warnings(response, &warnings))
 }
 
 pub(super) async fn close(State(instance): Server, headers: HeaderMap, body: String) -> Answer {

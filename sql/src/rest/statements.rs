@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
-use serde_json::Value as Json;
+use serde_json::{Value as Json, json};
 
 use super::access::caller;
-use super::answer::{Answer, blocking, ok};
+use super::answer::{Answer, blocking, ok, with_warnings};
 use crate::server::{Instance, Request};
 
 pub(super) async fn execute(
@@ -16,5 +16,11 @@ pub(super) async fn execute(
     body: String,
 ) -> Answer {
     let request = Request::read(&body, caller(&headers))?;
-    ok(&headers, &Json::Array(blocking(move || instance.execute(&request)).await?))
+    let mut executed = blocking(move || instance.execute(&request)).await?;
+    if let Some(Json::Array(listed)) =
+        executed.entities.first_mut().and_then(|first| first.get_mut("warnings"))
+    {
+        listed.extend(executed.warnings.iter().map(|warning| json!({ "message": warning })));
+    }
+    Ok(with_warnings(ok(&headers, &Json::Array(executed.entities))?, &executed.warnings))
 }

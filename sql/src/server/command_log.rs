@@ -16,7 +16,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tidemill_client::{
     Admin, BlockingAdmin, BlockingConsumer, BlockingProducer, Consumer, IsolationLevel, NewTopic, PollError,
-    Producer, ProducerRecord, Properties, TopicPartition,
+    Producer, ProducerConfig, ProducerRecord, Properties, TopicPartition,
 };
 
 use super::config::SqlServerConfig;
@@ -108,9 +108,11 @@ pub(super) fn open(config: &SqlServerConfig) -> Result<(CommandWriter, CommandRe
         may_pass: false,
     };
     let admin = config.admin().and_then(Admin::connect).map_err(|error| failed("reach", &error))?;
-    create(&admin.blocking(), &topic, config.replicas).map_err(|error| failed("create", &error))?;
-    let producer = config.producer().and_then(Producer::connect).map_err(|error| failed("write", &error))?;
-    let mut consumer = config.consumer().map_err(|error| failed("read", &error))?;
+    create(&admin.blocking(), &topic, config).map_err(|error| failed("create", &error))?;
+    let producer = ProducerConfig::from_properties(&config.connection("producer."))
+        .and_then(|config| Producer::connect(ProducerConfig { linger: Duration::ZERO, ..config }))
+        .map_err(|error| failed("write", &error))?;
+    let mut consumer = config.consumer(&Properties::new()).map_err(|error| failed("read", &error))?;
     consumer.isolation_level = IsolationLevel::ReadCommitted;
     let consumer = Consumer::connect(consumer).map_err(|error| failed("read", &error))?;
     let partition = TopicPartition::new(topic.as_str(), 0);
@@ -121,11 +123,18 @@ pub(super) fn open(config: &SqlServerConfig) -> Result<(CommandWriter, CommandRe
     Ok((CommandWriter::Topic(writer), CommandReader::Topic(reader)))
 }
 
-fn create(admin: &BlockingAdmin, topic: &str, replicas: i16) -> Result<(), tidemill_client::AdminError> {
+fn create(
+    admin: &BlockingAdmin,
+    topic: &str,
+    config: &SqlServerConfig,
+) -> Result<(), tidemill_client::AdminError> {
     if admin.describe_topics(&[topic])?.iter().all(|(_, found)| found.is_ok()) {
         return Ok(());
     }
-    let new = NewTopic::new(topic, 1).replication_factor(replicas);
+    let mut new = NewTopic::new(topic, 1).replication_factor(config.replicas);
+    if let Some(count) = config.min_in_sync_replicas {
+        new = new.config("min.insync.replicas", count.to_string());
+    }
     let new =
         new.config("cleanup.policy", "delete").config("retention.ms", "-1").config("retention.bytes", "-1");
     topics::create(admin, new)

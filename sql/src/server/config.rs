@@ -1,85 +1,49 @@
-//! `ksql-server.properties`: how a server runs. Keys are those of ksqlDB.
-//!
-//! `ksql.streams.` addresses the topologies of queries and their clients; keys of connections without a prefix count everywhere.
+//! The configuration of a SQL server, in the form of `ksql-server.properties`. The keys are declared in `keys.txt`.
 
 use std::path::PathBuf;
-use std::str::FromStr;
 use std::time::Duration;
 
-use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, ProducerConfig, Properties};
+use tidemill_client::keys::{ADMIN, CONNECTION, CONSUMER, PRODUCER};
+use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, IsolationLevel, ProducerConfig, Properties};
+use tidemill_config::{Warning, resolve_references};
+use tidemill_http::{RequestGuard, listen_address};
 
+use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query};
 use crate::history::HistoryLimits;
 
-/// What statements mean and do depends on these: they are logged with each, so that all servers agree.
-const SHARED: [&str; 6] = [
-    "ksql.persistence.",
-    "ksql.functions.",
-    "ksql.output.",
-    "ksql.query.",
-    "ksql.streams.",
-    "ksql.timestamp.",
-];
-/// What begins like these is this server's own.
-const OWN: [&str; 7] = [
-    "ksql.streams.application.id",
-    "ksql.streams.bootstrap.servers",
-    "ksql.streams.state.dir",
-    "ksql.streams.ssl.",
-    "ksql.streams.sasl.",
-    "ksql.streams.security.",
-    "ksql.streams.client.",
-];
-/// Keys of connections.
-const CONNECTION: [&str; 5] = ["bootstrap.servers", "client.", "security.", "ssl.", "sasl."];
-
-/// How a server runs.
+/// The configuration of a server. `docs/configuration.md` describes the keys.
 #[derive(Debug, Clone)]
 pub struct SqlServerConfig {
-    /// `listeners`: where the REST API listens, `host:port`; port 0 takes a free one. Default 127.0.0.1:8088.
+    /// `listeners`: the `host:port` of the REST API; port 0 takes a free one. Default 127.0.0.1:8088.
     pub listen: String,
-    /// `ksql.service.id`: servers with the same one share their statements. Default `default_`.
+    /// `ksql.service.id`: servers with the same id share their statements. Default `default_`.
     pub service_id: String,
-    /// `ksql.advertised.listener`: where other servers of the service reach this one. Default: where it listens.
     pub(crate) advertised: Option<String>,
-    /// `ksql.internal.topic.replicas`: of the topic of statements; -1 takes the broker's default. Default -1.
+    /// The replication factor of the command topic.
     pub(crate) replicas: i16,
-    /// `ksql.connect.url`: the Connect worker that statements about connectors go to. Default http://127.0.0.1:8083.
+    pub(crate) min_in_sync_replicas: Option<i16>,
     pub(crate) connect_url: String,
-    /// `ksql.logging.processing.topic.name`: where problems with single records go. Default `<service id>ksql_processing_log`; there
-    /// is none if `ksql.logging.processing.topic.auto.create` is false.
+    /// The topic of the processing log, if there is one.
     pub(crate) log_topic: Option<String>,
-    /// `ksql.logging.processing.stream.name`: the stream over that topic. Default `KSQL_PROCESSING_LOG`; there is none if
-    /// `ksql.logging.processing.stream.auto.create` is false.
+    pub(crate) log_replicas: i16,
     pub(crate) log_stream: Option<String>,
-    /// `ksql.fail.on.production.error`: whether a query fails at a row that its topic refuses for what it is, such as one that is too
-    /// large, and tries again until that is mended; `false` leaves such rows out and logs them. Default true.
-    pub(crate) fails_at_refusals: bool,
-    /// `ksql.queries.file`: the server executes the statements of this file and takes no others. Default: none.
     pub(crate) queries_file: Option<PathBuf>,
-    /// `ksql.max.push.queries`: how many queries may go on for clients at the same time. Default 100.
     pub(crate) max_push_queries: usize,
-    /// `ksql.idle.connection.timeout.seconds`: a connection without data for so long is closed; 0 closes none. Default 1 day.
     pub(crate) max_idle: Duration,
-    /// `tidemill.history.enabled`: whether queries that are more than ksqlDB's pull queries are answered, by full SQL. Default true.
     pub(crate) answers_full_sql: bool,
-    /// `tidemill.history.memory.bytes`: what all these queries together may take, and tables that are read from their topics; default
-    /// 256 MiB. `tidemill.history.timeout.ms`: when one of them is ended, in milliseconds; default 5 minutes.
     pub(crate) history: HistoryLimits,
-    /// `tidemill.query.threads`: how many threads run the topologies of all queries together. Default 32: most of them wait for the
-    /// cluster.
     pub(crate) query_threads: usize,
-    /// `ksql.streams.tidemill.state.memory.bytes`: what the state of all queries together may take, beside what the system caches of its
-    /// files. Bytes; default 64 MiB.
     pub(crate) state_memory_bytes: usize,
-    /// All keys, as given.
+    /// The keys that were set and take effect, under their full names.
     properties: Properties,
+    warnings: Vec<String>,
 }
 
 impl SqlServerConfig {
-    /// Makes the default configuration of a server on the cluster at `bootstrap`, a list of `host:port`.
+    /// Creates the default configuration of a server on the cluster at `bootstrap`, a list of `host:port`.
     ///
     /// # Errors
-    /// None: the defaults are valid.
+    /// [`ConfigError`] if `bootstrap` is malformed.
     pub fn new(bootstrap: &str) -> Result<Self, ConfigError> {
         Self::from_properties(&Properties::from([("bootstrap.servers".to_owned(), bootstrap.to_owned())]))
     }
@@ -87,180 +51,224 @@ impl SqlServerConfig {
     /// Reads ksqlDB's keys.
     ///
     /// # Errors
-    /// [`ConfigError`] names the first key that cannot be read.
+    /// [`ConfigError`] names the first key that is malformed or unsupported.
     pub fn from_properties(properties: &Properties) -> Result<Self, ConfigError> {
-        const LOG: &str = "ksql.logging.processing.";
-        let text =
-            |key: &str, default: &str| properties.get(key).map_or(default, |value| value.trim()).to_owned();
-        let authentication = text("authentication.method", "NONE");
-        if !authentication.eq_ignore_ascii_case("NONE") {
-            // A server that was closed must not become an open one in silence.
-            return Err(invalid(
-                "authentication.method",
-                &authentication,
-                "NONE: this server knows no users",
-            ));
-        }
-        let service_id = text("ksql.service.id", "default_");
-        let log = |part: &str, default: &str| {
-            let is_wanted = text(&format!("{LOG}{part}.auto.create"), "true").eq_ignore_ascii_case("true");
-            is_wanted.then(|| text(&format!("{LOG}{part}.name"), default))
+        let mut warnings = Vec::new();
+        let settings = KEYS.read(&with_full_names(resolve_references(properties)?, &mut warnings))?;
+        warnings.extend_from_slice(settings.warnings());
+        keys::check_streams_values(settings.values())?;
+        let service_id = settings.text("ksql.service.id").to_owned();
+        let log = |part: &str, default: String| {
+            let name = settings.optional(&format!("ksql.logging.processing.{part}.name"));
+            let is_wanted = settings.boolean(&format!("ksql.logging.processing.{part}.auto.create"));
+            is_wanted.then(|| name.map_or(default, str::to_owned))
         };
-        let max_push_queries: u32 = number(properties, "ksql.max.push.queries", 100)?;
-        let max_idle_seconds: u32 = number(properties, "ksql.idle.connection.timeout.seconds", 24 * 60 * 60)?;
-        let max_idle_seconds = if max_idle_seconds == 0 { u32::MAX } else { max_idle_seconds };
-        let memory_bytes: u32 = number(properties, "tidemill.history.memory.bytes", 256 << 20)?;
-        let timeout_ms: u32 = number(properties, "tidemill.history.timeout.ms", 300_000)?;
+        let mut address = |key: &str| listen_address(key, settings.text(key), &mut warnings);
+        let advertised = settings.optional("ksql.advertised.listener");
+        let replicas = settings.integer("ksql.internal.topic.replicas");
+        let log_replicas = settings.optional_integer("ksql.logging.processing.topic.replication.factor");
+        let max_idle_seconds: u32 = settings.integer("ksql.idle.connection.timeout.seconds");
         Ok(Self {
-            listen: listener(&text("listeners", "http://127.0.0.1:8088"))?,
-            advertised: properties
-                .get("ksql.advertised.listener")
-                .map(|address| listener(address))
-                .transpose()?,
-            connect_url: text("ksql.connect.url", "http://127.0.0.1:8083"),
-            log_topic: log("topic", &format!("{service_id}ksql_processing_log")),
-            log_stream: log("stream", "KSQL_PROCESSING_LOG"),
-            fails_at_refusals: !text("ksql.fail.on.production.error", "true").eq_ignore_ascii_case("false"),
+            listen: address("listeners")?,
+            advertised: advertised.map(|_| address("ksql.advertised.listener")).transpose()?,
+            replicas,
+            min_in_sync_replicas: settings.optional_integer("ksql.internal.topic.min.insync.replicas"),
+            connect_url: settings.text("ksql.connect.url").to_owned(),
+            log_topic: log("topic", format!("{service_id}ksql_processing_log")),
+            log_replicas: log_replicas.unwrap_or(replicas),
+            log_stream: log("stream", String::new()),
             service_id,
-            replicas: number(properties, "ksql.internal.topic.replicas", -1)?,
-            queries_file: properties.get("ksql.queries.file").map(PathBuf::from),
-            max_push_queries: max_push_queries as usize,
-            max_idle: Duration::from_secs(max_idle_seconds.into()),
-            answers_full_sql: !text("tidemill.history.enabled", "true").eq_ignore_ascii_case("false"),
+            queries_file: settings.optional("ksql.queries.file").map(PathBuf::from),
+            max_push_queries: settings.integer("ksql.max.push.queries"),
+            max_idle: Duration::from_secs(
+                if max_idle_seconds == 0 { u32::MAX } else { max_idle_seconds }.into(),
+            ),
+            answers_full_sql: settings.boolean("tidemill.history.enabled"),
             history: HistoryLimits {
-                memory_bytes: memory_bytes as usize,
-                timeout: Duration::from_millis(timeout_ms.into()),
+                memory_bytes: settings.integer("tidemill.history.memory.bytes"),
+                timeout: settings.millis("tidemill.history.timeout.ms"),
             },
-            query_threads: number(properties, "tidemill.query.threads", 32)?,
-            state_memory_bytes: number(
-                properties,
-                "ksql.streams.tidemill.state.memory.bytes",
-                64 * 1024 * 1024,
-            )?,
-            properties: properties.clone(),
+            query_threads: settings.integer("tidemill.query.threads"),
+            state_memory_bytes: settings.integer("ksql.streams.tidemill.state.memory.bytes"),
+            properties: settings.values().clone(),
+            warnings: warnings.iter().map(ToString::to_string).collect(),
         })
     }
 
-    /// Returns the properties that are logged with each statement.
+    /// Returns a warning for each key that was set and has no effect. Starting a server logs them.
+    #[must_use]
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// Returns the properties that are stored with each statement, so that all servers execute it alike.
     pub(crate) fn shared(&self) -> Properties {
-        let shared = self.properties.iter().filter(|(key, _)| is_shared(key));
-        shared.map(|(key, value)| (key.clone(), value.clone())).collect()
+        let mut shared = self.properties.clone();
+        shared.retain(|key, _| is_stored_with_statements(key));
+        shared
     }
 
-    /// Returns all properties that say how a server or its queries behave.
-    pub(crate) fn all(&self) -> &Properties {
-        &self.properties
+    /// Returns the effective value of every key that is set or has a default.
+    pub(crate) fn effective(&self) -> Properties {
+        let mut all = keys::defaults();
+        all.extend(self.properties.clone());
+        all.insert("ksql.service.id".to_owned(), self.service_id.clone());
+        all.insert("listeners".to_owned(), format!("http://{}", self.listen));
+        all
     }
 
-    /// Returns how to reach the cluster, with what is said for the clients of queries.
-    pub(crate) fn connection(&self) -> Properties {
-        let is_of_connection = |key: &str| CONNECTION.iter().any(|part| key.starts_with(part));
-        let own = self.properties.iter().map(|(key, value)| (key.as_str(), value));
-        let of_streams = self
-            .properties
-            .iter()
-            .filter_map(|(key, value)| Some((key.strip_prefix("ksql.streams.")?, value)));
-        let found = own.chain(of_streams).filter(|(key, _)| is_of_connection(key));
-        found.map(|(key, value)| (key.to_owned(), value.clone())).collect()
+    /// Says whether the server's configuration sets the key with this full name.
+    pub(crate) fn is_set(&self, key: &str) -> bool {
+        self.properties.contains_key(key)
     }
 
-    /// Returns the configuration of an admin.
+    /// Says whether a query with these properties fails at a row that its topic rejects.
+    pub(crate) fn fails_at_refusals(&self, query: &Properties) -> bool {
+        let value =
+            query.get(FAIL_ON_PRODUCTION_ERROR).or_else(|| self.properties.get(FAIL_ON_PRODUCTION_ERROR));
+        value.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"))
+    }
+
+    /// Returns the guard of the REST API.
+    pub(crate) fn request_guard(&self) -> RequestGuard {
+        let addresses = self.advertised.iter().chain([&self.listen]);
+        addresses.fold(RequestGuard::new(&self.properties), |guard, address| guard.allowing_host(address))
+    }
+
+    /// Returns the Streams keys, without their prefix, of a query with these properties.
+    pub(crate) fn streams_properties(&self, query: &Properties) -> Properties {
+        let mut own = self.properties.clone();
+        own.retain(|key, _| !is_stored_with_statements(key));
+        [&keys::defaults(), &own, query].into_iter().flat_map(keys::of_streams).collect()
+    }
+
+    /// Returns the connection keys alone. The command topic's clients take no tuning that could weaken it.
+    pub(crate) fn connection(&self, client_prefix: &str) -> Properties {
+        CONNECTION.select(&keys::of_streams(&self.properties), &["", client_prefix])
+    }
+
+    /// Returns the configuration of an admin client.
     pub(crate) fn admin(&self) -> Result<AdminConfig, ConfigError> {
-        AdminConfig::from_properties(&self.connection())
+        AdminConfig::from_properties(&ADMIN.select(&keys::of_streams(&self.properties), &["", "admin."]))
     }
 
-    /// Returns the configuration of a producer whose records somebody waits for.
+    /// Returns the configuration of the producer for `INSERT` and the processing log.
     pub(crate) fn producer(&self) -> Result<ProducerConfig, ConfigError> {
-        let mut config = ProducerConfig::from_properties(&self.connection())?;
-        config.linger = Duration::ZERO;
+        let mut properties = PRODUCER.select(&keys::of_streams(&self.properties), &["", "producer."]);
+        // ksqlDB recommends unbounded timeouts for queries, but a client waits for an `INSERT`.
+        properties.remove("max.block.ms");
+        properties.insert("linger.ms".to_owned(), "0".to_owned());
+        let mut config = ProducerConfig::from_properties(&properties)?;
+        let usual = ProducerConfig::new("").delivery_timeout.max(config.connection.request_timeout);
+        config.delivery_timeout = config.delivery_timeout.min(usual);
         Ok(config)
     }
 
-    /// Returns the configuration of a consumer in no group.
-    pub(crate) fn consumer(&self) -> Result<ConsumerConfig, ConfigError> {
-        let mut properties = self.connection();
+    /// Returns the configuration of a consumer without a group, for a query with these properties.
+    pub(crate) fn consumer(&self, query: &Properties) -> Result<ConsumerConfig, ConfigError> {
+        let streams = self.streams_properties(query);
+        let mut properties = CONSUMER.select(&streams, &["", "consumer.", "main.consumer."]);
+        properties.retain(|key, _| !key.starts_with("group.") && key != "enable.auto.commit");
         properties.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
         properties.insert("allow.auto.create.topics".to_owned(), "false".to_owned());
-        ConsumerConfig::from_properties(&properties)
-    }
-}
-
-/// Says whether statements depend on a property: then it may be set for them.
-pub(super) fn is_shared(key: &str) -> bool {
-    SHARED.iter().any(|prefix| key.starts_with(prefix)) && !is_own(key)
-}
-
-/// Says whether only a server's file may set a property. Those of statements can be read by everybody, so that no secret is one.
-pub(super) fn is_own(key: &str) -> bool {
-    OWN.iter().any(|prefix| key.starts_with(prefix)) || is_secret(key)
-}
-
-/// Says whether the value of a property is not to be shown.
-pub(super) fn is_secret(key: &str) -> bool {
-    ["password", "secret", "jaas", "credentials", "auth", "keystore.key"]
-        .iter()
-        .any(|part| key.contains(part))
-}
-
-/// Says what was expected in the place of a value.
-pub(super) fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
-    ConfigError::Invalid { key: key.to_owned(), value: value.to_owned(), expected: expected.to_owned() }
-}
-
-fn number<N: FromStr>(properties: &Properties, key: &str, default: N) -> Result<N, ConfigError> {
-    let Some(value) = properties.get(key) else { return Ok(default) };
-    value.trim().parse().map_err(|_| invalid(key, value, "a number"))
-}
-
-/// Reads the first of `http://host:port,..`.
-fn listener(listeners: &str) -> Result<String, ConfigError> {
-    let first = listeners.split(',').next().unwrap_or_default().trim();
-    let (protocol, address) = first.split_once("://").unwrap_or(("http", first));
-    match address.rsplit_once(':') {
-        Some((host, port)) if protocol.eq_ignore_ascii_case("http") && port.parse::<u16>().is_ok() => {
-            Ok(format!("{}:{port}", if host.is_empty() { "127.0.0.1" } else { host }))
+        let mut config = ConsumerConfig::from_properties(&properties)?;
+        let guarantee = streams.get("processing.guarantee");
+        if guarantee.is_some_and(|guarantee| !guarantee.trim().eq_ignore_ascii_case("at_least_once")) {
+            config.isolation_level = IsolationLevel::ReadCommitted;
         }
-        _ => Err(invalid("listeners", listeners, "http://host:port")),
+        Ok(config)
     }
+}
+
+/// The production error setting is not stored: an operator changes it in the file to get existing queries past a rejected row.
+fn is_stored_with_statements(key: &str) -> bool {
+    is_per_query(key) && key != FAIL_ON_PRODUCTION_ERROR
+}
+
+/// Renames every key to its full name. If a key is given under two names, the full name takes precedence.
+fn with_full_names(given: Properties, warnings: &mut Vec<Warning>) -> Properties {
+    let (mut renamed, others): (Properties, Properties) =
+        given.into_iter().partition(|(name, _)| full_name(name) == *name);
+    // A name with the `ksql.streams.` prefix goes before one without it.
+    let (prefixed, bare): (Vec<_>, Vec<_>) =
+        others.into_iter().partition(|(name, _)| name.starts_with("ksql."));
+    for (name, value) in prefixed.into_iter().chain(bare) {
+        let full = full_name(&name);
+        if *renamed.entry(full.clone()).or_insert_with(|| value.clone()) != value {
+            warnings.push(Warning::no_effect(&name, &format!("{full} is also set and takes precedence.")));
+        }
+    }
+    renamed
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn what_statements_depend_on_is_shared_and_secrets_are_not() {
-        let given = [
-            ("bootstrap.servers", "localhost:9092"),
-            ("listeners", "http://:8089"),
-            ("ksql.streams.auto.offset.reset", "earliest"),
-            ("ksql.streams.sasl.jaas.config", "secret"),
-            ("ksql.streams.producer.sasl.jaas.config", "secret"),
-            ("ksql.persistence.default.format.value", "JSON"),
-        ];
-        let given = given.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let config = SqlServerConfig::from_properties(&given.into()).unwrap();
-        assert_eq!((&*config.listen, &*config.service_id), ("127.0.0.1:8089", "default_"));
-        let shared = config.shared();
-        let shared: Vec<&str> = shared.keys().map(String::as_str).collect();
-        assert_eq!(shared, ["ksql.persistence.default.format.value", "ksql.streams.auto.offset.reset"]);
-        assert_eq!(config.connection()["sasl.jaas.config"], "secret");
+    fn read(pairs: &[(&str, &str)]) -> Result<SqlServerConfig, ConfigError> {
+        let pairs = [("bootstrap.servers", "localhost:9092")].iter().chain(pairs);
+        SqlServerConfig::from_properties(
+            &pairs.map(|(key, value)| ((*key).into(), (*value).into())).collect(),
+        )
     }
 
     #[test]
-    fn a_server_that_is_to_know_its_users_does_not_start_open_to_all() {
-        let with = |method: &str| {
-            let given = [("authentication.method".to_owned(), method.to_owned())];
-            SqlServerConfig::from_properties(&given.into())
-        };
-        assert!(with("none").is_ok());
-        assert!(with("BASIC").unwrap_err().to_string().contains("authentication.method"));
+    fn per_query_keys_are_stored_with_statements_and_secrets_are_not() {
+        let config = read(&[
+            ("listeners", "http://:8089"),
+            ("auto.offset.reset", "earliest"),
+            ("cache.max.bytes.buffering", "0"),
+            ("ksql.streams.producer.sasl.jaas.config", "secret"),
+            ("producer.client.id", "writer"),
+            ("ksql.persistence.default.format.value", "JSON"),
+        ])
+        .unwrap();
+        assert_eq!((&*config.listen, &*config.service_id), ("127.0.0.1:8089", "default_"));
+        let expected = [
+            "ksql.persistence.default.format.value",
+            "ksql.streams.auto.offset.reset",
+            "ksql.streams.statestore.cache.max.bytes",
+        ];
+        assert!(config.shared().keys().eq(expected), "{:?}", config.shared());
+        assert_eq!(config.streams_properties(&Properties::new())["producer.client.id"], "writer");
+    }
+
+    #[test]
+    fn a_key_that_would_weaken_security_if_ignored_fails_under_every_prefix() {
+        assert!(read(&[("authentication.method", "none")]).is_ok());
+        for (key, value) in [
+            ("authentication.method", "BASIC"),
+            ("listeners", "http://:1,https://:2"),
+            ("ksql.insert.into.values.enabled", "false"),
+            ("producer.security.protocol", "SASL_SSL"),
+            ("ksql.streams.restore.consumer.security.protocol", "SSL"),
+        ] {
+            assert!(read(&[(key, value)]).unwrap_err().to_string().contains(key), "{key}");
+        }
+    }
+
+    #[test]
+    fn unknown_ignored_and_shadowed_keys_cause_warnings_and_are_not_shown() {
+        let config = read(&[
+            ("procesing.guarantee", "exactly_once_v2"),
+            ("ksql.extension.dir", "/ext"),
+            ("commit.interval.ms", "1"),
+            ("ksql.streams.commit.interval.ms", "2"),
+        ])
+        .unwrap();
+        let [shadowed, ignored, unknown] = config.warnings() else { panic!("{:?}", config.warnings()) };
+        assert!(shadowed.starts_with("commit.interval.ms has no effect"), "{shadowed}");
+        assert!(ignored.starts_with("ksql.extension.dir has no effect"), "{ignored}");
+        assert!(unknown.ends_with("did you mean processing.guarantee?"), "{unknown}");
+        let effective = config.effective();
+        assert_eq!(effective["ksql.streams.commit.interval.ms"], "2");
+        assert_eq!(effective["ksql.streams.processing.guarantee"], "at_least_once");
+        assert!(!effective.contains_key("ksql.extension.dir"));
     }
 
     #[test]
     fn without_a_timeout_connections_stay() {
-        let given = [("ksql.idle.connection.timeout.seconds".to_owned(), "0".to_owned())];
-        let config = SqlServerConfig::from_properties(&given.into()).unwrap();
+        let config = read(&[("ksql.idle.connection.timeout.seconds", "0")]).unwrap();
         assert!(config.max_idle > Duration::from_secs(1 << 31));
     }
 }

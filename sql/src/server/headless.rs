@@ -39,10 +39,11 @@ impl Instance {
     /// [`RequestError`] if it cannot be read, or one of them not be executed.
     pub(super) fn execute_file(&self) -> Result<(), RequestError> {
         let Some(path) = &self.config.queries_file else { return Ok(()) };
-        let text = std::fs::read_to_string(path).map_err(|error| {
+        let text = tidemill_config::read_text(path).map_err(|error| {
             RequestError::Failed(format!(
-                "Could not read the query file: {}. Details: {error}",
-                path.display()
+                "Could not read the query file: {}. Details: {}",
+                path.display(),
+                std::error::Error::source(&error).unwrap_or(&error)
             ))
         })?;
         let parsed = self.session(&Request::default()).parsed(&text);
@@ -56,6 +57,8 @@ impl Instance {
         if !statements.iter().any(|parsed| is_query(&parsed.statement)) {
             return Err(RequestError::BadRequest(NO_QUERIES.to_owned()));
         }
-        self.execute(&Request { text, ..Request::default() }).map(drop)
+        let executed = self.execute(&Request { text, ..Request::default() })?;
+        executed.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        Ok(())
     }
 }

@@ -129,7 +129,7 @@ impl SourceReader for Reader {
         let problems = self.instance.problems_of("full SQL", &planned.plan);
         let scan = TopicScan::of(&problems, &planned)?;
         let scan = scan.ok_or("a stream is read row by row")?;
-        let consumer = self.instance.config.consumer().and_then(Consumer::connect);
+        let consumer = self.instance.config.consumer(self.session.properties()).and_then(Consumer::connect);
         let consumer = consumer.map_err(|error| error.to_string())?;
         consumer.assign(ranges.keys().cloned().collect()).map_err(|error| error.to_string())?;
         for (partition, range) in &ranges {

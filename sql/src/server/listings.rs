@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value as Json, json};
 
-use super::config::{is_secret, is_shared};
 use super::descriptions::{entity, kind_json, warnings};
 use super::instance::Instance;
+use super::keys::{is_per_query, is_secret};
 use super::request::RequestError;
 use super::topics::replicas;
 use super::{functions, offsets};
@@ -113,18 +113,20 @@ impl Instance {
 
     /// Lists the properties that hold for a request; secrets are only named.
     fn shown_properties(&self, session: &Session) -> Json {
-        let own = self.config.all();
+        let own = self.config.effective();
         let mut all = own.clone();
         all.extend(session.properties().clone());
         let property = |(name, value): (&String, &String)| {
             let value = if is_secret(name) { "[hidden]" } else { value.as_str() };
             let level = if OF_QUERIES.contains(&name.as_str()) { "QUERY" } else { "SERVER" };
-            json!({ "name": name, "scope": "KSQL", "value": value, "editable": is_shared(name), "level": level })
+            json!({ "name": name, "scope": "KSQL", "value": value, "editable": is_per_query(name), "level": level })
         };
         let overwritten = all.iter().filter(|(name, value)| own.get(*name) != Some(*value));
         let overwritten: Vec<&String> = overwritten.map(|(name, _)| name).collect();
         let properties: Vec<Json> = all.iter().map(property).collect();
-        json!({ "properties": properties, "overwrittenProperties": overwritten, "defaultProperties": [] })
+        let defaults: Vec<&String> =
+            all.keys().filter(|name| !self.config.is_set(name) && !overwritten.contains(name)).collect();
+        json!({ "properties": properties, "overwrittenProperties": overwritten, "defaultProperties": defaults })
     }
 }
 

@@ -9,7 +9,7 @@
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use tidemill_client::{Consumer, RecordRef};
+use tidemill_client::{Consumer, Properties, RecordRef};
 use tidemill_date_format::{DateFormat, Dialect, TimeZone};
 use tokio::sync::mpsc;
 
@@ -135,6 +135,7 @@ impl Instance {
         &self,
         print: &PrintTopic,
         text: &str,
+        properties: &Properties,
     ) -> Result<mpsc::Receiver<String>, RequestError> {
         let refused = |message: String| RequestError::Statement { message, text: text.to_owned() };
         if find(&self.admin, &print.topic)?.is_none() {
@@ -144,8 +145,11 @@ impl Instance {
                 suggestion(&self.admin, &print.topic)
             )));
         }
-        let consumer =
-            self.config.consumer().and_then(Consumer::connect).map_err(|error| refused(error.to_string()))?;
+        let consumer = self
+            .config
+            .consumer(properties)
+            .and_then(Consumer::connect)
+            .map_err(|error| refused(error.to_string()))?;
         begin(&consumer, &ends(&self.admin, &[&print.topic])?, !print.from_beginning).map_err(refused)?;
         let (sender, lines) = mpsc::channel(LINES);
         tokio::spawn(print_records(consumer, print.clone(), sender));

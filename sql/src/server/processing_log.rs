@@ -34,7 +34,7 @@ impl ProcessingLog {
     /// Makes the topic if it is missing, and starts what writes to it. A server without it runs all the same.
     pub(super) fn open(config: &SqlServerConfig, admin: &BlockingAdmin, producer: &BlockingProducer) -> Self {
         let log = config.log_topic.as_deref().and_then(|topic| {
-            let started = create(topic, config.replicas, admin).map_err(|error| error.to_string());
+            let started = create(topic, config.log_replicas, admin).map_err(|error| error.to_string());
             let started = started.and_then(|()| start(topic, producer).map_err(|error| error.to_string()));
             let queue =
                 started.inspect_err(|error| tracing::warn!(error, topic, "there is no processing log"));

@@ -12,9 +12,9 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc};
 use super::access::{Caller, sources};
 use super::history::is_beyond_pull;
 use super::instance::Instance;
+use super::keys::MAX_LAG;
 use super::request::{Request, RequestError};
 use super::running_query::{application_id, begins_at_end, ends, forget, skip_to_end, streams_config};
-use super::settings::MAX_LAG;
 use super::silence::Watch;
 use crate::analyzer::{SelectedColumn, TransientQuery, transient_query};
 use crate::ast::{Query, SourceKind, Statement};
@@ -130,7 +130,6 @@ impl Instance {
             reads_copies: properties
                 .get("ksql.query.pull.enable.standby.reads")
                 .is_some_and(|value| value.eq_ignore_ascii_case("true")),
-            // Only the file of a server can say something else than a number, which then allows nothing.
             max_lag: properties.get(MAX_LAG).map_or(i64::MAX, |lag| lag.trim().parse().unwrap_or_default()),
         }
     }
@@ -176,7 +175,7 @@ impl Instance {
             }
             Statement::Print(print) => {
                 self.authorize(&request.caller, Operation::Read, Resource::Topic(&print.topic))?;
-                let printed = self.print(print, &parsed.text).map(Answered::Lines);
+                let printed = self.print(print, &parsed.text, session.properties()).map(Answered::Lines);
                 printed.map_err(|error| error.at(parsed.subject, &text, &parsed.text))
             }
             _ => Err(RequestError::Endpoint {
@@ -264,13 +263,19 @@ impl Instance {
         let application = match TopicScan::of(&problems, query)? {
             Some(scan) => {
                 scanned = scan.counts();
-                if at_end && properties.get("ksql.query.push.v2.enabled").is_some_and(|value| value == "true")
+                if at_end
+                    && properties
+                        .get("ksql.query.push.v2.enabled")
+                        .is_some_and(|value| value.eq_ignore_ascii_case("true"))
                 {
                     id = format!("SCALABLE_PUSH_QUERY_{number}");
                 }
                 let ends = ends(&self.admin, &topics).map_err(|error| error.to_string())?;
-                let consumer =
-                    self.config.consumer().and_then(Consumer::connect).map_err(|error| error.to_string())?;
+                let consumer = self
+                    .config
+                    .consumer(properties)
+                    .and_then(Consumer::connect)
+                    .map_err(|error| error.to_string())?;
                 begin(&consumer, &ends, at_end)?;
                 let open = |(partition, end): (TopicPartition, i64)| (end > 0).then_some((partition, end));
                 let ends = ends_now.then(|| ends.into_iter().filter_map(open).collect());

@@ -110,7 +110,7 @@ impl Instance {
             return Ok(true);
         }
         // What is left may be no records but marks of transactions, which nobody commits.
-        let mut config = self.config.consumer()?;
+        let mut config = self.config.consumer(&BTreeMap::new())?;
         config.isolation_level = IsolationLevel::ReadCommitted;
         config.fetch_max_bytes = FETCH_BYTES;
         let consumer = Consumer::connect(config)?.blocking();

@@ -7,7 +7,7 @@ use tidemill_client::Properties;
 
 use super::access::Caller;
 use super::command_log::CommandLogError;
-use super::settings::check_setting;
+use super::settings;
 use crate::ast::Span;
 use crate::engine::SqlError;
 use crate::expressions::AnalysisError;
@@ -20,6 +20,8 @@ pub(crate) struct Request {
     pub(crate) text: String,
     /// `streamsProperties`: each name begins with `ksql.`.
     pub(crate) properties: Properties,
+    /// A warning for each given property that has no effect.
+    pub(crate) warnings: Vec<String>,
     /// `sessionVariables`
     pub(crate) variables: Properties,
     /// `commandSequenceNumber`: commands up to this one must have been executed.
@@ -109,11 +111,6 @@ fn texts(json: &Json) -> impl Iterator<Item = (&String, String)> {
     json.as_object().into_iter().flatten().map(move |(key, value)| (key, text(value)))
 }
 
-/// Gives a property the name that it has in the file of a server.
-pub(super) fn full_name(name: &str) -> String {
-    if name.starts_with("ksql.") { name.to_owned() } else { format!("ksql.streams.{name}") }
-}
-
 impl Request {
     /// Reads `{"ksql":"..","streamsProperties":{..}}`, or the same with the names of `/query-stream`.
     ///
@@ -125,15 +122,15 @@ impl Request {
         let text = json["ksql"].as_str().or_else(|| json["sql"].as_str());
         let missing = || RequestError::BadRequest("Missing required creator property 'ksql'".to_owned());
         let given = texts(&json["streamsProperties"]).chain(texts(&json["properties"]));
-        let mut properties = Properties::new();
+        let (mut properties, mut warnings) = (Properties::new(), Vec::new());
         for (name, value) in given {
-            check_setting(name, &value)?;
-            properties.insert(full_name(name), value);
+            warnings.extend(settings::set(&mut properties, name, &value)?);
         }
         Ok(Self {
             caller,
             text: text.ok_or_else(missing)?.to_owned(),
             properties,
+            warnings,
             variables: texts(&json["sessionVariables"]).map(|(name, value)| (name.clone(), value)).collect(),
             after: json["commandSequenceNumber"].as_i64().filter(|number| *number >= 0),
             in_messages: false,

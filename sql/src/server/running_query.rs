@@ -13,19 +13,13 @@ use tidemill_streams::{
 };
 
 use super::config::SqlServerConfig;
+use super::keys;
 use super::query_errors::QueryErrors;
 use super::topics::NeededTopic;
-use crate::analyzer::REBUILD;
 use crate::engine::{KeptTable, Problems, SharedRows, StartedQuery, asked_topology};
 
 /// How long a query may take to end.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
-/// How soon its results are seen.
-const COMMIT_INTERVAL_MS: &str = "100";
-/// The same while a query catches up.
-const BEHIND_COMMIT_INTERVAL_MS: &str = "1000";
-/// How long one without records waits. What else there is to do, it is told.
-const POLL_MS: &str = "1000";
 
 /// What the queries of a server share.
 pub(super) struct Shared {
@@ -63,23 +57,15 @@ pub(super) fn application_id(config: &SqlServerConfig, query: &str) -> String {
     format!("_tidemill-sql-{}-query-{query}", config.service_id)
 }
 
-/// Returns what is said of Kafka Streams, with the prefix that ksqlDB has for it or without.
-fn streams_properties(properties: &Properties) -> impl Iterator<Item = (&str, &String)> {
-    properties.iter().filter_map(|(key, value)| match key.strip_prefix("ksql.streams.") {
-        None if key.starts_with("ksql.") => None,
-        stripped => Some((stripped.unwrap_or(key), value)),
-    })
-}
+/// The keys that say where a query starts; a later one takes precedence.
+const RESET_KEYS: [&str; 3] =
+    ["auto.offset.reset", "consumer.auto.offset.reset", "main.consumer.auto.offset.reset"];
 
-/// Says whether a property is about where queries begin. Said of their consumers, it is stronger.
-fn is_reset(key: &str) -> bool {
-    key.strip_prefix("consumer.").unwrap_or(key) == "auto.offset.reset"
-}
-
-/// Says whether a query begins with the records that come next, as it does unless something else is said.
+/// Says whether a query starts at the end of its topics, which is the default.
 pub(super) fn begins_at_end(properties: &Properties) -> bool {
-    let reset = streams_properties(properties).filter(|(key, _)| is_reset(key)).last();
-    reset.is_none_or(|(_, reset)| !reset.eq_ignore_ascii_case("earliest"))
+    let streams = keys::of_streams(properties);
+    let reset = RESET_KEYS.iter().rev().find_map(|key| streams.get(*key));
+    reset.is_none_or(|reset| !reset.trim().eq_ignore_ascii_case("earliest"))
 }
 
 impl Shared {
@@ -95,22 +81,17 @@ pub(super) fn streams_config(
     application_id: String,
     properties: &Properties,
 ) -> Result<StreamsConfig, ConfigError> {
-    let mut all = config.connection();
-    all.insert("commit.interval.ms".to_owned(), COMMIT_INTERVAL_MS.to_owned());
-    all.insert("tidemill.commit.interval.behind.ms".to_owned(), BEHIND_COMMIT_INTERVAL_MS.to_owned());
-    all.insert("poll.ms".to_owned(), POLL_MS.to_owned());
-    for (key, value) in streams_properties(config.all())
-        .filter(|(key, _)| *key == "state.dir")
-        .chain(streams_properties(properties))
-    {
-        // The first is what ksqlDB calls it.
-        let key = if key == "cache.max.bytes.buffering" { "statestore.cache.max.bytes" } else { key };
-        all.insert(key.to_owned(), value.clone());
-    }
-    // Where a query begins is decided when it starts; what its own topics have counts from the first record.
-    all.retain(|key, _| !is_reset(key));
-    // It is for statements: no client knows it.
-    all.remove(REBUILD);
+    let mut all = config.streams_properties(properties);
+    // `skip_to_end` sets the start of the sources; internal topics are read from their first record.
+    all.retain(|key, _| !RESET_KEYS.contains(&key.as_str()));
+    // An earlier release stored statements with values that it ignored and that are rejected now; those queries keep running.
+    all.retain(|name, value| {
+        let key = tidemill_streams::CONFIG_KEYS.keys().find(|key| key.name == name);
+        let problem = key.and_then(|key| key.check(value).err());
+        problem
+            .inspect(|expected| tracing::warn!(application_id, "{name} is ignored: expected {expected}"))
+            .is_none()
+    });
     // Last, so that nobody changes it: what a query leaves behind is found by this name, and deleted.
     all.insert("application.id".to_owned(), application_id);
     let mut config = StreamsConfig::from_properties(&all)?;
@@ -125,8 +106,8 @@ pub(super) fn streams_config(
 }
 
 /// Says whether rows of a query may be folded before their topic: not where each result is seen, or what stands for many may be left out.
-fn folds_early(config: &SqlServerConfig, streams: &StreamsConfig) -> bool {
-    let leaves_out = !config.fails_at_refusals || streams.production_exceptions.is_set();
+fn folds_early(fails_at_refusals: bool, streams: &StreamsConfig) -> bool {
+    let leaves_out = !fails_at_refusals || streams.production_exceptions.is_set();
     streams.emission == Emission::Coalesced && !leaves_out
 }
 
@@ -208,7 +189,8 @@ impl RunningQuery {
     pub(super) fn start(host: &Host<'_>, id: &str, started: StartedQuery, problems: Problems) -> Self {
         let Host { config, address, admin, shared } = *host;
         let streams = streams_config((config, shared), application_id(config, id), &started.properties);
-        let folds_early = streams.as_ref().is_ok_and(|streams| folds_early(config, streams));
+        let fails_at_refusals = config.fails_at_refusals(&started.properties);
+        let folds_early = streams.as_ref().is_ok_and(|streams| folds_early(fails_at_refusals, streams));
         let server = Some((&shared.rows, folds_early));
         let made = asked_topology(problems.clone(), &started.query, started.only_keeps, server);
         let errors = QueryErrors::default();
@@ -217,7 +199,7 @@ impl RunningQuery {
                 // Other servers ask for tables there.
                 streams.application_server = Some(address.to_owned());
                 let sink = &started.query.sink.topic.name;
-                errors.watch(&mut streams, &problems, sink, config.fails_at_refusals);
+                errors.watch(&mut streams, &problems, sink, fails_at_refusals);
                 (topology, kept, streams)
             }
             (made, streams) => {
@@ -355,7 +337,11 @@ mod tests {
             let given = Properties::from(given.map(|(key, value)| (key.to_owned(), value.to_owned())));
             let server = SqlServerConfig::from_properties(&given).unwrap();
             let streams = streams_config((&server, &shared), "own".to_owned(), &given).unwrap();
-            assert_eq!(folds_early(&server, &streams), expected, "{key}={value}");
+            assert_eq!(
+                folds_early(server.fails_at_refusals(&Properties::new()), &streams),
+                expected,
+                "{key}={value}"
+            );
         }
     }
 }

@@ -111,6 +111,7 @@ impl SqlServer {
 
     /// See [`start`](Self::start).
     fn open(config: SqlServerConfig, authorizer: Authorizer) -> Result<Self, StartError> {
+        config.warnings().iter().for_each(|warning| tidemill_environment::warn(warning));
         let runtime = runtime_with_threads("sql")?;
         let listen = config.listen.clone();
         let failed = |source| StartError::Listen { address: listen.clone(), source };
@@ -127,7 +128,7 @@ impl SqlServer {
             .spawn(move || following.follow(&mut reader));
         let follower = follower.map_err(StartError::Threads)?;
         let (stop, stopped) = oneshot::channel::<()>();
-        let router = rest::router(Arc::clone(&instance));
+        let router = instance.config.request_guard().protect(rest::router(Arc::clone(&instance)), address);
         let connections = Connections::new(listener, instance.config.max_idle);
         runtime.spawn(async move {
             let stopped = async move { drop(stopped.await) };

@@ -1,131 +1,79 @@
-//! What `SET` and requests may say of the topologies of queries and their clients: a name that is mistyped, or a value that nobody can
-//! read, would change nothing in silence.
+//! Validates the properties of `SET`, `ALTER SYSTEM` and requests.
 
-use tidemill_client::{
-    AdminConfig, ConfigError, ConfigWarning, ConsumerConfig, ProducerConfig, Properties, WarningReason,
-};
+use tidemill_client::Properties;
+use tidemill_config::Warning;
 use tidemill_environment::nearest;
-use tidemill_streams::StreamsConfig;
 
-use super::config::{invalid, is_own};
-use super::request::{RequestError, full_name};
-use crate::analyzer::REBUILD;
+use super::keys::{KEYS, STREAMS, check_streams_values, full_name, is_per_query, is_prohibited};
+use super::request::RequestError;
 
-/// What is set most, and what it says. Names that are near none of these pass: Kafka Streams has many that mean nothing here.
-pub(crate) const SETTINGS: [(&str, &str); 21] = [
-    ("auto.offset.reset", "where queries begin: `latest`, or `earliest` for all records that are there"),
-    ("processing.guarantee", "`at_least_once`, or `exactly_once_v2`: each record counts once"),
-    ("commit.interval.ms", "how soon results are seen; default 100"),
-    ("statestore.cache.max.bytes", "0: tables write each change, not only the last one before a commit"),
-    (CACHE, "the same, as ksqlDB calls it"),
-    ("max.task.idle.ms", "how long joins wait for a topic that is late; default 0"),
-    ("num.standby.replicas", "how many other servers are ready to take a query over at once; default 0"),
-    ("num.stream.threads", "how many threads work for a query at the same time; default 1"),
-    ("replication.factor", "of the topics that queries have for themselves; default: the broker's"),
-    ("ksql.persistence.default.format.key", "`KEY_FORMAT` where statements have none; default `KAFKA`"),
-    ("ksql.persistence.default.format.value", "`VALUE_FORMAT` where statements have none"),
-    ("ksql.persistence.wrap.single.values", "`WRAP_SINGLE_VALUE` where statements have none"),
-    ("ksql.output.topic.name.prefix", "what the names of topics begin with that `AS SELECT` makes"),
-    ("ksql.functions.collect_list.limit", "how many values `COLLECT_LIST` takes; default: all"),
-    ("ksql.functions.collect_set.limit", "how many values `COLLECT_SET` takes; default: all"),
-    (
-        "ksql.query.pull.table.scan.enabled",
-        "`false`: tables are only asked for keys, or for a range of them, and only if a query keeps them",
-    ),
-    ("ksql.query.pull.range.scan.enabled", "`false`: in that case, only for keys"),
-    ("ksql.query.pull.enable.standby.reads", "`true`: if a server does not answer, standby replicas do"),
-    (MAX_LAG, "how many records such a replica may lack; default: any number"),
-    ("ksql.timestamp.throw.on.invalid", "`true`: queries fail where a `TIMESTAMP` column has no time"),
-    (REBUILD, "`true`: `CREATE OR REPLACE` computes anew what cannot go on"),
+/// A misspelling of one of these is an error; any other unknown name causes a warning.
+const COMMON: [&str; 10] = [
+    "auto.offset.reset",
+    "processing.guarantee",
+    "commit.interval.ms",
+    "statestore.cache.max.bytes",
+    "cache.max.bytes.buffering",
+    "max.task.idle.ms",
+    "num.standby.replicas",
+    "num.stream.threads",
+    "replication.factor",
+    crate::analyzer::REBUILD,
 ];
-/// What ksqlDB calls `statestore.cache.max.bytes`.
-const CACHE: &str = "cache.max.bytes.buffering";
-/// How many records of its changelog a copy may lack that answers a query.
-pub(super) const MAX_LAG: &str = "ksql.query.pull.max.allowed.offset.lag";
-/// Keys of one kind of client.
-const PREFIXES: [&str; 3] = ["producer.", "consumer.", "admin."];
 
-/// Says whether Kafka Streams or a client knows a property; those of ksqlDB itself are known by their beginning.
-///
-/// # Errors
-/// [`ConfigError`] if it is known and the value cannot be read.
-pub(super) fn is_known(name: &str, value: &str) -> Result<bool, ConfigError> {
-    let name = name.strip_prefix("ksql.streams.").unwrap_or(name);
-    if name == MAX_LAG {
-        return value.parse().map(|_: i64| true).map_err(|_| invalid(name, value, "a number of records"));
-    }
-    if name.starts_with("ksql.") || name == CACHE {
-        return Ok(true);
-    }
-    if name == REBUILD {
-        return value.parse().map(|_: bool| true).map_err(|_| invalid(name, value, "true or false"));
-    }
-    let key = PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
-    let given = [("application.id", "a"), ("bootstrap.servers", "localhost:9092"), (key, value)];
-    let given: Properties = given.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
-    if !StreamsConfig::from_properties(&given)?.client_properties.contains_key(key) {
-        return Ok(true);
-    }
-    let is_unknown = |warnings: Vec<ConfigWarning>| {
-        warnings.iter().any(|warning| warning.key == key && warning.reason == WarningReason::Unknown)
-    };
-    let clients = [
-        ConsumerConfig::from_properties(&given).map(|config| config.warnings),
-        ProducerConfig::from_properties(&given).map(|config| config.warnings),
-        AdminConfig::from_properties(&given).map(|config| config.warnings),
-    ];
-    let mut is_of_client = false;
-    for warnings in clients {
-        is_of_client |= match warnings {
-            Ok(warnings) => !is_unknown(warnings),
-            Err(error @ ConfigError::Invalid { .. }) => return Err(error),
-            // It contradicts a default, which may be set, too.
-            Err(_) => true,
-        };
-    }
-    Ok(is_of_client)
-}
-
-/// Returns how ksqlDB refuses a property that is not for requests.
-pub(crate) fn prohibited(name: &str) -> RequestError {
+/// Returns ksqlDB's error for a property that requests may not set.
+fn prohibited(name: &str) -> RequestError {
     RequestError::BadRequest(format!(
         "One or more properties overrides set locally are prohibited by the KSQL server (use UNSET to reset their default value): [{name}]"
     ))
 }
 
-/// Refuses a property whose name is mistyped, or that is a server's own.
-///
-/// # Errors
-/// [`RequestError::BadRequest`] with the name that may be meant.
-pub(crate) fn check_name(name: &str) -> Result<(), RequestError> {
-    if is_own(&full_name(name)) {
-        return Err(prohibited(name));
-    }
-    if is_known(name, "").unwrap_or(true) {
-        return Ok(());
-    }
-    let name = name.strip_prefix("ksql.streams.").unwrap_or(name);
-    match nearest(name, SETTINGS, |(known, _)| known) {
-        Some((meant, _)) => Err(RequestError::BadRequest(format!(
+fn check_spelling(name: &str) -> Result<(), RequestError> {
+    let name = name.strip_prefix(STREAMS).unwrap_or(name);
+    match nearest(name, COMMON, |known| known).filter(|_| KEYS.find(&full_name(name)).is_none()) {
+        Some(meant) => Err(RequestError::BadRequest(format!(
             "Not recognizable as ksql, streams, consumer, or producer property: '{name}'. Did you mean '{meant}'?"
         ))),
         None => Ok(()),
     }
 }
 
-/// Refuses a property whose name is mistyped, that is a server's own, or whose value cannot be read.
+/// Rejects a misspelt name, and one that only the server's file may set.
 ///
 /// # Errors
-/// [`RequestError::BadRequest`] with what was expected.
-pub(super) fn check_setting(name: &str, value: &str) -> Result<(), RequestError> {
-    if is_own(&full_name(name)) {
+/// [`RequestError::BadRequest`], with a suggestion if there is one.
+pub(crate) fn check_name(name: &str) -> Result<(), RequestError> {
+    let full = full_name(name);
+    let prefixes = ["ksql.query.", "ksql.functions.", "ksql.persistence.", "ksql.output.", "ksql.timestamp."];
+    let is_of_queries = is_per_query(&full) || prefixes.iter().any(|prefix| full.starts_with(prefix));
+    if is_prohibited(&full) || (full.starts_with("ksql.") && !is_of_queries) {
         return Err(prohibited(name));
     }
-    match is_known(name, value) {
-        Ok(true) => Ok(()),
-        Ok(false) => check_name(name),
-        Err(error) => Err(RequestError::BadRequest(error.to_string())),
+    check_spelling(name)
+}
+
+/// Adds a property to `properties` under its full name, or returns a warning if it has no effect.
+///
+/// # Errors
+/// [`RequestError::BadRequest`] if the name is misspelt or prohibited, or the value is malformed or unsupported.
+pub(super) fn set(properties: &mut Properties, name: &str, value: &str) -> Result<Vec<String>, RequestError> {
+    let full = full_name(name);
+    if is_prohibited(&full) {
+        return Err(prohibited(name));
     }
+    check_spelling(name)?;
+    let invalid = |error: &dyn std::error::Error| RequestError::BadRequest(error.to_string());
+    let settings = KEYS.read(&[(full.clone(), value.to_owned())].into()).map_err(|error| invalid(&error))?;
+    let is_honoured = KEYS.find(&full).is_some_and(|key| key.status == tidemill_config::Status::Honoured);
+    if !is_honoured {
+        return Ok(settings.warnings().iter().map(ToString::to_string).collect());
+    }
+    if !is_per_query(&full) {
+        return Ok(vec![Warning::no_effect(name, "Set it in the server's configuration file.").to_string()]);
+    }
+    check_streams_values(settings.values()).map_err(|error| invalid(&error))?;
+    properties.extend(settings.values().clone());
+    Ok(Vec::new())
 }
 
 #[cfg(test)]
@@ -133,45 +81,58 @@ mod tests {
     use super::*;
 
     fn problem(name: &str, value: &str) -> String {
-        check_setting(name, value).err().map(|error| error.to_string()).unwrap_or_default()
+        set(&mut Properties::new(), name, value).unwrap_err().to_string()
     }
 
     #[test]
-    fn a_mistyped_name_and_a_value_that_cannot_be_read_are_refused() {
+    fn a_misspelt_name_and_an_invalid_value_are_rejected() {
         let meant = "'auto.ofset.reset'. Did you mean 'auto.offset.reset'?";
         for name in ["auto.ofset.reset", "ksql.streams.auto.ofset.reset"] {
             assert!(problem(name, "earliest").ends_with(meant), "{}", problem(name, "earliest"));
         }
-        assert!(problem("auto.offset.reset", "erliest").contains("expected earliest"));
-        assert!(problem("processing.guarantee", "twice").contains("exactly_once_v2"));
-        assert!(problem("tidemill.replace.rebuild", "yes").contains("expected true or false"));
-        assert!(problem(MAX_LAG, "few").contains("expected a number of records"));
+        for (name, value, expected) in [
+            ("auto.offset.reset", "erliest", "earliest"),
+            ("consumer.auto.offset.reset", "none", "earliest"),
+            ("processing.guarantee", "twice", "exactly_once_v2"),
+            ("tidemill.replace.rebuild", "yes", "true or false"),
+            ("ksql.query.pull.table.scan.enabled", "no", "true or false"),
+            ("default.deserialization.exception.handler", "x", "LogAndFailExceptionHandler"),
+            ("ksql.nested.error.set.null", "false", "not supported"),
+        ] {
+            assert!(problem(name, value).contains(expected), "{}", problem(name, value));
+        }
     }
 
     #[test]
-    fn what_is_a_servers_own_is_refused() {
-        for name in
-            ["application.id", "ksql.streams.state.dir", "bootstrap.servers", "producer.sasl.jaas.config"]
-        {
+    fn a_request_cannot_redirect_a_query_or_carry_a_secret() {
+        for name in [
+            "application.id",
+            "ksql.streams.state.dir",
+            "bootstrap.servers",
+            "producer.bootstrap.servers",
+            "consumer.metadata.broker.list",
+            "producer.sasl.jaas.config",
+            "config.providers",
+        ] {
             assert!(problem(name, "x").contains("prohibited by the KSQL server"), "{name}");
             assert!(check_name(name).is_err(), "{name}");
         }
     }
 
     #[test]
-    fn what_may_mean_something_elsewhere_passes() {
-        for (name, value) in [
-            ("auto.offset.reset", "earliest"),
-            ("ksql.streams.auto.offset.reset", "latest"),
-            ("cache.max.bytes.buffering", "0"),
-            ("auto.commit.interval.ms", "100"),
-            ("producer.linger.ms", "5"),
-            ("ksql.query.pull.table.scan.enabled", "true"),
-            ("topology.optimization", "all"),
-            ("default.deserialization.exception.handler", "x"),
+    fn a_property_is_either_stored_or_warned_about() {
+        for (name, value, stored) in [
+            ("auto.offset.reset", "EARLIEST", Some(("ksql.streams.auto.offset.reset", "earliest"))),
+            ("cache.max.bytes.buffering", "0", Some(("ksql.streams.statestore.cache.max.bytes", "0"))),
+            ("producer.linger.ms", "5", Some(("ksql.streams.producer.linger.ms", "5"))),
+            ("topology.optimization", "all", None),
+            ("ksql.service.id", "other", None),
+            ("no.such.key", "1", None),
         ] {
-            assert_eq!(problem(name, value), "", "{name}");
+            let mut properties = Properties::new();
+            let warnings = set(&mut properties, name, value).unwrap();
+            assert_eq!(properties.iter().map(|(key, value)| (&**key, &**value)).next(), stored, "{name}");
+            assert_eq!(warnings.len(), usize::from(stored.is_none()), "{name}");
         }
-        assert!(SETTINGS.iter().all(|(name, _)| check_name(name).is_ok()));
     }
 }

@@ -3,17 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
-use tidemill_client::ConfigError;
 use tidemill_environment::{Operation, Resource};
 
 use super::access::{Caller, sources};
 use super::command_log::Command;
 use super::command_status::CommandStatus;
-use super::config::is_shared;
 use super::descriptions::{entity, warnings};
 use super::instance::Instance;
-use super::request::{Request, RequestError, full_name};
-use super::settings::{check_setting, is_known};
+use super::keys::full_name;
+use super::request::{Request, RequestError};
+use super::settings;
 use super::topics::{NeededTopic, find, partitions};
 use crate::ast::{CreateSourceAs, SourceKind, Statement};
 use crate::engine::{ExecutedStatement, InsertedRecord, Session};
@@ -87,16 +86,21 @@ fn needless(parsed: &ParsedStatement, session: &Session) -> Option<Json> {
     Some(entity("warning_entity", &parsed.text, json!({ "message": message })))
 }
 
-/// Refuses to set for the whole service what is a server's own, or not known.
+/// Rejects an `ALTER SYSTEM` that would have no effect.
 fn check_property(statement: &Statement) -> Result<(), RequestError> {
     let Statement::AlterSystem { name, value } = statement else { return Ok(()) };
-    let unreadable = |error: ConfigError| RequestError::BadRequest(error.to_string());
-    if is_shared(&full_name(name)) && is_known(name, value).map_err(unreadable)? {
-        return Ok(());
-    }
+    let Some(warning) = settings::set(&mut BTreeMap::new(), name, value)?.pop() else { return Ok(()) };
     Err(RequestError::BadRequest(format!(
-        "Not recognizable as ksql, streams, consumer, or producer property: '{name}'"
+        "Not recognizable as ksql, streams, consumer, or producer property: '{name}': {warning}"
     )))
+}
+
+/// The result of a request.
+pub(crate) struct Executed {
+    /// ksqlDB's entity for each statement that has one.
+    pub(crate) entities: Vec<Json>,
+    /// A warning for each property that has no effect.
+    pub(crate) warnings: Vec<String>,
 }
 
 impl Instance {
@@ -104,7 +108,7 @@ impl Instance {
     ///
     /// # Errors
     /// [`RequestError`] for the first that cannot be executed. Those before it are, unless it was wrong from the beginning.
-    pub(crate) fn execute(&self, request: &Request) -> Result<Vec<Json>, RequestError> {
+    pub(crate) fn execute(&self, request: &Request) -> Result<Executed, RequestError> {
         if let Some(after) = request.after {
             self.wait_for(after)?;
         }
@@ -112,13 +116,13 @@ impl Instance {
         let mut properties = self.properties(&request.properties);
         let parsed = session.parsed(&request.text);
         let (text, statements) = parsed.map_err(|error| RequestError::statement(error, &request.text))?;
+        let mut warnings = request.warnings.clone();
         let mut steps = Vec::with_capacity(statements.len());
         for parsed in &statements {
             match &parsed.statement {
                 Statement::SetProperty { name, value } => {
-                    check_setting(name, value)
-                        .map_err(|error| error.at(parsed.subject, &text, &parsed.text))?;
-                    properties.insert(full_name(name), value.to_string());
+                    let set = settings::set(&mut properties, name, value);
+                    warnings.extend(set.map_err(|error| error.at(parsed.subject, &text, &parsed.text))?);
                 }
                 Statement::UnsetProperty(name) => {
                     let name = full_name(name);
@@ -146,7 +150,7 @@ impl Instance {
         for (parsed, step) in steps {
             answers.extend(self.execute_step(parsed, step, &text)?);
         }
-        Ok(answers)
+        Ok(Executed { entities: answers, warnings })
     }
 
     /// Checks a statement on a copy of the session, and says what is to be done.

@@ -194,8 +194,11 @@ impl Instance {
         let problems = self.problems_of("pull query", &query.plan);
         let scan = TopicScan::of(&problems, query)?.ok_or("Pull queries don't support this.")?;
         let mut ends = ends(&self.admin, &[&*source.topic.name]).map_err(|error| error.to_string())?;
-        let consumer =
-            self.config.consumer().and_then(Consumer::connect).map_err(|error| error.to_string())?;
+        let consumer = self
+            .config
+            .consumer(&self.properties(&request.properties))
+            .and_then(Consumer::connect)
+            .map_err(|error| error.to_string())?;
         begin(&consumer, &ends, false)?;
         ends.retain(|_, end| *end > 0);
         let memory = self.history.memory();

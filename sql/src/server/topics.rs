@@ -18,7 +18,7 @@ pub(super) struct NeededTopic {
     /// `PARTITIONS`, and `REPLICAS`, as far as they are given.
     partitions: Option<i32>,
     replicas: Option<i16>,
-    /// Has as many partitions if the statement does not say.
+    /// The source topic, which gives the default numbers of partitions and replicas.
     like: Option<String>,
     configs: Vec<(&'static str, String)>,
 }
@@ -98,14 +98,10 @@ impl NeededTopic {
         if self.is_there(admin, statement)? {
             return Ok(());
         }
-        let partitions = match (self.partitions, &self.like) {
-            (Some(partitions), _) => partitions,
-            (None, Some(like)) => find(admin, like)?.map_or(-1, |topic| partitions(&topic)),
-            // It was refused.
-            (None, None) => -1,
-        };
-        let mut new =
-            NewTopic::new(self.name.as_str(), partitions).replication_factor(self.replicas.unwrap_or(-1));
+        let like = self.like.as_ref().map(|like| find(admin, like)).transpose()?.flatten();
+        let partitions = self.partitions.or(like.as_ref().map(partitions)).unwrap_or(-1);
+        let replicas = self.replicas.or(like.as_ref().map(replicas)).unwrap_or(-1);
+        let mut new = NewTopic::new(self.name.as_str(), partitions).replication_factor(replicas);
         for (key, value) in &self.configs {
             new = new.config(*key, value.as_str());
         }

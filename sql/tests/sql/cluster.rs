@@ -69,6 +69,17 @@ impl Cluster {
         producer.send(record).unwrap().wait().unwrap();
     }
 
+    /// Writes a record without a key in a transaction, and aborts the transaction.
+    pub(crate) fn write_aborted(&self, topic: &str, value: &str) {
+        let mut config = ProducerConfig::new(&self.broker.bootstrap_servers());
+        config.transactional_id = Some("aborting".to_owned());
+        let producer = Producer::connect(config).unwrap().blocking();
+        producer.init_transactions().unwrap();
+        producer.begin_transaction().unwrap();
+        producer.send(ProducerRecord::new(topic).value(value.to_owned())).unwrap().wait().unwrap();
+        producer.abort_transaction().unwrap();
+    }
+
     fn config(&self, name: &str, more: &[(&str, &str)]) -> SqlServerConfig {
         let properties = [
             ("bootstrap.servers", self.broker.bootstrap_servers()),

@@ -5,6 +5,7 @@
 
 mod access;
 mod cluster;
+mod configuration;
 mod gone_servers;
 mod history;
 mod many_queries;
