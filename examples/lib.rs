@@ -2,6 +2,7 @@
 //!
 //! With Tidemill Streams, from short to long:
 //! * `words`: counting words;
+//! * `word-count`: the same as a complete program, with configuration, logging and shutdown;
 //! * `page_views`: a stream enriched by a table;
 //! * `fraud`: sessions that are reported once, when they are over;
 //! * `payments`: two streams joined in time, late records included;

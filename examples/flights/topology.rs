@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tidemill_streams::serde::{nullable, parsed, string};
+use tidemill_streams::serde::{parsed, string};
 use tidemill_streams::{
     Consumed, Grouped, Materialized, Produced, StreamsBuilder, TimeWindows, Topology, TopologyError,
 };
@@ -26,14 +26,14 @@ const GRACE: Duration = Duration::from_secs(400 * 24 * 3600);
 /// None, unless it is changed into something that cannot be built.
 pub fn topology() -> Result<Topology, TopologyError> {
     let builder = StreamsBuilder::new();
-    let lines = Consumed::with(nullable(string()), string()).timestamp_extractor(|line, partition_time| {
+    let lines = Consumed::keyless(string()).timestamp_extractor(|line, partition_time| {
         Flight::from_csv(&line.value).map_or(partition_time, |flight| flight.scheduled_hour_ms)
     });
     builder
         .stream(INPUT_TOPIC, lines)
         // The header of the file is no flight.
         .flat_map_values(|line| Flight::from_csv(&line))
-        .group_by(|_, flight| flight.origin.clone(), Grouped::with(string(), parsed()).named("flights-by-origin"))
+        .group_by(|(), flight| flight.origin.clone(), Grouped::with(string(), parsed()).named("flights-by-origin"))
         .windowed_by(TimeWindows::of_size(WINDOW_SIZE).grace(GRACE))
         .aggregate(
             HourSummary::default,

@@ -40,8 +40,8 @@ pub fn topology() -> Result<Topology, TopologyError> {
         builder.global_table(AIRLINES, Consumed::with(string(), string()), Materialized::named("airlines"));
     let planes = builder.table(PLANES, Consumed::with(string(), string()), Materialized::named("planes"));
     builder
-        .stream(FLIGHTS, Consumed::with(nullable(string()), string()))
-        .flat_map(|_, line| late_flight(&line))
+        .stream(FLIGHTS, Consumed::keyless(string()))
+        .flat_map(|(), line| late_flight(&line))
         .join_table(
             &planes,
             |airline, maker| (airline.clone(), maker.clone()),

@@ -15,12 +15,12 @@ pub const COUNTS: &str = "word-counts";
 pub fn topology() -> Result<Topology, TopologyError> {
     let builder = StreamsBuilder::new();
     builder
-        .stream(LINES, Consumed::with(nullable(string()), string()))
+        .stream(LINES, Consumed::keyless(string()))
         .flat_map_values(|line: String| {
             let words = line.split(|character: char| !character.is_alphanumeric());
             words.filter(|word| !word.is_empty()).map(str::to_lowercase).collect::<Vec<_>>()
         })
-        .group_by(|_, word| word.clone(), Grouped::with(string(), string()).named("words"))
+        .group_by(|(), word| word.clone(), Grouped::with(string(), string()).named("words"))
         .count(Materialized::named("counts"))
         .to_stream()
         .to(COUNTS, Produced::with(string(), nullable(i64())));
