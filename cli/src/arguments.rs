@@ -1,21 +1,10 @@
-//! What several subcommands take: how to reach a cluster, how to serve beside one, how to print, `KEY=VALUE` pairs.
+//! What several subcommands take: how to serve beside a cluster, how to print, `KEY=VALUE` pairs.
 
 use std::collections::BTreeMap;
-use std::net::{TcpStream, ToSocketAddrs};
 use std::path::Path;
-use std::time::Duration;
 
-use anyhow::anyhow;
 use clap::{Args, ValueEnum};
-use tidemill_client::{Admin, AdminConfig, BlockingAdmin};
-
-use crate::broker::read_file;
-
-/// How long the first look for a broker may take for each address.
-const REACH_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// How long somebody at a terminal waits for one call, retries included.
-const ADMIN_TIMEOUT_MS: &str = "15000";
+use tidemill_config::read_properties;
 
 /// A `KEY=VALUE` argument.
 pub(crate) type Pair = (String, String);
@@ -48,48 +37,6 @@ pub(crate) struct Output {
     pub(crate) format: OutputFormat,
 }
 
-/// How to reach a cluster.
-#[derive(Debug, Clone, Args)]
-pub(crate) struct Connection {
-    /// Brokers to ask first, HOST:PORT[,HOST:PORT...]
-    #[arg(
-        short = 'b',
-        long,
-        env = "TIDEMILL_BOOTSTRAP_SERVER",
-        default_value = "127.0.0.1:9092",
-        value_name = "HOST:PORT"
-    )]
-    bootstrap_server: String,
-    /// A client property, for example -X request.timeout.ms=5000
-    #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = pair)]
-    properties: Vec<Pair>,
-}
-
-impl Connection {
-    /// The client properties these arguments stand for; `defaults` give way to what the user says.
-    ///
-    /// # Errors
-    /// If nobody listens at any of the addresses: said here, at once, in place of a time-out of the client.
-    pub(crate) fn properties(&self, defaults: &[(&str, &str)]) -> anyhow::Result<BTreeMap<String, String>> {
-        let mut properties: BTreeMap<String, String> =
-            defaults.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-        properties.insert("client.id".to_owned(), "tidemill-cli".to_owned());
-        properties.insert("bootstrap.servers".to_owned(), self.bootstrap_server.clone());
-        properties.extend(self.properties.iter().cloned());
-        reach(&properties["bootstrap.servers"])?;
-        Ok(properties)
-    }
-
-    /// An administrative client.
-    ///
-    /// # Errors
-    /// As [`Connection::properties`], and for a value that its key does not take.
-    pub(crate) fn admin(&self) -> anyhow::Result<BlockingAdmin> {
-        let properties = self.properties(&[("default.api.timeout.ms", ADMIN_TIMEOUT_MS)])?;
-        Ok(Admin::connect(AdminConfig::from_properties(&properties)?)?.blocking())
-    }
-}
-
 /// How a server beside a cluster is configured.
 #[derive(Debug, Args)]
 pub(crate) struct ServerOptions {
@@ -110,7 +57,7 @@ impl ServerOptions {
     /// # Errors
     /// If the file cannot be read, or has another form.
     pub(crate) fn merged_with(&self, file: Option<&Path>) -> anyhow::Result<BTreeMap<String, String>> {
-        let mut properties = file.map_or_else(|| Ok(BTreeMap::new()), read_file)?;
+        let mut properties = file.map(read_properties).transpose()?.unwrap_or_default();
         properties.extend(self.properties.iter().cloned());
         if let Some(address) = &self.listen {
             properties.insert("listeners".to_owned(), format!("http://{address}"));
@@ -121,27 +68,6 @@ impl ServerOptions {
         properties.entry("bootstrap.servers".to_owned()).or_insert_with(|| "127.0.0.1:9092".to_owned());
         Ok(properties)
     }
-}
-
-/// Succeeds if one of the comma-separated `servers` takes a connection.
-fn reach(servers: &str) -> anyhow::Result<()> {
-    let mut last = None;
-    for server in servers.split(',').map(str::trim).filter(|server| !server.is_empty()) {
-        let addresses = match server.to_socket_addrs() {
-            Ok(addresses) => addresses,
-            Err(error) => {
-                last = Some(anyhow!(error).context(format!("{server} is not the address of a broker")));
-                continue;
-            }
-        };
-        for address in addresses {
-            match TcpStream::connect_timeout(&address, REACH_TIMEOUT) {
-                Ok(_) => return Ok(()),
-                Err(error) => last = Some(anyhow!(error).context(format!("no broker answers at {server}"))),
-            }
-        }
-    }
-    Err(last.unwrap_or_else(|| anyhow!("--bootstrap-server names no address")))
 }
 
 /// Splits a `KEY=VALUE` argument at its first equals sign.
@@ -189,23 +115,5 @@ mod tests {
             ("listeners", "http://option:1"),
         ];
         assert!(merged.iter().map(|(key, value)| (&**key, &**value)).eq(expected), "{merged:?}");
-    }
-
-    #[test]
-    fn an_address_without_a_broker_is_named() {
-        let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        let error = reach(&free.to_string()).unwrap_err();
-        assert_eq!(error.to_string(), format!("no broker answers at {free}"));
-        assert!(
-            reach("nonsense").unwrap_err().to_string().contains("nonsense is not the address of a broker")
-        );
-        assert!(reach(" , ").is_err());
-    }
-
-    #[test]
-    fn one_address_that_answers_is_enough() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap();
-        assert!(reach(&format!("127.0.0.1:1,{address}")).is_ok());
     }
 }

@@ -1,13 +1,14 @@
 //! `tidemill broker`: runs a broker until SIGINT or SIGTERM.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::Args;
-use tidemill_broker::config::{environment, layers, properties};
+use tidemill_broker::config::{environment, layers};
 use tidemill_broker::{Broker, BrokerConfig};
+use tidemill_config::read_properties;
 
 use crate::arguments::{Pair, pair};
 use crate::interrupt::Termination;
@@ -18,7 +19,11 @@ const CLUSTER_ID: &str = "cluster.id";
 
 /// Arguments of `tidemill broker`.
 #[derive(Debug, Args)]
+#[command(after_help = "-X http.listener=HOST:PORT serves health checks and /metrics over HTTP.")]
 pub(crate) struct BrokerArguments {
+    /// The same as --config
+    #[arg(value_name = "FILE", conflicts_with = "config")]
+    file: Option<PathBuf>,
     /// A file of Kafka's server.properties form
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -64,7 +69,8 @@ fn configuration(arguments: &BrokerArguments) -> anyhow::Result<BrokerConfig> {
     for name in &from_environment.ignored {
         tracing::info!("{name} configures the Java start scripts and means nothing here");
     }
-    let file = arguments.config.as_deref().map_or_else(|| Ok(BTreeMap::new()), read_file)?;
+    let file = arguments.config.as_deref().or(arguments.file.as_deref());
+    let file = file.map(read_properties).transpose()?.unwrap_or_default();
     let mut merged = layers::merge(flags, from_environment.properties, file);
     // An identity to format the storage with, not one of Kafka's configuration keys.
     let cluster_id = merged.remove(CLUSTER_ID);
@@ -72,10 +78,4 @@ fn configuration(arguments: &BrokerArguments) -> anyhow::Result<BrokerConfig> {
     config.cluster_id = cluster_id;
     config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     Ok(config)
-}
-
-/// Reads a properties file.
-pub(crate) fn read_file(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
-    let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-    properties::parse(&text).with_context(|| format!("cannot use {}", path.display()))
 }

@@ -16,7 +16,7 @@ use crate::output;
 /// Arguments of `tidemill connect`.
 #[derive(Debug, Args)]
 #[command(
-    after_help = "With --standalone, connectors are those of files: tidemill connect --standalone worker.properties a.json"
+    after_help = "With --standalone, connector configurations are read from the given files: tidemill connect --standalone worker.properties a.json"
 )]
 pub(crate) struct ConnectArguments {
     /// A file of the form of Kafka Connect's connect-distributed.properties

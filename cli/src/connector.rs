@@ -44,17 +44,17 @@ enum ConnectorCommand {
     Apply(Files),
     /// Show what `apply` would change
     Diff(Files),
-    /// Have connectors rest; their tasks keep what they hold
+    /// Pause connectors; their tasks stay loaded
     Pause(Named),
-    /// Have paused or stopped connectors go on
+    /// Resume paused or stopped connectors
     Resume(Named),
     /// Stop connectors and end their tasks
     Stop(Named),
-    /// Start connectors and all their tasks anew
+    /// Restart connectors and all their tasks
     Restart(Named),
     /// Delete connectors
     Delete(Named),
-    /// Show how far a connector has come
+    /// Show the offsets of a connector
     Offsets(Shown),
 }
 

@@ -2,12 +2,15 @@
 
 mod reading;
 mod record_row;
+mod template;
 
 use std::process::ExitCode;
 
 use clap::Args;
 
-use crate::arguments::{Connection, Output, point_in_time};
+use self::template::Template;
+use crate::arguments::{Output, point_in_time};
+use crate::connection::Connection;
 use crate::interrupt::Interrupt;
 use crate::output;
 
@@ -34,6 +37,13 @@ pub(crate) struct ConsumeArguments {
     /// Wait for more records at the end
     #[arg(short, long)]
     follow: bool,
+    /// Print only the values, unchanged, one per line
+    #[arg(long, conflicts_with_all = ["format", "template"])]
+    raw: bool,
+    /// Print each record by a template, such as '%k\t%s\n': %t topic, %p partition, %o offset, %T timestamp, %k key,
+    /// %s value, %K and %S their sizes (-1 for null), %h headers
+    #[arg(long = "format", value_name = "TEMPLATE", value_parser = Template::parse, conflicts_with = "format")]
+    template: Option<Template>,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -50,7 +60,7 @@ struct Start {
     /// Begin at this offset of every partition; negative counts back from the end
     #[arg(long, value_name = "OFFSET", allow_negative_numbers = true, conflicts_with = "group")]
     offset: Option<i64>,
-    /// Begin at the first record of this time or later, RFC 3339 or milliseconds
+    /// Begin at the first record of this time or later, a date (UTC), RFC 3339 or milliseconds
     #[arg(long, value_name = "TIME", value_parser = point_in_time, conflicts_with = "group")]
     from_time: Option<i64>,
 }
@@ -58,7 +68,8 @@ struct Start {
 pub(crate) fn run(arguments: &ConsumeArguments) -> anyhow::Result<ExitCode> {
     let interrupt = Interrupt::watch()?;
     let mut reading = reading::Reading::start(arguments)?;
-    let mut printer = record_row::Printer::new(arguments.output.format);
+    let template = if arguments.raw { Some(Template::values()) } else { arguments.template.clone() };
+    let mut printer = record_row::Printer::new(arguments.output.format).with_template(template);
     let mut left = arguments.count.unwrap_or(u64::MAX);
     while left > 0 && !interrupt.came() && (arguments.follow || !reading.at_end()) {
         let printed = reading.poll(left, &mut printer)?;

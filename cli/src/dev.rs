@@ -10,6 +10,7 @@ use clap::Args;
 use serde_json::json;
 use tidemill_connect::{Worker, WorkerConfig};
 
+use crate::arguments::Pair;
 use crate::connector;
 use crate::interrupt::Termination;
 use crate::logging;
@@ -41,7 +42,7 @@ const TOPICS: [(&str, &str, &str); 3] = [
 
 /// Arguments of `tidemill dev`.
 #[derive(Debug, Args)]
-#[command(after_help = "What was there when it ended is there when it starts again in the same folder.")]
+#[command(after_help = "Data persists in --data-dir.")]
 pub(crate) struct DevArguments {
     /// Where all data lies
     #[arg(long, value_name = "DIR", default_value = FOLDER)]
@@ -55,10 +56,20 @@ pub(crate) struct DevArguments {
     /// Where the REST API for SQL listens
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8088")]
     sql_listen: String,
+    /// Origins whose web pages may call the REST APIs (access.control.allow.origin)
+    #[arg(long, value_name = "ORIGIN,...", default_value = "", hide_default_value = true)]
+    allowed_origins: String,
+    /// Further host names that the REST APIs accept (tidemill.http.allowed.hosts)
+    #[arg(long, value_name = "NAME,...", default_value = "", hide_default_value = true)]
+    allowed_hosts: String,
 }
 
 pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
-    let DevArguments { data_dir, kafka_listen, connect_listen, sql_listen } = arguments;
+    let DevArguments { data_dir, kafka_listen, connect_listen, sql_listen, allowed_origins, allowed_hosts } =
+        arguments;
+    let guard =
+        [("access.control.allow.origin", allowed_origins), ("tidemill.http.allowed.hosts", allowed_hosts)];
+    let guard = guard.map(|(key, value)| (key.to_owned(), value.clone()));
     check_free(kafka_listen, "--kafka-listen")?;
     check_free(connect_listen, "--connect-listen")?;
     check_free(sql_listen, "--sql-listen")?;
@@ -66,9 +77,9 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     // Where one does not start, those before it end in the right order.
     let broker = start_broker(data_dir, kafka_listen)?;
     let bootstrap_servers = broker.bootstrap_servers();
-    let worker = start_worker(&bootstrap_servers, connect_listen)?;
+    let worker = start_worker(&bootstrap_servers, connect_listen, &guard)?;
     let connect_url = ("ksql.connect.url".to_owned(), format!("http://{}", worker.address()));
-    let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, &[connect_url])?;
+    let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, &[&guard[..], &[connect_url]].concat())?;
     let made_up = make_data_up(data_dir, worker.address(), sql.address());
     output::write(&format!(
         "READY kafka={} connect={} sql={}\n",
@@ -96,13 +107,15 @@ fn check_free(address: &str, option: &str) -> anyhow::Result<()> {
         .with_context(|| format!("cannot listen on {address}: choose another with {option} HOST:PORT"))
 }
 
-fn start_worker(bootstrap_servers: &str, listen: &str) -> anyhow::Result<Worker> {
-    let config = WorkerConfig::from_properties(&embedded::properties([
+fn start_worker(bootstrap_servers: &str, listen: &str, more: &[Pair]) -> anyhow::Result<Worker> {
+    let mut properties = embedded::properties([
         ("bootstrap.servers", bootstrap_servers),
         ("listeners", listen),
         ("offset.storage.partitions", "1"),
         ("status.storage.partitions", "1"),
-    ]))?;
+    ]);
+    properties.extend(more.iter().cloned());
+    let config = WorkerConfig::from_properties(&properties)?;
     let worker = Worker::builder(config).plugins(tidemill_connectors::all(None));
     worker.log_filter(logging::change).start().context("the worker does not start")
 }

@@ -12,7 +12,8 @@ use tidemill_client::{
     BlockingAdmin, GroupDescription, GroupMember, OffsetAndMetadata, OffsetSpec, TopicPartition,
 };
 
-use crate::arguments::{Connection, Output};
+use crate::arguments::Output;
+use crate::connection::Connection;
 use crate::output::{self, Row};
 use crate::topic::offsets;
 

@@ -7,7 +7,8 @@ use serde::Serialize;
 use tidemill_broker::FULL_DISK_BYTES;
 use tidemill_client::BlockingAdmin;
 
-use crate::arguments::{Connection, Output};
+use crate::arguments::Output;
+use crate::connection::Connection;
 use crate::output::{self, Row};
 
 /// Exit code of a cluster that is not healthy, as rpk has it.

@@ -4,7 +4,9 @@
 
 mod arguments;
 mod broker;
+mod config;
 mod connect;
+mod connection;
 mod connector;
 mod consume;
 mod demo;
@@ -24,7 +26,7 @@ mod topic;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 // In place of the C library's `malloc`, for RocksDB and Rust: topologies and connectors spend a fifth of their time in that. As
 // `#[global_allocator]` it would give most values the memory of larger ones (https://github.com/purpleprotocol/mimalloc_rust/pull/170).
 use mimalloc as _;
@@ -54,6 +56,8 @@ enum Command {
     Connector(connector::ConnectorArguments),
     /// Create, list, describe, alter and delete topics
     Topic(topic::TopicArguments),
+    /// Show and change the configuration of the cluster, a broker or a topic
+    Config(config::ConfigArguments),
     /// Write records to a topic, one for each line of stdin
     Produce(produce::ProduceArguments),
     /// Read records from a topic
@@ -70,6 +74,13 @@ enum Command {
     Health(health::HealthArguments),
     /// Run real flights through broker, client and a topology, and check the result
     Demo(demo::DemoArguments),
+    /// Print a shell completion script, for example: source <(tidemill completion bash)
+    Completion {
+        /// The shell
+        shell: clap_complete::Shell,
+    },
+    /// Print the version
+    Version,
 }
 
 fn main() -> ExitCode {
@@ -86,6 +97,7 @@ fn main() -> ExitCode {
         Command::Connect(arguments) => connect::run(&arguments),
         Command::Connector(arguments) => connector::run(&arguments),
         Command::Topic(arguments) => topic::run(&arguments),
+        Command::Config(arguments) => config::run(&arguments),
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
         Command::Group(arguments) => group::run(&arguments),
@@ -94,6 +106,12 @@ fn main() -> ExitCode {
         Command::Dev(arguments) => dev::run(&arguments),
         Command::Health(arguments) => health::run(&arguments),
         Command::Demo(arguments) => demo::run(&arguments),
+        Command::Completion { shell } => {
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Cli::command(), "tidemill", &mut script);
+            output::write(&script).map(|()| ExitCode::SUCCESS)
+        }
+        Command::Version => output::write(&Cli::command().render_version()).map(|()| ExitCode::SUCCESS),
     };
     result.unwrap_or_else(|error| {
         output::tell(&error);
@@ -111,8 +129,6 @@ fn raise_open_file_limit() {
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     use super::*;
 
     #[test]

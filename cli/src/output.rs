@@ -32,8 +32,8 @@ pub(crate) fn print<R: Row>(rows: &[R], format: OutputFormat) -> anyhow::Result<
 }
 
 /// Writes to stdout; a reader that went away (`| head`) ends the program quietly.
-pub(crate) fn write(text: &str) -> anyhow::Result<()> {
-    match io::stdout().write_all(text.as_bytes()).and_then(|()| io::stdout().flush()) {
+pub(crate) fn write(text: &(impl AsRef<[u8]> + ?Sized)) -> anyhow::Result<()> {
+    match io::stdout().write_all(text.as_ref()).and_then(|()| io::stdout().flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
         result => Ok(result?),
     }
@@ -118,6 +118,11 @@ pub(crate) fn sentence(error: &anyhow::Error) -> String {
         }
     }
     parts.join(": ")
+}
+
+/// Prints a warning to stderr.
+pub(crate) fn warn(warning: &impl Display) {
+    eprintln!("warning: {}", printable(&warning.to_string()));
 }
 
 /// Tells an error on stderr, and what to try.

@@ -14,10 +14,11 @@ use indicatif::{ProgressBar, ProgressStyle};
 use parking_lot::{Condvar, Mutex};
 use serde::Serialize;
 use tidemill_client::{
-    BlockingProducer, DeliveryError, Header, Producer, ProducerConfig, ProducerRecord, RecordMetadata,
+    BlockingProducer, DeliveryError, Header, Producer, ProducerConfig, ProducerRecord, RecordMetadata, keys,
 };
 
-use crate::arguments::{Connection, Output, Pair, pair, point_in_time};
+use crate::arguments::{Output, Pair, pair, point_in_time};
+use crate::connection::Connection;
 use crate::output::{self, Row};
 
 /// The longest line that is read; brokers take 1 MiB by default.
@@ -44,7 +45,7 @@ pub(crate) struct ProduceArguments {
     /// The key of every record
     #[arg(short, long)]
     key: Option<String>,
-    /// Each line is KEY, this separator, VALUE
+    /// Each line is KEY, this separator, VALUE; blank lines are skipped
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["key", "value"])]
     key_separator: Option<String>,
     /// A header of every record; may be given several times
@@ -59,7 +60,7 @@ pub(crate) struct ProduceArguments {
     /// How batches are compressed
     #[arg(short = 'z', long, value_enum)]
     compression: Option<Codec>,
-    /// Who must have a record before it counts as written
+    /// The replicas that must acknowledge a record
     #[arg(long, value_enum)]
     acks: Option<AcksArgument>,
     #[command(flatten)]
@@ -79,7 +80,7 @@ enum Codec {
 
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum AcksArgument {
-    /// Nobody: fast, and nobody knows
+    /// Do not wait for acknowledgement; records may be lost
     #[value(name = "0")]
     None,
     /// The leader of the partition
@@ -154,7 +155,7 @@ impl Tally {
 }
 
 pub(crate) fn run(arguments: &ProduceArguments) -> anyhow::Result<ExitCode> {
-    let mut properties = arguments.connection.properties(&[("max.block.ms", "15000")])?;
+    let mut properties = arguments.connection.properties(&keys::PRODUCER, &[("max.block.ms", "15000")])?;
     let named = [
         ("compression.type", arguments.compression.and_then(name_of)),
         ("acks", arguments.acks.and_then(name_of)),
@@ -231,6 +232,8 @@ impl<'a> Sending<'a> {
                 "line {number} is longer than {MAX_LINE_BYTES} bytes"
             );
             let (key, value) = match &self.arguments.key_separator {
+                // A blank line has neither a key nor a value.
+                Some(_) if line.is_empty() => continue,
                 Some(separator) => split(&line, separator.as_bytes()).with_context(|| {
                     format!("line {number} does not contain the key separator {separator:?}")
                 })?,

@@ -22,7 +22,7 @@ mod script;
 mod server;
 mod shell;
 
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Read};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -119,7 +119,9 @@ fn converse(
     } else if let Some(file) = &arguments.file {
         shell.run_file(file)
     } else if !io::stdin().is_terminal() {
-        shell.run(&io::read_to_string(io::stdin())?)
+        let mut bytes = Vec::new();
+        io::stdin().read_to_end(&mut bytes)?;
+        shell.run(&tidemill_config::decode(&bytes))
     } else {
         eprintln!("Asking the server at {}. `help` says how; Ctrl-D leaves.", Service::at(url).url());
         editor::converse(&mut shell, history).map(ControlFlow::Break)

@@ -11,7 +11,8 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 use tidemill_client::{BlockingAdmin, OffsetSpec, TopicPartition};
 
-use crate::arguments::{Connection, Output};
+use crate::arguments::Output;
+use crate::connection::Connection;
 use crate::output::{self, Row};
 use crate::topic::offsets;
 

@@ -10,7 +10,7 @@ const MS_A_DAY: i64 = 86_400_000;
 const DAYS_TO_EPOCH: i64 = 719_468;
 const DAYS_IN_400_YEARS: i64 = 146_097;
 
-/// Reads `2013-01-31T10:00:00.250Z`, with `Z` or an offset such as `+02:00`, or a number of milliseconds.
+/// Reads `2013-01-31T10:00:00.250Z`, with `Z` or an offset such as `+02:00`, a date (midnight UTC), or a number of milliseconds.
 pub(crate) fn parse(text: &str) -> anyhow::Result<i64> {
     if let Ok(ms) = text.parse() {
         return Ok(ms);
@@ -33,7 +33,7 @@ pub(crate) fn format(ms: i64) -> String {
 }
 
 fn rfc3339(text: &str) -> anyhow::Result<i64> {
-    let (date, time) = text.split_once(['T', 't', ' ']).context("there is no time of day")?;
+    let (date, time) = text.split_once(['T', 't', ' ']).unwrap_or((text, "00:00:00Z"));
     let (time, offset_minutes) = offset(time)?;
     let [year, month, day] = numbers(date, '-')?;
     let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
@@ -117,13 +117,14 @@ mod tests {
         assert_eq!(parse("1970-01-01T02:30:00+02:30").unwrap(), 0);
         assert_eq!(parse("1969-12-31T23:00:00-01:00").unwrap(), 0);
         assert_eq!(parse("1970-01-01 00:00:00.5Z").unwrap(), 500);
+        assert_eq!(parse("1970-01-02").unwrap(), MS_A_DAY);
         assert_eq!(parse("-7").unwrap(), -7);
     }
 
     #[test]
     fn what_is_no_point_in_time_is_refused_with_its_text() {
         for text in
-            ["yesterday", "2013-02-29T00:00:00Z", "2013-01-01", "2013-01-01T24:00:00Z", "2013-01-01T00:00:00"]
+            ["yesterday", "2013-02-29T00:00:00Z", "2013-01", "2013-01-01T24:00:00Z", "2013-01-01T00:00:00"]
         {
             let error = parse(text).unwrap_err();
             assert!(error.to_string().contains(text), "{error}");

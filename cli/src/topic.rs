@@ -6,11 +6,13 @@ use std::process::ExitCode;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use tidemill_client::{
-    AlterOperation, BlockingAdmin, ConfigAlteration, ConfigResource, ConfigSource, ErrorCode, NewPartitions,
-    NewTopic, OffsetSpec, TopicMetadata, TopicPartition,
+    BlockingAdmin, ConfigResource, ConfigSource, ErrorCode, NewPartitions, NewTopic, OffsetSpec,
+    TopicMetadata, TopicPartition,
 };
 
-use crate::arguments::{Connection, Output, Pair, pair};
+use crate::arguments::{Output, Pair, pair};
+use crate::config;
+use crate::connection::Connection;
 use crate::output::{self, Row};
 
 /// Partitions or replicas that the broker chooses.
@@ -167,6 +169,9 @@ fn create(arguments: &Create) -> anyhow::Result<()> {
         results.retain(|(_, result)| !is_code(result, ErrorCode::TopicAlreadyExists));
     }
     let (created, failed) = output::part(results);
+    if let Some((name, _)) = created.first() {
+        config::warn_about_effect(&admin, &ConfigResource::topic(name), &arguments.configs);
+    }
     let rows: Vec<TopicRow> = created
         .into_iter()
         .map(|(name, topic)| TopicRow {
@@ -303,21 +308,11 @@ fn describe_configs(arguments: &Describe) -> anyhow::Result<()> {
 
 fn alter(arguments: &Alter) -> anyhow::Result<()> {
     let admin = arguments.connection.admin()?;
-    let set = arguments.configs.iter().map(|(key, value)| ConfigAlteration {
-        name: key.clone(),
-        operation: AlterOperation::Set,
-        value: Some(value.clone()),
-    });
-    let removed = arguments.removed.iter().map(|key| ConfigAlteration {
-        name: key.clone(),
-        operation: AlterOperation::Delete,
-        value: None,
-    });
-    let alterations: Vec<ConfigAlteration> = set.chain(removed).collect();
-    if !alterations.is_empty() {
+    if !arguments.configs.is_empty() || !arguments.removed.is_empty() {
         let resource = ConfigResource::topic(&arguments.name);
-        output::all_worked(&output::part(admin.incremental_alter_configs(&[(resource, alterations)])?).1)?;
+        config::alter(&admin, resource.clone(), &arguments.configs, &arguments.removed)?;
         eprintln!("changed the configuration of topic {}", arguments.name);
+        config::warn_about_effect(&admin, &resource, &arguments.configs);
     }
     if let Some(total) = arguments.partitions {
         let wanted = NewPartitions { total, assignments: Vec::new() };

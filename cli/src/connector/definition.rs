@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, ensure};
 use serde_json::{Value as Json, json};
-use tidemill_broker::config::properties;
+use tidemill_config::{parse_properties, read_text};
 
 use super::text;
 use super::worker::{Worker, path_part};
@@ -57,7 +57,7 @@ impl Definition {
             }
             config
         } else {
-            properties::parse(content)?
+            parse_properties(content)?
         };
         let name = config.get("name").filter(|name| !name.is_empty());
         let name = name.cloned().ok_or_else(|| anyhow!("it does not say the name of its connector"))?;
@@ -104,8 +104,7 @@ fn changes(current: &Config, wanted: &Config) -> Vec<Change> {
 /// Reads files, all of them before anything is done.
 pub(super) fn read_all(files: &[PathBuf]) -> anyhow::Result<Vec<Definition>> {
     let read = |path: &PathBuf| {
-        let content =
-            std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+        let content = read_text(path)?;
         Definition::parse(&content).with_context(|| format!("cannot use {}", path.display()))
     };
     let definitions = files.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;

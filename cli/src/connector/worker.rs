@@ -48,6 +48,8 @@ impl Worker {
 
     fn accepted(&self, (status, answer): (StatusCode, Json)) -> anyhow::Result<Json> {
         if status.is_success() {
+            let warnings = answer.get("warnings").and_then(Json::as_array).into_iter().flatten();
+            warnings.filter_map(Json::as_str).for_each(|warning| crate::output::warn(&warning));
             return Ok(answer);
         }
         let message = answer["message"].as_str().map(str::to_owned);

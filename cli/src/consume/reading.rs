@@ -6,10 +6,12 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use tidemill_client::{
     BlockingAdmin, BlockingConsumer, Consumer, ConsumerConfig, OffsetAndMetadata, OffsetSpec, TopicPartition,
+    keys,
 };
 
 use super::record_row::Printer;
 use super::{ConsumeArguments, Start};
+use crate::connection::admin_with;
 use crate::output;
 use crate::topic::offsets;
 
@@ -33,16 +35,19 @@ pub(super) struct Reading {
 
 impl Reading {
     pub(super) fn start(arguments: &ConsumeArguments) -> anyhow::Result<Self> {
-        let admin = arguments.connection.admin()?;
+        let properties = arguments.connection.properties(
+            &keys::CONSUMER,
+            &[
+                ("group.id", arguments.group.as_deref().unwrap_or_default()),
+                ("auto.offset.reset", if arguments.begins_first() { "earliest" } else { "latest" }),
+                ("enable.auto.commit", "false"),
+                ("max.poll.records", "10000"),
+            ],
+        )?;
+        let admin = admin_with(&properties)?;
         let partitions = chosen(&admin, &arguments.topic, &arguments.partitions)?;
         let ends = offsets(&admin, &partitions, OffsetSpec::Latest)?;
         let first = starts(&admin, arguments, &partitions, &ends)?;
-        let properties = arguments.connection.properties(&[
-            ("group.id", arguments.group.as_deref().unwrap_or_default()),
-            ("auto.offset.reset", if arguments.begins_first() { "earliest" } else { "latest" }),
-            ("enable.auto.commit", "false"),
-            ("max.poll.records", "10000"),
-        ])?;
         let consumer = Consumer::connect(ConsumerConfig::from_properties(&properties)?)?.blocking();
         if arguments.group.is_some() {
             consumer.subscribe(&[arguments.topic.as_str()])?;

@@ -4,6 +4,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tidemill_client::{ConsumedBatch, RecordRef};
 
+use super::template::Template;
 use crate::arguments::OutputFormat;
 use crate::{output, timestamp};
 
@@ -30,16 +31,27 @@ struct HeaderRow {
 pub(super) struct Printer {
     format: OutputFormat,
     text: String,
+    /// Replaces the format; its output need not be text.
+    template: Option<Template>,
+    templated: Vec<u8>,
     first: bool,
 }
 
 impl Printer {
     pub(super) fn new(format: OutputFormat) -> Self {
-        Self { format, text: String::new(), first: true }
+        Self { format, text: String::new(), template: None, templated: Vec::new(), first: true }
+    }
+
+    pub(super) fn with_template(self, template: Option<Template>) -> Self {
+        Self { template, ..self }
     }
 
     /// Adds a record of `batch`.
     pub(super) fn add(&mut self, batch: &ConsumedBatch, record: &RecordRef<'_>) -> anyhow::Result<()> {
+        if let Some(template) = &self.template {
+            template.write(batch, record, &mut self.templated);
+            return Ok(());
+        }
         let first = std::mem::take(&mut self.first);
         match self.format {
             OutputFormat::Table => {
@@ -68,8 +80,11 @@ impl Printer {
     }
 
     /// Returns the text so far and forgets it.
-    pub(super) fn take(&mut self) -> String {
-        std::mem::take(&mut self.text)
+    pub(super) fn take(&mut self) -> Vec<u8> {
+        match self.template {
+            Some(_) => std::mem::take(&mut self.templated),
+            None => std::mem::take(&mut self.text).into_bytes(),
+        }
     }
 
     /// Returns what closes the output.

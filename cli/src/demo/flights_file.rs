@@ -4,23 +4,30 @@ use std::io::Read;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use csv::{ReaderBuilder, StringRecord, Trim};
 use flate2::read::MultiGzDecoder;
+use tidemill_environment::{Clock, SystemClock};
 use tidemill_examples::flights::JANUARY_CSV_GZ;
+
+use crate::timestamp;
 
 /// The most that a file may unfold to; all flights of a year are 34 MB.
 const MAX_BYTES: u64 = 1024 * 1024 * 1024;
 /// The columns that the demo needs.
 const NEEDED: [&str; 3] = ["dep_delay", "origin", "time_hour"];
+/// Their positions in nycflights13, where the topology expects them.
+const TOPOLOGY_COLUMNS: [usize; 3] = [5, 12, 18];
+const HOUR_MS: i64 = 3_600_000;
 const GZIP_MAGIC: [u8; 2] = [0x1F, 0x8B];
 
 /// One flight of the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Flight {
-    /// The whole line.
+    /// The line in nycflights13's column order.
     pub(crate) line: String,
     /// The airport that it left from.
     pub(crate) origin: String,
-    /// The hour of its scheduled departure, UTC, as the file writes it: `2013-01-01T10:00:00Z`.
+    /// The hour of its scheduled departure, in UTC: `2013-01-01T10:00:00Z`.
     pub(crate) time_hour: String,
     /// Minutes; `None` where the file says NA: the flight did not depart.
     pub(crate) dep_delay: Option<i64>,
@@ -38,55 +45,72 @@ pub(crate) fn read(path: Option<&Path>) -> anyhow::Result<Vec<Flight>> {
 }
 
 fn unfold(bytes: &[u8]) -> anyhow::Result<String> {
-    let mut text = String::new();
+    let mut plain = Vec::new();
     let read = if bytes.starts_with(&GZIP_MAGIC) {
-        MultiGzDecoder::new(bytes).take(MAX_BYTES + 1).read_to_string(&mut text)
+        MultiGzDecoder::new(bytes).take(MAX_BYTES + 1).read_to_end(&mut plain)
     } else {
-        bytes.take(MAX_BYTES + 1).read_to_string(&mut text)
+        bytes.take(MAX_BYTES + 1).read_to_end(&mut plain)
     };
-    read.context("it is neither UTF-8 text nor gzip of it")?;
-    ensure!(u64::try_from(text.len())? <= MAX_BYTES, "it is larger than {MAX_BYTES} bytes");
-    Ok(text)
+    read.context("the gzip data is damaged")?;
+    ensure!(u64::try_from(plain.len())? <= MAX_BYTES, "it is larger than {MAX_BYTES} bytes");
+    Ok(tidemill_config::decode(&plain))
 }
 
 fn parse(text: &str) -> anyhow::Result<Vec<Flight>> {
-    let mut lines = text.lines();
-    let header: Vec<&str> = lines.next().context("it is empty")?.split(',').collect();
+    let first_line = text.lines().find(|line| !line.is_empty()).context("it is empty")?;
+    let delimiter = [b',', b';', b'\t'].into_iter().find(|byte| first_line.as_bytes().contains(byte));
+    let mut builder = ReaderBuilder::new();
+    builder.delimiter(delimiter.unwrap_or(b',')).flexible(true).trim(Trim::All);
+    let mut reader = builder.from_reader(text.as_bytes());
+    let header = reader.headers()?.clone();
     let mut columns = [0; NEEDED.len()];
     for (column, name) in columns.iter_mut().zip(NEEDED) {
-        *column = header
-            .iter()
-            .position(|title| *title == name)
-            .with_context(|| format!("its first line names no column {name:?}"))?;
+        let position = header.iter().position(|title| title.eq_ignore_ascii_case(name));
+        *column = position.with_context(|| format!("its first line names no column {name:?}"))?;
     }
-    let [dep_delay, origin, time_hour] = columns;
     let mut flights = Vec::new();
-    for (index, line) in lines.enumerate() {
-        let number = index + 2;
-        let cells: Vec<&str> = line.split(',').collect();
-        ensure!(
-            cells.len() == header.len(),
-            "line {number} has {} cells, the first line has {}",
-            cells.len(),
-            header.len()
-        );
-        let delay = match cells[dep_delay] {
-            "NA" => None,
-            minutes => Some(minutes.parse().with_context(|| {
-                format!("line {number}: dep_delay is {minutes:?}, expected minutes or NA")
-            })?),
-        };
-        flights.push(Flight {
-            line: line.to_owned(),
-            origin: cells[origin].to_owned(),
-            time_hour: cells[time_hour].to_owned(),
-            dep_delay: delay,
-        });
+    for record in reader.records() {
+        let record = record?;
+        if record.iter().all(str::is_empty) {
+            continue;
+        }
+        let line = record.position().map_or(0, csv::Position::line);
+        let (cells, titles) = (record.len(), header.len());
+        ensure!(cells == titles, "line {line} has {cells} cells, the first line has {titles}");
+        flights.push(flight(&record, columns).with_context(|| format!("line {line}"))?);
     }
     ensure!(!flights.is_empty(), "it holds no flight");
     // RFC 3339 in UTC sorts as text.
     flights.sort_by(|one, other| one.time_hour.cmp(&other.time_hour));
     Ok(flights)
+}
+
+/// Validates the cells at `columns`, and writes the line in the layout that the topology reads.
+fn flight(record: &StringRecord, columns: [usize; 3]) -> anyhow::Result<Flight> {
+    let [delay, origin, time] = columns.map(|column| &record[column]);
+    let dep_delay = match delay {
+        "" | "NA" => None,
+        _ => {
+            let whole =
+                delay.split_once('.').filter(|(_, fraction)| fraction.bytes().all(|digit| digit == b'0'));
+            let minutes = whole.map_or(delay, |(whole, _)| whole).parse::<i32>().ok().map(i64::from);
+            Some(minutes.with_context(|| format!("dep_delay is {delay:?}, expected whole minutes or NA"))?)
+        }
+    };
+    let is_code = !origin.is_empty() && origin.chars().all(char::is_alphanumeric);
+    ensure!(is_code, "origin is {origin:?}, expected an airport code");
+    let now_ms = SystemClock::new().now().wall_ms;
+    let hour_ms = timestamp::parse(time).ok().filter(|ms| ms % HOUR_MS == 0 && (0..=now_ms).contains(ms));
+    let time_hour = hour_ms.map(timestamp::format).with_context(|| {
+        format!("time_hour is {time:?}, expected a whole past hour with a zone, such as 2013-01-01T10:00:00Z")
+    })?;
+    let minutes = dep_delay.map_or_else(|| "NA".to_owned(), |minutes| minutes.to_string());
+    let plain = |column| record.get(column).filter(|cell| !cell.contains(',')).unwrap_or_default();
+    let mut cells: Vec<&str> = (0..=TOPOLOGY_COLUMNS[2]).map(plain).collect();
+    for (column, cell) in TOPOLOGY_COLUMNS.into_iter().zip([&minutes, origin, &time_hour]) {
+        cells[column] = cell;
+    }
+    Ok(Flight { line: cells.join(","), origin: origin.to_owned(), time_hour, dep_delay })
 }
 
 #[cfg(test)]
@@ -101,12 +125,25 @@ mod tests {
     }
 
     #[test]
+    fn a_spreadsheet_export_gives_lines_that_the_topology_reads() {
+        let text = "\"time_hour\";note;origin;dep_delay\n2013-01-01T05:00:00-05:00;\"a,b\";EWR;2.0\n;;;\n\n";
+        let [flight] = &parse(text).unwrap()[..] else { panic!("expected one flight") };
+        let read = tidemill_examples::flights::Flight::from_csv(&flight.line).unwrap();
+        assert_eq!(
+            (&*read.origin, read.scheduled_hour_ms, read.delay_minutes),
+            ("EWR", 1_357_034_400_000, Some(2))
+        );
+    }
+
+    #[test]
     fn a_file_that_is_not_of_this_shape_is_refused_with_the_place() {
         for (text, expected) in [
             ("", "it is empty"),
             ("a,b\n", "names no column \"dep_delay\""),
             ("dep_delay,origin,time_hour\n", "it holds no flight"),
             ("dep_delay,origin,time_hour\n1,EWR\n", "line 2 has 2 cells, the first line has 3"),
+            ("dep_delay,origin,time_hour\n1,EWR,2013-01-01 10:00:00\n", "line 2: time_hour is"),
+            ("dep_delay,origin,time_hour\n1,EWR,2013-01-01T10:00:00Z\n1,,\n", "line 3: origin is"),
             ("dep_delay,origin,time_hour\nsoon,EWR,2013-01-01T10:00:00Z\n", "line 2: dep_delay is \"soon\""),
         ] {
             let error = format!("{:#}", parse(text).unwrap_err());

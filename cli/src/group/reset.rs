@@ -7,7 +7,8 @@ use clap::Args;
 use serde::Serialize;
 use tidemill_client::{BlockingAdmin, OffsetAndMetadata, OffsetSpec, TopicPartition};
 
-use crate::arguments::{Connection, Output, point_in_time};
+use crate::arguments::{Output, point_in_time};
+use crate::connection::Connection;
 use crate::output::{self, Row};
 use crate::topic::offsets;
 
@@ -40,7 +41,7 @@ pub(crate) struct TargetArguments {
     /// To the first record
     #[arg(long)]
     to_earliest: bool,
-    /// Behind the last record
+    /// To the end of each partition
     #[arg(long)]
     to_latest: bool,
     /// To an offset

@@ -102,6 +102,17 @@ impl Service {
         serde_json::from_str(&text).with_context(|| self.silence())
     }
 
+    /// Submits a `SET` statement for validation, prints the server's warnings, and says whether there were none.
+    pub(super) fn check_set(&self, statement: &str, settings: &Settings) -> anyhow::Result<bool> {
+        let answer = self.post("/ksql", statement, &settings.request(statement))?;
+        let headers = answer.headers().get_all("warning").iter();
+        let warnings: Vec<&str> = headers
+            .filter_map(|header| header.to_str().ok()?.strip_prefix("299 - \"")?.strip_suffix('"'))
+            .collect();
+        warnings.iter().for_each(crate::output::warn);
+        Ok(warnings.is_empty())
+    }
+
     /// Says whether a server has ever executed a command, such as `stream/ORDERS/create`.
     pub(crate) fn has_executed(&self, command: &str) -> anyhow::Result<bool> {
         let answer = self.agent.get(format!("{}/status/{command}", self.url)).call();

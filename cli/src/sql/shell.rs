@@ -133,9 +133,9 @@ impl Shell {
             "SET" | "DEFINE" => {
                 let (name, value) = script::assignment(operand)
                     .with_context(|| format!("{verb} needs a name, = and a value\nStatement: {statement}"))?;
-                if verb == "SET" {
-                    // The server refuses what would have no effect. It holds for the shell all the same.
-                    self.service.execute(statement, &self.settings)?;
+                // A property without effect is not kept, or every later request would repeat the warning.
+                if verb == "SET" && !self.service.check_set(statement, &self.settings)? {
+                    return Ok(());
                 }
                 self.values(verb).insert(name, value);
                 Ok(())
@@ -270,8 +270,7 @@ impl Shell {
     /// # Errors
     /// As [`run`](Self::run), or if the file cannot be read.
     pub(super) fn run_file(&mut self, file: &Path) -> anyhow::Result<ControlFlow<()>> {
-        let text =
-            std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+        let text = tidemill_config::read_text(file)?;
         ensure!(self.scripts < MAX_SCRIPTS, "{} is run by itself", file.display());
         self.scripts += 1;
         let result = self.run(&text);

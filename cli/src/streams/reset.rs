@@ -5,7 +5,8 @@ use clap::Args;
 use serde::Serialize;
 
 use super::internal_topics;
-use crate::arguments::{Connection, Output};
+use crate::arguments::Output;
+use crate::connection::Connection;
 use crate::group::reset::{TargetArguments, chosen, execute, moves};
 use crate::output::{self, Row};
 

@@ -20,8 +20,12 @@ pub(crate) struct Dev {
 impl Dev {
     /// Starts it on free ports and waits until it is ready.
     pub(crate) fn start(folder: &Path) -> Self {
+        Self::start_with(folder, &[])
+    }
+
+    pub(crate) fn start_with(folder: &Path, arguments: &[&str]) -> Self {
         let mut command = Command::new(TIDEMILL);
-        command.arg("dev").current_dir(folder).env_remove("RUST_LOG");
+        command.arg("dev").args(arguments).current_dir(folder).env_remove("RUST_LOG");
         for option in ["--kafka-listen", "--connect-listen", "--sql-listen"] {
             command.args([option, "127.0.0.1:0"]);
         }

@@ -3,6 +3,8 @@
 //! * `process`: starting a broker and running commands;
 //! * `serving`: a broker starts, says so, stops, and refuses what it cannot use;
 //! * `topics`, `records`, `groups`, `applications`, `health`: each subcommand against a running broker;
+//! * `configuration`, `configuration_page`: files, profiles and `config`; docs/configuration.md is up to date;
+//! * `web_pages`: no HTTP endpoint serves a foreign origin or host name;
 //! * `connect`: a worker starts, says so, answers, stops;
 //! * `sql_shell`, `dev`: SQL without a server, and with all servers in one process;
 //! * `demo`: the main job, and that it notices a difference;
@@ -19,6 +21,8 @@
 
 mod applications;
 mod compaction;
+mod configuration;
+mod configuration_page;
 mod connect;
 mod copier;
 mod demo;
@@ -37,5 +41,6 @@ mod sql_kills;
 mod sql_shell;
 mod topics;
 mod transactions;
+mod web_pages;
 mod wire;
 mod workload;

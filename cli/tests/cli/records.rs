@@ -140,7 +140,7 @@ fn a_wrong_property_is_refused_and_an_unknown_one_named() {
     let broker = broker_with_three_records();
     broker.run(&["produce", "t", "--value", "v", "-X", "linger.ms=soon"]).failed(1, &["linger.ms=soon"]);
     let outcome = broker.run(&["consume", "t", "-X", "lingerms=1"]);
-    assert!(outcome.stderr.contains("lingerms is not a known configuration key"), "{outcome:?}");
+    assert_eq!(outcome.stderr.matches("unknown configuration key lingerms").count(), 1, "{outcome:?}");
     outcome.succeeded();
     broker
         .run(&["produce", "t", "--value", "v", "--partition", "7"])
@@ -174,4 +174,17 @@ fn consume_ends_when_the_topic_ends_with_transaction_markers() {
     for arguments in [&["consume", "t"][..], &["consume", "t", "--group", "g"]] {
         assert_eq!(values(&broker.rows(arguments)), ["a"]);
     }
+}
+
+#[test]
+fn formatted_output_can_be_piped_into_produce() {
+    let broker = Broker::start();
+    let input = b"a:1\r\nb:\xff\x1b\n\n";
+    broker.run_with_input(&["produce", "from", "--key-separator", ":", "-H", "h=x"], input).succeeded();
+    let described = broker.run(&["consume", "from", "--format", r"%t %p %o %k %K %S %h %%\n"]).succeeded();
+    assert_eq!(described, "from 0 0 a 1 1 h=x %\nfrom 0 1 b 1 2 h=x %\n");
+    let mut raw = crate::process::tidemill(&["consume", "from", "--raw", "-b", broker.address()]);
+    assert_eq!(raw.output().unwrap().stdout, b"1\n\xff\x1b\n");
+    broker.run(&["consume", "from", "--format", "%x"]).failed(2, &["%x is not one of"]);
+    assert_eq!(broker.rows(&["consume", "from", "--from-time", "2020-01-01"]).len(), 2);
 }

@@ -14,8 +14,6 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use md5::{Digest, Md5};
 
-use crate::broker::read_file;
-
 /// The name of a project's file.
 pub(super) const CONFIG_FILE: &str = "ksql-migrations.properties";
 const SERVER_URL: &str = "ksql.server.url";
@@ -58,7 +56,7 @@ impl Project {
     /// # Errors
     /// If the file cannot be read, or does not say which server.
     pub(super) fn open(file: &Path) -> anyhow::Result<Self> {
-        let properties = read_file(file)?;
+        let properties = tidemill_config::read_properties(file)?;
         ensure!(properties.contains_key(SERVER_URL), "{} does not say {SERVER_URL}", file.display());
         let beside = || file.with_file_name(FOLDER);
         let folder = properties.get("ksql.migrations.dir.override").map_or_else(beside, PathBuf::from);
@@ -73,7 +71,7 @@ impl Project {
 
     /// Adds the headers of a file to each request.
     pub(super) fn add_headers(&mut self, file: &Path) -> anyhow::Result<()> {
-        self.headers.extend(read_file(file)?);
+        self.headers.extend(tidemill_config::read_properties(file)?);
         Ok(())
     }
 

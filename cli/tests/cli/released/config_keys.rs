@@ -20,7 +20,6 @@ const UNKNOWN_KEY: &str = "no.such.key";
 /// an unknown key causes a warning or is passed through.
 fn is_recognised(component: &str, key: &str, kafka: &str) -> bool {
     let mut properties = Properties::from([("bootstrap.servers".to_owned(), kafka.to_owned())]);
-    let base = properties.clone();
     properties.insert(key.to_owned(), PROBE.to_owned());
     match component {
         "broker" => BrokerConfig::from_properties([(key.to_owned(), PROBE.to_owned())].into())
@@ -34,14 +33,7 @@ fn is_recognised(component: &str, key: &str, kafka: &str) -> bool {
             StreamsConfig::from_properties(&properties)
                 .map_or(true, |c| !c.client_properties.contains_key(key))
         }
-        // The SQL server has no warnings: a recognised key changes more than the stored copy of the properties.
-        "sql" => {
-            let settings = |properties: &Properties| {
-                let config = SqlServerConfig::from_properties(properties);
-                format!("{config:?}").replace(&format!("{properties:?}"), "")
-            };
-            settings(&properties) != settings(&base)
-        }
+        "sql" => SqlServerConfig::from_properties(&properties).map_or(true, |c| c.warnings().is_empty()),
         // The broker rejects an unknown topic key too, but with the same message for every value.
         "topic" => {
             let admin = admin(kafka);

@@ -1,0 +1,86 @@
+//! The templates of `consume --format`, with the placeholders of kcat.
+
+use tidemill_client::{ConsumedBatch, RecordRef};
+
+/// A parsed template.
+#[derive(Debug, Clone)]
+pub(super) struct Template(Vec<Part>);
+
+#[derive(Debug, Clone, Copy)]
+enum Part {
+    Literal(char),
+    Topic,
+    Partition,
+    Offset,
+    Timestamp,
+    Key,
+    KeySize,
+    Value,
+    ValueSize,
+    Headers,
+}
+
+impl Template {
+    /// Returns the template of `--raw`.
+    pub(super) fn values() -> Self {
+        Self(vec![Part::Value, Part::Literal('\n')])
+    }
+
+    /// Parses a template, or names the first unknown placeholder or escape.
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let (mut parts, mut characters) = (Vec::new(), text.chars());
+        while let Some(first) = characters.next() {
+            if !matches!(first, '%' | '\\') {
+                parts.push(Part::Literal(first));
+                continue;
+            }
+            let sequence: String = std::iter::once(first).chain(characters.next()).collect();
+            parts.push(match sequence.as_str() {
+                "%t" => Part::Topic,
+                "%p" => Part::Partition,
+                "%o" => Part::Offset,
+                "%T" => Part::Timestamp,
+                "%k" => Part::Key,
+                "%K" => Part::KeySize,
+                "%s" | "%v" => Part::Value,
+                "%S" => Part::ValueSize,
+                "%h" => Part::Headers,
+                "%%" | r"\\" => Part::Literal(first),
+                r"\n" => Part::Literal('\n'),
+                r"\r" => Part::Literal('\r'),
+                r"\t" => Part::Literal('\t'),
+                _ => {
+                    return Err(format!(
+                        r"{sequence} is not one of %t %p %o %T %k %K %s %S %h %% \n \r \t \\"
+                    ));
+                }
+            });
+        }
+        Ok(Self(parts))
+    }
+
+    /// Appends a record. Keys and values are copied unchanged; null is empty.
+    pub(super) fn write(&self, batch: &ConsumedBatch, record: &RecordRef<'_>, output: &mut Vec<u8>) {
+        let size =
+            |bytes: Option<&[u8]>| bytes.map_or_else(|| "-1".to_owned(), |bytes| bytes.len().to_string());
+        for part in &self.0 {
+            match part {
+                Part::Literal(character) => output.extend(character.encode_utf8(&mut [0; 4]).bytes()),
+                Part::Topic => output.extend(batch.topic().bytes()),
+                Part::Partition => output.extend(batch.partition().to_string().bytes()),
+                Part::Offset => output.extend(record.offset.to_string().bytes()),
+                Part::Timestamp => output.extend(record.timestamp.to_string().bytes()),
+                Part::Key => output.extend(record.key.unwrap_or_default()),
+                Part::KeySize => output.extend(size(record.key).bytes()),
+                Part::Value => output.extend(record.value.unwrap_or_default()),
+                Part::ValueSize => output.extend(size(record.value).bytes()),
+                Part::Headers => {
+                    let headers = record.headers.clone();
+                    let pairs =
+                        headers.map(|header| [header.key, header.value.unwrap_or_default()].join(&b'='));
+                    output.extend(pairs.collect::<Vec<_>>().join(&b','));
+                }
+            }
+        }
+    }
+}
