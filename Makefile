@@ -123,8 +123,7 @@ conformance-cases: setup-build ## Expectations of other projects' tests, read fr
 
 .PHONY: test-kafka
 test-kafka: build ## Client and Streams tests against Apache Kafka; Streams, SQL and Connect on three nodes under faults
-	@# The conformance group installs Python with venv.
-	@scripts/setup kafka jdk conformance
+	@scripts/setup kafka jdk
 	@broker/client/kafka/run.sh
 	@scripts/kafka libs >/dev/null
 	@TIDEMILL_TEST_KAFKA=$(CURDIR)/scripts/kafka cargo test --workspace --test streams -- --test-threads=2 \
