@@ -46,7 +46,7 @@ pub(crate) struct ServerOptions {
     /// Where the REST API listens; port 0 takes a free one
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<String>,
-    /// A property of the server; stronger than the file
+    /// A server property, which overrides the file; with `sql --server`, the same as SET
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = pair)]
     pub(crate) properties: Vec<Pair>,
 }

@@ -76,6 +76,9 @@ fn configuration(arguments: &BrokerArguments) -> anyhow::Result<BrokerConfig> {
     let cluster_id = merged.remove(CLUSTER_ID);
     let mut config = BrokerConfig::from_properties(merged)?;
     config.cluster_id = cluster_id;
+    if let (Some(_), Some(advertised)) = (&arguments.listen, config.fixed.get("advertised.listeners")) {
+        tracing::warn!("--listen does not change advertised.listeners: clients are sent to {advertised}");
+    }
     config.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
     Ok(config)
 }

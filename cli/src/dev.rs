@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::Args;
 use serde_json::json;
+use tidemill_broker::config::environment;
 use tidemill_connect::{Worker, WorkerConfig};
 
 use crate::arguments::Pair;
@@ -73,6 +74,10 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     check_free(kafka_listen, "--kafka-listen")?;
     check_free(connect_listen, "--connect-listen")?;
     check_free(sql_listen, "--sql-listen")?;
+    let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in variables.filter(|name| !environment::read([(name.as_str(), "")]).properties.is_empty()) {
+        output::warn(&format_args!("{name} has no effect on `tidemill dev`; `tidemill broker` reads it"));
+    }
     let termination = Termination::watch()?;
     // Where one does not start, those before it end in the right order.
     let broker = start_broker(data_dir, kafka_listen)?;

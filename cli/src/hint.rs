@@ -40,7 +40,10 @@ const HINTS: [(&str, &str); 17] = [
     ("NON_EMPTY_GROUP", "stop the members of the group first; `tidemill group describe NAME` names them"),
     ("UNKNOWN_MEMBER_ID", "stop the members of the group first; `tidemill group describe NAME` names them"),
     ("GROUP_ID_NOT_FOUND", "`tidemill group list` shows the groups"),
-    ("INVALID_REPLICATION_FACTOR", "a topic has at most as many replicas as there are brokers"),
+    (
+        "INVALID_REPLICATION_FACTOR",
+        "a topic has at most as many replicas as there are brokers; a server takes the number from ksql.internal.topic.replicas, replication.factor or *.storage.replication.factor",
+    ),
     (
         "MESSAGE_TOO_LARGE",
         "raise max.message.bytes of the topic: `tidemill topic alter NAME --config max.message.bytes=N`",

@@ -114,6 +114,11 @@ fn converse(
     history: &Path,
 ) -> anyhow::Result<ExitCode> {
     let mut shell = Shell::new(Service::at(url), arguments.output.format, interrupt);
+    // An embedded server has taken the properties as its own configuration.
+    for (name, value) in arguments.options.properties.iter().filter(|_| arguments.server.is_some()) {
+        let [name, value] = [name, value].map(|text| text.replace('\'', "''"));
+        let _ = shell.run(&format!("SET '{name}'='{value}';"))?;
+    }
     let ended = if let Some(statements) = &arguments.execute {
         shell.run(statements)
     } else if let Some(file) = &arguments.file {

@@ -55,7 +55,8 @@ fn offset(time: &str) -> anyhow::Result<(&str, i64)> {
     let sign_at = time.rfind(['+', '-']).context("there is no Z and no offset")?;
     let (time, offset) = time.split_at(sign_at);
     let (sign, offset) = offset.split_at(1);
-    let [hours, minutes] = numbers(offset, ':')?;
+    let (hours, minutes) = offset.split_at_checked(2).context("there is no such offset")?;
+    let [hours, minutes] = numbers(&format!("{hours}:{:0>1}", minutes.trim_start_matches(':')), ':')?;
     ensure!(hours < 24 && minutes < 60, "there is no such offset");
     let minutes = hours * 60 + minutes;
     Ok((time, if sign == "-" { -minutes } else { minutes }))

@@ -5,7 +5,7 @@ use std::fmt;
 
 use tidemill_environment::nearest;
 
-use crate::{Key, Kind, Properties, Settings, Status};
+use crate::{Key, Kind, Properties, Settings, Status, providers};
 
 /// The keys of one role, parsed from a table with one line per declaration:
 ///
@@ -179,6 +179,7 @@ impl Catalog {
                 warnings.push(Warning::unknown(name, self.names()));
                 continue;
             };
+            warnings.extend(providers::unknown_parameter(name));
             if empty_is_unset && value.trim().is_empty() {
                 continue;
             }

@@ -15,7 +15,7 @@ use std::path::{Component, Path, PathBuf};
 
 use regex::Regex;
 
-use crate::{InvalidSetting, Properties, decode, parse_properties};
+use crate::{InvalidSetting, Properties, Warning, decode, parse_properties};
 
 /// The providers of Kafka, by the names that they usually have.
 const KINDS: [(&str, &str); 3] = [
@@ -64,6 +64,14 @@ pub fn resolve_references(properties: &Properties) -> Result<Properties, Invalid
         })?;
     }
     Ok(resolved)
+}
+
+/// Returns a warning if `key` belongs to a provider and is neither its class nor one of its parameters.
+pub(crate) fn unknown_parameter(key: &str) -> Option<Warning> {
+    let (name, rest) = key.strip_prefix("config.providers.")?.split_once('.')?;
+    let known = ["class", "param.allowlist.pattern", "param.allowed.paths"];
+    let full = known.map(|known| format!("config.providers.{name}.{known}"));
+    (!known.contains(&rest)).then(|| Warning::unknown(key, full))
 }
 
 #[derive(Debug, Clone)]

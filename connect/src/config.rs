@@ -13,6 +13,7 @@ use tidemill_connect_api::Config;
 use tidemill_http::RequestGuard;
 
 use crate::transforms::keys_with_prefix;
+use crate::{converters, nested_keys};
 
 const OFFSET_FILE: &str = "offset.storage.file.filename";
 
@@ -129,6 +130,14 @@ impl WorkerConfig {
             warnings
                 .push(Warning::no_effect(OFFSET_FILE, "Only a standalone worker keeps offsets in a file."));
         }
+        for converter in nested_keys::CONVERTERS {
+            let class = settings.text(converter);
+            warnings.extend(nested_keys::of_converter(settings.values(), converter, class));
+            if converters::find(class).is_none() {
+                let reason = format!("There is no converter {class}, so every connector must set its own.");
+                warnings.push(Warning::no_effect(converter, &reason));
+            }
+        }
         let advertised_host = settings.optional("rest.advertised.host.name").map(str::to_owned);
         let listen = listener(&settings, &mut warnings)?;
         Ok(Self {
@@ -192,6 +201,11 @@ impl WorkerConfig {
     /// Returns the `transactional.id` of a source's task (KIP-618).
     pub(crate) fn transactional_id(&self, connector: &str, task: usize) -> String {
         format!("{}-{connector}-{task}", self.identity())
+    }
+
+    /// Returns the class of `key.converter` or `value.converter`.
+    pub(crate) fn converter(&self, key: &str) -> &str {
+        if key == "key.converter" { &self.key_converter } else { &self.value_converter }
     }
 
     /// Returns the keys that begin with `prefix`, without it.

@@ -19,6 +19,7 @@ mod decimal;
 mod loggers;
 mod metrics;
 mod missing_topic;
+mod nested_keys;
 mod plugins;
 mod predicates;
 mod rest;

@@ -9,6 +9,7 @@ use tidemill_connect_api::{
 
 use crate::config::{OVERRIDE_KEYS, WorkerConfig};
 use crate::converters;
+use crate::nested_keys::{self, CONVERTERS};
 use crate::secrets::{HIDDEN, Masked, is_secret_name};
 use crate::transforms::{Chain, keys_with_prefix, whole};
 use crate::worker::{ERROR_KEYS, SOURCE_KEYS, TopicRules};
@@ -147,6 +148,7 @@ impl Plugins {
             None => Warning::unknown(name, own.iter().map(|key| key.name)).message,
         };
         let mut warnings: Vec<String> = config.keys().filter(|name| !is_known(name)).map(warning).collect();
+        warnings.extend(nested_keys::of_connector(config).iter().map(ToString::to_string));
         for settings in client_overrides(config).filter_map(|one| OVERRIDE_KEYS.read(&one).ok()) {
             warnings.extend(settings.warnings().iter().map(ToString::to_string));
         }
@@ -165,9 +167,7 @@ impl Plugins {
         }
         let mut problems = Settings::read(&keys, config).err().unwrap_or_default();
         problems.extend(Chain::new(config).err().into_iter().flatten());
-        problems.extend(
-            ["key.converter", "value.converter"].into_iter().flat_map(|key| converter_problems(config, key)),
-        );
+        problems.extend(CONVERTERS.into_iter().flat_map(|key| converter_problems(config, key, worker)));
         problems.extend(TopicRules::new(config).err().into_iter().flatten());
         problems.extend(name_problem(config));
         let invalid = client_overrides(config).filter_map(|one| OVERRIDE_KEYS.read(&one).err());
@@ -266,10 +266,14 @@ pub(crate) fn is_sink(connector: &dyn Connector) -> bool {
     matches!(connector.new_task(), Task::Sink(_))
 }
 
-fn converter_problems(config: &Config, key: &str) -> Vec<ConfigProblem> {
-    let Some(class) = config.get(key) else { return Vec::new() };
+/// Checks the converter that a connector uses: its own, or else the worker's.
+fn converter_problems(config: &Config, key: &str, worker: &WorkerConfig) -> Vec<ConfigProblem> {
     let prefix = format!("{key}.");
-    let problems = converters::build(class, &keys_with_prefix(config, &prefix)).err().unwrap_or_default();
+    let built = match config.get(key) {
+        Some(class) => converters::build(class, &keys_with_prefix(config, &prefix)),
+        None => converters::build(worker.converter(key), &worker.with_prefix(&prefix)),
+    };
+    let problems = built.err().unwrap_or_default();
     let named = |problem: ConfigProblem| {
         let key = if problem.key.is_empty() { key.to_owned() } else { format!("{prefix}{}", problem.key) };
         ConfigProblem { key, ..problem }

@@ -171,8 +171,12 @@ impl BrokerConfig {
         let none = Properties::new();
         let layers = BrokerLayers { dynamic_broker: &none, dynamic_default: &none, fixed: &fixed };
         check_single_node(layers)?;
+        let id = node_id(layers)?;
+        if layers.optional_integer("broker.id")?.is_some_and(|other| other >= 0 && other != i64::from(id)) {
+            warnings.push("broker.id has no effect. node.id is also set and takes precedence.".to_owned());
+        }
         Ok(Self {
-            node_id: node_id(layers)?,
+            node_id: id,
             rack: layers.value("broker.rack")?,
             listeners,
             advertised_listeners,

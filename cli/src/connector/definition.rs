@@ -46,8 +46,8 @@ impl Definition {
     /// Reads `{"name": .., "config": {..}, "initial_state": ..}`, a configuration alone, or properties.
     fn parse(content: &str) -> anyhow::Result<Self> {
         let mut initial_state = None;
-        let config = if content.trim_start().starts_with('{') {
-            let json: Json = serde_json::from_str(content)?;
+        let config = if content.trim_start().starts_with(['{', '[', '/']) {
+            let json: Json = serde_json::from_str(content).context("it is not valid JSON")?;
             let mut config = of_object(json.get("config").unwrap_or(&json))?;
             if json.get("config").is_some() {
                 initial_state = json["initial_state"].as_str().map(str::to_owned);

@@ -12,16 +12,17 @@ pub(crate) struct ConverterKind {
     pub(super) build: fn(&Settings) -> Box<dyn Converter>,
 }
 
-/// Makes the converter that `class` names, with or without its package; `config` has its keys without the prefix.
+/// Finds the converter that `class` names, with or without its package.
+pub(crate) fn find(class: &str) -> Option<&'static ConverterKind> {
+    ALL.iter().find(|kind| [Some(kind.class), kind.class.rsplit('.').next()].contains(&Some(class.trim())))
+}
+
+/// Makes the converter that `class` names; `config` has its keys without the prefix.
 ///
 /// # Errors
 /// What is wrong with the class or its keys.
 pub(crate) fn build(class: &str, config: &Config) -> Result<Box<dyn Converter>, Vec<ConfigProblem>> {
-    let is_meant = |kind: &&ConverterKind| {
-        let simple = kind.class.rsplit('.').next();
-        [Some(kind.class), simple].contains(&Some(class.trim()))
-    };
-    let Some(kind) = ALL.iter().find(is_meant) else {
+    let Some(kind) = find(class) else {
         let known: Vec<&str> = ALL.iter().map(|kind| kind.class).collect();
         let message = format!("There is no converter {class}; there are {}", known.join(", "));
         return Err(vec![ConfigProblem::new("", message)]);

@@ -9,7 +9,7 @@ mod kind;
 mod number;
 mod string;
 
-pub(crate) use kind::{ConverterKind, build};
+pub(crate) use kind::{ConverterKind, build, find};
 
 /// All converters.
 pub(crate) const ALL: &[ConverterKind] = &[

@@ -23,14 +23,18 @@ pub(crate) struct PredicateKind {
 pub(crate) const ALL: &[PredicateKind] =
     &[has_header_key::KIND, record_is_tombstone::KIND, topic_name_matches::KIND];
 
+/// Finds the predicate that `class` names, with or without its package.
+pub(crate) fn find(class: &str) -> Option<&'static PredicateKind> {
+    ALL.iter().find(|kind| kind.class == class || kind.class.strip_prefix(PACKAGE) == Some(class))
+}
+
 /// Makes the predicate that a connector's configuration has under `name`.
 pub(crate) fn build(config: &Config, name: &str) -> Result<Box<dyn Predicate>, ConfigProblem> {
     let prefix = format!("predicates.{name}.");
     let keys = keys_with_prefix(config, &prefix);
     let class = keys.get("type").map_or("", |class| class.trim());
-    let kind = ALL.iter().find(|kind| kind.class == class || kind.class.strip_prefix(PACKAGE) == Some(class));
     let wrong = |message: String| ConfigProblem::new("predicate", message);
-    let kind = kind.ok_or_else(|| wrong(format!("{prefix}type names no predicate: {class}")))?;
+    let kind = find(class).ok_or_else(|| wrong(format!("{prefix}type names no predicate: {class}")))?;
     let settings =
         Settings::read(kind.keys, &keys).map_err(|problems| wrong(format!("{prefix}{}", problems[0])))?;
     (kind.build)(&settings)

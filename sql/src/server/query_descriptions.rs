@@ -24,7 +24,7 @@ impl Instance {
     }
 
     /// Returns why a query failed of late on this server, in the words of ksqlDB.
-    fn query_errors(&self, id: &str) -> Vec<Json> {
+    pub(super) fn query_errors(&self, id: &str) -> Vec<Json> {
         let running = self.running.read().get(id).cloned();
         running.map(|running| running.errors.list()).unwrap_or_default()
     }

@@ -298,13 +298,21 @@ impl Instance {
     /// Says what a command has done.
     fn status(&self, parsed: &ParsedStatement, id: &str, offset: i64, consequence: Option<String>) -> Json {
         let status = CommandStatus::of(&parsed.statement, &self.session(&Request::default()), offset);
+        let status = status.json();
+        let error = status["queryId"].as_str().filter(|query| self.query_state(query) == "ERROR");
+        let error = error.and_then(|query| self.query_errors(query).pop()).map(|error| {
+            format!(
+                "The query failed and will be retried: {}",
+                error["errorMessage"].as_str().unwrap_or_default()
+            )
+        });
         json!({
             "@type": "currentStatus",
             "statementText": parsed.text,
             "commandId": id,
-            "commandStatus": status.json(),
+            "commandStatus": status,
             "commandSequenceNumber": offset,
-            "warnings": warnings(consequence),
+            "warnings": warnings(consequence.into_iter().chain(error)),
         })
     }
 }

@@ -58,3 +58,12 @@ fn a_query_fails_at_an_unreadable_record_if_it_is_configured_to() {
         assert!(server.rows(&format!("SELECT x FROM {name};")).is_empty());
     }
 }
+
+#[test]
+fn a_statement_warns_if_a_setting_keeps_its_query_from_starting() {
+    let cluster = Cluster::start();
+    let server = cluster.server_with("a", &[("replication.factor", "3")]);
+    server.execute(SOURCE);
+    let created = server.execute("CREATE TABLE counts AS SELECT x, COUNT(*) FROM a GROUP BY x;");
+    assert!(created[0]["warnings"].to_string().contains("INVALID_REPLICATION_FACTOR"), "{created}");
+}

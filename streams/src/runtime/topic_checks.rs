@@ -25,7 +25,13 @@ pub(super) fn check(
             check_cleanup_policy(topic, found.value(CLEANUP_POLICY))?;
             check_retention(topic, found.value(RETENTION_MS))?;
             for (key, wanted) in topic.user_configs(settings) {
-                if let Some(found) = found.value(&key).filter(|found| *found != wanted) {
+                if found.entries.iter().all(|entry| entry.name != key) {
+                    let known = found.entries.iter().map(|entry| &entry.name);
+                    tidemill_environment::warn(&format_args!(
+                        "topic {name}: {}",
+                        tidemill_config::Warning::unknown(&key, known)
+                    ));
+                } else if let Some(found) = found.value(&key).filter(|found| *found != wanted) {
                     tidemill_environment::warn(&format_args!(
                         "topic {name} exists with {key}={found}; {key}={wanted} applies only when a topic is created"
                     ));

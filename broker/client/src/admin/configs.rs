@@ -68,6 +68,7 @@ impl ConfigResource {
     fn subject(&self) -> String {
         match self.resource_type {
             ResourceType::Topic => format!("configuration of topic {}", self.name),
+            ResourceType::Broker if self.name.is_empty() => "configuration of the cluster".to_owned(),
             ResourceType::Broker => format!("configuration of broker {}", self.name),
             ResourceType::Group => format!("configuration of group {}", self.name),
             ResourceType::Other(code) => format!("configuration of {} (kind {code})", self.name),

@@ -129,8 +129,9 @@ impl ProducerConfig {
         let max_in_flight = settings.integer("max.in.flight.requests.per.connection");
         let retries = settings.integer("retries");
         // As in Java: a default gives way to an explicit key it contradicts, two explicit keys are an error.
-        let wanted =
-            settings.is_set("enable.idempotence") || (acks == Acks::All && max_in_flight <= 5 && retries > 0);
+        let wanted = settings.is_set("enable.idempotence")
+            || settings.optional("transactional.id").is_some()
+            || (acks == Acks::All && max_in_flight <= 5 && retries > 0);
         let (compression, compression_level) = read_compression(&settings);
         let delivery_timeout = read_delivery_timeout(&settings, &connection);
         let config = Self {
@@ -164,7 +165,7 @@ impl ProducerConfig {
         let conflict =
             |key, conflict: &str| Err(ConfigError::Conflict { key, conflict: conflict.to_owned() });
         if self.enable_idempotence && self.acks != Acks::All {
-            return conflict("acks", "must be all with enable.idempotence");
+            return conflict("acks", "must be all with enable.idempotence, which transactions need");
         }
         if self.enable_idempotence && !(1..=5).contains(&self.max_in_flight) {
             return conflict(
