@@ -2,7 +2,8 @@
 //! written for good.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, RandomState};
+use std::sync::{Arc, LazyLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -41,7 +42,7 @@ pub(super) fn run(job: &TaskJob, task: Box<dyn SinkTask>, calls: &Arc<Calls>) ->
     let consumer = subscribed(job, Arc::new(Rebalances(Arc::downgrade(&sink))))?;
     let copied = copy(job, calls, &consumer, &mut input, &sink);
     // Gives the partitions back, before which everything that was put is flushed and committed.
-    consumer.close(surroundings.config.shutdown_timeout);
+    consumer.close_and_leave(surroundings.config.shutdown_timeout);
     let mut sink = sink.lock();
     calls.call("stop", sink.task.stop());
     copied.and(sink.failure.take().map_or(Ok(()), Err))
@@ -89,10 +90,20 @@ fn lag(consumer: &BlockingConsumer) -> u64 {
     lags.max().unwrap_or_default().unsigned_abs()
 }
 
+/// Names the task as a static member. A task that is stopped during an outage cannot leave its group; its successor in this
+/// process then replaces it at once instead of waiting for its session to expire.
+fn instance_id(job: &TaskJob) -> String {
+    static PROCESS: LazyLock<u64> = LazyLock::new(|| RandomState::new().hash_one(()));
+    let task = BuildHasherDefault::<DefaultHasher>::default().hash_one(&job.id.connector);
+    format!("task-{}-{task:x}-{:x}", job.id.number, *PROCESS)
+}
+
 fn subscribed(job: &TaskJob, listener: Arc<Rebalances>) -> Result<BlockingConsumer, TaskError> {
     let group = offsets::group(&job.id.connector, &job.connector_config);
     let config = job.surroundings.config.consumer(Some(&group), &job.connector_config);
-    let consumer = config.and_then(Consumer::connect).map_err(TaskError::Client)?;
+    let mut config = config.map_err(TaskError::Client)?;
+    config.group_instance_id.get_or_insert_with(|| instance_id(job));
+    let consumer = Consumer::connect(config).map_err(TaskError::Client)?;
     let text = |key: &str| job.connector_config.get(key).map_or("", |value| value.trim());
     let subscribed = match text("topics.regex") {
         "" => {
