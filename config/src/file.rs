@@ -73,9 +73,10 @@ fn normalise(text: &str) -> String {
 /// Reads a text file in any encoding that [`decode`] knows.
 ///
 /// # Errors
-/// The operating system's error.
-pub fn read_text(path: &Path) -> io::Result<String> {
-    std::fs::read(path).map(|bytes| decode(&bytes))
+/// [`FileError::Read`] if the file cannot be read.
+pub fn read_text(path: &Path) -> Result<String, FileError> {
+    let bytes = std::fs::read(path).map_err(|source| FileError::Read { path: path.to_owned(), source })?;
+    Ok(decode(&bytes))
 }
 
 /// Reads a `.properties` file.
@@ -84,7 +85,7 @@ pub fn read_text(path: &Path) -> io::Result<String> {
 /// [`FileError`] if the file cannot be read or has a malformed escape.
 pub fn read_properties(path: impl AsRef<Path>) -> Result<Properties, FileError> {
     let path = path.as_ref();
-    let text = read_text(path).map_err(|source| FileError::Read { path: path.to_owned(), source })?;
+    let text = read_text(path)?;
     parse_properties(&text).map_err(|source| FileError::Syntax { path: path.to_owned(), source })
 }
 

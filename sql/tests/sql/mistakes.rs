@@ -136,16 +136,17 @@ fn a_query_says_which_row_its_topic_refuses_and_goes_on_without_it_if_it_may() {
 #[test]
 fn a_row_that_is_refused_takes_no_others_of_its_group_along() {
     let cluster = Cluster::start();
-    let properties =
-        [("ksql.fail.on.production.error", "false"), ("ksql.streams.producer.max.request.size", "20000")];
-    let server = cluster.server_with("a", &properties);
+    let server = cluster.server_with("a", &[("ksql.fail.on.production.error", "false")]);
     server.execute(
         "CREATE STREAM S (ID INT KEY, ITEM STRING, V STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);",
     );
     // They are there before the query is, which reads them together.
     let insert = |value: &str| format!("INSERT INTO S VALUES (1, 'pen', {value});");
     server.execute(&["'a'", "RPAD('z', 30000, 'z')", "'b'"].map(insert).concat());
-    server.execute("CREATE TABLE T AS SELECT ITEM, COUNT(*) AS N, MAX(V) AS MOST FROM S GROUP BY ITEM;");
+    server.execute(
+        "SET 'producer.max.request.size'='20000';
+         CREATE TABLE T AS SELECT ITEM, COUNT(*) AS N, MAX(V) AS MOST FROM S GROUP BY ITEM;",
+    );
     server.expect("SELECT * FROM T;", &json!([["pen", 2, "b"]]));
 }
 

@@ -27,7 +27,9 @@ fn is_recognised(component: &str, key: &str, kafka: &str) -> bool {
         "producer" => ProducerConfig::from_properties(&properties).map_or(true, |c| c.warnings.is_empty()),
         "consumer" => ConsumerConfig::from_properties(&properties).map_or(true, |c| c.warnings.is_empty()),
         "admin" => AdminConfig::from_properties(&properties).map_or(true, |c| c.warnings.is_empty()),
-        "worker" => WorkerConfig::from_properties(&properties).map_or(true, |c| c.warnings.is_empty()),
+        // A warning that quotes the value, such as an unknown converter class, shows that the key was read.
+        "worker" => WorkerConfig::from_properties(&properties)
+            .map_or(true, |c| c.warnings.iter().all(|warning| warning.contains(PROBE))),
         "streams" => {
             properties.entry("application.id".to_owned()).or_insert_with(|| "application".to_owned());
             StreamsConfig::from_properties(&properties)
