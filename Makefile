@@ -34,8 +34,9 @@ demo: build ## Real flights through broker, client and a topology, checked again
 	@$(TIDEMILL) demo
 
 .PHONY: demo-cdc
-demo-cdc: build setup-test ## Rows of a Postgres in a search index, each change a moment later, compared one by one
-	@examples/cdc-to-search/run $(TIDEMILL)
+demo-cdc: build ## Postgres to SQL to Postgres and Elasticsearch, verified against Postgres
+	@scripts/setup cdc
+	@examples/cdc/run $(TIDEMILL)
 
 .PHONY: setup-build
 setup-build:
@@ -82,6 +83,10 @@ check: setup-build ## Inner loop: formatting, unit tests and house rules (PACKAG
 .PHONY: test
 test: setup-test ## Lint, unit, property and integration tests, and clients in other languages
 	@scripts/test $(TIDEMILL)
+
+.PHONY: test-servers
+test-servers: build setup-test ## Connector tests and the CDC model test against Elasticsearch 7, 8 and 9, OpenSearch, and Postgres 15 and 18
+	@scripts/test-servers $(TIDEMILL)
 
 .PHONY: lint
 lint: setup-test ## Formatting, shellcheck, ruff, mypy, clippy and the house rules

@@ -1,10 +1,12 @@
 //! A Postgres server of a test's own, in a temporary folder and on a free port, with logical replication.
 //!
 //! It refuses to run as root: then it runs as the user `postgres`, whom Debian's package makes.
+//! `TIDEMILL_TEST_POSTGRES_VERSION` selects the version, as for `scripts/postgres`.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::LazyLock;
 
 use tempfile::TempDir;
 
@@ -163,12 +165,15 @@ fn program(name: &str) -> Command {
     command
 }
 
-/// Finds the newest version that Debian's packages have put on the machine.
-fn folder() -> PathBuf {
-    let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten();
-    let version = |path: &Path| path.file_name()?.to_str()?.parse::<u32>().ok();
-    let newest = versions.map(|entry| entry.unwrap().path()).max_by_key(|path| version(path));
-    newest.expect("`scripts/setup test` installs the package postgresql").join("bin")
+/// Returns the directory of the server's programs.
+fn folder() -> &'static Path {
+    static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/postgres");
+        let output = Command::new(script).arg("bindir").output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap().trim_end().into()
+    });
+    &FOLDER
 }
 
 /// Runs a command that must not fail.

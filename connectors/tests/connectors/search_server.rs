@@ -1,4 +1,7 @@
 //! A search server that the tests of a run share, each with indexes of its own. It ends when they do.
+//!
+//! `TIDEMILL_TEST_SEARCH_URL` names a running Elasticsearch or OpenSearch. Without it, `scripts/elasticsearch` starts the version
+//! in `TIDEMILL_TEST_ELASTICSEARCH_VERSION`.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -12,7 +15,7 @@ static SERVER: LazyLock<SearchServer> = LazyLock::new(SearchServer::start);
 
 /// See the module.
 pub(crate) struct SearchServer {
-    address: String,
+    url: String,
     agent: Agent,
     /// The server ends with its standard input, which nobody else holds.
     _process: Option<Child>,
@@ -27,22 +30,21 @@ impl SearchServer {
     fn start() -> Self {
         let agent = Agent::config_builder().http_status_as_error(false).build().into();
         // nextest runs each test in its own process, so `scripts/test` starts one server for all of them.
-        if let Ok(address) = std::env::var("TIDEMILL_TEST_OPENSEARCH") {
-            return Self { address, agent, _process: None };
+        if let Ok(url) = std::env::var("TIDEMILL_TEST_SEARCH_URL") {
+            return Self { url, agent, _process: None };
         }
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/opensearch");
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/elasticsearch");
         let mut command = Command::new(script);
         let mut process = command.arg("serve").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        let address =
-            line.trim().strip_prefix("READY search=").expect("scripts/opensearch says what is wrong");
-        Self { address: address.to_owned(), agent, _process: Some(process) }
+        let address = line.trim().strip_prefix("READY search=").expect("the script reports its error");
+        Self { url: format!("http://{address}"), agent, _process: Some(process) }
     }
 
     /// Returns its address.
     pub(crate) fn url(&self) -> String {
-        format!("http://{}", self.address)
+        self.url.clone()
     }
 
     /// Sends a request and returns the answer.
