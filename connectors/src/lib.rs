@@ -1,5 +1,6 @@
 //! The connectors of Tidemill: a folder each. `file` is the one to copy for a new one; `all` is their only registration.
 
+mod change_event;
 mod datagen;
 mod file;
 mod postgres;

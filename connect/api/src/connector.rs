@@ -98,6 +98,12 @@ pub trait Connector: Send + Sync {
         Box::pin(std::future::ready(Vec::new()))
     }
 
+    /// Returns warnings about a configuration that passed [`validate`](Self::validate): set-ups that work but may lose data, each
+    /// with its remedy.
+    fn advise<'a>(&'a self, _config: &'a Config) -> BoxFuture<'a, Vec<String>> {
+        Box::pin(std::future::ready(Vec::new()))
+    }
+
     /// Divides the work into `max_tasks` tasks at most, and returns the configuration of each. Unless a connector says
     /// otherwise, one task reads a source, and as many as there may be write a sink: the worker divides the topics among them.
     fn task_configs(&self, config: &Config, max_tasks: usize) -> Vec<Config> {

@@ -13,6 +13,12 @@ pub fn decimal_scale(schema: &Schema) -> i32 {
     schema.parameters.get("scale").and_then(|scale| scale.trim().parse().ok()).unwrap_or(0)
 }
 
+/// Returns the bytes of a decimal whose digits, without the point, are `unscaled`.
+#[must_use]
+pub fn decimal_bytes(unscaled: i128) -> Vec<u8> {
+    BigInt::from(unscaled).to_signed_bytes_be()
+}
+
 /// Writes a decimal with all its digits, `scale` of which follow the point; one with very many zeros as `digitsEexponent`.
 pub fn decimal_text(bytes: &[u8], scale: i32) -> String {
     let number = BigInt::from_signed_bytes_be(bytes);

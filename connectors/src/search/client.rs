@@ -1,9 +1,11 @@
 //! Requests to a search server: JSON over HTTP, to a node that answers.
 
 use std::error::Error;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use regex::bytes::{Captures, Regex};
 use reqwest::{Client, Method, header};
 use serde_json::Value as Json;
 use tidemill_connect_api::{ConfigProblem, ConnectorError};
@@ -71,7 +73,13 @@ pub(super) fn root_cause(error: &dyn Error) -> String {
 /// Returns what an `error` of the server says: its type and its reason.
 pub(super) fn reason_of(error: &Json) -> String {
     match (error["type"].as_str(), error["reason"].as_str()) {
-        (Some(kind), Some(reason)) => format!("{kind}: {reason}"),
+        (Some(kind), Some(reason)) => match &error["root_cause"][0] {
+            // The error itself only says "all shards failed".
+            cause if cause["reason"].as_str().is_some_and(|cause| cause != reason) => {
+                format!("{kind}: {reason}: {}", reason_of(cause))
+            }
+            _ => format!("{kind}: {reason}"),
+        },
         _ => error.as_str().map_or_else(|| error.to_string(), str::to_owned),
     }
 }
@@ -157,7 +165,8 @@ impl SearchClient {
         let answer = request.send().await.map_err(unreachable)?;
         let status = answer.status();
         let text = answer.bytes().await.map_err(unreachable)?;
-        let json = serde_json::from_slice::<Json>(&text);
+        let json = serde_json::from_slice::<Json>(&text)
+            .or_else(|_| serde_json::from_slice(&without_lone_surrogates(&text)));
         let excerpt = || String::from_utf8_lossy(&text).chars().take(SHOWN_CHARS).collect::<String>();
         if !status.is_success() {
             let reason = match &json {
@@ -168,6 +177,16 @@ impl SearchClient {
         }
         json.map_err(|_| RequestError::Unreadable { node: shown(node), text: excerpt() })
     }
+}
+
+/// Replaces the escape of half a surrogate pair, which the servers accept and `serde_json` does not, by U+FFFD.
+fn without_lone_surrogates(json: &[u8]) -> Vec<u8> {
+    static ESCAPE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"(?i)\\ud[89ab]..\\ud[c-f]..|(\\ud[89a-f]..)|\\.").expect("the pattern is valid")
+    });
+    let replace =
+        |found: &Captures<'_>| if found.get(1).is_some() { br"\ufffd".to_vec() } else { found[0].to_vec() };
+    ESCAPE.replace_all(json, replace).into_owned()
 }
 
 /// Returns a node's address without the password that it may have.

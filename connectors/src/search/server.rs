@@ -41,6 +41,10 @@ impl Server {
         let version = &answer["version"];
         let dialect = match version["distribution"].as_str() {
             Some("opensearch") => Dialect::OpenSearch,
+            // With compatibility.override_main_response_version it poses as Elasticsearch 7.10.2.
+            _ if answer["tagline"].as_str().is_some_and(|tagline| tagline.contains("OpenSearch")) => {
+                return Self { dialect: Dialect::OpenSearch, version: "unknown".to_owned() };
+            }
             _ => Dialect::Elasticsearch,
         };
         Self { dialect, version: version["number"].as_str().unwrap_or("unknown").to_owned() }
@@ -96,7 +100,9 @@ impl Dialect {
             Self::Elasticsearch => ("_pit", "id"),
             Self::OpenSearch => ("_search/point_in_time", "pit_id"),
         };
-        let path = format!("/{index}/{path}?keep_alive={KEEP_ALIVE}");
+        // By default OpenSearch leaves out a shard that is unavailable, and its documents would be skipped for good.
+        let whole = if self == Self::OpenSearch { "&allow_partial_pit_creation=false" } else { "" };
+        let path = format!("/{index}/{path}?keep_alive={KEEP_ALIVE}{whole}");
         let answer = client.call(Method::POST, &path, None).await?;
         Ok(answer[name].as_str().unwrap_or_default().to_owned())
     }

@@ -54,8 +54,8 @@ fn a_record_that_ends_the_task_is_named_with_the_cause_and_the_fix() {
     };
     connect.send("a", &[("", r#"{"n":1}"#), ("", r#"{"n":1}"#)]);
     connect.create("a", &config("a"));
-    let expected = "duplicate key value violates unique constraint \"a_pkey\": Key (n)=(1) already exists.; therefore: cannot write \
-                    the record of a-0 at offset 1";
+    let expected = "table \"a\": duplicate key value violates unique constraint \"a_pkey\": Key (n)=(1) already exists.; therefore: \
+                    cannot write the record of a-0 at offset 1";
     assert_eq!(trace("a"), expected);
     // What came before it is written.
     assert_eq!(server.query("SELECT n FROM a"), "1\n");

@@ -196,7 +196,7 @@ fn tables_columns_and_keys_are_chosen_and_texts_masked() {
 
 #[test]
 fn heartbeats_come_without_changes_and_may_run_sql() {
-    let source = Source::start("CREATE TABLE beats (at timestamptz)");
+    let source = Source::start("CREATE TABLE beats (at timestamptz PRIMARY KEY)");
     source.create(&no_rows(json!({
         "heartbeat.interval.ms": "50", "heartbeat.action.query": "INSERT INTO beats VALUES (now())",
         "table.exclude.list": "public.beats",

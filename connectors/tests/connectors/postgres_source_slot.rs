@@ -32,7 +32,8 @@ fn wait_for_confirmation(source: &Source) {
 
 #[test]
 fn a_quiet_connector_lets_the_server_forget_what_others_write() {
-    let source = streaming("CREATE TABLE busy (id int)", &json!({ "table.exclude.list": "public.busy" }));
+    let source =
+        streaming("CREATE TABLE busy (id int PRIMARY KEY)", &json!({ "table.exclude.list": "public.busy" }));
     source.server.query("INSERT INTO busy SELECT generate_series(1, 10000)");
     wait_for_confirmation(&source);
     // The whole database may be idle while another one is not.

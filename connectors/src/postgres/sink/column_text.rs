@@ -1,14 +1,17 @@
 //! Values as the texts that Postgres reads for a column: one form for `COPY`, for arrays as parameters, and for every type.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io::Write as _;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use tidemill_connect_api::{DECIMAL, Schema, SchemaKind, Value, decimal_scale, decimal_text};
+use tidemill_connect_api::{
+    LogicalType, Moment, Schema, SchemaKind, TimeUnit, Value, decimal_scale, decimal_text,
+};
 
 use super::json_text::write_json;
-use super::moment::Moment;
+use super::moment::{write_moment, write_number};
 use super::row_text::escape;
 
 /// What a column takes, as far as it matters to how a value is written.
@@ -16,6 +19,12 @@ use super::row_text::escape;
 pub(super) enum ColumnKind {
     Number,
     Bits,
+    /// `varbit(n)`, whose values are not padded to their greatest length.
+    BoundedBits,
+    Date,
+    Time,
+    Timestamp,
+    Hstore,
     Bytes,
     Json,
     Array(Box<ColumnKind>),
@@ -29,6 +38,11 @@ impl ColumnKind {
         match name {
             "int2" | "int4" | "int8" | "float4" | "float8" | "numeric" | "oid" | "money" => Self::Number,
             "bit" | "varbit" => Self::Bits,
+            "bounded varbit" => Self::BoundedBits,
+            "date" => Self::Date,
+            "time" | "timetz" => Self::Time,
+            "timestamp" | "timestamptz" => Self::Timestamp,
+            "hstore" => Self::Hstore,
             "bytea" => Self::Bytes,
             "json" | "jsonb" => Self::Json,
             _ => Self::Other,
@@ -39,8 +53,8 @@ impl ColumnKind {
 /// A value that no column of its kind takes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Unfit {
-    #[error("{value} lies outside of the calendar, which ends with the year 9999")]
-    Moment { value: i64 },
+    #[error("the value of an hstore column must be a map, or a JSON object of strings")]
+    NoPairs,
     #[error("the text is not base64, the form that bytes have in JSON")]
     NoBase64,
     #[error(
@@ -57,48 +71,92 @@ pub(super) fn write_value(
     schema: Option<&Schema>,
     kind: &ColumnKind,
 ) -> Result<bool, Unfit> {
+    let logical = schema.and_then(LogicalType::of);
     match (value, kind) {
         (Value::Null, _) => return Ok(false),
-        (Value::Boolean(value), ColumnKind::Number | ColumnKind::Bits) => text.push(b'0' + u8::from(*value)),
+        (Value::Boolean(value), ColumnKind::Number | ColumnKind::Bits | ColumnKind::BoundedBits) => {
+            text.push(b'0' + u8::from(*value));
+        }
         (Value::Boolean(value), _) => write_plain(text, value),
         (Value::Float32(value), _) => write_plain(text, value),
         (Value::Float64(value), _) => write_plain(text, value),
         (Value::String(base64), ColumnKind::Bytes) if schema.is_none() => {
             write_bytes(text, &STANDARD.decode(base64.as_bytes()).map_err(|_| Unfit::NoBase64)?);
         }
-        (Value::String(letters), _) if letters.as_bytes().contains(&0) => return Err(Unfit::Nul),
-        (Value::String(letters), _) => text.extend_from_slice(letters.as_bytes()),
-        (Value::Bytes(bytes), _) => match schema {
-            Some(schema) if schema.is_named(DECIMAL) => {
+        (Value::String(letters), _) => write_string(text, letters, kind)?,
+        (Value::Bytes(bytes), _) => match (logical, schema) {
+            (Some(LogicalType::Decimal), Some(schema)) => {
                 text.extend_from_slice(decimal_text(bytes, decimal_scale(schema)).as_bytes());
             }
-            Some(schema) if schema.is_named("io.debezium.data.Bits") => write_bits(text, bytes, schema),
+            (Some(LogicalType::Bits), Some(schema)) => write_bits(text, bytes, schema, kind),
             _ if *kind == ColumnKind::Json => write_json(text, value, schema),
             _ => write_bytes(text, bytes),
         },
         (Value::Array(elements), ColumnKind::Array(kind)) => write_array(text, elements, schema, kind)?,
+        (Value::Map(_), ColumnKind::Hstore) => {
+            let mut json = Vec::new();
+            write_json(&mut json, value, schema);
+            write_pairs(text, &json)?;
+        }
         (Value::Struct(_) | Value::Map(_), kind) if *kind != ColumnKind::Json => {
-            let known = schema.and_then(|schema| struct_text(schema.name.as_deref()?, value, schema));
-            match known {
+            match schema.zip(logical).and_then(|(schema, logical)| struct_text(logical, value, schema)) {
                 Some(known) => text.extend_from_slice(known.as_bytes()),
                 None => write_json(text, value, schema),
             }
         }
-        (Value::Struct(_) | Value::Map(_) | Value::Array(_), _) => write_json(text, value, schema),
+        (Value::Struct(_) | Value::Map(_) | Value::Array(_), _) | (_, ColumnKind::Json) => {
+            write_json(text, value, schema)
+        }
         (Value::Int8(_) | Value::Int16(_) | Value::Int32(_) | Value::Int64(_), kind) => {
             let number = value.as_integer().unwrap_or_default();
-            let name = schema.and_then(|schema| schema.name.as_deref());
-            match name.and_then(Moment::of) {
-                Some(_) if *kind == ColumnKind::Json => write_json(text, value, schema),
-                Some(moment) if *kind != ColumnKind::Number => {
-                    moment.write(text, number).ok_or(Unfit::Moment { value: number })?;
-                }
-                // Whoever wants times as numbers has a column for numbers.
-                _ => write_plain(text, number),
+            // Without a logical type, a number has the unit that Kafka Connect and ksqlDB use for the column's type.
+            let logical = match kind {
+                ColumnKind::Number => None,
+                ColumnKind::Date => logical.or(schema.is_none().then_some(LogicalType::Date)),
+                ColumnKind::Time => logical.or(Some(LogicalType::Time(TimeUnit::Millis))),
+                ColumnKind::Timestamp => logical
+                    .or(is_plausible_millis(number).then_some(LogicalType::Timestamp(TimeUnit::Millis))),
+                _ => logical,
+            };
+            if !logical.is_some_and(|logical| write_number(text, logical, number)) {
+                write_plain(text, number);
             }
         }
     }
     Ok(true)
+}
+
+/// Says whether a number is a time between 1973 and 2286 in milliseconds. Any other could be in seconds or microseconds, and is
+/// left for Postgres to reject.
+fn is_plausible_millis(number: i64) -> bool {
+    (100_000_000_000..10_000_000_000_000).contains(&number)
+}
+
+fn write_string(text: &mut Vec<u8>, string: &str, kind: &ColumnKind) -> Result<(), Unfit> {
+    if string.as_bytes().contains(&0) {
+        return Err(Unfit::Nul);
+    }
+    // Postgres reads ISO 8601, except for years with a sign and the year 0.
+    let is_distant = matches!(kind, ColumnKind::Date | ColumnKind::Timestamp)
+        && (string.starts_with(['+', '-']) || string.starts_with("0000"));
+    match (kind, is_distant.then(|| Moment::parse(string)).flatten(), string) {
+        (_, Some(moment), _) => write_moment(text, moment, *kind == ColumnKind::Timestamp),
+        (ColumnKind::Hstore, ..) if string.starts_with('{') => write_pairs(text, string.as_bytes())?,
+        (ColumnKind::Number, _, "POSITIVE_INFINITY") => text.extend_from_slice(b"Infinity"),
+        (ColumnKind::Number, _, "NEGATIVE_INFINITY") => text.extend_from_slice(b"-Infinity"),
+        _ => text.extend_from_slice(string.as_bytes()),
+    }
+    Ok(())
+}
+
+/// Writes a JSON object as an `hstore`.
+fn write_pairs(text: &mut Vec<u8>, json: &[u8]) -> Result<(), Unfit> {
+    let pairs: BTreeMap<String, Option<String>> = serde_json::from_slice(json).map_err(|_| Unfit::NoPairs)?;
+    let quoted = |string: &String| format!("\"{}\"", string.replace('\\', "\\\\").replace('"', "\\\""));
+    let pair = |(key, value): (_, &Option<String>)| {
+        format!("{}=>{}", quoted(key), value.as_ref().map_or_else(|| "NULL".to_owned(), quoted))
+    };
+    write_string(text, &pairs.iter().map(pair).collect::<Vec<_>>().join(","), &ColumnKind::Other)
 }
 
 /// Writes what prints as Postgres reads it.
@@ -113,12 +171,17 @@ fn write_bytes(text: &mut Vec<u8>, bytes: &[u8]) {
     text.extend(bytes.iter().flat_map(|byte| [byte >> 4, byte & 15].map(|digit| DIGITS[usize::from(digit)])));
 }
 
-/// Debezium has the lowest byte first, and says how many bits count.
-fn write_bits(text: &mut Vec<u8>, bytes: &[u8], schema: &Schema) {
+/// Debezium has the lowest byte first and omits leading zeros. They are restored if the type has a fixed length.
+fn write_bits(text: &mut Vec<u8>, bytes: &[u8], schema: &Schema, kind: &ColumnKind) {
+    /// The greatest length of a bit string in Postgres.
+    const MAX_BITS: usize = 83_886_080;
     let bits = bytes.iter().rev().flat_map(|byte| (0..8).rev().map(move |bit| b'0' + ((byte >> bit) & 1)));
+    let bits: Vec<u8> = bits.skip_while(|bit| *bit == b'0').collect();
     let length = schema.parameters.get("length").and_then(|length| length.parse().ok());
-    let unused = length.map_or(0, |length| (bytes.len() * 8).saturating_sub(length));
-    text.extend(bits.skip(unused));
+    let length: Option<usize> =
+        length.filter(|length| *length <= MAX_BITS && *kind != ColumnKind::BoundedBits);
+    text.extend(std::iter::repeat_n(b'0', length.unwrap_or(1).saturating_sub(bits.len())));
+    text.extend(bits);
 }
 
 fn write_array(
@@ -155,15 +218,24 @@ fn write_array(
 }
 
 /// Writes the structs that stand for one value.
-fn struct_text(name: &str, value: &Value, schema: &Schema) -> Option<String> {
+fn struct_text(logical: LogicalType, value: &Value, schema: &Schema) -> Option<String> {
     let Value::Struct(values) = value else { return None };
     let field = |name| values.get(schema.position(name)?);
-    match name {
-        "io.debezium.data.VariableScaleDecimal" => match (field("value")?, field("scale")?) {
+    match logical {
+        LogicalType::SparseVector => {
+            let Value::Map(entries) = field("vector")? else { return None };
+            let entry = |(index, value): &(Value, Value)| match value {
+                Value::Float64(value) => Some(format!("{}:{value}", index.as_integer()?)),
+                _ => None,
+            };
+            let entries: Vec<String> = entries.iter().map(entry).collect::<Option<_>>()?;
+            Some(format!("{{{}}}/{}", entries.join(","), field("dimensions")?.as_integer()?))
+        }
+        LogicalType::VariableDecimal => match (field("value")?, field("scale")?) {
             (Value::Bytes(digits), scale) => Some(decimal_text(digits, scale.as_integer()?.try_into().ok()?)),
             _ => None,
         },
-        "io.debezium.data.geometry.Point" => match (field("x")?, field("y")?) {
+        LogicalType::Point => match (field("x")?, field("y")?) {
             (Value::Float64(x), Value::Float64(y)) => Some(format!("({x},{y})")),
             _ => None,
         },
@@ -189,7 +261,7 @@ mod tests {
         let text =
             |value: Value, schema: Option<Schema>, kind| written(&value, schema.as_ref(), &kind).unwrap();
         let time = || Some(Schema::new(SchemaKind::Int64).named(TIMESTAMP));
-        assert_eq!(text(Value::Int64(1), time(), ColumnKind::Other), "1970-01-01 00:00:00.001000000Z");
+        assert_eq!(text(Value::Int64(1), time(), ColumnKind::Other), "1970-01-01 00:00:00.001Z");
         assert_eq!(text(Value::Int64(1), time(), ColumnKind::Number), "1");
         assert_eq!(text(Value::Boolean(true), None, ColumnKind::Bits), "1");
         assert_eq!(text(Value::from("YWI="), None, ColumnKind::Bytes), "\\x6162");

@@ -1,10 +1,10 @@
 //! The types of columns that are created, by the schemas of their fields.
 
-use tidemill_connect_api::{DATE, DECIMAL, Schema, SchemaKind, TIME, TIMESTAMP};
+use tidemill_connect_api::{LogicalType, Schema, SchemaKind};
 
 /// Returns the type of a new column.
 pub(super) fn column_type(schema: &Schema) -> String {
-    let named = schema.name.as_deref().and_then(type_of_name);
+    let named = LogicalType::of(schema).and_then(type_of_logical);
     let plain = || match &schema.kind {
         SchemaKind::Boolean => "boolean",
         SchemaKind::Int8 | SchemaKind::Int16 => "smallint",
@@ -26,26 +26,21 @@ pub(super) fn column_type(schema: &Schema) -> String {
     }
 }
 
-fn type_of_name(name: &str) -> Option<&'static str> {
-    Some(match name {
-        DECIMAL | "io.debezium.data.VariableScaleDecimal" => "numeric",
-        DATE | "io.debezium.time.Date" | "io.debezium.time.IsoDate" => "date",
-        TIME | "io.debezium.time.Time" | "io.debezium.time.MicroTime" | "io.debezium.time.NanoTime" => "time",
-        "io.debezium.time.ZonedTime" | "io.debezium.time.IsoTime" => "timetz",
-        TIMESTAMP
-        | "io.debezium.time.Timestamp"
-        | "io.debezium.time.MicroTimestamp"
-        | "io.debezium.time.NanoTimestamp" => "timestamp",
-        "io.debezium.time.ZonedTimestamp" | "io.debezium.time.IsoTimestamp" => "timestamptz",
-        "io.debezium.time.Interval" | "io.debezium.time.MicroDuration" | "io.debezium.time.NanoDuration" => {
-            "interval"
-        }
-        "io.debezium.data.Json" => "jsonb",
-        "io.debezium.data.Uuid" => "uuid",
-        "io.debezium.data.Xml" => "xml",
-        "io.debezium.data.Bits" => "bit varying",
-        "io.debezium.data.Tsvector" => "tsvector",
-        "io.debezium.data.geometry.Point" => "point",
+fn type_of_logical(logical: LogicalType) -> Option<&'static str> {
+    Some(match logical {
+        LogicalType::Decimal | LogicalType::VariableDecimal => "numeric",
+        LogicalType::Date | LogicalType::IsoDate => "date",
+        LogicalType::Time(_) => "time",
+        LogicalType::ZonedTime | LogicalType::IsoTime => "timetz",
+        LogicalType::Timestamp(_) => "timestamp",
+        LogicalType::ZonedTimestamp | LogicalType::IsoTimestamp => "timestamptz",
+        LogicalType::Interval | LogicalType::Duration(_) => "interval",
+        LogicalType::Json => "jsonb",
+        LogicalType::Uuid => "uuid",
+        LogicalType::Xml => "xml",
+        LogicalType::Bits => "bit varying",
+        LogicalType::Tsvector => "tsvector",
+        LogicalType::Point => "point",
         _ => return None,
     })
 }

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Settings};
+use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings, TimeUnit};
 
 use super::options::{Deletes, EXACTLY_ONCE, FieldFilter, KeyNames, Options, key_mode, write_mode};
 use super::table_name::{TableNames, TopicText};
-use super::{moment, url};
+use super::url;
+use crate::change_event::PLACEHOLDER;
 
 const fn text(name: &'static str, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, ConfigType::String, documentation)
@@ -41,6 +42,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .group("Writes"),
     flag("delete.enabled", "Whether a null value deletes the row of its key.").or("false").group("Writes"),
     EXACTLY_ONCE,
+    PLACEHOLDER,
     text("table.name.format", "The table; ${topic} stands for the topic.")
         .or("${topic}")
         .group("Data Mapping"),
@@ -104,8 +106,8 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
     };
     let list = |key: &str| settings.list(key).to_vec();
     let timestamps = match settings.text("timestamp.precision.mode").trim().to_ascii_lowercase().as_str() {
-        "nanoseconds" => moment::NANO_TIMESTAMP,
-        _ => moment::MICRO_TIMESTAMP,
+        "nanoseconds" => TimeUnit::Nanos,
+        _ => TimeUnit::Micros,
     };
     let fields = list("fields.whitelist");
     let options = Options {
@@ -121,6 +123,7 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
         fields: if fields.is_empty() { FieldFilter::All } else { FieldFilter::Only(fields) },
         text_column: settings.text("string.output.value.column.name").trim().to_owned(),
         timestamp_fields: (list("timestamp.fields.list"), timestamps),
+        placeholder: Placeholder::new(settings.text(PLACEHOLDER.name)),
         replaces_nulls: settings.is_set("replace.null.with.default"),
         batch_rows: settings.count("batch.size"),
         is_exactly_once: settings.is_set(EXACTLY_ONCE.name),

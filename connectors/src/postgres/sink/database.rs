@@ -1,33 +1,41 @@
 //! The session of a task. It writes batches, each in one transaction; if the database refuses one, it is divided until the record
 //! is found that is wrong.
 
+use std::collections::{BTreeSet, HashMap};
 use std::iter;
 use std::ops::Range;
 
 use sqlx::Connection;
-use sqlx::postgres::PgConnection;
+use sqlx::postgres::{PgConnection, PgDatabaseError};
 use tidemill_connect_api::{ConnectorError, ErrantRecords, Origin, TaskContext};
 
 use super::batch::Batch;
 use super::execute;
 use super::offsets::{Offsets, Owner};
 use super::options::Options;
-use super::plan::steps;
+use super::plan::{Step, steps};
+use super::table::Table;
 use crate::postgres::connection::{Refusal, Verdict, connect, failure, place};
 
 /// A session whose task is gone, and did not say so, must not hold locks for ever.
 const SESSION: &str = "SET idle_in_transaction_session_timeout = '5min'";
-
-/// Another task has the partitions of this one.
-#[derive(Debug, thiserror::Error)]
-#[error("another task has taken over the partitions of this one: nothing was written twice")]
-struct Fenced;
 
 /// See the module.
 pub(super) struct Database {
     pub(super) connection: PgConnection,
     /// There if everything is to be written exactly once.
     pub(super) offsets: Option<Offsets>,
+    /// The description of each table that was written, and its version.
+    tables: HashMap<String, (String, Table)>,
+}
+
+/// Why a transaction was not committed.
+#[derive(Debug, thiserror::Error)]
+enum Abandoned {
+    #[error("another task has taken over the partitions of this one: nothing was written twice")]
+    Fenced,
+    #[error("table {0} was altered; the task starts again to read its new definition")]
+    Altered(String),
 }
 
 impl Database {
@@ -48,7 +56,7 @@ impl Database {
         } else {
             None
         };
-        Ok(Self { connection, offsets })
+        Ok(Self { connection, offsets, tables: HashMap::new() })
     }
 
     /// Writes records in their order: what comes before a record that is refused is written when that is reported.
@@ -61,12 +69,17 @@ impl Database {
         let mut parts: Vec<Range<usize>> = iter::once(0..batch.len()).collect();
         while let Some(part) = parts.pop() {
             let error = match self.transaction(&batch, part.clone()).await {
-                Ok(true) => continue,
-                Ok(false) => return Err(ConnectorError::retriable("write rows", Fenced)),
+                Ok(None) => continue,
+                Ok(Some(reason)) => return Err(ConnectorError::retriable("write rows", reason)),
                 Err(error) => error,
             };
-            let is_about_a_row =
-                Verdict::of(&error) == Verdict::Refused && batch.changes(part.clone()).next().is_some();
+            if part.len() > 1 && is_timeout(&error) {
+                let middle = part.start + part.len() / 2;
+                parts.extend([middle..part.end, part.start..middle]);
+                continue;
+            }
+            let is_about_a_row = (Verdict::of(&error) == Verdict::Refused || violates_policy(&error))
+                && batch.changes(part.clone()).next().is_some();
             if !is_about_a_row {
                 return Err(if is_outdated(&error) {
                     ConnectorError::retriable("write rows", Refusal(error))
@@ -79,7 +92,13 @@ impl Database {
                 parts.extend([middle..part.end, part.start..middle]);
                 continue;
             }
-            report(errant, batch.origin(part.start), Refusal(error)).await?;
+            let steps = steps(batch.changes(part.clone()));
+            let altered = altered(&mut self.connection, &mut self.tables, &steps).await;
+            if let Some(reason) = altered.map_err(|error| failure("read the definition of a table", error))? {
+                return Err(ConnectorError::retriable("write rows", reason));
+            }
+            let table = steps.first().map_or("", |step| &step.statement.table);
+            report(errant, batch.origin(part.start), format!("table {table}: {}", Refusal(error))).await?;
             // Its offset is still to be stored.
             batch.drop_row(part.start);
             parts.push(part);
@@ -87,24 +106,68 @@ impl Database {
         Ok(())
     }
 
-    /// Writes rows and offsets, both or neither. Says whether the partitions are still the task's; if not, nothing is written.
-    async fn transaction(&mut self, batch: &Batch, part: Range<usize>) -> Result<bool, sqlx::Error> {
+    /// Writes rows and offsets, both or neither. Returns the reason if it wrote neither.
+    async fn transaction(
+        &mut self,
+        batch: &Batch,
+        part: Range<usize>,
+    ) -> Result<Option<Abandoned>, sqlx::Error> {
         let steps = steps(batch.changes(part.clone()));
         if part.is_empty() || (steps.is_empty() && self.offsets.is_none()) {
-            return Ok(true);
+            return Ok(None);
         }
         let mut transaction = self.connection.begin().await?;
         for step in &steps {
             execute::run(&mut transaction, step, batch.text()).await?;
         }
+        // After the statements, whose locks keep the tables as they are until the commit.
+        if let Some(reason) = altered(&mut transaction, &mut self.tables, &steps).await? {
+            return Ok(Some(reason));
+        }
         if let Some(offsets) = &self.offsets
             && !offsets.store(&mut transaction, &batch.next_offsets(part)).await?
         {
-            return Ok(false);
+            return Ok(Some(Abandoned::Fenced));
         }
         transaction.commit().await?;
-        Ok(true)
+        Ok(None)
     }
+}
+
+/// Finds a table that no longer fits a statement: its casts would convert values through a column's old type.
+async fn altered(
+    connection: &mut PgConnection,
+    tables: &mut HashMap<String, (String, Table)>,
+    steps: &[Step<'_>],
+) -> Result<Option<Abandoned>, sqlx::Error> {
+    let mut checked = BTreeSet::new();
+    for Step { statement, .. } in steps {
+        let (name, Some(basis)) = (&statement.table, &statement.basis) else { continue };
+        if checked.insert(name) {
+            let version = Table::version(connection, name).await?;
+            if tables.get(name).is_none_or(|(known, _)| *known != version) {
+                tables.remove(name);
+                tables.extend(
+                    Table::read(connection, &basis.name).await?.map(|table| (name.clone(), (version, table))),
+                );
+            }
+        }
+        if !tables.get(name).is_some_and(|(_, table)| basis.holds_for(table)) {
+            return Ok(Some(Abandoned::Altered(name.clone())));
+        }
+    }
+    Ok(None)
+}
+
+/// Says whether `statement_timeout` has cancelled a statement, which fewer rows may avoid.
+fn is_timeout(error: &sqlx::Error) -> bool {
+    error.as_database_error().and_then(|error| error.code()).is_some_and(|code| code == "57014")
+}
+
+/// Row-level security rejects a row with the SQLSTATE of a missing privilege, but from another routine.
+fn violates_policy(error: &sqlx::Error) -> bool {
+    let error = error.as_database_error().and_then(|error| error.try_downcast_ref::<PgDatabaseError>());
+    error.is_some_and(|error| error.routine() == Some("ExecWithCheckOptions"))
 }
 
 /// Says whether a table or column went away or has another type: the next start looks anew.

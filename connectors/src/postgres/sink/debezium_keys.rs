@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Settings};
+use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings, TimeUnit};
 
 use super::confluent_keys::UTC;
 use super::options::{Deletes, EXACTLY_ONCE, FieldFilter, KeyNames, Options, key_mode, write_mode};
 use super::table_name::{TableNames, TopicText};
-use super::{moment, url};
+use super::url;
+use crate::change_event::PLACEHOLDER;
 
 const fn text(name: &'static str, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, ConfigType::String, documentation)
@@ -35,6 +36,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
     flag("delete.enabled", "Whether deletes delete; else they are skipped.").group("Writes"),
     flag("truncate.enabled", "Whether truncations empty the table; else they are skipped.").group("Writes"),
     EXACTLY_ONCE,
+    PLACEHOLDER,
     text(
         "collection.name.format",
         "The table; ${topic} stands for the topic, ${source.FIELD} for a field of the source.",
@@ -125,8 +127,9 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
         adds_columns: evolves,
         fields,
         text_column: "record_value".to_owned(),
-        timestamp_fields: (Vec::new(), moment::MICRO_TIMESTAMP),
-        replaces_nulls: true,
+        timestamp_fields: (Vec::new(), TimeUnit::Micros),
+        placeholder: Placeholder::new(settings.text(PLACEHOLDER.name)),
+        replaces_nulls: false,
         batch_rows: settings.count("batch.size"),
         is_exactly_once: settings.is_set(EXACTLY_ONCE.name),
     };

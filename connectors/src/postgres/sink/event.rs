@@ -3,21 +3,18 @@
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
-use tidemill_connect_api::{Datum, Record, Schema, SchemaKind, Value};
+use tidemill_connect_api::{LogicalType, Record, Schema, SchemaKind, TimeUnit, Value};
 
-use super::moment;
-use super::options::{Deletes, KeyMode, Options, WriteMode};
-
-/// What Debezium puts where a large value did not change, and is therefore not known.
-const UNCHANGED: &str = "__debezium_unavailable_value";
+use super::options::{Deletes, KeyMode, Options};
+use crate::change_event::{Envelope, View};
 
 /// The schemas of topic, partition and offset.
 static COORDINATES: LazyLock<[Schema; 3]> =
     LazyLock::new(|| [SchemaKind::String, SchemaKind::Int32, SchemaKind::Int64].map(Schema::new));
 /// Those of numbers that are times by configuration.
 static TIMESTAMPS: LazyLock<[Schema; 2]> = LazyLock::new(|| {
-    [moment::MICRO_TIMESTAMP, moment::NANO_TIMESTAMP]
-        .map(|name| Schema::new(SchemaKind::Int64).optional().named(name))
+    [TimeUnit::Micros, TimeUnit::Nanos]
+        .map(|unit| Schema::new(SchemaKind::Int64).optional().named(LogicalType::Timestamp(unit).name()))
 });
 
 /// Why a record cannot be a row.
@@ -43,39 +40,6 @@ pub(super) enum EventProblem {
     SchemaChange,
 }
 
-/// A value with its schema, if it has one.
-#[derive(Debug, Clone, Copy)]
-struct View<'a> {
-    schema: Option<&'a Schema>,
-    value: &'a Value,
-}
-
-impl<'a> View<'a> {
-    fn of(datum: &'a Datum) -> Self {
-        Self { schema: datum.schema.as_deref(), value: &datum.value }
-    }
-
-    /// Returns the parts of a struct, or of a map with texts as keys.
-    fn fields(self) -> Option<Vec<(&'a str, View<'a>)>> {
-        match (self.value, self.schema.map(|schema| &schema.kind)) {
-            (Value::Struct(values), Some(SchemaKind::Struct(fields))) => {
-                let part = |(field, value): (&'a tidemill_connect_api::Field, _)| {
-                    (&*field.name, View { schema: Some(&*field.schema), value })
-                };
-                Some(fields.iter().zip(values).map(part).collect())
-            }
-            (Value::Map(entries), kind) => {
-                let schema = match kind {
-                    Some(SchemaKind::Map(_, value)) => Some(&**value),
-                    _ => None,
-                };
-                entries.iter().map(|(key, value)| Some((key.as_text()?, View { schema, value }))).collect()
-            }
-            _ => None,
-        }
-    }
-}
-
 /// A value on its way to a column.
 #[derive(Debug, Clone)]
 pub(super) struct Field<'a> {
@@ -99,6 +63,8 @@ pub(super) struct Event<'a> {
     /// Those of the primary key first.
     pub(super) fields: Vec<Field<'a>>,
     pub(super) keys: usize,
+    /// Whether it is a change event with every column that the source table has now.
+    pub(super) is_whole: bool,
     source: Option<View<'a>>,
 }
 
@@ -119,24 +85,30 @@ impl<'a> Event<'a> {
             (Operation::Delete, Deletes::Skipped) => return Ok(None),
             (Operation::Truncate, _) if !options.truncates => return Ok(None),
             (Operation::Truncate, _) => {
-                return Ok(Some(Self { operation, fields: Vec::new(), keys: 0, source }));
+                return Ok(Some(Self { operation, fields: Vec::new(), keys: 0, is_whole: false, source }));
             }
             _ => {}
         }
         let row = if operation == Operation::Delete { Vec::new() } else { columns(row, options)? };
         let mut fields = keys(record, &row, options)?;
         let keys = fields.len();
+        let mut is_whole = source.is_some() && operation == Operation::Write;
         fields.reserve(row.len());
         for (name, value) in row {
             let is_key = fields[..keys].iter().any(|field| field.name == name);
-            if !is_key && options.fields.keeps(&record.topic, name) && !is_unchanged(&value, options.write) {
+            if is_key || !options.fields.keeps(&record.topic, name) {
+                continue;
+            }
+            if options.placeholder.matches(value.value) {
+                is_whole = false;
+            } else {
                 fields.push(field(name, value, options));
             }
         }
         if fields.is_empty() {
             Err(EventProblem::Empty)
         } else {
-            Ok(Some(Self { operation, fields, keys, source }))
+            Ok(Some(Self { operation, fields, keys, is_whole, source }))
         }
     }
 
@@ -155,26 +127,17 @@ struct Change<'a> {
 }
 
 impl<'a> Change<'a> {
-    /// An envelope is known by its fields, because values in plain JSON have no names.
     fn read(value: View<'a>) -> Self {
-        let operation = if value.value.is_null() { Operation::Delete } else { Operation::Write };
-        let plain = Self { operation, row: value, source: None };
-        let is_envelope =
-            |schema: &Schema| ["op", "after", "source"].iter().all(|name| schema.position(name).is_some());
-        if value.schema.is_some_and(|schema| !is_envelope(schema)) {
-            return plain;
-        }
-        let Some(fields) = value.fields() else { return plain };
-        let find = |name| fields.iter().find(|(field, _)| *field == name).map(|(_, view)| *view);
-        let (Some(op), Some(row), source @ Some(_)) = (find("op"), find("after"), find("source")) else {
-            return plain;
+        let Some(Envelope { operation, after, source }) = value.envelope() else {
+            let operation = if value.value.is_null() { Operation::Delete } else { Operation::Write };
+            return Self { operation, row: value, source: None };
         };
-        let operation = match op.value.as_text() {
-            Some("d") => Operation::Delete,
-            Some("t") => Operation::Truncate,
+        let operation = match operation {
+            "d" => Operation::Delete,
+            "t" => Operation::Truncate,
             _ => Operation::Write,
         };
-        Self { operation, row, source }
+        Self { operation, row: after, source: Some(source) }
     }
 }
 
@@ -239,24 +202,17 @@ fn field<'a>(name: &'a str, View { schema, value }: View<'a>, options: &Options)
     };
     let (times, meaning) = &options.timestamp_fields;
     let is_time = value.as_integer().is_some() && times.iter().any(|time| time == name);
-    let schema = if is_time { TIMESTAMPS.iter().find(|schema| schema.is_named(meaning)) } else { schema };
-    Field { name, schema, value: Cow::Borrowed(value) }
-}
-
-/// Such a value must not overwrite the one that the row has.
-fn is_unchanged(View { value, .. }: &View<'_>, write: WriteMode) -> bool {
-    let is_text = |value: &Value| value.as_text() == Some(UNCHANGED);
-    let is_mark = match value {
-        Value::Bytes(bytes) => **bytes == *UNCHANGED.as_bytes(),
-        Value::Array(elements) => matches!(elements.as_slice(), [element] if is_text(element)),
-        _ => is_text(value),
+    let schema = if is_time {
+        TIMESTAMPS.iter().find(|schema| schema.is_named(LogicalType::Timestamp(*meaning).name()))
+    } else {
+        schema
     };
-    is_mark && write != WriteMode::Insert
+    Field { name, schema, value: Cow::Borrowed(value) }
 }
 
 #[cfg(test)]
 mod tests {
-    use tidemill_connect_api::{Config, Settings};
+    use tidemill_connect_api::{Config, Datum, Settings};
 
     use super::super::confluent_keys;
     use super::*;

@@ -1,10 +1,10 @@
 //! Values as JSON, for columns of that type and for whatever has parts but no type of its own.
 
 use tidemill_connect_api::json::{write_bytes, write_list, write_text};
-use tidemill_connect_api::{DECIMAL, Schema, SchemaKind, Value, decimal_scale, decimal_text};
+use tidemill_connect_api::{DECIMAL, LogicalType, Schema, SchemaKind, Value, decimal_scale, decimal_text};
 
 use super::column_text::write_plain;
-use super::moment::Moment;
+use super::moment::write_number;
 
 /// Writes a value: dates and times as texts, decimals as numbers with all their digits, bytes as base64.
 pub(super) fn write_json(json: &mut Vec<u8>, value: &Value, schema: Option<&Schema>) {
@@ -49,15 +49,13 @@ pub(super) fn write_json(json: &mut Vec<u8>, value: &Value, schema: Option<&Sche
         }
         Value::Int8(_) | Value::Int16(_) | Value::Int32(_) | Value::Int64(_) => {
             let number = value.as_integer().unwrap_or_default();
-            let name = schema.and_then(|schema| schema.name.as_deref());
             let start = json.len();
             json.push(b'"');
-            match name.and_then(Moment::of).and_then(|moment| moment.write(json, number)) {
-                Some(()) => json.push(b'"'),
-                None => {
-                    json.truncate(start);
-                    write_plain(json, number);
-                }
+            if schema.and_then(LogicalType::of).is_some_and(|logical| write_number(json, logical, number)) {
+                json.push(b'"');
+            } else {
+                json.truncate(start);
+                write_plain(json, number);
             }
         }
     }

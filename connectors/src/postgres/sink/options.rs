@@ -1,7 +1,7 @@
 //! What a sink is to do, in one form for both dialects of keys.
 
 use sqlx::postgres::PgConnectOptions;
-use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Settings};
+use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings, TimeUnit};
 
 use super::table_name::TableNames;
 
@@ -71,8 +71,9 @@ pub(super) struct Options {
     pub(super) fields: FieldFilter,
     /// The column for values that are texts and not rows.
     pub(super) text_column: String,
-    /// Numbers in these fields are times, of the kind that this schema's name says.
-    pub(super) timestamp_fields: (Vec<String>, &'static str),
+    /// Numbers in these fields are times, in this unit.
+    pub(super) timestamp_fields: (Vec<String>, TimeUnit),
+    pub(super) placeholder: Placeholder,
     pub(super) replaces_nulls: bool,
     pub(super) batch_rows: usize,
     pub(super) is_exactly_once: bool,

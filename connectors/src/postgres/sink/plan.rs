@@ -1,10 +1,10 @@
 //! Puts the rows of a batch together: few statements with many rows each, which leave every row as the records one by one would.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::ptr;
 
-use super::statement::{Action, Statement};
+use super::statement::{Action, Batching, Statement};
 
 /// What a record changes.
 #[derive(Debug, Clone)]
@@ -25,7 +25,7 @@ pub(super) struct Step<'a> {
 
 /// Returns the statements in the order in which they are to run.
 ///
-/// Rows of different keys may change places. Of several records of one key each has its statement behind those before it, and if
+/// A row whose table couples it to other rows keeps its place in the batch. Other rows of different keys may change places. Of several records of one key each has its statement behind those before it, and if
 /// it is the same statement, the last one is enough: a statement must not change a row twice.
 pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<Step<'a>> {
     let mut steps: Vec<Step<'a>> = Vec::new();
@@ -33,6 +33,8 @@ pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<St
     let mut places: HashMap<(&str, &[u8]), (usize, usize)> = HashMap::new();
     // Behind the last statement that nothing may pass.
     let mut start = 0;
+    // The keys of the last step, if it takes consecutive rows.
+    let mut consecutive_keys: HashSet<&[u8]> = HashSet::new();
     for Change { statement, key, row } in changes {
         if statement.action == Action::Truncate {
             steps.push(Step { statement, rows: Vec::new() });
@@ -41,6 +43,21 @@ pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<St
             continue;
         }
         let has_key = !key.is_empty();
+        if statement.batching != Batching::Free {
+            let follows = statement.batching == Batching::Consecutive && start == steps.len();
+            let last = steps.last_mut().filter(|last| follows && ptr::eq(last.statement, statement));
+            match last.filter(|_| !consecutive_keys.contains(key)) {
+                Some(last) => last.rows.push(row),
+                None => {
+                    steps.push(Step { statement, rows: vec![row] });
+                    start = steps.len();
+                    places.clear();
+                    consecutive_keys.clear();
+                }
+            }
+            consecutive_keys.extend(has_key.then_some(key));
+            continue;
+        }
         let key = (statement.table.as_str(), key);
         let place = if has_key { places.get(&key) } else { None };
         let first = match place {

@@ -6,7 +6,8 @@ use super::column_text::{ColumnKind, Unfit, write_value};
 use super::event::{Event, Operation};
 use super::options::{Deletes, Options, WriteMode};
 use super::row_text::{add_counted, add_to_line, end_line};
-use super::table::{Column, Table};
+use super::table::{Column, Coupling, Table};
+use super::table_name::TableName;
 use crate::postgres::connection::quoted;
 
 /// What a statement does with its rows.
@@ -22,6 +23,35 @@ pub(super) enum Action {
     Truncate,
 }
 
+/// Which rows of a statement can be executed together with the same effect as one by one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Batching {
+    /// Any; rows of different keys may also change places.
+    Free,
+    /// Consecutive rows of different keys.
+    Consecutive,
+    /// None.
+    Single,
+}
+
+/// The description of a table from which a statement was written.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Basis {
+    pub(super) name: TableName,
+    columns: Vec<Column>,
+    coupling: Coupling,
+}
+
+impl Basis {
+    /// Says whether the statement is still right for the table as it is now.
+    pub(super) fn holds_for(&self, table: &Table) -> bool {
+        let is_same = |old: &Column| {
+            table.columns.iter().any(|new| (&new.name, &new.type_name) == (&old.name, &old.type_name))
+        };
+        table.coupling <= self.coupling && self.columns.iter().all(is_same)
+    }
+}
+
 /// See the module.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Statement {
@@ -31,6 +61,9 @@ pub(super) struct Statement {
     pub(super) sql: String,
     /// So many values a row has.
     pub(super) columns: usize,
+    pub(super) batching: Batching,
+    /// The table's name and the parts of its description that the SQL relies on.
+    pub(super) basis: Option<Basis>,
     operation: Operation,
     /// So many fields are the key.
     keys: usize,
@@ -76,7 +109,17 @@ impl Statement {
         };
         let fields =
             found.iter().map(|(name, column)| ((*name).to_owned(), column.map(|column| column.kind.clone())));
+        let batching = match (table.coupling, action) {
+            (Coupling::None, _) => Batching::Free,
+            (Coupling::Arbitrary, _) | (Coupling::Constraints, Action::Update | Action::Upsert) => {
+                Batching::Single
+            }
+            _ => Batching::Consecutive,
+        };
+        let used = columns.iter().copied().cloned().collect();
         Self {
+            batching,
+            basis: Some(Basis { name: table.name.clone(), columns: used, coupling: table.coupling }),
             fields: fields.collect(),
             operation: event.operation,
             keys: event.keys,
@@ -91,7 +134,17 @@ impl Statement {
     #[cfg(test)]
     pub(super) fn of_action(action: Action) -> Self {
         let (table, sql, operation) = (String::new(), String::new(), Operation::Write);
-        Self { table, action, sql, columns: 0, operation, keys: 1, fields: Vec::new() }
+        Self {
+            table,
+            action,
+            sql,
+            columns: 0,
+            batching: Batching::Free,
+            basis: None,
+            operation,
+            keys: 1,
+            fields: Vec::new(),
+        }
     }
 
     /// Says whether it is the one for an event of its table.
@@ -173,9 +226,13 @@ impl Sql<'_> {
         )
     }
 
+    fn updatable(&self) -> Vec<&Column> {
+        self.columns[self.keys..].iter().copied().filter(|column| !column.is_identity).collect()
+    }
+
     fn assignments(&self, from: &str) -> String {
-        let rest = &self.columns[self.keys..];
-        let columns = if rest.is_empty() { self.columns } else { rest };
+        let rest = self.updatable();
+        let columns = if rest.is_empty() { &self.columns[..self.keys] } else { &rest };
         Self::list(columns, ", ", |_, column| {
             let name = quoted(&column.name);
             format!("{name} = {from}.{name}")
@@ -185,7 +242,7 @@ impl Sql<'_> {
     fn upsert(&self, condition: &str) -> String {
         let keys = Self::list(&self.columns[..self.keys], ", ", |_, column| quoted(&column.name));
         let mut sql = format!("{} ON CONFLICT ({keys}) DO ", self.insert(condition));
-        if self.keys == self.columns.len() {
+        if self.updatable().is_empty() {
             sql.push_str("NOTHING");
         } else {
             write!(sql, "UPDATE SET {}", self.assignments("EXCLUDED")).expect("a string takes everything");

@@ -9,11 +9,13 @@ use super::table_name::TableName;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Column {
     pub(super) name: String,
-    /// The type as SQL has it, without a length: a value that is too long is then an error and not cut off.
+    /// The type as SQL has it, without a length or a domain: a cast would cut off a value that is too long.
     pub(super) type_name: String,
     pub(super) kind: ColumnKind,
     /// The database works its value out.
     pub(super) is_generated: bool,
+    /// `GENERATED ALWAYS AS IDENTITY`: it takes a value in an insert, but not in an update.
+    pub(super) is_identity: bool,
     /// A new row must have a value for it.
     pub(super) is_required: bool,
 }
@@ -25,7 +27,44 @@ pub(super) struct Table {
     pub(super) columns: Vec<Column>,
     /// Views and tables whose rows are secured take no `COPY`.
     pub(super) takes_copy: bool,
+    pub(super) coupling: Coupling,
 }
+
+/// How far a change of one row of a table can affect other rows, from least to most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Coupling {
+    /// Not at all: the table has no trigger, rule or foreign key, and at most one unique index.
+    None,
+    /// Through foreign keys.
+    ForeignKeys,
+    /// Through several unique or exclusion constraints, and possibly foreign keys.
+    Constraints,
+    /// In any way: the table has triggers, rules or row-level security, or is a view.
+    Arbitrary,
+}
+
+const RELATION: &str = "
+    WITH parts AS (SELECT to_regclass($1)::oid AS id UNION SELECT relid::oid FROM pg_partition_tree(to_regclass($1)))
+    SELECT c.relkind IN ('r', 'p') AND NOT c.relrowsecurity, CASE
+        WHEN c.relkind NOT IN ('r', 'p') OR c.relrowsecurity OR c.relhasrules
+            OR EXISTS (SELECT FROM pg_trigger t JOIN parts ON t.tgrelid = id WHERE NOT t.tgisinternal) THEN 3
+        WHEN EXISTS (SELECT FROM pg_index i JOIN parts ON i.indrelid = id WHERE i.indisunique OR i.indisexclusion
+            GROUP BY id HAVING count(*) > 1) THEN 2
+        WHEN EXISTS (SELECT FROM pg_trigger t JOIN parts ON t.tgrelid = id) THEN 1
+        ELSE 0 END
+    FROM pg_class c WHERE c.oid = to_regclass($1)";
+
+const COLUMNS: &str = "
+    WITH RECURSIVE base(number, id) AS (
+        SELECT attnum, atttypid FROM pg_attribute WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped
+        UNION ALL SELECT number, typbasetype FROM base JOIN pg_type d ON d.oid = id AND d.typtype = 'd')
+    SELECT a.attname::text, format_type(t.oid, -1),
+        CASE WHEN t.typname = 'varbit' AND a.atttypmod > 0 THEN 'bounded varbit' ELSE t.typname::text END,
+        (SELECT e.typname::text FROM pg_type e WHERE e.oid = t.typelem AND t.typcategory = 'A'),
+        a.attgenerated <> '', a.attidentity = 'a', a.attnotnull AND NOT a.atthasdef AND a.attidentity = ''
+    FROM base JOIN pg_type t ON t.oid = id AND t.typtype <> 'd'
+    JOIN pg_attribute a ON a.attrelid = to_regclass($1) AND a.attnum = number
+    ORDER BY number";
 
 impl Table {
     /// Looks for a table.
@@ -33,30 +72,43 @@ impl Table {
         connection: &mut PgConnection,
         name: &TableName,
     ) -> Result<Option<Self>, sqlx::Error> {
-        const RELATION: &str =
-            "SELECT relkind IN ('r', 'p') AND NOT relrowsecurity FROM pg_class WHERE oid = to_regclass($1)";
-        const COLUMNS: &str = "
-            SELECT a.attname::text, format_type(a.atttypid, -1), t.typname::text, e.typname::text, a.attgenerated <> '',
-                a.attnotnull AND NOT a.atthasdef AND a.attidentity = ''
-            FROM pg_attribute a
-            JOIN pg_type d ON d.oid = a.atttypid
-            JOIN pg_type t ON t.oid = CASE WHEN d.typtype = 'd' THEN d.typbasetype ELSE d.oid END
-            LEFT JOIN pg_type e ON e.oid = t.typelem AND t.typcategory = 'A'
-            WHERE a.attrelid = to_regclass($1) AND a.attnum > 0 AND NOT a.attisdropped
-            ORDER BY a.attnum";
-        type Row = (String, String, String, Option<String>, bool, bool);
+        type Row = (String, String, String, Option<String>, bool, bool, bool);
         let sql_name = name.to_string();
-        let relation = sqlx::query_scalar::<_, bool>(RELATION).bind(&sql_name);
-        let Some(takes_copy) = relation.fetch_optional(&mut *connection).await? else { return Ok(None) };
+        let relation = sqlx::query_as::<_, (bool, i32)>(RELATION).bind(&sql_name);
+        let Some((takes_copy, coupling)) = relation.fetch_optional(&mut *connection).await? else {
+            return Ok(None);
+        };
+        let coupling = match coupling {
+            0 => Coupling::None,
+            1 => Coupling::ForeignKeys,
+            2 => Coupling::Constraints,
+            _ => Coupling::Arbitrary,
+        };
         let columns = sqlx::query_as::<_, Row>(COLUMNS).bind(&sql_name).fetch_all(connection).await?;
-        let column = |(name, type_name, base, element, is_generated, is_required): Row| {
+        let column = |(name, type_name, base, element, is_generated, is_identity, is_required): Row| {
             let kind = match element {
                 Some(element) => ColumnKind::Array(Box::new(ColumnKind::of(&element))),
                 None => ColumnKind::of(&base),
             };
-            Column { name, type_name, kind, is_generated, is_required }
+            Column { name, type_name, kind, is_generated, is_identity, is_required }
         };
-        Ok(Some(Self { name: name.clone(), columns: columns.into_iter().map(column).collect(), takes_copy }))
+        Ok(Some(Self {
+            name: name.clone(),
+            columns: columns.into_iter().map(column).collect(),
+            takes_copy,
+            coupling,
+        }))
+    }
+
+    /// Returns a value that changes whenever a column, trigger, rule or index of the table does.
+    pub(super) async fn version(connection: &mut PgConnection, name: &str) -> Result<String, sqlx::Error> {
+        const VERSION: &str = "
+            SELECT concat_ws(';', to_regclass($1)::oid,
+                (SELECT string_agg(xmin::text, ',' ORDER BY attnum) FROM pg_attribute WHERE attrelid = to_regclass($1)),
+                (SELECT count(*) FROM pg_trigger WHERE tgrelid = to_regclass($1)),
+                (SELECT count(*) FROM pg_rewrite WHERE ev_class = to_regclass($1)),
+                (SELECT count(*) FROM pg_index WHERE indrelid = to_regclass($1)))";
+        sqlx::query_scalar(VERSION).bind(name).fetch_one(connection).await
     }
 
     /// Returns the column for a field: that of its name, or the only one whose name differs in case alone.

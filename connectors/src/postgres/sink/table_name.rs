@@ -90,11 +90,18 @@ impl TableNames {
         let of_topic =
             if self.topic == TopicText::WithoutDots { topic.replace('.', "_") } else { topic.to_owned() };
         let mut text = self.format.replace("${topic}", &of_topic);
-        while let Some((before, rest)) = text.split_once("${source.")
+        let mut from = 0;
+        while let Some(start) = text[from..].find("${source.")
+            && let (before, rest) = (&text[..from + start], &text[from + start + "${source.".len()..])
             && let Some((field, after)) = rest.split_once('}')
         {
             let value = source(field).ok_or_else(|| NameProblem::NoSource { field: field.to_owned() })?;
-            text = format!("{before}{value}{after}");
+            // A dot or quote in the record's value is part of the name, unless the format has put quotes around it.
+            let escaped = value.replace('"', "\"\"");
+            let is_plain = !value.contains(['.', '"']) || before.matches('"').count() % 2 == 1;
+            let quote = if is_plain || self.topic == TopicText::Normal { "" } else { "\"" };
+            from = before.len() + escaped.len() + 2 * quote.len();
+            text = format!("{before}{quote}{escaped}{quote}{after}");
         }
         if self.topic == TopicText::Normal {
             let is_normal = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
@@ -107,8 +114,12 @@ impl TableNames {
     pub(super) fn parse(&self, text: &str) -> Result<TableName, NameProblem> {
         let mut parts = vec![String::new()];
         let mut is_quoted = false;
-        for letter in text.chars() {
+        let mut letters = text.chars().peekable();
+        while let Some(letter) = letters.next() {
             match letter {
+                '"' if is_quoted && letters.next_if_eq(&'"').is_some() => {
+                    parts.last_mut().expect("there is always one").push(letter);
+                }
                 '"' => is_quoted = !is_quoted,
                 '.' if !is_quoted => parts.push(String::new()),
                 _ => parts.last_mut().expect("there is always one").push(letter),

@@ -48,7 +48,7 @@ impl SinkTask for TableWriter {
         partitions: &'a [TopicPartition],
     ) -> BoxFuture<'a, Result<BTreeMap<TopicPartition, i64>, ConnectorError>> {
         Box::pin(async move {
-            let Database { connection, offsets: Some(offsets) } = self.settled().await? else {
+            let Database { connection, offsets: Some(offsets), .. } = self.settled().await? else {
                 return Ok(BTreeMap::new());
             };
             let taken = offsets.take(connection, partitions).await;

@@ -39,7 +39,9 @@ fn parse(text: &str) -> Result<PgConnectOptions, String> {
     // Neither the URL nor what its parser says is shown: there may be a password in it.
     let unreadable = || format!("The URL cannot be read: {EXPECTED}, with %XX for special characters");
     let mut url = Url::parse(&format!("{scheme}:{place}")).map_err(|_| unreadable())?;
-    let parameters: Vec<(String, String)> = url.query_pairs().into_owned().collect();
+    let mut parameters: Vec<(String, String)> = url.query_pairs().into_owned().collect();
+    // `sslmode` takes precedence over `ssl`, wherever it stands.
+    parameters.sort_by_key(|(name, _)| name == "sslmode");
     url.set_query(None);
     let options: PgConnectOptions = url.as_str().parse().map_err(|_| unreadable())?;
     parameters.into_iter().try_fold(options, |options, (name, value)| with_parameter(options, &name, &value))

@@ -4,14 +4,14 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use sqlx::postgres::PgConnection;
-use tidemill_connect_api::ConnectorError;
+use tidemill_connect_api::{ConnectorError, Placeholder};
 
 use super::column_type::{ColumnTypes, PostgresType, TypeKind};
 use super::options::Options;
 use super::pgoutput::{Relation, RelationColumn};
+use super::publication;
 use super::ranges::{StoredTable, TableFile};
 use super::selection::TableName;
-use super::stand_in::Placeholder;
 use super::start_plan::Slot;
 use super::table::{ColumnDefinition, Table, TableDefinition};
 use crate::postgres::connection::{failure, quoted};
@@ -52,7 +52,10 @@ impl Catalog {
     /// Reads over a connection that has the parameters of [`replication`](super::replication).
     pub(super) async fn new(mut connection: PgConnection, options: &Options) -> Result<Self, ConnectorError> {
         // How many digits money has behind the point depends on the country that the server is set to.
-        let query = sqlx::query_scalar::<_, i32>("SELECT scale('1'::money::numeric)");
+        // Only Postgres 17 and later know transaction_timeout, so it cannot be a startup parameter.
+        const SQL: &str = "SELECT scale('1'::money::numeric), \
+             (SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout')";
+        let query = sqlx::query_scalar::<_, i32>(SQL);
         let scale = query.fetch_one(&mut connection).await;
         let scale = scale.map_err(|error| failure("ask the server how it writes money", error))?;
         let types = ColumnTypes {
@@ -139,7 +142,7 @@ impl Catalog {
     /// Says whether a table has got another file since the snapshot that is read from: a snapshot sees none of its rows then.
     pub(super) async fn is_rewritten(&mut self, relation: u32) -> Result<bool, ConnectorError> {
         // The function knows the file of now, the table of the catalog that of the snapshot.
-        const SQL: &str = "SELECT relfilenode IS DISTINCT FROM pg_relation_filenode(oid) \
+        const SQL: &str = "SELECT relfilenode <> coalesce(pg_relation_filenode(oid), 0) \
              FROM pg_class WHERE oid = $1::oid";
         let query = sqlx::query_scalar(SQL).bind(i64::from(relation)).fetch_optional(&mut self.connection);
         let is_rewritten: Option<bool> =
@@ -219,8 +222,18 @@ impl Catalog {
                 known.remove(&name).map_or((true, None), |(.., is_nullable, default)| (is_nullable, default));
             ColumnDefinition { name, type_id, type_modifier, is_nullable, default }
         };
-        let columns = relation.columns.into_iter().map(column).collect();
-        self.define(name, relation.id, columns, options).await
+        let columns = relation.columns.iter().cloned().map(column).collect();
+        let mut key = self.key(&name, relation.id).await?;
+        // The catalog shows the table as it is now; its key may have been renamed, or the table rebuilt, since the change.
+        let identity =
+            relation.columns.iter().filter(|column| column.is_identity && relation.is_identified_by_key);
+        let identity: Vec<String> = identity.map(|column| column.name.clone()).collect();
+        if !identity.is_empty()
+            && (identity.len() != key.len() || key.iter().any(|column| !identity.contains(column)))
+        {
+            key = identity;
+        }
+        self.define(TableDefinition { name, columns, key }, options).await
     }
 
     /// Works out what becomes of the rows that a table has now. Returns its columns too, as they are read, those that are computed
@@ -231,7 +244,9 @@ impl Catalog {
         options: &Options,
         has_computed: bool,
     ) -> Result<(Table, Vec<String>), ConnectorError> {
-        let columns = self.columns(&published.name, published.id, has_computed).await?;
+        let mut columns = self.columns(&published.name, published.id, has_computed).await?;
+        let listed = publication::restriction(&mut self.connection, options, &published.name).await?.columns;
+        columns.retain(|(name, ..)| listed.as_ref().is_none_or(|listed| listed.contains(name)));
         let column = |(name, type_id, type_modifier, is_nullable, default)| ColumnDefinition {
             name,
             type_id: object_id(type_id),
@@ -241,20 +256,17 @@ impl Catalog {
         };
         let columns: Vec<ColumnDefinition> = columns.into_iter().map(column).collect();
         let names = columns.iter().map(|column| column.name.clone()).collect();
-        Ok((self.define(published.name.clone(), published.id, columns, options).await?, names))
+        let (name, key) = (published.name.clone(), self.key(&published.name, published.id).await?);
+        Ok((self.define(TableDefinition { name, columns, key }, options).await?, names))
     }
 
     async fn define(
         &mut self,
-        name: TableName,
-        id: u32,
-        columns: Vec<ColumnDefinition>,
+        definition: TableDefinition,
         options: &Options,
     ) -> Result<Table, ConnectorError> {
-        self.learn_types(columns.iter().map(|column| column.type_id).collect()).await?;
-        self.tell_left_out(&name, &columns, options);
-        let key = self.key(&name, id).await?;
-        let definition = TableDefinition { name, columns, key };
+        self.learn_types(definition.columns.iter().map(|column| column.type_id).collect()).await?;
+        self.tell_left_out(&definition.name, &definition.columns, options);
         Ok(Table::new(definition, &self.types, options, &self.placeholder))
     }
 
@@ -293,16 +305,23 @@ impl Catalog {
 
     /// Returns the columns of the primary key, or else of the first unique index.
     async fn key(&mut self, table: &TableName, id: u32) -> Result<Vec<String>, ConnectorError> {
-        const SQL: &str = "SELECT a.attname::text FROM ( \
+        // A table that was dropped since the change is looked up by its name: it may have been rebuilt.
+        const SQL: &str = "WITH found(id) AS (SELECT coalesce((SELECT oid FROM pg_class WHERE oid = $1::oid), \
+               (SELECT c.oid FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+                 WHERE n.nspname = $2 AND c.relname = $3))) \
+             SELECT a.attname::text FROM ( \
                SELECT i.indkey::int2[] AS columns, i.indnkeyatts AS length FROM pg_index i \
-               JOIN pg_class c ON c.oid = i.indexrelid WHERE i.indrelid = $1::oid AND i.indisunique \
+               JOIN pg_class c ON c.oid = i.indexrelid WHERE i.indrelid = (SELECT id FROM found) AND i.indisunique \
                AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL \
                ORDER BY i.indisprimary DESC, c.relname LIMIT 1 \
              ) i, unnest(i.columns) WITH ORDINALITY AS k(number, place) \
-             JOIN pg_attribute a ON a.attrelid = $1::oid AND a.attnum = k.number \
+             JOIN pg_attribute a ON a.attrelid = (SELECT id FROM found) AND a.attnum = k.number \
              WHERE k.place <= i.length ORDER BY k.place";
-        let query = sqlx::query_scalar(SQL).bind(i64::from(id)).fetch_all(&mut self.connection);
-        query.await.map_err(|error| failure(format!("read the key of {table}"), error))
+        let query = sqlx::query_scalar(SQL).bind(i64::from(id)).bind(&table.schema).bind(&table.table);
+        query
+            .fetch_all(&mut self.connection)
+            .await
+            .map_err(|error| failure(format!("read the key of {table}"), error))
     }
 
     /// Asks for types that are not known, and for those that they are made of. Enums are asked for each time: they grow, also within

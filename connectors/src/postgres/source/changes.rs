@@ -179,7 +179,13 @@ impl Changes {
         let TableName { schema, table } = table.name.clone();
         let columns = self.columns.get(&id)?.clone();
         // One that was renamed since is in no description.
-        self.new_labels.insert((id, label)).then_some(Relation { id, schema, table, columns })
+        self.new_labels.insert((id, label)).then_some(Relation {
+            id,
+            schema,
+            table,
+            columns,
+            is_identified_by_key: false,
+        })
     }
 
     /// Takes an event. Returns a table that has to be [defined](Self::define) before the next.
@@ -223,7 +229,7 @@ impl Changes {
         Ok(None)
     }
 
-    /// One that belongs to no transaction is done at once: nothing but it lies at its place.
+    /// One that belongs to no transaction is done at once. Its LSN is the end of its record, where a commit may begin.
     fn logical_message(&mut self, is_transactional: bool, lsn: u64, prefix: &str, content: Bytes) {
         self.origin.lsn = lsn;
         if is_transactional {
@@ -233,7 +239,7 @@ impl Changes {
         }
         self.records.message(&self.origin, prefix, content);
         if !self.is_in_transaction {
-            self.skip_to(lsn + 1);
+            self.skip_to(lsn);
         }
     }
 
@@ -261,7 +267,7 @@ impl Changes {
             }
             Message::Delete { relation, old } => {
                 self.precede(relation, Some(old.row));
-                self.change(relation, |table| Ok(Change::Delete(row(table, old.row)?)))?;
+                self.change(relation, |table| Ok(Change::Delete(old_row(table, old)?)))?;
             }
             Message::Truncate { relations } => {
                 for relation in relations {
@@ -323,9 +329,19 @@ fn row(table: &Table, tuple: Tuple<'_>) -> Result<Row, RowError> {
     table.row(tuple.cells(), None)
 }
 
+fn old_row(table: &Table, old: OldRow<'_>) -> Result<Row, RowError> {
+    if !old.is_whole {
+        table.check_old_key(old.row.cells())?;
+    }
+    row(table, old.row)
+}
+
 fn update(table: &Table, old: Option<OldRow<'_>>, new: Tuple<'_>) -> Result<Change, RowError> {
-    let before = old.map(|old| row(table, old.row)).transpose()?;
+    let before = old.map(|old| old_row(table, old)).transpose()?;
     let whole = before.as_ref().filter(|_| old.is_some_and(|old| old.is_whole));
-    let new = table.row(new.cells(), whole)?;
+    let mut new = table.row(new.cells(), whole)?;
+    if let Some(before) = &before {
+        table.restore_key(before, &mut new);
+    }
     Ok(Change::Update { old: before, new })
 }

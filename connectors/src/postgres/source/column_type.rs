@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use tidemill_connect_api::{DATE, DECIMAL, Schema, SchemaKind, TIME, TIMESTAMP};
+use tidemill_connect_api::{DATE, DECIMAL, LogicalType, Schema, SchemaKind, TIME, TIMESTAMP, TimeUnit};
 
 use super::conversion::{Amount, Binary, Conversion, TimeForm};
 use super::geometry::Shape;
@@ -93,7 +93,7 @@ impl ColumnTypes {
         let found = match kind {
             TypeKind::Domain { base, modifier } => return self.resolve(*base, *modifier),
             TypeKind::Enum(labels) => {
-                let schema = named(SchemaKind::String, "io.debezium.data.Enum");
+                let schema = named(SchemaKind::String, LogicalType::Enum.name());
                 Some((schema.parameter("allowed", labels.join(",")), Conversion::Enum(labels.clone())))
             }
             TypeKind::Array { element, delimiter } => self.resolve(*element, modifier).map(|element| {
@@ -141,7 +141,7 @@ impl ColumnTypes {
                 let [index, number] = [SchemaKind::Int16, SchemaKind::Float64].map(Schema::new);
                 let entries = SchemaKind::Map(index.clone().into(), number.into());
                 let schema = Schema::of_fields([("dimensions", index), ("vector", Schema::new(entries))]);
-                let schema = schema.named("io.debezium.data.SparseDoubleVector").versioned(1);
+                let schema = schema.named(LogicalType::SparseVector.name()).versioned(1);
                 let schema = Schema { doc: Some("Sparse double vector".into()), ..schema };
                 return Some((schema, Conversion::SparseVector));
             }
@@ -164,7 +164,7 @@ impl ColumnTypes {
             Amount::Precise if modifier < 4 => {
                 let [scale, value] = [SchemaKind::Int32, SchemaKind::Bytes].map(Schema::new);
                 let schema = Schema::of_fields([("scale", scale), ("value", value)]);
-                let schema = schema.named("io.debezium.data.VariableScaleDecimal").versioned(1);
+                let schema = schema.named(LogicalType::VariableDecimal.name()).versioned(1);
                 let schema = Schema { doc: Some("Variable scaled decimal".into()), ..schema };
                 (schema, Conversion::VariableDecimal)
             }
@@ -207,42 +207,45 @@ impl ColumnTypes {
         Some(match name {
             "date" if is_connect => (named(SchemaKind::Int32, DATE), Conversion::Date(form)),
             "date" if form == TimeForm::IsoText => (time("Date", form), Conversion::Date(form)),
-            "date" => (named(SchemaKind::Int32, "io.debezium.time.Date"), Conversion::Date(form)),
+            "date" => (named(SchemaKind::Int32, LogicalType::Date.name()), Conversion::Date(form)),
             "time" if is_connect => (named(SchemaKind::Int32, TIME), Conversion::Time(form)),
             "time" => (time("Time", form), Conversion::Time(form)),
             "timestamp" if is_connect => (named(SchemaKind::Int64, TIMESTAMP), Conversion::Timestamp(form)),
             "timestamp" => (time("Timestamp", form), Conversion::Timestamp(form)),
-            "timetz" => (named(SchemaKind::String, "io.debezium.time.ZonedTime"), Conversion::ZonedTime),
+            "timetz" => (named(SchemaKind::String, LogicalType::ZonedTime.name()), Conversion::ZonedTime),
             "timestamptz" => {
-                let schema = named(SchemaKind::String, "io.debezium.time.ZonedTimestamp");
+                let schema = named(SchemaKind::String, LogicalType::ZonedTimestamp.name());
                 (schema, Conversion::ZonedTimestamp { digits })
             }
             "interval" if self.representation.has_interval_texts => {
-                (named(SchemaKind::String, "io.debezium.time.Interval"), Conversion::IntervalText)
+                (named(SchemaKind::String, LogicalType::Interval.name()), Conversion::IntervalText)
             }
-            "interval" => (named(SchemaKind::Int64, "io.debezium.time.MicroDuration"), Conversion::Duration),
+            "interval" => (
+                named(SchemaKind::Int64, LogicalType::Duration(TimeUnit::Micros).name()),
+                Conversion::Duration,
+            ),
             _ => return None,
         })
     }
 
     /// The modifier of bits is their number.
     fn text_or_bytes(&self, name: &str, modifier: i32) -> Option<(Schema, Conversion)> {
-        let text = |data_type: &str| named(SchemaKind::String, &format!("io.debezium.data.{data_type}"));
+        let text = |logical: LogicalType| named(SchemaKind::String, logical.name());
         let schema = match name {
             "text" | "varchar" | "bpchar" | "char" | "name" | "citext" | "isbn" | "inet" | "cidr"
             | "macaddr" | "macaddr8" | "int4range" | "int8range" | "numrange" | "tsrange" | "tstzrange"
             | "daterange" => Schema::new(SchemaKind::String),
-            "json" | "jsonb" => text("Json"),
-            "xml" => text("Xml"),
-            "uuid" => text("Uuid"),
-            "ltree" => text("Ltree"),
-            "tsvector" => text("Tsvector"),
+            "json" | "jsonb" => text(LogicalType::Json),
+            "xml" => text(LogicalType::Xml),
+            "uuid" => text(LogicalType::Uuid),
+            "ltree" => text(LogicalType::Ltree),
+            "tsvector" => text(LogicalType::Tsvector),
             "hstore" if self.representation.has_maps => {
                 let value = Schema::new(SchemaKind::String).optional();
                 let map = SchemaKind::Map(Schema::new(SchemaKind::String).into(), value.into());
                 return Some((Schema::new(map), Conversion::Pairs));
             }
-            "hstore" => return Some((text("Json"), Conversion::PairsText)),
+            "hstore" => return Some((text(LogicalType::Json), Conversion::PairsText)),
             "bytea" => {
                 let binary = self.representation.binary;
                 return Some((binary_schema(binary), Conversion::Binary(binary)));
@@ -252,7 +255,7 @@ impl ColumnTypes {
             }
             "bit" | "varbit" => {
                 let length = if modifier < 0 { i32::MAX } else { modifier };
-                let schema = named(SchemaKind::Bytes, "io.debezium.data.Bits").parameter("length", length);
+                let schema = named(SchemaKind::Bytes, LogicalType::Bits.name()).parameter("length", length);
                 return Some((schema, Conversion::Bits));
             }
             _ => return None,

@@ -38,6 +38,19 @@ impl Connector for PostgresSource {
         })
     }
 
+    fn advise<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Vec<String>> {
+        Box::pin(async {
+            let Ok(options) = Settings::read(KEYS, config).and_then(|settings| Options::read(&settings))
+            else {
+                return Vec::new();
+            };
+            let setting = config.get("value.converter.replace.null.with.default");
+            let replaces_nulls = setting.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"));
+            let warnings = preflight::warnings(&options, replaces_nulls).await;
+            warnings.unwrap_or_else(|error| vec![format!("cannot check the tables: {error}")])
+        })
+    }
+
     fn task_configs(&self, config: &Config, _max_tasks: usize) -> Vec<Config> {
         for key in ignored().filter(|key| config.contains_key(*key)) {
             tracing::warn!(key, "this key has no effect");

@@ -7,7 +7,6 @@ use super::conversion::{Amount, Binary};
 use super::keys::KEYS;
 use super::options::Options;
 use super::selection::TableName;
-use super::stand_in::Placeholder;
 use super::table::{ColumnDefinition, Table, TableDefinition};
 
 /// The number of an enum with the labels `sad` and `happy`.
@@ -35,7 +34,7 @@ pub(super) fn table(columns: &[(&str, u32)], has_key: bool, options: &Options) -
         columns: columns.iter().map(column).collect(),
         key: if has_key { vec![columns[0].0.to_owned()] } else { Vec::new() },
     };
-    Table::new(definition, &types(), options, &Placeholder::new("?"))
+    Table::new(definition, &types(), options, &tidemill_connect_api::Placeholder::new("?"))
 }
 
 /// Returns types with their numbers in Postgres, with Debezium's defaults.

@@ -260,6 +260,12 @@ pub(super) const KEYS: &[ConfigKey] = &[
         VALUES,
         "What stands for a long value that did not change and was not sent.",
     ),
+    key(
+        "replica.identity.autoset.values",
+        (List, ""),
+        VALUES,
+        "Entries such as public.*:FULL; the task sets that replica identity on the captured tables that match.",
+    ),
     required("topic.prefix", RECORDS, "Names the database in topics and records."),
     key("topic.delimiter", (String, "."), RECORDS, "What stands between the parts of a topic's name."),
     key(
@@ -382,7 +388,7 @@ pub(super) fn ignored() -> impl Iterator<Item = &'static str> {
         incremental.snapshot.watermarking.strategy legacy.snapshot.max.threads lsn.flush.timeout.action \
         lsn.flush.timeout.ms max.queue.size.in.bytes notification.enabled.channels \
         offset.mismatch.strategy plugin.name poll.dispatch.interval.ms poll.interval.ms read.only \
-        replica.identity.autoset.values retriable.restart.connector.wait.ms schema.refresh.mode \
+        retriable.restart.connector.wait.ms schema.refresh.mode \
         signal.enabled.channels slot.max.retries slot.retry.delay.ms slot.stream.params \
         snapshot.delay.ms snapshot.isolation.mode snapshot.lock.timeout.ms snapshot.locking.mode \
         snapshot.mode.configuration.based.snapshot.on.schema.error \

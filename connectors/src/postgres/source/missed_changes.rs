@@ -23,6 +23,8 @@ pub(super) enum MissedChanges {
     OtherServer,
     #[error("the publication did not exist when the next changes were made")]
     NoPublication,
+    #[error("the publication was dropped, and the server skips the changes that are made without it")]
+    PublicationDropped,
 }
 
 impl MissedChanges {
@@ -40,7 +42,7 @@ impl MissedChanges {
                 "Restart the task, which makes the publication {publication} unless publication.autocreate.mode=disabled. If \
                  tables have changed while there was none, the same is said again. "
             ),
-            Self::Skipped(_) | Self::OtherServer => String::new(),
+            Self::Skipped(_) | Self::OtherServer | Self::PublicationDropped => String::new(),
         };
         let action = format!(
             "go on without a gap. {first}To read all rows anew, stop the connector, delete its offsets, run SELECT \

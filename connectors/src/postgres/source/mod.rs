@@ -44,6 +44,7 @@ mod progress;
 mod publication;
 mod ranges;
 mod records;
+mod replica_identity;
 mod replication;
 mod rows;
 mod selection;
@@ -57,6 +58,7 @@ mod start_plan;
 mod streaming;
 mod structured;
 mod table;
+mod table_checks;
 mod task;
 mod window;
 

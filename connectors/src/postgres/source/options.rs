@@ -12,6 +12,7 @@ use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 use super::column_type::{Representation, TimeMode};
 use super::conversion::{Amount, Binary};
 use super::mask::MaskRule;
+use super::replica_identity::IdentityRule;
 use super::selection::{Selection, TableName, patterns};
 use super::snapshot_mode::SnapshotMode;
 use super::source_type::Described;
@@ -31,6 +32,7 @@ pub(super) struct Options {
     pub(super) publication: Publication,
     pub(super) selection: Selection,
     pub(super) key_rules: Vec<KeyRule>,
+    pub(super) identity_rules: Vec<IdentityRule>,
     pub(super) masks: Vec<MaskRule>,
     pub(super) described: Described,
     pub(super) representation: Representation,
@@ -116,6 +118,7 @@ impl Options {
         let mut problems = Vec::new();
         let selection = Selection::new(settings).map_err(|more| problems.extend(more)).ok();
         let key_rules = collected(key_rules(settings), &mut problems);
+        let identity_rules = collected(IdentityRule::read(settings), &mut problems).unwrap_or_default();
         let masks = collected(masks(settings), &mut problems);
         let described = collected(Described::new(settings), &mut problems);
         let records = collected(RecordOptions::read(settings), &mut problems);
@@ -155,6 +158,7 @@ impl Options {
             },
             selection,
             key_rules,
+            identity_rules,
             masks,
             described,
             representation: representation(settings),
@@ -182,7 +186,8 @@ impl Options {
 
     /// Returns by which name the server shows our sessions.
     pub(super) fn application_name(&self) -> String {
-        format!("tidemill {}", self.prefix)
+        // The server cuts it off after 63 bytes; the prefix is ASCII.
+        format!("tidemill {:.54}", self.prefix)
     }
 
     /// Returns the topic of a table; what a topic's name cannot have becomes `_`.
@@ -215,6 +220,12 @@ fn name_problems(settings: &Settings) -> Vec<ConfigProblem> {
         let message =
             format!("{slot} is no name of a slot: use lower-case letters, digits and _, at most 63");
         problems.push(ConfigProblem::new("slot.name", message));
+    }
+    if settings.text("publication.name").len() > 63 {
+        problems.push(ConfigProblem::new(
+            "publication.name",
+            "Postgres cuts off a name of more than 63 bytes: choose a shorter one",
+        ));
     }
     let prefix = settings.text("topic.prefix");
     if !is_of(prefix, &['.', '_', '-']) {

@@ -59,6 +59,8 @@ pub(super) struct Relation {
     pub(super) schema: String,
     pub(super) table: String,
     pub(super) columns: Vec<RelationColumn>,
+    /// `REPLICA IDENTITY DEFAULT`: the identity columns were the primary key when the change was made.
+    pub(super) is_identified_by_key: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -195,7 +197,7 @@ impl<'a> Reader<'a> {
 
     fn relation(&mut self) -> Result<Relation, DecodeError> {
         let (id, schema, table) = (self.u32()?, self.text()?, self.text()?);
-        let _identity = self.u8()?;
+        let is_identified_by_key = self.u8()? == b'd';
         let count = self.u16()?;
         let column = |_| {
             let is_identity = self.u8()? & 1 == 1;
@@ -207,6 +209,7 @@ impl<'a> Reader<'a> {
             id,
             schema,
             table,
+            is_identified_by_key,
             columns: (0..count).map(column).collect::<Result<_, DecodeError>>()?,
         })
     }
@@ -298,6 +301,7 @@ mod tests {
             RelationColumn { name: "id".to_owned(), type_id: 23, type_modifier: -1, is_identity: true };
         let relation = Relation {
             id: 0x4001,
+            is_identified_by_key: true,
             schema: "public".to_owned(),
             table: "t".to_owned(),
             columns: vec![column],

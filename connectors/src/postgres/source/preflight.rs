@@ -8,6 +8,7 @@ use super::pattern_check::{self, TableColumns};
 use super::publication::find;
 use super::replication::PARAMETERS;
 use super::selection::TableName;
+use super::table_checks::Tables;
 use crate::postgres::connection::{ConnectionKeys, Refusal, no_connection, quoted};
 
 /// Logical messages and reading parts of tables need this version.
@@ -28,20 +29,10 @@ struct Facts {
     slot: Option<(String, Option<String>)>,
     /// Whether the publication is one for all tables; nothing if it does not exist.
     publication: Option<bool>,
-    tables: Vec<KnownTable>,
+    selected: Vec<TableName>,
+    table_problems: Vec<ConfigProblem>,
     /// Partitions, too.
     columns: Vec<TableColumns>,
-}
-
-/// A table of the database.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct KnownTable {
-    name: TableName,
-    is_selected: bool,
-    is_readable: bool,
-    /// Whether rows are changed or deleted, although replication could not say which: it has neither a primary key nor another
-    /// identity. Once such a table is published, the server refuses its updates and deletes to everybody.
-    is_endangered: bool,
 }
 
 /// Returns all that is wrong.
@@ -69,7 +60,7 @@ pub(super) async fn problems(options: &Options) -> Vec<ConfigProblem> {
             problems.extend(slot_problem(options, &facts));
             problems.extend(publication_problem(options, &facts));
             problems.extend(pattern_check::problems(options, &facts.columns));
-            problems.extend(table_problems(options, &facts));
+            problems.extend(facts.table_problems);
             problems
         }
         Err(error) => {
@@ -82,32 +73,23 @@ pub(super) async fn problems(options: &Options) -> Vec<ConfigProblem> {
 async fn look(connection: &mut PgConnection, options: &Options) -> Result<Facts, sqlx::Error> {
     // The services of clouds have roles of their own that may replicate.
     const SERVER: &str = "SELECT current_setting('server_version_num')::int / 10000, \
-         current_setting('wal_level'), r.rolsuper, r.rolreplication OR EXISTS (SELECT FROM pg_roles g \
+         current_setting('wal_level'), r.rolsuper OR EXISTS (SELECT FROM pg_roles g WHERE g.rolname = 'rds_superuser' \
+           AND pg_has_role(g.oid, 'member')), r.rolreplication OR EXISTS (SELECT FROM pg_roles g \
            WHERE g.rolname IN ('rds_replication', 'cloudsqlsuperuser', 'azure_pg_admin') \
            AND pg_has_role(g.oid, 'member')), has_database_privilege(current_database(), 'CREATE'), \
          current_setting('max_replication_slots')::int8 - (SELECT count(*) FROM pg_replication_slots), \
          current_setting('max_slot_wal_keep_size') = '-1' FROM pg_roles r WHERE r.rolname = current_user";
-    const SLOT: &str = "SELECT s.plugin::text, a.application_name FROM pg_replication_slots s \
+    const SLOT: &str = "SELECT CASE WHEN s.plugin IS NULL THEN 'physical replication' \
+           WHEN s.database <> current_database() THEN 'database ' || s.database ELSE s.plugin::text END, \
+         a.application_name FROM pg_replication_slots s \
          LEFT JOIN pg_stat_activity a ON a.pid = s.active_pid WHERE s.slot_name = $1";
-    const TABLES: &str = "SELECT n.nspname::text, c.relname::text, has_table_privilege(c.oid, 'SELECT'), \
-         c.relkind = 'r' AND pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid) > 0 \
-         AND c.relreplident NOT IN ('f', 'i') AND NOT (c.relreplident = 'd' AND \
-           EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary)) \
-         FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
-         WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND NOT c.relispartition \
-         AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema' ORDER BY 1, 2";
     type Server = (i32, String, bool, bool, bool, i64, bool);
     let server: Server = sqlx::query_as(SERVER).fetch_one(&mut *connection).await?;
     let (version, wal_level, is_superuser, may_replicate, may_create, free_slots, keeps_all) = server;
     let slot = sqlx::query_as(SLOT).bind(&options.slot).fetch_optional(&mut *connection).await?;
     let publication = find(connection, &options.publication.name).await?;
     let columns = pattern_check::tables(connection).await?;
-    let tables = sqlx::query_as::<_, (String, String, bool, bool)>(TABLES).fetch_all(connection).await?;
-    let table = |(schema, table, is_readable, is_endangered)| {
-        let name = TableName { schema, table };
-        KnownTable { is_selected: options.selection.has_table(&name), name, is_readable, is_endangered }
-    };
-    let tables = tables.into_iter().map(table).collect();
+    let tables = Tables::read(connection, options, version).await?;
     Ok(Facts {
         version,
         wal_level,
@@ -118,7 +100,8 @@ async fn look(connection: &mut PgConnection, options: &Options) -> Result<Facts,
         keeps_all,
         slot,
         publication,
-        tables,
+        selected: tables.selected(),
+        table_problems: tables.problems(),
         columns,
     })
 }
@@ -163,8 +146,7 @@ fn slot_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem> {
 
 fn publication_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem> {
     let name = quoted(&options.publication.name);
-    let selected = facts.tables.iter().filter(|table| table.is_selected);
-    let names: Vec<String> = selected.map(|table| quoted_name(&table.name)).collect();
+    let names: Vec<String> = facts.selected.iter().map(TableName::quoted).collect();
     let create = match names.as_slice() {
         [] => format!("CREATE PUBLICATION {name} FOR ALL TABLES;"),
         names => format!("CREATE PUBLICATION {name} FOR TABLE {};", names.join(", ")),
@@ -186,29 +168,10 @@ fn publication_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem
     Some(ConfigProblem::new("publication.name", message))
 }
 
-fn table_problems(options: &Options, facts: &Facts) -> Vec<ConfigProblem> {
-    let mut problems = Vec::new();
-    let mut wrong = |message: String| problems.push(ConfigProblem::new("table.include.list", message));
-    let creation = options.publication.creation;
-    let is_new = facts.publication.is_none() && matches!(creation, Creation::AllTables | Creation::Filtered);
-    for table in &facts.tables {
-        let (name, quoted_name) = (&table.name, quoted_name(&table.name));
-        if table.is_selected && !table.is_readable {
-            let user = quoted(&options.server.user);
-            wrong(format!("The user may not read {name}: run GRANT SELECT ON {quoted_name} TO {user};"));
-        }
-        let is_published = is_new && (table.is_selected || creation == Creation::AllTables);
-        if table.is_endangered && is_published {
-            let remedy = format!(
-                "run ALTER TABLE {quoted_name} REPLICA IDENTITY FULL; or publish other tables only, with \
-                 publication.autocreate.mode=filtered"
-            );
-            wrong(format!("{name} has no primary key, and publishing it would forbid updates: {remedy}"));
-        }
-    }
-    problems
-}
-
-fn quoted_name(table: &TableName) -> String {
-    format!("{}.{}", quoted(&table.schema), quoted(&table.table))
+/// Returns the warnings about a database that has no problems.
+pub(super) async fn warnings(options: &Options, replaces_nulls: bool) -> Result<Vec<String>, sqlx::Error> {
+    let mut connection = options.server.connect(&options.application_name(), &PARAMETERS).await?;
+    let version = sqlx::query_scalar("SELECT current_setting('server_version_num')::int / 10000");
+    let version = version.fetch_one(&mut connection).await?;
+    Ok(Tables::read(&mut connection, options, version).await?.warnings(replaces_nulls))
 }

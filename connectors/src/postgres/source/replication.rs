@@ -11,12 +11,15 @@ use crate::postgres::connection::{OBJECT_IN_USE, Server, may_pass, quoted};
 use crate::postgres::tls;
 
 /// What holds for every session: the texts that the conversions read, and no end by a timeout of the server.
-pub(super) const PARAMETERS: [(&str, &str); 7] = [
+pub(super) const PARAMETERS: [(&str, &str); 9] = [
     ("TimeZone", "UTC"),
     ("DateStyle", "ISO"),
     ("IntervalStyle", "postgres"),
     ("bytea_output", "hex"),
     ("extra_float_digits", "1"),
+    // A policy that would hide rows from the snapshot causes an error instead.
+    ("row_security", "off"),
+    ("idle_session_timeout", "0"),
     ("statement_timeout", "0"),
     ("idle_in_transaction_session_timeout", "0"),
 ];

@@ -12,6 +12,13 @@ pub(super) struct TableName {
     pub(super) table: String,
 }
 
+impl TableName {
+    /// Returns the name as SQL.
+    pub(super) fn quoted(&self) -> String {
+        [&self.schema, &self.table].map(|name| crate::postgres::connection::quoted(name)).join(".")
+    }
+}
+
 impl fmt::Display for TableName {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}.{}", self.schema, self.table)

@@ -55,6 +55,9 @@ impl SlotGuard {
         gauges.set("ReplicationSlotKeptBytes", slot.as_ref().map_or(0.0, |slot| slot.kept_bytes as f64));
         let behind = slot.as_ref().map_or(0, |slot| slot.end_lsn.saturating_sub(slot.confirmed_lsn));
         gauges.set("BytesBehindSource", behind as f64);
+        if use_of_slot != Use::None {
+            super::publication::check_not_skipping(&mut catalog.connection, options).await?;
+        }
         self.judge(slot.as_ref(), use_of_slot, options)
     }
 

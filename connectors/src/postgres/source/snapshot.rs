@@ -21,6 +21,7 @@ use super::catalog::Catalog;
 use super::copy_text;
 use super::options::Options;
 use super::position::{NextRows, SnapshotPosition};
+use super::publication;
 use super::ranges::{Range, Ranges, StoredTable};
 use super::replication::{ExportedSnapshot, PARAMETERS};
 use super::selection::patterns;
@@ -185,6 +186,8 @@ struct Description {
     table: Arc<Table>,
     /// As SQL.
     columns: Arc<str>,
+    /// The row filter of the publication.
+    filter: Option<String>,
 }
 
 struct Reader {
@@ -254,7 +257,10 @@ impl Reader {
         let published = &work.ranges.tables()[range.table].published;
         let (table, columns) = self.catalog.table_as_it_is(published, &self.options, true).await?;
         let columns: Vec<String> = columns.iter().map(|column| quoted(column)).collect();
-        let description = Description { table: Arc::new(table), columns: columns.join(", ").into() };
+        let restriction =
+            publication::restriction(&mut self.catalog.connection, &self.options, &published.name);
+        let filter = restriction.await?.filter;
+        let description = Description { table: Arc::new(table), columns: columns.join(", ").into(), filter };
         work.table = Some((range.table, description.clone()));
         Ok(description)
     }
@@ -262,10 +268,14 @@ impl Reader {
     async fn read(
         &mut self,
         range: &Range,
-        Description { table, columns }: &Description,
+        Description { table, columns, filter }: &Description,
         output: &mpsc::Sender<Result<ReadRows, ConnectorError>>,
     ) -> Result<(), ConnectorError> {
-        let sql = format!("COPY (SELECT {columns} FROM {}) TO STDOUT", range.rows);
+        let from = match filter {
+            Some(filter) => format!("(SELECT * FROM {}) AS unfiltered WHERE {filter}", range.rows),
+            None => range.rows.clone(),
+        };
+        let sql = format!("COPY (SELECT {columns} FROM {from}) TO STDOUT");
         let failed = |error| read_failure(&sql, range, error);
         let skips_failures = self.options.records.skips_failures;
         let mut copied = self.catalog.connection.copy_out_raw(&sql).await.map_err(failed)?;

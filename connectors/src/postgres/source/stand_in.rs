@@ -2,10 +2,8 @@
 
 use std::sync::LazyLock;
 
-use bytes::Bytes;
-use md5::{Digest, Md5};
 use regex::Regex;
-use tidemill_connect_api::{Schema, SchemaKind, Value};
+use tidemill_connect_api::{Placeholder, Schema, Value};
 
 use super::column_type::ColumnType;
 use super::conversion::Conversion;
@@ -33,26 +31,6 @@ const WITH_DEFAULT: [&str; 20] = [
     "timestamp",
     "timestamptz",
 ];
-
-/// `unavailable.value.placeholder`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Placeholder {
-    text: String,
-    /// The UUID that Java's `nameUUIDFromBytes` makes of it.
-    uuid: String,
-}
-
-impl Placeholder {
-    pub(super) fn new(text: &str) -> Self {
-        let mut bytes: [u8; 16] = Md5::digest(text).into();
-        // Version 3 of RFC 4122, and its variant.
-        bytes[6] = bytes[6] & 0x0f | 0x30;
-        bytes[8] = bytes[8] & 0x3f | 0x80;
-        let mut uuid = format!("{:032x}", u128::from_be_bytes(bytes));
-        [8, 13, 18, 23].iter().for_each(|place| uuid.insert(*place, '-'));
-        Self { text: text.to_owned(), uuid }
-    }
-}
 
 /// Returns the default of a column, from the expression in the server's catalog, such as `'a'::text` or `now()`.
 ///
@@ -89,40 +67,7 @@ pub(super) fn default_value(column: &ColumnType, expression: &str) -> Option<Val
 
 /// Returns what stands for a long value that a change did not touch, and that was therefore not sent.
 pub(super) fn unchanged(conversion: &Conversion, schema: &Schema, placeholder: &Placeholder) -> Value {
-    let text = placeholder.text.as_str();
-    if *conversion == Conversion::PairsText {
-        return Value::from(serde_json::json!({ text: text }).to_string());
-    }
-    let is_uuid = schema.is_named("io.debezium.data.Uuid");
-    match &schema.kind {
-        SchemaKind::String => Value::from(if is_uuid { placeholder.uuid.as_str() } else { text }),
-        SchemaKind::Bytes => Value::Bytes(Bytes::copy_from_slice(text.as_bytes())),
-        SchemaKind::Map(..) => Value::Map(vec![(Value::from(text), Value::from(text))]),
-        SchemaKind::Struct(fields) => {
-            let field = |schema: &Schema| match schema.is_optional {
-                true => Value::Null,
-                false => unchanged(conversion, schema, placeholder),
-            };
-            Value::Struct(fields.iter().map(|part| field(&part.schema)).collect())
-        }
-        // The bytes of the text, where there are only numbers.
-        SchemaKind::Array(element) => Value::Array(match number(&element.kind, 0) {
-            Some(_) => text.bytes().filter_map(|byte| number(&element.kind, byte)).collect(),
-            None => vec![unchanged(conversion, element, placeholder)],
-        }),
-        kind => number(kind, 0).unwrap_or(Value::Boolean(false)),
-    }
-}
-
-fn number(kind: &SchemaKind, number: u8) -> Option<Value> {
-    Some(match kind {
-        SchemaKind::Int16 => Value::Int16(number.into()),
-        SchemaKind::Int32 => Value::Int32(number.into()),
-        SchemaKind::Int64 => Value::Int64(number.into()),
-        SchemaKind::Float32 => Value::Float32(number.into()),
-        SchemaKind::Float64 => Value::Float64(number.into()),
-        _ => return None,
-    })
+    if *conversion == Conversion::PairsText { placeholder.of_pairs() } else { placeholder.of(schema) }
 }
 
 #[cfg(test)]
@@ -155,7 +100,6 @@ mod tests {
     #[test]
     fn what_did_not_change_has_a_value_that_fits() {
         let placeholder = Placeholder::new("__debezium_unavailable_value");
-        assert_eq!(placeholder.uuid, "b68a35a7-17ad-35b3-af2a-ae46edb4545a");
         let mut types = types();
         let kind = TypeKind::Array { element: 23, delimiter: ',' };
         types.known.insert(1007, PostgresType { name: "_int4".to_owned(), kind });

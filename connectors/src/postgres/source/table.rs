@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use tidemill_connect_api::{Field, Schema, SchemaKind, Value};
+use tidemill_connect_api::{Field, Placeholder, Schema, SchemaKind, Value};
 
 use super::column_type::{ColumnType, ColumnTypes};
 use super::conversion::Conversion;
@@ -13,7 +13,7 @@ use super::options::Options;
 use super::pgoutput::{Cell, DecodeError};
 use super::selection::TableName;
 use super::source_type;
-use super::stand_in::{self, Placeholder};
+use super::stand_in;
 
 /// A table as the catalog has it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +79,12 @@ pub(super) enum RowError {
     Decode(#[from] DecodeError),
     #[error("a row of {table} has not the columns of its table")]
     OtherColumns { table: TableName },
-    #[error("column {column} of {table} has a value that its type in records has not: {remedy}")]
+    #[error(
+        "a change of {table} does not carry the key column {column}, which is not part of the table's replica identity: run ALTER \
+         TABLE {table} REPLICA IDENTITY FULL, then skip this change with event.processing.failure.handling.mode=warn or take a new snapshot"
+    )]
+    KeyNotSent { table: TableName, column: String },
+    #[error("column {column} of {table} has a value that the record's schema cannot represent: {remedy}")]
     Unreadable { table: TableName, column: String, remedy: &'static str },
 }
 
@@ -190,6 +195,43 @@ impl Table {
             }
         }
         if columns.next().is_some() { Err(other_columns()) } else { Ok(row) }
+    }
+
+    /// Rejects a partial old row that lacks a key column: its record would name another row.
+    pub(super) fn check_old_key<'a>(
+        &self,
+        cells: impl Iterator<Item = Result<Cell<'a>, DecodeError>>,
+    ) -> Result<(), RowError> {
+        match self
+            .columns
+            .iter()
+            .zip(cells)
+            .find(|(column, cell)| column.key_place.is_some() && matches!(cell, Ok(Cell::Null)))
+        {
+            Some((column, _)) => {
+                Err(RowError::KeyNotSent { table: self.name.clone(), column: column.name.clone() })
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Takes an unchanged long key column from the old row, which always carries it.
+    pub(super) fn restore_key(&self, old: &Row, new: &mut Row) {
+        let mut field = 0;
+        for column in &self.columns {
+            let may_be_long =
+                !matches!(column.unchanged, Value::Boolean(_) | Value::Float32(_) | Value::Float64(_))
+                    && column.unchanged.as_integer().is_none();
+            if let Some(place) =
+                column.key_place.filter(|place| may_be_long && new.key[*place] == column.unchanged)
+            {
+                new.key[place] = old.key[place].clone();
+                if column.is_field {
+                    new.fields[field] = old.fields[field].clone();
+                }
+            }
+            field += usize::from(column.is_field);
+        }
     }
 
     /// Says whether a column is an enum.

@@ -24,6 +24,7 @@ use super::incremental::Incremental;
 use super::options::Options;
 use super::position::{Position, SnapshotPosition};
 use super::publication;
+use super::replica_identity;
 use super::replication::{ChangeStream, PARAMETERS, export_snapshot};
 use super::rows::RowReader;
 use super::slot_guard::{SlotGuard, Use};
@@ -154,10 +155,14 @@ impl Running {
         let connection = options.server.connect(&options.application_name(), &PARAMETERS).await;
         let connection = connection.map_err(|error| failure("connect to the database", error))?;
         let mut catalog = Catalog::new(connection, &options).await?;
-        publication::prepare(&mut catalog.connection, &options).await?;
         let partition =
             Arc::new(OffsetMap::from_iter([("server".to_owned(), options.prefix.as_str().into())]));
         let position = offsets.get(&partition).as_ref().and_then(Position::read);
+        if position.is_some() && options.snapshot.mode.has_changes {
+            publication::check_not_skipping(&mut catalog.connection, &options).await?;
+        }
+        replica_identity::apply(&mut catalog.connection, &options).await?;
+        publication::prepare(&mut catalog.connection, &options).await?;
         let incremental = position.as_ref().map(|position| position.incremental.clone()).unwrap_or_default();
         let slot = catalog.slot(&options.slot).await?;
         let is_lost = slot.as_ref().is_some_and(|slot| slot.is_lost);

@@ -27,6 +27,16 @@ pub(super) fn verdicts(operations: &[&Operation], answer: &Json) -> Option<Vec<V
     operations.iter().zip(items).map(|(operation, item)| verdict(operation, item)).collect()
 }
 
+/// Says whether the reason for a status of 400 lies in the state of the server, so that no document is to blame.
+pub(super) fn is_about_the_server(reason: &str) -> bool {
+    const OF_DOCUMENTS: [&str; 5] =
+        ["pars", "mapp", "illegal_argument", "action_request_validation", "document"];
+    const OF_SETUP: [&str; 4] =
+        ["no write index", "pipeline with id", "only write ops", "explicit index in bulk"];
+    let kind = reason.split(':').next().unwrap_or_default();
+    OF_SETUP.iter().any(|text| reason.contains(text)) || !OF_DOCUMENTS.iter().any(|part| kind.contains(part))
+}
+
 fn verdict(operation: &Operation, item: &Json) -> Option<Verdict> {
     let result = item.as_object()?.values().next()?;
     let status = u16::try_from(result["status"].as_u64()?).ok()?;
@@ -40,6 +50,7 @@ fn verdict(operation: &Operation, item: &Json) -> Option<Verdict> {
         // The index is gone, which a new start mends, or the server has no room for the moment.
         404 | 409 => Verdict::Again(reason()),
         403 if error["type"] == "cluster_block_exception" => Verdict::Again(reason()),
+        400 if is_about_the_server(&reason()) => Verdict::Again(reason()),
         400 | 413 => Verdict::Malformed(reason()),
         _ if is_temporary(status) => Verdict::Again(reason()),
         _ => Verdict::Refused(reason()),

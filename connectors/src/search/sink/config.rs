@@ -30,6 +30,7 @@ pub(super) struct DocumentConfig {
     pub(super) has_compact_maps: bool,
     /// For data streams: the fields that may have a document's time. The record's stands for a missing one.
     pub(super) time_fields: Option<Vec<String>>,
+    pub(super) placeholder: tidemill_connect_api::Placeholder,
 }
 
 /// What a record does to a document that is there.

@@ -2,12 +2,16 @@
 
 use std::sync::{Arc, LazyLock};
 
+use reqwest::Method;
+use serde_json::{Value as Json, json};
 use tidemill_connect_api::{
     BoxFuture, ConfigKey, ConfigProblem, Connector, ConnectorError, ErrantRecords, Record, SafeOffsets,
     Settings, SinkTask, Task, TaskContext,
 };
 
+use super::change_rows::ChangeRows;
 use super::config::SinkConfig;
+use super::document::Destination;
 use super::indexes::Indexes;
 use super::refusals::Refusals;
 use super::writer::BulkWriter;
@@ -94,6 +98,8 @@ struct Running {
     indexes: Indexes,
     refusals: Refusals,
     writer: BulkWriter,
+    client: Arc<SearchClient>,
+    rows: ChangeRows,
 }
 
 impl SinkTask for IndexWriter {
@@ -109,7 +115,9 @@ impl SinkTask for IndexWriter {
             let refusals = Refusals::new(errant);
             self.running = Some(Running {
                 writer: BulkWriter::start(&client, &config.bulk, config.on_malformed, &refusals),
-                indexes: Indexes::new(client, Arc::clone(&config)),
+                indexes: Indexes::new(Arc::clone(&client), Arc::clone(&config)),
+                client,
+                rows: ChangeRows::default(),
                 refusals,
                 config,
             });
@@ -139,12 +147,45 @@ impl SinkTask for IndexWriter {
 impl Running {
     async fn put(&mut self, record: &Record) -> Result<(), ConnectorError> {
         let origin = record.origin.as_ref().expect("a record for a sink was read from a topic");
+        let has_id = !self.config.documents.key_ignored.contain(&record.topic);
+        let unwrapped = has_id.then(|| self.rows.unwrap(record)).flatten();
+        let record = unwrapped.as_ref().unwrap_or(record);
         let index = self.indexes.of(record).await?;
-        match self.config.documents.operation(record, origin, index) {
+        let mut current = Json::Null;
+        if let Some(id) = self.config.documents.id_to_complete(record) {
+            // A partial update would be simpler, but it takes no external version, so a replay could undo later changes.
+            self.writer.flush().await?;
+            current = current_document(&self.client, &index.name, &id).await?;
+        }
+        let destination =
+            Destination { index: &index.name, raw_fields: &index.raw_fields, current: &current };
+        match self.config.documents.operation(record, origin, destination) {
             Ok(Some(operation)) => self.writer.write(operation).await,
             Ok(None) => Ok(()),
             Err(error) => self.refusals.report(self.config.on_invalid, origin, error.to_string()).await,
         }
+    }
+}
+
+/// Returns the source of a document; null if there is none.
+async fn current_document(client: &SearchClient, index: &str, id: &str) -> Result<Json, ConnectorError> {
+    let found = client.send(Method::POST, &format!("/{index}/_mget"), &json!({ "ids": [id] })).await;
+    let mut found = found.map_err(|error| error.during("read a document to keep its unchanged fields"))?;
+    let mut document = found.pointer_mut("/docs/0").map(Json::take).unwrap_or_default();
+    match document["found"].as_bool() {
+        Some(true) => Ok(document["_source"].take()),
+        Some(false) => {
+            tracing::warn!(
+                index,
+                id,
+                "a new document lacks a long value that its change event does not carry; set REPLICA IDENTITY FULL"
+            );
+            Ok(Json::Null)
+        }
+        None => Err(ConnectorError::retriable(
+            "read a document to keep its unchanged fields",
+            document["error"].to_string(),
+        )),
     }
 }
 

@@ -8,8 +8,10 @@
 //! The offset is the version: a record that comes again finds a document that is as new, and changes nothing.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
 
-use tidemill_connect_api::json::write_text;
+use serde_json::Value as Json;
+use tidemill_connect_api::json::{write_list, write_text};
 use tidemill_connect_api::{Datum, Origin, Record, Schema, SchemaKind, Value};
 
 use super::config::{DocumentConfig, IdWithoutKey, OnNull, WriteMethod};
@@ -50,16 +52,40 @@ pub(super) enum DocumentError {
     NoVersion { header: String },
 }
 
+/// The index that a record goes to, as far as its document depends on it.
+#[derive(Clone, Copy)]
+pub(super) struct Destination<'a> {
+    pub(super) index: &'a str,
+    /// Fields whose logical types are not converted.
+    pub(super) raw_fields: &'a [Arc<str>],
+    /// The current document, which supplies the fields that the record marks as unchanged; otherwise null.
+    pub(super) current: &'a Json,
+}
+
 type Field<'a> = (&'a str, &'a Value, Option<&'a Schema>);
 
 impl DocumentConfig {
-    /// Returns what a record does to `index`, which may be nothing.
+    /// Returns the id of the current document if the record replaces it and has fields that are marked as unchanged.
+    pub(super) fn id_to_complete(&self, record: &Record) -> Option<String> {
+        let replaces = self.method == WriteMethod::Insert
+            && self.time_fields.is_none()
+            && !self.key_ignored.contain(&record.topic);
+        let is_partial = match &record.value.value {
+            Value::Struct(values) => values.iter().any(|value| self.placeholder.matches(value)),
+            Value::Map(entries) => entries.iter().any(|(_, value)| self.placeholder.matches(value)),
+            _ => false,
+        };
+        (replaces && is_partial).then(|| id_of(&record.key).ok()).flatten()
+    }
+
+    /// Returns what a record does to an index, which may be nothing.
     pub(super) fn operation(
         &self,
         record: &Record,
         origin: &Origin,
-        index: &str,
+        destination: Destination<'_>,
     ) -> Result<Option<Operation>, DocumentError> {
+        let index = destination.index;
         let is_null = record.value.value.is_null();
         let has_key = !self.key_ignored.contain(&record.topic);
         match self.on_null {
@@ -88,7 +114,7 @@ impl DocumentConfig {
         };
         let mut lines = action_line(action, index, id.as_deref(), version);
         if !is_null {
-            self.write_document(&mut lines, record)?;
+            self.write_document(&mut lines, record, destination)?;
         }
         let mut document = DefaultHasher::new();
         match &id {
@@ -113,7 +139,12 @@ impl DocumentConfig {
         version.ok_or_else(|| DocumentError::NoVersion { header: name.clone() })
     }
 
-    fn write_document(&self, lines: &mut Vec<u8>, record: &Record) -> Result<(), DocumentError> {
+    fn write_document(
+        &self,
+        lines: &mut Vec<u8>,
+        record: &Record,
+        destination: Destination<'_>,
+    ) -> Result<(), DocumentError> {
         let found = record.value.value.kind_name();
         let mut fields = fields(&record.value).ok_or(DocumentError::NoObject { found })?;
         let record_time = record.timestamp.map_or(Value::Null, Value::Int64);
@@ -124,14 +155,22 @@ impl DocumentConfig {
             fields.retain(|(name, ..)| *name != TIMESTAMP);
             fields.push((TIMESTAMP, value, schema));
         }
-        let writer = JsonWriter { has_compact_maps: self.has_compact_maps };
-        if self.method == WriteMethod::Upsert {
-            lines.extend_from_slice(b"{\"doc_as_upsert\":true,\"doc\":");
-            writer.write_fields(lines, fields);
-            lines.push(b'}');
-        } else {
-            writer.write_fields(lines, fields);
-        }
+        let Destination { raw_fields, current, .. } = destination;
+        fields.retain(|(name, value, _)| !self.placeholder.matches(value) || current.get(name).is_some());
+        let is_upsert = self.method == WriteMethod::Upsert;
+        lines.extend_from_slice(if is_upsert { b"{\"doc_as_upsert\":true,\"doc\":" } else { b"" });
+        write_list(lines, b"{}", fields, |json, (name, value, schema)| {
+            write_text(json, name);
+            json.push(b':');
+            let is_raw = raw_fields.iter().any(|raw| **raw == *name);
+            match current.get(name).filter(|_| self.placeholder.matches(value)) {
+                Some(kept) => json.extend(kept.to_string().bytes()),
+                None => {
+                    JsonWriter { has_compact_maps: self.has_compact_maps, is_raw }.write(json, value, schema)
+                }
+            }
+        });
+        lines.extend(is_upsert.then_some(b'}'));
         lines.push(b'\n');
         Ok(())
     }

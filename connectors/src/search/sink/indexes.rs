@@ -21,10 +21,13 @@ pub(super) struct Indexes {
     by_topic: HashMap<Arc<str>, Index>,
 }
 
-struct Index {
-    name: String,
-    /// Whether nothing is to be done about the types of its fields any more.
-    is_mapped: bool,
+/// The index of a topic.
+pub(super) struct Index {
+    pub(super) name: String,
+    /// The fields that [`mapping::is_raw`] finds.
+    pub(super) raw_fields: Vec<Arc<str>>,
+    /// The schema for which the mapping was last compared.
+    schema: Option<Arc<Schema>>,
 }
 
 impl Indexes {
@@ -32,8 +35,8 @@ impl Indexes {
         Self { client, config, by_topic: HashMap::new() }
     }
 
-    /// Returns the name of the index that a record goes to, which is there.
-    pub(super) async fn of(&mut self, record: &Record) -> Result<&str, ConnectorError> {
+    /// Returns the index that a record goes to, after creating it and mapping its fields if necessary.
+    pub(super) async fn of(&mut self, record: &Record) -> Result<&Index, ConnectorError> {
         let topic = &record.topic;
         if !self.by_topic.contains_key(topic) {
             let name = self.config.target.name(topic).ok_or_else(|| {
@@ -41,16 +44,26 @@ impl Indexes {
                 ConnectorError::failed(format!("find the index of topic {topic}"), reason)
             })?;
             self.create_if_missing(&name).await.map_err(|error| error.during(format!("prepare {name}")))?;
-            let is_mapped = self.config.schema_ignored.contain(topic);
-            self.by_topic.insert(Arc::clone(topic), Index { name, is_mapped });
+            self.by_topic.insert(Arc::clone(topic), Index { name, raw_fields: Vec::new(), schema: None });
         }
         let index = self.by_topic.get_mut(topic).expect("it was there or was put there");
-        if let (false, Some(schema)) = (index.is_mapped, &record.value.schema) {
-            let mapped = map(&self.client, &index.name, schema, self.config.documents.has_compact_maps).await;
-            mapped.map_err(|error| error.during(format!("set the types of fields of {}", index.name)))?;
-            index.is_mapped = true;
+        let is_new = |schema: &&Arc<Schema>| {
+            index.schema.as_ref().is_none_or(|known| !Arc::ptr_eq(known, schema) && known != *schema)
+        };
+        if let Some(schema) = record.value.schema.as_ref().filter(is_new) {
+            let wanted = mapping::of_documents(schema, self.config.documents.has_compact_maps);
+            let wanted = wanted.filter(|_| !self.config.schema_ignored.contain(topic));
+            let existing = map(&self.client, &index.name, wanted).await;
+            let existing = existing
+                .map_err(|error| error.during(format!("set the types of fields of {}", index.name)))?;
+            let raw = schema
+                .fields()
+                .iter()
+                .filter(|field| mapping::is_raw(&field.schema, &existing[&*field.name]));
+            index.raw_fields = raw.map(|field| Arc::clone(&field.name)).collect();
+            index.schema = Some(Arc::clone(schema));
         }
-        Ok(&index.name)
+        Ok(index)
     }
 
     async fn create_if_missing(&self, name: &str) -> Result<(), RequestError> {
@@ -87,18 +100,24 @@ impl Indexes {
     }
 }
 
-/// Sets the types of an index's fields, if it has none.
-async fn map(
-    client: &SearchClient,
-    index: &str,
-    schema: &Schema,
-    has_compact_maps: bool,
-) -> Result<(), RequestError> {
-    let Some(mapping) = mapping::of_documents(schema, has_compact_maps) else { return Ok(()) };
-    if !has_fields(client, index).await? {
-        client.send(Method::PUT, &format!("/{index}/_mapping"), &mapping).await?;
+/// Maps those `wanted` fields that an index lacks, unless it has its own rules for new fields. Returns the fields that it had.
+async fn map(client: &SearchClient, index: &str, wanted: Option<Json>) -> Result<Json, RequestError> {
+    let answer = client.call(Method::GET, &format!("/{index}/_mapping"), None).await?;
+    // The last index behind an alias or a data stream is the newest.
+    let last = answer.as_object().and_then(|indexes| indexes.values().next_back());
+    let mappings = last.map_or(&Json::Null, |index| &index["mappings"]);
+    let existing = &mappings["properties"];
+    let has_rules =
+        any_own(existing) && ["dynamic", "dynamic_templates"].iter().any(|key| !mappings[key].is_null());
+    if let Some(Json::Object(mut fields)) =
+        wanted.map(|mut wanted| wanted["properties"].take()).filter(|_| !has_rules)
+    {
+        fields.retain(|name, _| existing[name].is_null());
+        if !fields.is_empty() {
+            client.send(Method::PUT, &format!("/{index}/_mapping"), &json!({ "properties": fields })).await?;
+        }
     }
-    Ok(())
+    Ok(existing.clone())
 }
 
 /// Says whether an index has fields with types.

@@ -1,9 +1,12 @@
 //! Values as a search server reads them.
 //!
-//! Dates and times are milliseconds, decimals are numbers with all their digits, bytes are base64.
+//! Kafka Connect's dates and times are milliseconds, Debezium's are ISO 8601, decimals are numbers with all their digits, bytes are base64.
 
+use serde_json::value::RawValue;
 use tidemill_connect_api::json::{write_bytes, write_list, write_text};
-use tidemill_connect_api::{DATE, DECIMAL, Schema, SchemaKind, Value, decimal_scale, decimal_text};
+use tidemill_connect_api::{
+    DATE, DECIMAL, LogicalType, Moment, Schema, SchemaKind, Value, decimal_scale, decimal_text,
+};
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -12,16 +15,19 @@ const DAY_MS: i64 = 86_400_000;
 pub(super) struct JsonWriter {
     /// Whether maps with texts as keys become objects; others become lists of objects with `key` and `value`.
     pub(super) has_compact_maps: bool,
+    /// Whether values of Debezium's logical types are written as they are, for a field that is mapped so.
+    pub(super) is_raw: bool,
 }
 
 impl JsonWriter {
-    /// Writes a value. The default of its schema stands for a missing one.
+    /// Writes a value.
     pub(super) fn write(self, json: &mut Vec<u8>, value: &Value, schema: Option<&Schema>) {
+        let logical = schema.and_then(debezium_type).filter(|_| !self.is_raw);
+        if let Some(converted) = logical.and_then(|logical| converted(logical, value)) {
+            return json.extend_from_slice(converted.as_bytes());
+        }
         match value {
-            Value::Null => match schema.and_then(|schema| schema.default.as_ref()) {
-                Some(default) if !default.is_null() => self.write(json, default, schema),
-                _ => json.extend_from_slice(b"null"),
-            },
+            Value::Null => json.extend_from_slice(b"null"),
             Value::Boolean(value) => json.extend_from_slice(if *value { b"true" } else { b"false" }),
             Value::Int8(_) | Value::Int16(_) | Value::Int32(_) | Value::Int64(_) => {
                 let number = value.as_integer().unwrap_or_default();
@@ -78,6 +84,29 @@ impl JsonWriter {
                 self.write_fields(json, [("key", key, key_schema), ("value", value, value_schema)]);
             }),
         }
+    }
+}
+
+/// Returns the logical type of a schema, unless it is one of Kafka Connect's own.
+pub(super) fn debezium_type(schema: &Schema) -> Option<LogicalType> {
+    LogicalType::named(schema.name.as_deref().filter(|name| name.starts_with("io.debezium."))?)
+}
+
+/// Returns the JSON of a value whose logical type has another form in a document than in a record.
+fn converted(logical: LogicalType, value: &Value) -> Option<String> {
+    match (logical, value) {
+        (LogicalType::VariableDecimal, Value::Struct(fields)) => match &fields[..] {
+            [Value::Int32(scale), Value::Bytes(digits)] => Some(decimal_text(digits, *scale)),
+            _ => None,
+        },
+        // A bulk request has one line per document, and a line break in valid JSON is white space.
+        (LogicalType::Json, Value::String(text)) => {
+            serde_json::from_str::<&RawValue>(text).ok().map(|json| json.get().replace(['\n', '\r'], " "))
+        }
+        (LogicalType::IsoDate, Value::String(text)) => {
+            Some(format!("\"{}\"", Moment::parse(text)?.iso_text(false)))
+        }
+        _ => Some(format!("\"{}\"", logical.iso_text(value.as_integer()?)?)),
     }
 }
 

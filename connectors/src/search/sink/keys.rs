@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Settings};
+use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings};
 
 use super::config::{
     BulkConfig, DocumentConfig, IdWithoutKey, OnBadRecord, OnNull, SinkConfig, Target, Topics, WriteMethod,
 };
+use crate::change_event::PLACEHOLDER;
 use crate::search::connection::{self, ConnectionConfig, Credentials, ProxyConfig, Tls};
 
 const CONNECTION: &str = "Connection";
@@ -25,6 +26,7 @@ const fn key(
 
 /// See the module.
 pub(super) const KEYS: &[ConfigKey] = &[
+    PLACEHOLDER,
     key(
         CONNECTION,
         "connection.url",
@@ -149,6 +151,7 @@ pub(super) fn config(settings: &Settings, choices: Choices) -> Result<SinkConfig
             id_without_key: choices.id_without_key,
             on_null,
             version_header: (!header.is_empty()).then(|| header.to_owned()),
+            placeholder: Placeholder::new(settings.text(PLACEHOLDER.name)),
             has_compact_maps: settings.is_set("compact.map.entries"),
             time_fields: is_stream.then_some(choices.time_fields),
         },

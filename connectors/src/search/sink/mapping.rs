@@ -1,7 +1,9 @@
 //! The types that an index gives to fields, from a schema.
 
 use serde_json::{Map, Value as Json, json};
-use tidemill_connect_api::{DATE, DECIMAL, Schema, SchemaKind, TIME, TIMESTAMP};
+use tidemill_connect_api::{DATE, DECIMAL, LogicalType, Schema, SchemaKind, TIME, TIMESTAMP};
+
+use super::json::debezium_type;
 
 /// Returns the mapping of documents with this schema; nothing if it is no struct.
 ///
@@ -12,6 +14,9 @@ pub(super) fn of_documents(schema: &Schema, has_compact_maps: bool) -> Option<Js
 }
 
 fn of_value(schema: &Schema, has_compact_maps: bool) -> Option<Json> {
+    if let Some(mapping) = debezium_type(schema).and_then(of_logical) {
+        return Some(mapping);
+    }
     let of_value = |schema: &Schema| of_value(schema, has_compact_maps);
     let kind = match (&schema.kind, schema.name.as_deref()) {
         (_, Some(DATE | TIME | TIMESTAMP)) => "date",
@@ -44,7 +49,37 @@ fn of_value(schema: &Schema, has_compact_maps: bool) -> Option<Json> {
             return Some(json!({ "properties": properties.collect::<Map<_, _>>() }));
         }
     };
-    Some(json!({ "type": kind }))
+    // NaN and the infinities stay in `_source` and are not indexed.
+    let is_real = matches!(schema.kind, SchemaKind::Float32 | SchemaKind::Float64);
+    Some(if is_real { json!({ "type": kind, "ignore_malformed": true }) } else { json!({ "type": kind }) })
+}
+
+fn of_logical(logical: LogicalType) -> Option<Json> {
+    use LogicalType::{Date, IsoDate, IsoTimestamp, Time, Timestamp, VariableDecimal, ZonedTimestamp};
+    Some(match logical {
+        Date | IsoDate | Timestamp(_) | IsoTimestamp | ZonedTimestamp => {
+            json!({ "type": "date", "ignore_malformed": true })
+        }
+        Time(_) => json!({ "type": "keyword" }),
+        VariableDecimal => json!({ "type": "double" }),
+        // Rows of a JSON column need not agree on their types, so the value is stored but not indexed.
+        LogicalType::Json => json!({ "type": "object", "enabled": false }),
+        _ => return None,
+    })
+}
+
+/// Says whether a field is mapped for the unconverted form of its logical type, as in an index of release 0.1.
+pub(super) fn is_raw(schema: &Schema, mapping: &Json) -> bool {
+    let schema = if let SchemaKind::Array(element) = &schema.kind { element } else { schema };
+    match (debezium_type(schema), mapping["type"].as_str()) {
+        (Some(LogicalType::VariableDecimal), None) => mapping["properties"].is_object(),
+        (Some(_), Some(kind)) if schema.kind == SchemaKind::String => ["text", "keyword"].contains(&kind),
+        (Some(_), Some(kind)) => ["integer", "long"].contains(&kind),
+        (None, None) => {
+            schema.fields().iter().any(|field| is_raw(&field.schema, &mapping["properties"][&*field.name]))
+        }
+        _ => false,
+    }
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@
 
 mod backoff;
 mod bulk;
+mod change_rows;
 mod config;
 mod connector;
 mod document;

@@ -24,7 +24,7 @@ impl Target {
 
 fn index_name(topic: &str) -> String {
     let name: String = topic.to_lowercase().chars().take(MAX_INDEX_CHARS).collect();
-    match name.strip_prefix(['-', '_']).unwrap_or(&name) {
+    match name.trim_start_matches(['-', '_']) {
         "." => "dot".to_owned(),
         ".." => "dotdot".to_owned(),
         name => name.to_owned(),

@@ -206,6 +206,9 @@ impl SendingLane {
                 Some(verdicts) => self.lane.settle(verdicts),
                 None => again("the answer does not fit the request".to_owned()),
             }),
+            Err(RequestError::Refused { status: 400, reason, .. }) if bulk::is_about_the_server(&reason) => {
+                Ok(again(reason))
+            }
             Err(RequestError::Refused { status: 400 | 413, reason, .. }) => Ok(self.lane.halve(reason)),
             Err(error) if error.is_temporary() => {
                 self.lane.narrow();

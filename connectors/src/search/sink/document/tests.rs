@@ -16,6 +16,7 @@ fn config() -> DocumentConfig {
         version_header: None,
         has_compact_maps: true,
         time_fields: None,
+        placeholder: tidemill_connect_api::Placeholder::default(),
     }
 }
 
@@ -39,7 +40,11 @@ fn record(key: Datum, value: Datum) -> Record {
 }
 
 fn lines(config: &DocumentConfig, record: &Record) -> Result<String, DocumentError> {
-    let operation = config.operation(record, record.origin.as_ref().unwrap(), "t")?;
+    let operation = config.operation(
+        record,
+        record.origin.as_ref().unwrap(),
+        Destination { index: "t", raw_fields: &[], current: &Json::Null },
+    )?;
     Ok(operation.map_or_else(String::new, |operation| String::from_utf8(operation.lines).unwrap()))
 }
 
@@ -126,7 +131,7 @@ fn values_are_written_as_their_schemas_mean_them() {
         ("ratio", Schema::new(SchemaKind::Float32)),
         ("odd", Schema::new(SchemaKind::Float64)),
         ("counts", Schema::new(counts)),
-        ("level", Schema { default: Some(Value::Int8(3)), ..Schema::new(SchemaKind::Int8) }),
+        ("level", Schema { default: Some(Value::Int8(3)), ..Schema::new(SchemaKind::Int8).optional() }),
     ]);
     let value = Value::Struct(vec![
         Value::Bytes(vec![0x30, 0x39].into()),
@@ -143,7 +148,10 @@ fn values_are_written_as_their_schemas_mean_them() {
         |config: &DocumentConfig| lines(config, &record).unwrap().lines().nth(1).unwrap().to_owned();
     let start =
         "{\"price\":123.45,\"debt\":-0.001,\"day\":172800000,\"raw\":\"AQI=\",\"ratio\":0.1,\"odd\":\"NaN\",";
-    assert_eq!(document(&config()), format!("{start}\"counts\":{{\"a\":1}},\"level\":3}}"));
+    assert_eq!(document(&config()), format!("{start}\"counts\":{{\"a\":1}},\"level\":null}}"));
     let wide = DocumentConfig { has_compact_maps: false, ..config() };
-    assert_eq!(document(&wide), format!("{start}\"counts\":[{{\"key\":\"a\",\"value\":1}}],\"level\":3}}"));
+    assert_eq!(
+        document(&wide),
+        format!("{start}\"counts\":[{{\"key\":\"a\",\"value\":1}}],\"level\":null}}")
+    );
 }

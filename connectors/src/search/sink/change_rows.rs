@@ -1,0 +1,71 @@
+//! Turns a Debezium change event with a struct key into a record of an id and a row, so that no transform is needed.
+
+use std::sync::Arc;
+
+use tidemill_connect_api::{Datum, Field, Record, Schema, SchemaKind, Value};
+
+use super::json::JsonWriter;
+use crate::change_event::View;
+
+/// Remembers the schema of the last row, so that consecutive rows share it.
+#[derive(Default)]
+pub(super) struct ChangeRows {
+    last: Option<([Arc<Schema>; 2], Arc<Schema>)>,
+}
+
+impl ChangeRows {
+    /// Returns the record of the id and the row; nothing if the key is no struct, or the value neither an envelope nor null.
+    pub(super) fn unwrap(&mut self, record: &Record) -> Option<Record> {
+        let keys = View::of(&record.key).fields().filter(|keys| !keys.is_empty())?;
+        let value = match View::of(&record.value).envelope() {
+            Some(envelope) if envelope.operation != "d" => self.row(record, envelope.after, &keys)?,
+            Some(_) => Datum::NULL,
+            None if record.value.value.is_null() => Datum::NULL,
+            None => return None,
+        };
+        let key = Datum::schemaless(Value::from(id(&keys)));
+        Some(Record {
+            key,
+            value,
+            origin: record.origin.clone(),
+            timestamp: record.timestamp,
+            headers: record.headers.clone(),
+            ..Record::new(Arc::clone(&record.topic), Datum::NULL)
+        })
+    }
+
+    /// Returns the row, with those fields of the key that it lacks: SQL leaves them out.
+    fn row(&mut self, record: &Record, after: View<'_>, keys: &[(&str, View<'_>)]) -> Option<Datum> {
+        let own = after.fields()?;
+        let missing = keys.iter().filter(|(key, _)| own.iter().all(|(name, _)| name != key));
+        let fields: Vec<&(&str, View<'_>)> = missing.chain(&own).collect();
+        let Some((key, value)) = record.key.schema.as_ref().zip(record.value.schema.as_ref()) else {
+            let entries = fields.iter().map(|(name, view)| (Value::from(*name), view.value.clone()));
+            return Some(Datum::schemaless(Value::Map(entries.collect())));
+        };
+        if !self.last.as_ref().is_some_and(|([old_key, old_value], _)| {
+            Arc::ptr_eq(old_key, key) && Arc::ptr_eq(old_value, value)
+        }) {
+            let field = |(name, view): &&(&str, View<'_>)| Some(Field::new(name, view.schema?.clone()));
+            let schema = Schema::new(SchemaKind::Struct(fields.iter().map(field).collect::<Option<_>>()?));
+            self.last = Some(([Arc::clone(key), Arc::clone(value)], Arc::new(schema)));
+        }
+        let values = fields.iter().map(|(_, view)| view.value.clone()).collect();
+        Some(Datum::new(Arc::clone(&self.last.as_ref()?.1), Value::Struct(values)))
+    }
+}
+
+/// Returns the value of a single key field, or else a JSON array of all.
+fn id(keys: &[(&str, View<'_>)]) -> String {
+    let json = |(_, view): &(&str, View<'_>)| {
+        let mut json = Vec::new();
+        JsonWriter { has_compact_maps: true, is_raw: false }.write(&mut json, view.value, view.schema);
+        String::from_utf8_lossy(&json).into_owned()
+    };
+    match keys {
+        [only] => {
+            only.1.value.as_text().map_or_else(|| json(only).trim_matches('"').to_owned(), str::to_owned)
+        }
+        _ => format!("[{}]", keys.iter().map(json).collect::<Vec<_>>().join(",")),
+    }
+}
