@@ -145,7 +145,7 @@ fn delete(arguments: &Named) -> anyhow::Result<()> {
         let config = arguments.worker.find(&format!("/connectors/{}/config", path_part(name)))?;
         if let Some(slot) = config.as_ref().and_then(slot_of) {
             eprintln!(
-                "note: the replication slot {slot} of {name} stays, and the database keeps changes for it until its disk is full: run \
+                "note: the replication slot {slot} of {name} stays, and the database retains WAL for it until its disk is full: run \
                  SELECT pg_drop_replication_slot('{slot}')"
             );
         }

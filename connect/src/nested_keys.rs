@@ -28,6 +28,36 @@ pub(crate) fn of_connector(config: &Config) -> Vec<Warning> {
     warnings
 }
 
+/// Returns the ways in which an `ExtractNewRecordState` of a connector loses deletes or does nothing.
+pub(crate) fn unwrap_advice(config: &Config, is_sink: bool) -> Vec<String> {
+    let value =
+        |key: &str| config.get(key).map_or_else(String::new, |value| value.trim().to_ascii_lowercase());
+    let advice = |name: &str| {
+        let own = |key: &str| value(&format!("transforms.{name}.{key}"));
+        if !own("type").ends_with("extractnewrecordstate") {
+            return None;
+        }
+        if is_sink {
+            return (value("value.converter.schemas.enable") == "false").then(|| format!(
+                "transform {name} has no effect on records without a schema. The Postgres and search sinks read change events \
+                 without any transform"
+            ));
+        }
+        let has_no_tombstones = match own("delete.tombstone.handling.mode").as_str() {
+            "" => {
+                ["", "none"].contains(&own("delete.handling.mode").as_str())
+                    && own("drop.tombstones") != "false"
+            }
+            mode => mode == "tombstone",
+        };
+        has_no_tombstones.then(|| format!(
+            "JsonConverter writes the deletes of transform {name} as JSON null, which is no tombstone for compaction and other \
+             consumers. Set transforms.{name}.delete.tombstone.handling.mode=delete-to-tombstone"
+        ))
+    };
+    names(config, "transforms").iter().filter_map(|name| advice(name)).collect()
+}
+
 /// Returns a warning for each key behind `converter` that the converter `class` does not know.
 pub(crate) fn of_converter(config: &Config, converter: &str, class: &str) -> Vec<Warning> {
     let kind = converters::find(class);
@@ -69,6 +99,21 @@ fn unknown(config: &Config, prefix: &str, keys: &[ConfigKey], common: &[&str]) -
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unwrap_that_loses_deletes_or_does_nothing_is_reported() {
+        for (is_sink, more, count) in [
+            (false, ("name", "a"), 1),
+            (false, ("transforms.a.drop.tombstones", "false"), 0),
+            (false, ("transforms.a.delete.tombstone.handling.mode", "delete-to-tombstone"), 0),
+            (true, ("name", "a"), 0),
+            (true, ("value.converter.schemas.enable", "false"), 1),
+        ] {
+            let config = [("transforms", "a"), ("transforms.a.type", "ExtractNewRecordState"), more];
+            let config = config.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+            assert_eq!(unwrap_advice(&config, is_sink).len(), count, "{more:?}");
+        }
+    }
 
     #[test]
     fn misspelt_unlisted_and_orphaned_keys_are_named() {

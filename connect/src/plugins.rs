@@ -145,6 +145,9 @@ impl Plugins {
         };
         let warning = |name: &String| match WITHOUT_EFFECT.iter().find(|(known, _)| known == name) {
             Some((_, reason)) => format!("{name} has no effect: {reason}"),
+            None if connector.ignored_keys().contains(&name.as_str()) => {
+                format!("{name} has no effect in this connector")
+            }
             None => Warning::unknown(name, own.iter().map(|key| key.name)).message,
         };
         let mut warnings: Vec<String> = config.keys().filter(|name| !is_known(name)).map(warning).collect();
@@ -153,6 +156,19 @@ impl Plugins {
             warnings.extend(settings.warnings().iter().map(ToString::to_string));
         }
         warnings
+    }
+
+    /// Returns the warnings about a valid configuration that may lose data. The connector may query its system for them.
+    pub(crate) async fn advice(&self, config: &Config, secrets: &Providers) -> Vec<String> {
+        let Some(connector) = config.get("connector.class").and_then(|class| self.find(class)) else {
+            return Vec::new();
+        };
+        let mut advice = nested_keys::unwrap_advice(config, is_sink(connector.as_ref()));
+        // A reference is not resolved here, so the connector could not log in.
+        if !config.values().any(|value| secrets.is_reference(value)) {
+            advice.extend(connector.advise(config).await);
+        }
+        advice
     }
 
     /// Checks a configuration: every value by itself, what stands between connector and topics, then the systems that it
@@ -206,7 +222,10 @@ impl Plugins {
         };
         let mut checked: Vec<CheckedKey> = keys.iter().map(checked).collect();
         for ConfigProblem { key, message } in problems {
-            let message = masked.hide(&message);
+            // These messages quote class names only, and masking a part of a known name would reveal the secret.
+            let is_about_a_class =
+                key == "connector.class" || (key.starts_with("transforms.") && key.ends_with(".type"));
+            let message = if is_about_a_class { message } else { masked.hide(&message) };
             match checked.iter_mut().find(|checked| checked.name == key) {
                 Some(checked) => checked.errors.push(message),
                 None => {

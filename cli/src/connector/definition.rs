@@ -46,8 +46,9 @@ impl Definition {
     /// Reads `{"name": .., "config": {..}, "initial_state": ..}`, a configuration alone, or properties.
     fn parse(content: &str) -> anyhow::Result<Self> {
         let mut initial_state = None;
-        let config = if content.trim_start().starts_with(['{', '[', '/']) {
-            let json: Json = serde_json::from_str(content).context("it is not valid JSON")?;
+        let uncommented = without_leading_comments(content);
+        let config = if uncommented.trim_start().starts_with(['{', '[', '/']) {
+            let json: Json = serde_json::from_str(&uncommented).context("it is not valid JSON")?;
             let mut config = of_object(json.get("config").unwrap_or(&json))?;
             if json.get("config").is_some() {
                 initial_state = json["initial_state"].as_str().map(str::to_owned);
@@ -86,7 +87,20 @@ impl Definition {
 
 fn of_object(json: &Json) -> anyhow::Result<Config> {
     let object = json.as_object().ok_or_else(|| anyhow!("a configuration is an object of texts"))?;
-    Ok(object.iter().map(|(key, value)| (key.clone(), text(value))).collect())
+    let value = |value: &Json| match value.as_array() {
+        Some(items) if items.iter().all(Json::is_string) => {
+            items.iter().map(text).collect::<Vec<_>>().join(",")
+        }
+        _ => text(value),
+    };
+    Ok(object.iter().map(|(key, json)| (key.clone(), value(json))).collect())
+}
+
+/// Empties the comment lines at the start of a file; errors keep their line numbers.
+fn without_leading_comments(content: &str) -> String {
+    let is_comment = |line: &&str| line.is_empty() || line.starts_with('#') || line.starts_with("//");
+    let comments = content.lines().map(str::trim).take_while(is_comment).count();
+    "\n".repeat(comments) + &content.lines().skip(comments).collect::<Vec<_>>().join("\n")
 }
 
 fn changes(current: &Config, wanted: &Config) -> Vec<Change> {
@@ -132,6 +146,15 @@ mod tests {
         assert_eq!(Definition::parse("name=a\ntasks.max=2\n").unwrap(), expected);
         let error = Definition::parse(r#"{ "config": {} }"#).unwrap_err();
         assert!(error.to_string().contains("name of its connector"), "{error}");
+    }
+
+    #[test]
+    fn json_may_follow_comments_and_have_arrays_for_lists() {
+        let commented = "# orders\n\n// sink\n{ \"name\": \"a\", \"topics\": [\"b\", \"c\"] }";
+        assert_eq!(
+            Definition::parse(commented).unwrap(),
+            Definition::parse("# orders\nname=a\ntopics=b,c").unwrap()
+        );
     }
 
     #[test]

@@ -98,6 +98,11 @@ pub trait Connector: Send + Sync {
         Box::pin(std::future::ready(Vec::new()))
     }
 
+    /// Returns the keys of the original connector that this one accepts without any effect.
+    fn ignored_keys(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
+
     /// Returns warnings about a configuration that passed [`validate`](Self::validate): set-ups that work but may lose data, each
     /// with its remedy.
     fn advise<'a>(&'a self, _config: &'a Config) -> BoxFuture<'a, Vec<String>> {

@@ -96,8 +96,8 @@ fn uses_any(elements: &[Element], letters: &str) -> bool {
 /// Reads up to the end or up to a bracket that closes, and returns what is left.
 fn compile(pattern: &str, dialect: Dialect) -> Result<(Vec<Element>, &str), String> {
     let (letters, has_parts) = match dialect {
-        Dialect::SimpleDateFormat => ("yMLdHhKkmsSaDEzZX", false),
-        Dialect::DateTimeFormatter => ("yuMLdHhKkmsSaDEzVZXx", true),
+        Dialect::SimpleDateFormat => ("yYMLdHhKkmsSaDEzZX", false),
+        Dialect::DateTimeFormatter => ("yYuMLdHhKkmsSaDEzVZXx", true),
     };
     let mut elements = Vec::new();
     let mut rest = pattern;

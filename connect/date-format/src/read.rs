@@ -53,7 +53,7 @@ fn digits(elements: &[Element], dialect: Dialect, text: &str) -> Option<usize> {
     });
     let (width, following) = (widths.clone().next()?, widths.skip(1).sum::<usize>());
     let available = text.bytes().take_while(u8::is_ascii_digit).count();
-    let is_year = matches!(elements.first(), Some(Element::Field('y' | 'u', _)));
+    let is_year = matches!(elements.first(), Some(Element::Field('y' | 'Y' | 'u', _)));
     let (min, max) = match dialect {
         Dialect::SimpleDateFormat => (1, if following > 0 { width } else { available }),
         // What follows without anything in between gets its digits first.
@@ -74,12 +74,13 @@ fn set(fields: &mut Fields, dialect: Dialect, (letter, width): (char, usize), di
     let number: i16 = digits.parse().ok()?;
     let small = i8::try_from(number);
     match letter {
-        'y' | 'u' if width <= 2 && digits.len() == 2 => {
+        'y' | 'Y' | 'u' if width <= 2 && digits.len() == 2 => {
             // Two digits mean a year of this century, or for one class also of the last, as POSIX has it.
             let is_last = dialect == Dialect::SimpleDateFormat && number >= 69;
             fields.year = Some(number + if is_last { 1_900 } else { 2_000 });
         }
-        'y' | 'u' => fields.year = Some(number),
+        // No pattern has weeks, so the week-based year is read as the calendar year.
+        'y' | 'Y' | 'u' => fields.year = Some(number),
         'M' | 'L' => fields.month = Some(small.ok()?),
         'd' => fields.day = Some(small.ok()?),
         'D' => fields.day_of_year = Some(number),

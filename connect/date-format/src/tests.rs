@@ -138,7 +138,7 @@ fn zones_have_the_names_of_java() {
 #[test]
 fn a_pattern_that_cannot_be_used_says_why() {
     for (pattern, expected) in [
-        ("YYYY-ww", "Y has no meaning here"),
+        ("YYYY-ww", "w has no meaning here"),
         ("yyyy'T", "a quote has no end"),
         ("[yyyy", "a bracket has no end"),
         ("yyyy]", "a bracket has no beginning"),
@@ -149,4 +149,14 @@ fn a_pattern_that_cannot_be_used_says_why() {
             format!("{pattern} is no pattern of DateTimeFormatter that can be used: {expected}")
         );
     }
+}
+
+#[test]
+fn the_week_based_year_changes_with_the_week_of_new_year() {
+    let format = DateFormat::new("YYYY-MM-dd YY", Dialect::SimpleDateFormat).unwrap();
+    // Saturday 28 and Sunday 29 December 2024.
+    for (days, expected) in [(20_085, "2024-12-28 24"), (20_086, "2025-12-29 25")] {
+        assert_eq!(format.format(days * 86_400_000, &TimeZone::UTC).unwrap(), expected);
+    }
+    assert_eq!(format.parse("2024-12-28 24").unwrap().days(), Some(20_085));
 }

@@ -23,6 +23,8 @@ fn field(time: &Zoned, letter: char, width: usize) -> String {
     let number = match letter {
         'y' | 'u' if width == 2 => i32::from(time.year()).rem_euclid(100),
         'y' | 'u' => time.year().into(),
+        'Y' if width == 2 => week_based_year(time).rem_euclid(100),
+        'Y' => week_based_year(time),
         'M' | 'L' if width > 2 => return name(&MONTHS, time.month(), width),
         'M' | 'L' => time.month().into(),
         'd' => time.day().into(),
@@ -41,6 +43,12 @@ fn field(time: &Zoned, letter: char, width: usize) -> String {
         _ => return offset(time, letter, width),
     };
     format!("{number:0width$}")
+}
+
+/// Java's week-based year in the US locale: weeks begin on Sunday, and the week of 1 January belongs to the new year.
+fn week_based_year(time: &Zoned) -> i32 {
+    let saturday = time.day() + 6 - time.weekday().to_sunday_zero_offset();
+    i32::from(time.year()) + i32::from(time.month() == 12 && saturday > 31)
 }
 
 fn name(names: &[&str], number: i8, width: usize) -> String {

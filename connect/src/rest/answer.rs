@@ -104,6 +104,6 @@ pub(super) async fn in_one_form(answer: Response) -> Response {
 
 /// Reads the JSON of a request.
 pub(super) fn parse(body: &str) -> Result<Json, ErrorAnswer> {
-    serde_json::from_str(body)
+    serde_json::from_str(body.trim_start_matches('\u{feff}'))
         .map_err(|error| ErrorAnswer::bad_request(format!("The request is no JSON: {error}")))
 }

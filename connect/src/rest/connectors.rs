@@ -24,13 +24,16 @@ fn info_of(herder: &Herder, name: &str, connector: &StoredConnector) -> Json {
 }
 
 /// Returns the response to a new configuration, with a warning for each key that has no effect.
-fn configured(herder: &Herder, name: &str, connector: &StoredConnector) -> Json {
-    with_warnings(info_of(herder, name, connector), herder, &connector.config)
+async fn configured(herder: &Herder, name: &str, connector: &StoredConnector) -> Json {
+    let advice = herder.plugins().advice(&connector.config, &herder.config().secrets).await;
+    with_warnings(
+        info_of(herder, name, connector),
+        [herder.plugins().warnings(&connector.config), advice].concat(),
+    )
 }
 
 /// Adds `warnings` to a response, unless there are none: Kafka Connect has no such field.
-pub(super) fn with_warnings(mut response: Json, herder: &Herder, config: &Config) -> Json {
-    let warnings = herder.plugins().warnings(config);
+pub(super) fn with_warnings(mut response: Json, warnings: Vec<String>) -> Json {
     if !warnings.is_empty() {
         response["warnings"] = warnings.into();
     }
@@ -90,9 +93,9 @@ fn named(name: &str, mut config: Config) -> Result<Config, ErrorAnswer> {
     Ok(config)
 }
 
-fn created(herder: &Herder, name: &str, connector: &StoredConnector) -> Response {
+async fn created(herder: &Herder, name: &str, connector: &StoredConnector) -> Response {
     let location = [(header::LOCATION, format!("/connectors/{name}"))];
-    (location, with_status(StatusCode::CREATED, &configured(herder, name, connector))).into_response()
+    (location, with_status(StatusCode::CREATED, &configured(herder, name, connector).await)).into_response()
 }
 
 /// Lists the connectors that whoever asks may see.
@@ -134,7 +137,7 @@ pub(super) async fn create(State(herder): Worker, body: String) -> Answer {
     };
     let config = named(name, config_of(&request["config"])?)?;
     let connector = herder.create(name, config, target).await?;
-    Ok(created(&herder, name, &connector))
+    Ok(created(&herder, name, &connector).await)
 }
 
 pub(super) async fn info(State(herder): Worker, Path(name): Path<String>) -> Answer {
@@ -154,9 +157,9 @@ pub(super) async fn put_config(State(herder): Worker, Path(name): Path<String>, 
     let config = named(&name, config_of(&parse(&body)?)?)?;
     let (connector, is_new) = herder.put(&name, config).await?;
     if is_new {
-        return Ok(created(&herder, &name, &connector));
+        return Ok(created(&herder, &name, &connector).await);
     }
-    ok(&configured(&herder, &name, &connector))
+    ok(&configured(&herder, &name, &connector).await)
 }
 
 /// Merges: null removes a key (KIP-477).
@@ -173,7 +176,7 @@ pub(super) async fn patch_config(State(herder): Worker, Path(name): Path<String>
     }
     config.extend(config_of(&patch)?);
     let (connector, _) = herder.put(&name, named(&name, config)?).await?;
-    ok(&configured(&herder, &name, &connector))
+    ok(&configured(&herder, &name, &connector).await)
 }
 
 pub(super) async fn status(State(herder): Worker, Path(name): Path<String>) -> Answer {

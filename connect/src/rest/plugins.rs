@@ -129,14 +129,10 @@ pub(super) async fn validate(State(herder): Worker, Path(class): Path<String>, b
     let configs: Vec<Json> = (1..).zip(&checked).map(one).collect();
     let response =
         json!({ "name": connector.class(), "error_count": count, "groups": groups, "configs": configs });
-    let mut response = with_warnings(response, &herder, &config);
-    // A reference is not resolved here, so the connector could not log in.
-    if count == 0 && !config.values().any(|value| herder.config().secrets.is_reference(value)) {
-        let mut warnings = response["warnings"].as_array().cloned().unwrap_or_default();
-        warnings.extend(connector.advise(&config).await.into_iter().map(Json::from));
-        if !warnings.is_empty() {
-            response["warnings"] = warnings.into();
-        }
-    }
-    ok(&response)
+    let advice = if count == 0 {
+        herder.plugins().advice(&config, &herder.config().secrets).await
+    } else {
+        Vec::new()
+    };
+    ok(&with_warnings(response, [herder.plugins().warnings(&config), advice].concat()))
 }

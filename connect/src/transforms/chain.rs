@@ -88,8 +88,13 @@ fn link(config: &Config, prefix: &str) -> Result<Link, Vec<ConfigProblem>> {
     let settings = Settings::read(LINK_KEYS, &keys)?;
     let class = settings.text("type").trim();
     let Some((kind, part)) = ALL.iter().find_map(|kind| Some((kind, kind.part(class)?))) else {
-        let message =
-            format!("There is no transform {class}; fields of keys or values need $Key or $Value at its end");
+        let lacks_part = ALL.iter().any(|kind| kind.part(&format!("{class}$Value")).is_some());
+        let hint = if lacks_part {
+            "add $Key or $Value to its name"
+        } else {
+            "GET /connector-plugins?connectorsOnly=false lists all"
+        };
+        let message = format!("There is no transform {class}: {hint}");
         return Err(vec![ConfigProblem::new("type", message)]);
     };
     let transform = kind.build(part, &Settings::read(kind.keys, &keys)?).map_err(|problem| vec![problem])?;

@@ -94,14 +94,13 @@ struct DroppedFields {
 
 fn mode(settings: &Settings) -> (Deletes, bool) {
     let (old, drops_tombstones) = (settings.text("delete.handling.mode"), settings.is_set("drop.tombstones"));
-    let old = match (old.trim().to_ascii_lowercase().as_str(), drops_tombstones) {
-        ("drop", true) => "drop",
-        ("rewrite", true) => "rewrite",
-        ("rewrite", false) => "rewrite-with-tombstone",
-        _ => "tombstone",
+    let old = match old.trim().to_ascii_lowercase().as_str() {
+        "drop" => Deletes::Drop,
+        "rewrite" => Deletes::Rewrite,
+        _ => Deletes::Null,
     };
-    let given = settings.text("delete.tombstone.handling.mode").trim().to_ascii_lowercase();
-    match if given.is_empty() { old } else { given.as_str() } {
+    match settings.text("delete.tombstone.handling.mode").trim().to_ascii_lowercase().as_str() {
+        "" => (old, !drops_tombstones),
         "drop" => (Deletes::Drop, false),
         "rewrite" => (Deletes::Rewrite, false),
         "rewrite-with-tombstone" => (Deletes::Rewrite, true),
@@ -292,6 +291,15 @@ mod tests {
         }
         assert_eq!(value(&[("delete.handling.mode", "rewrite")], insert()), row("false"));
         assert_eq!(value(&[], event("t", COLUMNS, None, None)), None);
+    }
+
+    #[test]
+    fn drop_tombstones_false_keeps_tombstones_in_every_old_mode() {
+        for (mode, has_delete) in [("none", true), ("drop", false), ("rewrite", true)] {
+            let config = [("delete.handling.mode", mode), ("drop.tombstones", "false")];
+            assert_eq!(apply(&config, Datum::NULL).map(|record| record.value), Some(Datum::NULL), "{mode}");
+            assert_eq!(apply(&config, delete()).is_some(), has_delete, "{mode}");
+        }
     }
 
     #[test]

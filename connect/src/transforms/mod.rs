@@ -1,8 +1,8 @@
 //! Single message transforms, with the names and keys of Kafka Connect: one file each; `ALL` is their only registration.
 //!
 //! `part` is what transforms of fields have in common, `field_path` how they name nested ones; `chain` puts a connector's
-//! transforms in a row. `extract_new_record_state` and `event_router` are Debezium's, for its events (`change_event`);
-//! `json_payload` makes records of JSON.
+//! transforms in a row. `extract_new_record_state`, `event_router`, `logical_table_router` and `timezone_converter` are Debezium's,
+//! for its events (`change_event`); `json_payload` makes records of JSON.
 
 mod cast;
 mod chain;
@@ -22,6 +22,7 @@ mod insert_field;
 mod insert_header;
 mod json_payload;
 mod kind;
+mod logical_table_router;
 mod mask_field;
 mod part;
 mod regex_router;
@@ -29,6 +30,7 @@ mod replace_field;
 mod set_schema_metadata;
 mod timestamp_converter;
 mod timestamp_router;
+mod timezone_converter;
 mod value_to_key;
 
 pub(crate) use chain::{Chain, keys_with_prefix, names};
@@ -48,11 +50,13 @@ pub(crate) const ALL: &[TransformKind] = &[
     hoist_field::KIND,
     insert_field::KIND,
     insert_header::KIND,
+    logical_table_router::KIND,
     mask_field::KIND,
     regex_router::KIND,
     replace_field::KIND,
     set_schema_metadata::KIND,
     timestamp_converter::KIND,
     timestamp_router::KIND,
+    timezone_converter::KIND,
     value_to_key::KIND,
 ];
