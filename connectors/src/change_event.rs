@@ -10,6 +10,11 @@ pub(crate) const PLACEHOLDER: ConfigKey = ConfigKey::new(
 )
 .or(Placeholder::DEFAULT);
 
+/// Says whether a schema is that of a row of a captured table, by the name that Debezium gives it.
+pub(crate) fn is_captured_row(schema: &Schema) -> bool {
+    schema.name.as_deref().is_some_and(|name| name.ends_with(".Value"))
+}
+
 /// A value with its schema, if it has one.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct View<'a> {
@@ -52,8 +57,7 @@ impl<'a> View<'a> {
 
     /// Returns the envelope, if the value is one. A named schema decides; otherwise the fields and their shapes do.
     pub(crate) fn envelope(self) -> Option<Envelope<'a>> {
-        if self.schema.and_then(|schema| schema.name.as_deref()).is_some_and(|name| name.ends_with(".Value"))
-        {
+        if self.schema.is_some_and(is_captured_row) {
             return None;
         }
         let fields = self.fields()?;

@@ -8,6 +8,8 @@ use sqlx::postgres::{PgConnectOptions, PgConnection, PgDatabaseError, PgSslMode}
 use sqlx::{AssertSqlSafe, ConnectOptions};
 use tidemill_connect_api::{ConfigProblem, ConnectorError};
 
+use super::tls_relay;
+
 /// The SQLSTATE of a slot that another session has.
 pub(super) const OBJECT_IN_USE: &str = "55006";
 /// How long a server may take to let somebody in.
@@ -23,10 +25,15 @@ pub(super) struct Server {
     pub(super) database: String,
     /// As `sslmode` of libpq.
     pub(super) ssl_mode: PgSslMode,
-    /// Files in PEM.
-    pub(super) ssl_root_certificate: Option<PathBuf>,
-    pub(super) ssl_certificate: Option<PathBuf>,
-    pub(super) ssl_key: Option<PathBuf>,
+    pub(super) tls_files: TlsFiles,
+}
+
+/// `sslrootcert`, `sslcert` and `sslkey`, in PEM.
+#[derive(Debug, Clone, Default)]
+pub(super) struct TlsFiles {
+    pub(super) roots: Option<PathBuf>,
+    pub(super) certificate: Option<PathBuf>,
+    pub(super) key: Option<PathBuf>,
 }
 
 impl Server {
@@ -36,7 +43,8 @@ impl Server {
         application: &str,
         parameters: &[(&str, &str)],
     ) -> Result<PgConnection, sqlx::Error> {
-        connect(&self.options().application_name(application).options(parameters.iter().copied())).await
+        let options = self.options().application_name(application).options(parameters.iter().copied());
+        connect(&options, &self.tls_files).await
     }
 
     /// Returns what [`connect`] takes.
@@ -48,10 +56,7 @@ impl Server {
             .password(&self.password)
             .database(&self.database)
             .ssl_mode(self.ssl_mode);
-        if let Some(path) = &self.ssl_root_certificate {
-            options = options.ssl_root_cert(path);
-        }
-        if let (Some(certificate), Some(key)) = (&self.ssl_certificate, &self.ssl_key) {
+        if let (Some(certificate), Some(key)) = (&self.tls_files.certificate, &self.tls_files.key) {
             options = options.ssl_client_cert(certificate).ssl_client_key(key);
         }
         options
@@ -59,13 +64,23 @@ impl Server {
 }
 
 /// Connects, in time or not at all.
-pub(super) async fn connect(options: &PgConnectOptions) -> Result<PgConnection, sqlx::Error> {
+pub(super) async fn connect(
+    options: &PgConnectOptions,
+    files: &TlsFiles,
+) -> Result<PgConnection, sqlx::Error> {
     // Dependencies enable two providers, so rustls panics in sqlx's `verify-ca` unless one is the default.
     // The call fails only if a default is already installed.
     drop(rustls::crypto::aws_lc_rs::default_provider().install_default());
     let options = options.clone().disable_statement_logging();
     let late = || io::Error::new(io::ErrorKind::TimedOut, format!("no answer for {} s", PATIENCE.as_secs()));
-    let connected = tokio::time::timeout(PATIENCE, options.connect()).await;
+    let is_relayed = files.roots.is_some()
+        && matches!(options.get_ssl_mode(), PgSslMode::VerifyCa | PgSslMode::VerifyFull)
+        && options.get_socket().is_none()
+        && !options.get_host().starts_with('/');
+    let connecting = async {
+        if is_relayed { tls_relay::connect(&options, files).await } else { options.connect().await }
+    };
+    let connected = tokio::time::timeout(PATIENCE, connecting).await;
     connected.unwrap_or_else(|_| Err(late().into()))
 }
 
@@ -211,6 +226,10 @@ pub(super) fn no_connection(
             (keys.database, format!("GRANT CONNECT ON DATABASE {} TO {}", quoted(database), quoted(user)))
         }
         Some(_) => (keys.server, "the server is there, but takes no connection now".to_owned()),
+        None if error.to_string().contains("saslprep") => {
+            let fix = "the password has a character that SASLprep (RFC 4013) prohibits, such as an emoji: choose another";
+            (keys.password, fix.to_owned())
+        }
         None => match tls_advice(&error.to_string()) {
             Some(fix) => (keys.tls, fix.to_owned()),
             None => (keys.server, "check host and port, and that the server listens there".to_owned()),

@@ -9,6 +9,7 @@ mod connection;
 mod sink;
 mod source;
 mod tls;
+mod tls_relay;
 
 pub use sink::PostgresSink;
 pub use source::PostgresSource;

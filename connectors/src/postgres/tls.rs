@@ -9,12 +9,12 @@ use pgwire_replication::{PgWireError, ReplicationConfig, SslMode, TlsConfig};
 use sqlx::postgres::PgSslMode;
 use tokio::net::TcpStream;
 
-use super::connection::Server;
+use super::connection::TlsFiles;
 
 /// Returns how to encrypt, as `sslmode` says.
-pub(super) fn config(server: &Server) -> TlsConfig {
-    let mode = match server.ssl_mode {
-        _ if server.host.starts_with('/') => SslMode::Disable,
+pub(super) fn config(host: &str, mode: PgSslMode, files: &TlsFiles) -> TlsConfig {
+    let mode = match mode {
+        _ if host.starts_with('/') => SslMode::Disable,
         PgSslMode::Disable | PgSslMode::Allow => SslMode::Disable,
         PgSslMode::Prefer => SslMode::Prefer,
         PgSslMode::Require => SslMode::Require,
@@ -23,10 +23,10 @@ pub(super) fn config(server: &Server) -> TlsConfig {
     };
     TlsConfig {
         mode,
-        ca_pem_path: server.ssl_root_certificate.clone(),
-        sni_hostname: Some(server.host.clone()),
-        client_cert_pem_path: server.ssl_certificate.clone(),
-        client_key_pem_path: server.ssl_key.clone(),
+        ca_pem_path: files.roots.clone(),
+        sni_hostname: Some(host.to_owned()),
+        client_cert_pem_path: files.certificate.clone(),
+        client_key_pem_path: files.key.clone(),
     }
 }
 

@@ -114,12 +114,23 @@ impl SearchClient {
         path: &str,
         body: Option<Vec<u8>>,
     ) -> Result<Json, RequestError> {
+        self.call_with(method, path, body, |text| serde_json::from_slice(text).ok()).await
+    }
+
+    /// As [`call`](Self::call), with another parser for the response.
+    pub(super) async fn call_with<T>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<Vec<u8>>,
+        parse: fn(&[u8]) -> Option<T>,
+    ) -> Result<T, RequestError> {
         let body = body.map(|body| if self.compresses { gzip(&body) } else { body.into() });
         let mut silent = 1;
         loop {
             let turn = self.turn.load(Ordering::Relaxed);
             let node = &self.nodes[turn % self.nodes.len()];
-            let answer = self.ask(node, method.clone(), path, body.clone()).await;
+            let answer = self.ask(node, (method.clone(), path), body.clone(), parse).await;
             if matches!(answer, Err(RequestError::Unreachable { .. })) {
                 let next = turn.wrapping_add(1);
                 // Another request may have moved on already.
@@ -138,13 +149,13 @@ impl SearchClient {
         self.call(method, path, Some(body.to_string().into_bytes())).await
     }
 
-    async fn ask(
+    async fn ask<T>(
         &self,
         node: &str,
-        method: Method,
-        path: &str,
+        (method, path): (Method, &str),
         body: Option<Bytes>,
-    ) -> Result<Json, RequestError> {
+        parse: fn(&[u8]) -> Option<T>,
+    ) -> Result<T, RequestError> {
         let mut request = self.http.request(method, format!("{node}{path}"));
         request = match &self.credentials {
             None => request,
@@ -165,17 +176,16 @@ impl SearchClient {
         let answer = request.send().await.map_err(unreachable)?;
         let status = answer.status();
         let text = answer.bytes().await.map_err(unreachable)?;
-        let json = serde_json::from_slice::<Json>(&text)
-            .or_else(|_| serde_json::from_slice(&without_lone_surrogates(&text)));
         let excerpt = || String::from_utf8_lossy(&text).chars().take(SHOWN_CHARS).collect::<String>();
         if !status.is_success() {
-            let reason = match &json {
+            let reason = match serde_json::from_slice::<Json>(&without_lone_surrogates(&text)) {
                 Ok(json) if !json["error"].is_null() => reason_of(&json["error"]),
                 _ => excerpt(),
             };
             return Err(RequestError::Refused { node: shown(node), status: status.as_u16(), reason });
         }
-        json.map_err(|_| RequestError::Unreadable { node: shown(node), text: excerpt() })
+        let parsed = parse(&text).or_else(|| parse(&without_lone_surrogates(&text)));
+        parsed.ok_or_else(|| RequestError::Unreadable { node: shown(node), text: excerpt() })
     }
 }
 

@@ -148,4 +148,12 @@ mod tests {
         assert_eq!(elasticsearch.dialect, Dialect::Elasticsearch);
         assert!(elasticsearch.is_too_old([7, 0], [1, 0]).is_some());
     }
+
+    #[test]
+    fn opensearch_is_recognised_when_it_poses_as_elasticsearch() {
+        let server = Server::of(
+            &json!({ "version": { "number": "7.10.2" }, "tagline": "The OpenSearch Project: https://opensearch.org/" }),
+        );
+        assert_eq!((server.dialect, server.is_too_old([7, 12], [2, 4])), (Dialect::OpenSearch, None));
+    }
 }

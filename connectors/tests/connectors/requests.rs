@@ -114,7 +114,7 @@ fn unknown_paths_and_bodies_that_are_no_json_have_answers_of_their_own() {
         |kind: &str| plugins.as_array().unwrap().iter().filter(|plugin| plugin["type"] == kind).count();
     assert!(count("source") > 0 && count("sink") > 0);
     assert_eq!(count("predicate"), 3);
-    assert_eq!(count("transformation"), 28);
+    assert_eq!(count("transformation"), 30);
 }
 
 #[test]

@@ -17,12 +17,13 @@ pub(crate) fn sink(url: &str, topic: &str) -> Json {
     })
 }
 
-fn with(mut config: Json, keys: Json) -> Json {
+/// Returns a configuration with more keys.
+pub(crate) fn with(mut config: Json, keys: Json) -> Json {
     config.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
     config
 }
 
-fn wait_for_documents(connect: &Connect, index: &str, expected: &Json) {
+pub(crate) fn wait_for_documents(connect: &Connect, index: &str, expected: &Json) {
     eventually(|| {
         let documents = SearchServer::shared().documents(index);
         if documents == *expected {
@@ -101,11 +102,22 @@ fn a_data_stream_has_every_record_once_with_its_time() {
             "behavior.on.null.values": "ignore",
         }),
     );
+    let (server, mut expected) = (SearchServer::shared(), json!({}));
+    // The test archives of Elasticsearch 8 and 9 lack the data stream API; there a first document creates the stream.
+    if !server.ask("GET", "/_data_stream", &Json::Null)["data_streams"].is_array() {
+        server.ask(
+            "PUT",
+            "/_index_template/visits",
+            &json!({ "index_patterns": ["logs-web-visits"], "data_stream": {}, "priority": 500 }),
+        );
+        expected["first"] = json!({ "@timestamp": 0 });
+        server.ask("PUT", "/logs-web-visits/_create/first", &expected["first"]);
+    }
     connect.create("search", &config);
     let visit = |at: i64| json!({ "at": at, "page": "/" });
     produce(&connect, "Visits", &[("a", visit(1)), ("a", visit(2)), ("a", Json::Null)]);
     let stored = |at: i64| json!({ "at": at, "page": "/", "@timestamp": at });
-    let expected = json!({ "Visits+0+0": stored(1), "Visits+0+1": stored(2) });
+    let expected = with(expected, json!({ "Visits+0+0": stored(1), "Visits+0+1": stored(2) }));
     wait_for_documents(&connect, "logs-web-visits", &expected);
     connect.restart();
     produce(&connect, "Visits", &[("a", visit(3))]);

@@ -3,6 +3,7 @@
 use serde_json::{Value as Json, json};
 
 use crate::search_server::SearchServer;
+use crate::search_sink::with;
 use crate::topics::consume;
 use crate::worker::{Connect, eventually};
 
@@ -78,4 +79,98 @@ fn indexes_that_come_later_are_found_by_their_prefix() {
     assert_eq!(read(&connect, "es_found-1", 1), [("a".to_owned(), 1)]);
     put("found-2", "b", &json!({ "n": 7 }));
     assert_eq!(read(&connect, "es_found-2", 1), [("b".to_owned(), 7)]);
+}
+
+/// Creates an index whose field `at` has a type.
+fn create(index: &str, kind: &str, settings: &Json) {
+    let body = json!({ "settings": settings, "mappings": { "properties": { "at": { "type": kind } } } });
+    let answer = SearchServer::shared().ask("PUT", &format!("/{index}?wait_for_active_shards=0"), &body);
+    assert_eq!(answer["acknowledged"], true, "{answer}");
+}
+
+fn numbers(connect: &Connect, topic: &str, count: usize) -> Vec<i64> {
+    read(connect, topic, count).into_iter().map(|(_, n)| n).collect()
+}
+
+/// Waits until the status of the connector `read` contains a text.
+fn wait_for_trace(connect: &Connect, text: &str) {
+    eventually(|| {
+        let status = connect.get("/connectors/read/status").to_string();
+        if status.contains(text) { Ok(()) } else { Err(status) }
+    });
+}
+
+#[test]
+fn documents_with_the_same_id_and_version_are_distinct() {
+    let (connect, server) = (Connect::start(), SearchServer::shared());
+    for (n, index) in [(0, "twin-a"), (1, "twin-b")] {
+        create(index, "long", &json!({ "gc_deletes": "0s" }));
+        put(index, "1", &json!({ "at": n, "n": n }));
+    }
+    server.ask("PUT", "/twin-*/_alias/twins", &Json::Null);
+    connect.create("read", &source("twins"));
+    assert_eq!(numbers(&connect, "es_twins", 2), [0, 1]);
+    server.ask("DELETE", "/twin-b/_doc/1?refresh=true", &Json::Null);
+    // The server forgets a deleted version by a clock that ticks every 200 ms.
+    std::thread::sleep(std::time::Duration::from_millis(500));
+    put("twin-b", "1", &json!({ "at": 2, "n": 2 }));
+    assert_eq!(numbers(&connect, "es_twins", 3), [0, 1, 2]);
+}
+
+#[test]
+fn paging_by_doubles_skips_no_document() {
+    let connect = Connect::start();
+    create("doubles", "double", &json!({}));
+    let at = |n: i32| 1_700_185_906.265_894_7 + f64::from(n / 3) * 0.123_456_7;
+    (0..30).for_each(|n| put("doubles", &n.to_string(), &json!({ "at": at(n), "n": n })));
+    connect.create("read", &source("doubles"));
+    for record in consume(&connect, "es_doubles", 30) {
+        let document: Json = serde_json::from_str(&record.value).unwrap();
+        assert_eq!(document["at"], at(document["n"].as_i64().unwrap().try_into().unwrap()));
+    }
+}
+
+#[test]
+fn half_a_surrogate_pair_becomes_the_replacement_character() {
+    let connect = Connect::start();
+    let request = ureq::put(format!("{}/halves/_doc/1?refresh=true", SearchServer::shared().url()));
+    request.content_type("application/json").send(r#"{"at":1,"s":"cut \ud83d"}"#).unwrap();
+    connect.create("read", &source("halves"));
+    assert!(consume(&connect, "es_halves", 1)[0].value.contains("cut \u{fffd}"));
+}
+
+#[test]
+fn an_unavailable_shard_is_waited_for() {
+    let (connect, server) = (Connect::start(), SearchServer::shared());
+    let limit = |shards: i32| json!({ "routing.allocation.total_shards_per_node": shards });
+    create("sharded", "long", &with(limit(1), json!({ "number_of_shards": 2, "number_of_replicas": 0 })));
+    connect.create("read", &source("sharded"));
+    wait_for_trace(&connect, "answered 503");
+    server.ask("PUT", "/sharded/_settings", &limit(2));
+    put("sharded", "1", &json!({ "at": 1, "n": 1 }));
+    assert_eq!(numbers(&connect, "es_sharded", 1), [1]);
+}
+
+#[test]
+fn a_failed_search_is_reported_with_its_root_cause() {
+    let connect = Connect::start();
+    create("windowed", "long", &json!({ "max_result_window": 1 }));
+    put("windowed", "1", &json!({ "at": 1 }));
+    connect.create("read", &source("windowed"));
+    wait_for_trace(&connect, "index.max_result_window");
+}
+
+#[test]
+fn a_prefix_finds_data_streams() {
+    let (connect, server) = (Connect::start(), SearchServer::shared());
+    server.ask(
+        "PUT",
+        "/_index_template/streamed",
+        &json!({ "index_patterns": ["streamed-*"], "data_stream": {} }),
+    );
+    let answer =
+        server.ask("POST", "/streamed-a/_doc?refresh=true", &json!({ "@timestamp": 1, "at": 1, "n": 1 }));
+    assert_eq!(answer["result"], "created", "{answer}");
+    connect.create("read", &with(source(""), json!({ "index.prefix": "streamed-" })));
+    assert_eq!(numbers(&connect, "es_streamed-a", 1), [1]);
 }

@@ -9,7 +9,8 @@ use sqlx::postgres::PgConnection;
 use super::column_text::{ColumnKind, write_value};
 use super::column_type::column_type;
 use super::event::{Event, Field, Operation};
-use super::options::{FieldFilter, Options};
+use super::evolution::alterations;
+use super::options::Options;
 use super::statement::Statement;
 use super::table::Table;
 use super::table_name::{NameProblem, TableName, fits};
@@ -88,6 +89,7 @@ impl Catalog {
         let column = |field: &Field<'_>| found.column(field.name).map(|column| column.name.clone());
         check_columns(&name, event, column)?;
         let known = self.statements.entry(table.to_owned()).or_default();
+        known.retain(|statement| statement.basis.as_ref().is_some_and(|basis| basis.holds_for(&found)));
         if known.len() == MAX_STATEMENTS {
             known.remove(0);
         }
@@ -115,9 +117,9 @@ async fn prepare(
         None if event.operation != Operation::Write => return Ok(None),
         None => event.fields.iter().collect(),
     };
-    let relaxed = table.as_ref().map(|table| relaxations(table, event, options)).unwrap_or_default();
+    let altered = table.as_ref().map(|table| alterations(table, event, options)).unwrap_or_default();
     let sql = match (&table, missing.first()) {
-        (Some(_), None) if !relaxed.is_empty() => format!("ALTER TABLE {name} {}", relaxed.join(", ")),
+        (Some(_), None) if !altered.is_empty() => format!("ALTER TABLE {name} {}", altered.join(", ")),
         (Some(_), None) => return Ok(table),
         (Some(_), Some(field)) if !options.adds_columns => {
             return Err(CatalogProblem::NoColumn { table: name.clone(), field: field.name.to_owned() }.into());
@@ -126,25 +128,13 @@ async fn prepare(
             let columns = missing.iter().map(|field| column(name, field, options, false));
             let columns = columns.collect::<Result<Vec<_>, _>>()?;
             let added = columns.iter().map(|column| format!("ADD COLUMN IF NOT EXISTS {column}"));
-            format!("ALTER TABLE {name} {}", added.chain(relaxed).collect::<Vec<_>>().join(", "))
+            format!("ALTER TABLE {name} {}", added.chain(altered).collect::<Vec<_>>().join(", "))
         }
         (None, _) => create(name, event, options)?,
     };
     tracing::info!(table = %name, sql, "changes a table");
     change(connection, &sql).await.map_err(CatalogError::Database)?;
     Table::read(connection, name).await.map_err(CatalogError::Database)
-}
-
-/// Returns the clauses that make nullable the required columns which the source table has dropped or renamed.
-fn relaxations(table: &Table, event: &Event<'_>, options: &Options) -> Vec<String> {
-    let follows_source =
-        options.adds_columns && event.is_whole && options.fields == FieldFilter::All && event.keys > 0;
-    let is_sent = |name: &str| {
-        event.fields.iter().any(|field| table.column(field.name).is_some_and(|column| column.name == name))
-    };
-    let gone =
-        table.columns.iter().filter(|column| follows_source && column.is_required && !is_sent(&column.name));
-    gone.map(|column| format!("ALTER COLUMN {} DROP NOT NULL", quoted(&column.name))).collect()
 }
 
 /// Two fields may mean one column if their names differ in case alone.

@@ -112,6 +112,7 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
     let fields = list("fields.whitelist");
     let options = Options {
         connection,
+        tls_files: url::tls_files(settings),
         write: write_mode(settings),
         key: key_mode(settings, "pk.mode"),
         key_fields: list("pk.fields"),

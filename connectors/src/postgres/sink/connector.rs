@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use tidemill_connect_api::{
-    BoxFuture, ConfigKey, ConfigProblem, Connector, ConnectorError, Settings, Task, TaskContext,
+    BoxFuture, Config, ConfigKey, ConfigProblem, Connector, ConnectorError, Settings, Task, TaskContext,
     TopicPartition,
 };
 
 use super::database::Database;
-use super::options::Options;
+use super::options::{Deletes, KeyMode, Options};
 use super::preparation::read_options;
 use super::task::TableWriter;
 use super::{confluent_keys, debezium_keys, preflight};
@@ -79,6 +79,15 @@ impl Connector for PostgresSink {
                 Err(problems) => problems,
             }
         })
+    }
+
+    fn advise<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Vec<String>> {
+        let options = Settings::read(self.0.keys, config).and_then(|settings| (self.0.options)(&settings));
+        let skips_deletes = options
+            .is_ok_and(|options| options.deletes == Deletes::Skipped && options.key == KeyMode::RecordKey);
+        let advice = "deletes are skipped, so deleted rows stay in the table. Set delete.enabled=true, or false to keep them";
+        let is_due = skips_deletes && !config.contains_key("delete.enabled");
+        Box::pin(std::future::ready(is_due.then(|| advice.to_owned()).into_iter().collect()))
     }
 
     fn new_task(&self) -> Task {

@@ -1,5 +1,8 @@
 //! The session of a task. It writes batches, each in one transaction; if the database refuses one, it is divided until the record
 //! is found that is wrong.
+//!
+//! Every statement with parameters runs in a transaction, and no setting outlives one: a pooler in transaction mode may change the
+//! server connection between any two.
 
 use std::collections::{BTreeSet, HashMap};
 use std::iter;
@@ -18,7 +21,7 @@ use super::table::Table;
 use crate::postgres::connection::{Refusal, Verdict, connect, failure, place};
 
 /// A session whose task is gone, and did not say so, must not hold locks for ever.
-const SESSION: &str = "SET idle_in_transaction_session_timeout = '5min'";
+const BEGIN: &str = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'";
 
 /// See the module.
 pub(super) struct Database {
@@ -45,8 +48,7 @@ impl Database {
         let named = options.connection.clone().application_name(&format!("tidemill {id}"));
         let failed =
             |error| failure(format!("connect to PostgreSQL at {}", place(&options.connection)), error);
-        let mut connection = connect(&named).await.map_err(failed)?;
-        sqlx::raw_sql(SESSION).execute(&mut connection).await.map_err(failed)?;
+        let mut connection = connect(&named, &options.tls_files).await.map_err(failed)?;
         let connector = id.rsplit_once('-').map_or(id.as_str(), |(connector, _)| connector);
         let offsets = if options.is_exactly_once {
             let owner = Owner { cluster: cluster_id.clone(), connector: connector.to_owned() };
@@ -93,7 +95,7 @@ impl Database {
                 continue;
             }
             let steps = steps(batch.changes(part.clone()));
-            let altered = altered(&mut self.connection, &mut self.tables, &steps).await;
+            let altered = self.find_altered(&steps).await;
             if let Some(reason) = altered.map_err(|error| failure("read the definition of a table", error))? {
                 return Err(ConnectorError::retriable("write rows", reason));
             }
@@ -106,6 +108,12 @@ impl Database {
         Ok(())
     }
 
+    async fn find_altered(&mut self, steps: &[Step<'_>]) -> Result<Option<Abandoned>, sqlx::Error> {
+        let mut transaction = self.connection.begin().await?;
+        let found = altered(&mut transaction, &mut self.tables, steps).await?;
+        transaction.commit().await.map(|()| found)
+    }
+
     /// Writes rows and offsets, both or neither. Returns the reason if it wrote neither.
     async fn transaction(
         &mut self,
@@ -116,7 +124,7 @@ impl Database {
         if part.is_empty() || (steps.is_empty() && self.offsets.is_none()) {
             return Ok(None);
         }
-        let mut transaction = self.connection.begin().await?;
+        let mut transaction = self.connection.begin_with(BEGIN).await?;
         for step in &steps {
             execute::run(&mut transaction, step, batch.text()).await?;
         }

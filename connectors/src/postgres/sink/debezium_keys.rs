@@ -117,6 +117,7 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
     let evolves = settings.text("schema.evolution").trim().eq_ignore_ascii_case("basic");
     let options = Options {
         connection,
+        tls_files: url::tls_files(settings),
         write: write_mode(settings),
         key: key_mode(settings, "primary.key.mode"),
         key_fields: settings.list("primary.key.fields").to_vec(),

@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock};
 use tidemill_connect_api::{LogicalType, Record, Schema, SchemaKind, TimeUnit, Value};
 
 use super::options::{Deletes, KeyMode, Options};
-use crate::change_event::{Envelope, View};
+use crate::change_event::{Envelope, View, is_captured_row};
 
 /// The schemas of topic, partition and offset.
 static COORDINATES: LazyLock<[Schema; 3]> =
@@ -63,8 +63,10 @@ pub(super) struct Event<'a> {
     /// Those of the primary key first.
     pub(super) fields: Vec<Field<'a>>,
     pub(super) keys: usize,
-    /// Whether it is a change event with every column that the source table has now.
-    pub(super) is_whole: bool,
+    /// Whether fields were left out because they have the placeholder of an unchanged value.
+    pub(super) is_partial: bool,
+    /// Whether its schema describes a table of a source database: it is a change event, or the row of one.
+    pub(super) is_captured: bool,
     source: Option<View<'a>>,
 }
 
@@ -72,27 +74,32 @@ impl<'a> Event<'a> {
     /// Reads a record; nothing if it is to be skipped.
     pub(super) fn read(record: &'a Record, options: &'a Options) -> Result<Option<Self>, EventProblem> {
         let value = View::of(&record.value);
-        if value
-            .schema
-            .and_then(|schema| schema.name.as_deref())
-            .is_some_and(|name| name.ends_with(".SchemaChangeValue"))
-        {
+        let schema_name = value.schema.and_then(|schema| schema.name.as_deref()).unwrap_or_default();
+        if schema_name.ends_with(".SchemaChangeValue") {
             return Err(EventProblem::SchemaChange);
         }
         let Change { operation, row, source } = Change::read(value);
+        let is_captured = source.is_some() || value.schema.is_some_and(is_captured_row);
         match (operation, options.deletes) {
             (Operation::Delete, Deletes::Refused) => return Err(EventProblem::Delete),
             (Operation::Delete, Deletes::Skipped) => return Ok(None),
             (Operation::Truncate, _) if !options.truncates => return Ok(None),
             (Operation::Truncate, _) => {
-                return Ok(Some(Self { operation, fields: Vec::new(), keys: 0, is_whole: false, source }));
+                return Ok(Some(Self {
+                    operation,
+                    fields: Vec::new(),
+                    keys: 0,
+                    is_partial: false,
+                    is_captured,
+                    source,
+                }));
             }
             _ => {}
         }
         let row = if operation == Operation::Delete { Vec::new() } else { columns(row, options)? };
         let mut fields = keys(record, &row, options)?;
         let keys = fields.len();
-        let mut is_whole = source.is_some() && operation == Operation::Write;
+        let mut is_partial = false;
         fields.reserve(row.len());
         for (name, value) in row {
             let is_key = fields[..keys].iter().any(|field| field.name == name);
@@ -100,7 +107,7 @@ impl<'a> Event<'a> {
                 continue;
             }
             if options.placeholder.matches(value.value) {
-                is_whole = false;
+                is_partial = true;
             } else {
                 fields.push(field(name, value, options));
             }
@@ -108,7 +115,7 @@ impl<'a> Event<'a> {
         if fields.is_empty() {
             Err(EventProblem::Empty)
         } else {
-            Ok(Some(Self { operation, fields, keys, is_whole, source }))
+            Ok(Some(Self { operation, fields, keys, is_partial, is_captured, source }))
         }
     }
 

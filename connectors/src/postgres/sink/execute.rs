@@ -26,7 +26,16 @@ pub(super) async fn run(
     for _ in 0..statement.columns {
         query = query.bind(rows.iter_mut().map(take_counted).bind_iter());
     }
-    query.execute(connection).await.map(drop)
+    let missing = (rows.len() as u64).saturating_sub(query.execute(connection).await?.rows_affected());
+    if statement.action == Action::PartialUpsert && missing > 0 {
+        tracing::warn!(
+            table = statement.table,
+            missing,
+            "skips updates of rows that do not exist: they lack the unchanged value of a NOT NULL column. Unless the source is \
+             replaying changes, set REPLICA IDENTITY FULL there"
+        );
+    }
+    Ok(())
 }
 
 /// Returns the lines of rows, which mostly follow each other already.

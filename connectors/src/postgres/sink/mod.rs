@@ -8,6 +8,7 @@
 //! In reading order: `options` is what can be configured, `confluent_keys` and `debezium_keys` are the two ways to say it, `url`
 //! says where the server is, `table_name` is the way from a topic to a table; `event` reads a record; `column_type`, `column_text`,
 //! `json_text` and `moment` are types and values, `row_text` the rows made of them; `table` and `catalog` know the tables,
+//! `evolution` alters them,
 //! `statement` writes the SQL, `batch` gathers rows, `plan` puts them together, `execute` sends them; `offsets` stores how far a task
 //! has come; `preparation` makes batches of records, `writer` has `database` write them meanwhile; `task` and `connector` are what the
 //! worker sees, `preflight` looks at a database before.
@@ -21,6 +22,7 @@ mod connector;
 mod database;
 mod debezium_keys;
 mod event;
+mod evolution;
 mod execute;
 mod json_text;
 mod moment;

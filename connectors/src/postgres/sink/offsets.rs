@@ -14,6 +14,7 @@
 use std::collections::BTreeMap;
 
 use sqlx::postgres::PgConnection;
+use sqlx::{Connection, Row};
 use tidemill_connect_api::TopicPartition;
 
 use super::catalog::change;
@@ -31,7 +32,8 @@ pub(super) const MIGRATE: &str = "ALTER TABLE __connect_offsets ADD COLUMN IF NO
 
 /// Says whether the table has its present form; nothing if there is none.
 pub(super) async fn has_present_form(connection: &mut PgConnection) -> Result<Option<bool>, sqlx::Error> {
-    sqlx::query_scalar(FORM).fetch_optional(connection).await
+    let rows = sqlx::raw_sql(FORM).fetch_all(connection).await?;
+    rows.first().map(|row| row.try_get(0)).transpose()
 }
 
 /// Whose places they are: consumer groups and names of connectors belong to a cluster.
@@ -77,14 +79,17 @@ impl Offsets {
         let numbers: Vec<i32> = partitions.iter().map(|partition| partition.partition).collect();
         let Owner { cluster, connector } = &self.owner;
         let adopted = sqlx::query(ADOPT).bind(cluster).bind(connector).bind(&topics).bind(&numbers);
-        adopted.execute(&mut *connection).await?;
+        let mut transaction = connection.begin().await?;
+        adopted.execute(&mut *transaction).await?;
         let taken = sqlx::query_as::<_, (String, i32, Option<i64>, i64)>(TAKE)
             .bind(cluster)
             .bind(connector)
             .bind(topics)
             .bind(numbers);
+        let taken = taken.fetch_all(&mut *transaction).await?;
+        transaction.commit().await?;
         let mut places = BTreeMap::new();
-        for (topic, partition, offset, epoch) in taken.fetch_all(connection).await? {
+        for (topic, partition, offset, epoch) in taken {
             let partition = TopicPartition { topic: topic.into(), partition };
             places.extend(offset.map(|offset| (partition.clone(), offset)));
             self.epochs.insert(partition, epoch);
@@ -109,7 +114,9 @@ impl Offsets {
         let numbers: Vec<i32> = partitions.iter().map(|partition| partition.partition).collect();
         let offsets: Vec<Option<i64>> = next.values().copied().collect();
         let query = sqlx::query(ALTER).bind(&self.owner.cluster).bind(&self.owner.connector);
-        query.bind(topics).bind(numbers).bind(offsets).execute(connection).await.map(drop)
+        let mut transaction = connection.begin().await?;
+        query.bind(topics).bind(numbers).bind(offsets).execute(&mut *transaction).await?;
+        transaction.commit().await
     }
 
     /// Forgets partitions that others have from now on.

@@ -4,6 +4,7 @@ use sqlx::postgres::PgConnectOptions;
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings, TimeUnit};
 
 use super::table_name::TableNames;
+use crate::postgres::connection::TlsFiles;
 
 /// How rows are written: `insert.mode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +60,7 @@ impl FieldFilter {
 #[derive(Debug, Clone)]
 pub(super) struct Options {
     pub(super) connection: PgConnectOptions,
+    pub(super) tls_files: TlsFiles,
     pub(super) write: WriteMode,
     pub(super) key: KeyMode,
     /// The columns of the key; if there are none, all fields of what it comes from.

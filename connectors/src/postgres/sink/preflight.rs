@@ -19,11 +19,11 @@ pub(super) async fn problems(options: &Options, topics: &[String]) -> Vec<Config
         database: "connection.url",
         tls: "connection.url",
     };
-    let mut connection = match connect(&options.connection).await {
+    let mut connection = match connect(&options.connection, &options.tls_files).await {
         Ok(connection) => connection,
         Err(error) => return vec![no_connection(&options.connection, &KEYS, error)],
     };
-    let looked = look(&mut connection, options, topics).await;
+    let looked = async { look(&mut *connection.begin().await?, options, topics).await }.await;
     // It was only to look.
     drop(connection.close().await);
     looked.unwrap_or_else(|error| {

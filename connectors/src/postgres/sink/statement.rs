@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use super::column_text::{ColumnKind, Unfit, write_value};
 use super::event::{Event, Operation};
+use super::evolution::ComparedFields;
 use super::options::{Deletes, Options, WriteMode};
 use super::row_text::{add_counted, add_to_line, end_line};
 use super::table::{Column, Coupling, Table};
@@ -17,6 +18,9 @@ pub(super) enum Action {
     Copy,
     Insert,
     Upsert,
+    /// Updates only, because a `NOT NULL` column has a placeholder. The row is missing when a source replays an update that precedes
+    /// a delete.
+    PartialUpsert,
     Update,
     Delete,
     /// Takes none.
@@ -53,7 +57,7 @@ impl Basis {
 }
 
 /// See the module.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq)]
 pub(super) struct Statement {
     /// The table as SQL has it.
     pub(super) table: String,
@@ -64,6 +68,8 @@ pub(super) struct Statement {
     pub(super) batching: Batching,
     /// The table's name and the parts of its description that the SQL relies on.
     pub(super) basis: Option<Basis>,
+    is_partial: bool,
+    compared: ComparedFields,
     operation: Operation,
     /// So many fields are the key.
     keys: usize,
@@ -80,6 +86,9 @@ impl Statement {
         });
         let found: Vec<(&str, Option<&Column>)> = found.collect();
         let columns: Vec<&Column> = found.iter().filter_map(|(_, column)| *column).collect();
+        let is_missing =
+            |column: &Column| column.is_required && !columns.iter().any(|known| known.name == column.name);
+        let lacks_required = table.columns.iter().any(is_missing);
         let action = match (event.operation, options.write) {
             (Operation::Truncate, _) => Action::Truncate,
             (Operation::Delete, _) => Action::Delete,
@@ -89,19 +98,20 @@ impl Statement {
                 Action::Copy
             }
             (Operation::Write, WriteMode::Insert) => Action::Insert,
+            (Operation::Write, WriteMode::Upsert) if lacks_required && event.is_partial => {
+                Action::PartialUpsert
+            }
             (Operation::Write, WriteMode::Upsert) => Action::Upsert,
             (Operation::Write, WriteMode::Update) => Action::Update,
         };
-        let is_missing =
-            |column: &Column| column.is_required && !columns.iter().any(|known| known.name == column.name);
         let name = table.name.to_string();
         let sql = Sql { table: &name, columns: &columns, keys: event.keys };
         let sql = match action {
             Action::Copy => format!("COPY {name} ({}) FROM STDIN", sql.names("")),
             Action::Insert => sql.insert(""),
-            Action::Upsert if table.columns.iter().any(is_missing) => sql.update_or_insert(),
+            Action::Upsert if lacks_required => sql.update_or_insert(),
             Action::Upsert => sql.upsert(""),
-            Action::Update => sql.update(),
+            Action::Update | Action::PartialUpsert => sql.update(),
             Action::Delete => {
                 format!("DELETE FROM {name} AS t USING {} WHERE {}", sql.rows(), sql.same_key())
             }
@@ -111,7 +121,8 @@ impl Statement {
             found.iter().map(|(name, column)| ((*name).to_owned(), column.map(|column| column.kind.clone())));
         let batching = match (table.coupling, action) {
             (Coupling::None, _) => Batching::Free,
-            (Coupling::Arbitrary, _) | (Coupling::Constraints, Action::Update | Action::Upsert) => {
+            (Coupling::Arbitrary, _)
+            | (Coupling::Constraints, Action::Update | Action::Upsert | Action::PartialUpsert) => {
                 Batching::Single
             }
             _ => Batching::Consecutive,
@@ -119,6 +130,8 @@ impl Statement {
         let used = columns.iter().copied().cloned().collect();
         Self {
             batching,
+            is_partial: event.is_partial,
+            compared: ComparedFields::new(table, event, options),
             basis: Some(Basis { name: table.name.clone(), columns: used, coupling: table.coupling }),
             fields: fields.collect(),
             operation: event.operation,
@@ -141,6 +154,8 @@ impl Statement {
             columns: 0,
             batching: Batching::Free,
             basis: None,
+            is_partial: false,
+            compared: ComparedFields::default(),
             operation,
             keys: 1,
             fields: Vec::new(),
@@ -151,8 +166,10 @@ impl Statement {
     pub(super) fn fits(&self, event: &Event<'_>) -> bool {
         self.operation == event.operation
             && self.keys == event.keys
+            && self.is_partial == event.is_partial
             && self.fields.len() == event.fields.len()
             && self.fields.iter().zip(&event.fields).all(|((name, _), field)| name == field.name)
+            && self.compared.cover(event)
     }
 
     /// Writes the row of such an event, in the form that the action takes. Returns where its key ends: rows that are copied have
@@ -260,8 +277,7 @@ impl Sql<'_> {
         )
     }
 
-    /// An upsert checks what a new row must have before it looks for the old one. Rows without such a value, because the source
-    /// does not send what did not change, are updated first.
+    /// An upsert checks what a new row must have before it looks for the old one. Rows without such a value are updated first.
     fn update_or_insert(&self) -> String {
         let keys =
             Self::list(&self.columns[..self.keys], ", ", |_, column| format!("t.{}", quoted(&column.name)));

@@ -1,5 +1,6 @@
 //! A table as the database describes it.
 
+use sqlx::Connection;
 use sqlx::postgres::PgConnection;
 
 use super::column_text::ColumnKind;
@@ -18,6 +19,7 @@ pub(super) struct Column {
     pub(super) is_identity: bool,
     /// A new row must have a value for it.
     pub(super) is_required: bool,
+    pub(super) is_not_null: bool,
 }
 
 /// See the module.
@@ -61,7 +63,7 @@ const COLUMNS: &str = "
     SELECT a.attname::text, format_type(t.oid, -1),
         CASE WHEN t.typname = 'varbit' AND a.atttypmod > 0 THEN 'bounded varbit' ELSE t.typname::text END,
         (SELECT e.typname::text FROM pg_type e WHERE e.oid = t.typelem AND t.typcategory = 'A'),
-        a.attgenerated <> '', a.attidentity = 'a', a.attnotnull AND NOT a.atthasdef AND a.attidentity = ''
+        a.attgenerated <> '', a.attidentity = 'a', a.attnotnull AND NOT a.atthasdef AND a.attidentity = '', a.attnotnull
     FROM base JOIN pg_type t ON t.oid = id AND t.typtype <> 'd'
     JOIN pg_attribute a ON a.attrelid = to_regclass($1) AND a.attnum = number
     ORDER BY number";
@@ -72,7 +74,13 @@ impl Table {
         connection: &mut PgConnection,
         name: &TableName,
     ) -> Result<Option<Self>, sqlx::Error> {
-        type Row = (String, String, String, Option<String>, bool, bool, bool);
+        let mut transaction = connection.begin().await?;
+        let table = Self::describe(&mut transaction, name).await?;
+        transaction.commit().await.map(|()| table)
+    }
+
+    async fn describe(connection: &mut PgConnection, name: &TableName) -> Result<Option<Self>, sqlx::Error> {
+        type Row = (String, String, String, Option<String>, bool, bool, bool, bool);
         let sql_name = name.to_string();
         let relation = sqlx::query_as::<_, (bool, i32)>(RELATION).bind(&sql_name);
         let Some((takes_copy, coupling)) = relation.fetch_optional(&mut *connection).await? else {
@@ -85,13 +93,14 @@ impl Table {
             _ => Coupling::Arbitrary,
         };
         let columns = sqlx::query_as::<_, Row>(COLUMNS).bind(&sql_name).fetch_all(connection).await?;
-        let column = |(name, type_name, base, element, is_generated, is_identity, is_required): Row| {
-            let kind = match element {
-                Some(element) => ColumnKind::Array(Box::new(ColumnKind::of(&element))),
-                None => ColumnKind::of(&base),
+        let column =
+            |(name, type_name, base, element, is_generated, is_identity, is_required, is_not_null): Row| {
+                let kind = match element {
+                    Some(element) => ColumnKind::Array(Box::new(ColumnKind::of(&element))),
+                    None => ColumnKind::of(&base),
+                };
+                Column { name, type_name, kind, is_generated, is_identity, is_required, is_not_null }
             };
-            Column { name, type_name, kind, is_generated, is_identity, is_required }
-        };
         Ok(Some(Self {
             name: name.clone(),
             columns: columns.into_iter().map(column).collect(),

@@ -4,6 +4,8 @@ use reqwest::Url;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use tidemill_connect_api::{ConfigProblem, Settings};
 
+use crate::postgres::connection::TlsFiles;
+
 const KEY: &str = "connection.url";
 
 /// Reads `connection.url`, `connection.password` and the user, who has another key in each dialect.
@@ -17,6 +19,16 @@ pub(super) fn options(user: &str, settings: &Settings) -> Result<PgConnectOption
         options = options.password(settings.text("connection.password"));
     }
     Ok(options)
+}
+
+/// Returns the TLS files that `connection.url` names.
+pub(super) fn tls_files(settings: &Settings) -> TlsFiles {
+    let query = settings.text(KEY).trim().split_once('?').unwrap_or_default().1;
+    let url = Url::parse(&format!("postgres:?{query}")).ok();
+    let file = |key: &str| {
+        Some(url.as_ref()?.query_pairs().filter(|(name, _)| name == key).last()?.1.into_owned().into())
+    };
+    TlsFiles { roots: file("sslrootcert"), certificate: file("sslcert"), key: file("sslkey") }
 }
 
 fn parse(text: &str) -> Result<PgConnectOptions, String> {
@@ -44,6 +56,8 @@ fn parse(text: &str) -> Result<PgConnectOptions, String> {
     parameters.sort_by_key(|(name, _)| name == "sslmode");
     url.set_query(None);
     let options: PgConnectOptions = url.as_str().parse().map_err(|_| unreadable())?;
+    // The sink reads no floats, and PgBouncer refuses this startup parameter.
+    let options = options.extra_float_digits(None);
     parameters.into_iter().try_fold(options, |options, (name, value)| with_parameter(options, &name, &value))
 }
 
@@ -57,7 +71,10 @@ fn with_parameter(options: PgConnectOptions, name: &str, value: &str) -> Result<
         "password" => options.password(value),
         "ssl" if value != "false" => options.ssl_mode(ssl_mode("verify-full")?),
         "sslmode" => options.ssl_mode(ssl_mode(value)?),
-        "sslrootcert" => options.ssl_root_cert(value),
+        // `tls_files` reads it.
+        "sslrootcert" => options,
+        // No named statements, for a pooler in transaction mode.
+        "prepareThreshold" if value == "0" => options.statement_cache_capacity(0),
         "sslcert" => options.ssl_client_cert(value),
         "sslkey" => options.ssl_client_key(value),
         "ApplicationName" | "application_name" => options.application_name(value),

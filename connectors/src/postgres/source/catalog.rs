@@ -109,7 +109,8 @@ impl Catalog {
         Ok(tables)
     }
 
-    /// Finds the files of tables, with those of partitions and of tables that inherit. Tables that have none are left out.
+    /// Finds the files of tables, with those of partitions and of tables that inherit. Foreign tables send no changes and
+    /// are left out, as are tables without files.
     pub(super) async fn stored_tables(
         &mut self,
         tables: Vec<PublishedTable>,
@@ -122,7 +123,7 @@ impl Catalog {
                coalesce(pg_relation_filenode(f.oid), 0)::int8, \
                coalesce(pg_relation_size(f.oid), 0) / current_setting('block_size')::int8, f.reltoastrelid <> 0 \
              FROM parts p JOIN pg_class f ON f.oid = p.id JOIN pg_namespace n ON n.oid = f.relnamespace \
-             WHERE f.relkind <> 'p' ORDER BY f.oid";
+             WHERE f.relkind = 'r' ORDER BY f.oid";
         type Row = (i64, i64, String, String, i64, i64, bool);
         let ids: Vec<i64> = tables.iter().map(|table| table.id.into()).collect();
         let rows = sqlx::query_as::<_, Row>(SQL).bind(ids).fetch_all(&mut self.connection).await;
@@ -137,6 +138,34 @@ impl Catalog {
         let stored =
             |published: PublishedTable| Some(StoredTable { files: files.remove(&published.id)?, published });
         Ok(tables.into_iter().filter_map(stored).collect())
+    }
+
+    /// Returns a statement for each table whose files the user may not read directly: with privileges on some columns only, or on
+    /// a partitioned table but not its partitions. The statements are keyed by table name.
+    pub(super) async fn restricted_reads(
+        &mut self,
+        tables: &[StoredTable],
+    ) -> Result<Vec<(String, String)>, ConnectorError> {
+        const SQL: &str = "SELECT t.id, string_agg(quote_ident(a.attname), ', ') FROM ( \
+               SELECT DISTINCT id FROM unnest($1::int8[], $2::int8[]) AS f(id, file) WHERE NOT has_table_privilege(file::oid, 'SELECT') \
+             ) t JOIN pg_attribute a ON a.attrelid = t.id::oid AND a.attnum > 0 AND NOT a.attisdropped \
+             WHERE has_column_privilege(a.attrelid, a.attnum, 'SELECT') GROUP BY t.id";
+        let files = tables.iter().flat_map(|table| {
+            table.files.iter().map(|file| (i64::from(table.published.id), i64::from(file.relation)))
+        });
+        let (ids, files): (Vec<i64>, Vec<i64>) = files.unzip();
+        let rows = sqlx::query_as::<_, (i64, String)>(SQL)
+            .bind(ids)
+            .bind(files)
+            .fetch_all(&mut self.connection)
+            .await;
+        let columns: HashMap<i64, String> =
+            rows.map_err(|error| failure("read the user's privileges", error))?.into_iter().collect();
+        let statement = |StoredTable { published, .. }: &StoredTable| {
+            let columns = columns.get(&published.id.into())?;
+            Some((published.name.to_string(), format!("SELECT {columns} FROM {}", published.rows())))
+        };
+        Ok(tables.iter().filter_map(statement).collect())
     }
 
     /// Says whether a table has got another file since the snapshot that is read from: a snapshot sees none of its rows then.
@@ -246,7 +275,11 @@ impl Catalog {
     ) -> Result<(Table, Vec<String>), ConnectorError> {
         let mut columns = self.columns(&published.name, published.id, has_computed).await?;
         let listed = publication::restriction(&mut self.connection, options, &published.name).await?.columns;
-        columns.retain(|(name, ..)| listed.as_ref().is_none_or(|listed| listed.contains(name)));
+        let key = self.key(&published.name, published.id).await?;
+        columns.retain(|(name, ..)| {
+            listed.as_ref().is_none_or(|listed| listed.contains(name))
+                && options.reads_column(&published.name, name, &key)
+        });
         let column = |(name, type_id, type_modifier, is_nullable, default)| ColumnDefinition {
             name,
             type_id: object_id(type_id),
@@ -256,7 +289,7 @@ impl Catalog {
         };
         let columns: Vec<ColumnDefinition> = columns.into_iter().map(column).collect();
         let names = columns.iter().map(|column| column.name.clone()).collect();
-        let (name, key) = (published.name.clone(), self.key(&published.name, published.id).await?);
+        let name = published.name.clone();
         Ok((self.define(TableDefinition { name, columns, key }, options).await?, names))
     }
 
@@ -268,6 +301,12 @@ impl Catalog {
         self.learn_types(definition.columns.iter().map(|column| column.type_id).collect()).await?;
         self.tell_left_out(&definition.name, &definition.columns, options);
         Ok(Table::new(definition, &self.types, options, &self.placeholder))
+    }
+
+    /// Returns the name of each type; `None` for a type that records omit.
+    pub(super) async fn type_names(&mut self, ids: Vec<u32>) -> Result<Vec<Option<String>>, ConnectorError> {
+        self.learn_types(ids.clone()).await?;
+        Ok(ids.into_iter().map(|id| self.types.resolve(id, -1).map(|found| found.name)).collect())
     }
 
     /// Says once which columns are wanted that records do not have, because there is no type for them.

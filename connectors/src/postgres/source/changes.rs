@@ -12,6 +12,7 @@ use super::options::Options;
 use super::origin::Origin;
 use super::pgoutput::{DecodeError, Message, OldRow, Relation, RelationColumn, Tuple, decode};
 use super::records::{Change, Records};
+use super::reselect::{Request, Reselected};
 use super::selection::TableName;
 use super::signals::Signal;
 use super::table::{Row, RowError, Table};
@@ -55,6 +56,8 @@ pub(super) struct Changes {
     /// Rows that were read between changes and wait for their place, with their table.
     window: Option<(Window, Arc<Table>)>,
     signals: Vec<Signal>,
+    /// Values for the next update.
+    pub(super) reselected: Vec<Reselected>,
 }
 
 impl Changes {
@@ -76,6 +79,7 @@ impl Changes {
             transactions: 0,
             window: None,
             signals: Vec::new(),
+            reselected: Vec::new(),
         }
     }
 
@@ -188,6 +192,21 @@ impl Changes {
         })
     }
 
+    /// Returns the query that completes an event, if it needs one, and the event's transaction.
+    pub(super) fn reselection(&self, event: &ReplicationEvent) -> Option<(Request, Option<u32>)> {
+        let ReplicationEvent::XLogData { data, .. } = event else { return None };
+        let reselection = &self.options.reselection;
+        // `K` precedes an old key, `N` a new row; `O` precedes a whole old row, which has the values.
+        let (([b'U', _, _, _, _, b'K', ..], _) | ([b'U', _, _, _, _, b'N', ..], true)) =
+            (&data[..], reselection.is_enabled)
+        else {
+            return None;
+        };
+        let Message::Update { relation, old, new } = decode(data).ok()? else { return None };
+        let (table, columns) = (self.tables.get(&relation)?.as_ref()?, self.columns.get(&relation)?);
+        Some((reselection.request(table, columns, old.map(|old| old.row), new)?, self.origin.transaction))
+    }
+
     /// Takes an event. Returns a table that has to be [defined](Self::define) before the next.
     pub(super) fn event(&mut self, event: ReplicationEvent) -> Result<Option<Relation>, ChangeError> {
         match event {
@@ -263,7 +282,8 @@ impl Changes {
             }
             Message::Update { relation, old, new } => {
                 self.precede(relation, Some(old.map_or(new, |old| old.row)));
-                self.change(relation, |table| update(table, old, new))?
+                let reselected = std::mem::take(&mut self.reselected);
+                self.change(relation, |table| update(table, old, new, &reselected))?;
             }
             Message::Delete { relation, old } => {
                 self.precede(relation, Some(old.row));
@@ -336,10 +356,18 @@ fn old_row(table: &Table, old: OldRow<'_>) -> Result<Row, RowError> {
     row(table, old.row)
 }
 
-fn update(table: &Table, old: Option<OldRow<'_>>, new: Tuple<'_>) -> Result<Change, RowError> {
+fn update(
+    table: &Table,
+    old: Option<OldRow<'_>>,
+    new: Tuple<'_>,
+    reselected: &[Reselected],
+) -> Result<Change, RowError> {
     let before = old.map(|old| old_row(table, old)).transpose()?;
     let whole = before.as_ref().filter(|_| old.is_some_and(|old| old.is_whole));
-    let mut new = table.row(new.cells(), whole)?;
+    let completed = new.cells().enumerate().map(|(position, cell)| {
+        reselected.iter().find(|(known, _)| *known == position).map_or(cell, |(_, value)| Ok(value.clone()))
+    });
+    let mut new = table.row(completed, whole)?;
     if let Some(before) = &before {
         table.restore_key(before, &mut new);
     }

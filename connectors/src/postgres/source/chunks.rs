@@ -14,6 +14,7 @@ use super::copy_text::{Copied, cells, copy};
 use super::options::Options;
 use super::pgoutput::Cell;
 use super::position::{AskedTable, KeyRange};
+use super::publication;
 use super::replication::PARAMETERS;
 use super::snapshot::row;
 use super::table::Table;
@@ -71,7 +72,9 @@ impl ChunkReader {
             let action = format!("read the rows of {} between changes", request.table.name);
             return Err(ConnectorError::failed(action, "it has no primary key that is sent with changes"));
         }
-        let query = Query::new(request, &columns, &key);
+        let restriction =
+            publication::restriction(&mut self.catalog.connection, &self.options, &request.table.name);
+        let query = Query::new(request, &columns, &key, restriction.await?.filter.as_deref());
         let end = match &request.keys {
             Some(keys) => Some(keys.end.clone()),
             None => {
@@ -147,7 +150,7 @@ struct Query {
 }
 
 impl Query {
-    fn new(request: &ChunkRequest, columns: &[String], key: &[String]) -> Self {
+    fn new(request: &ChunkRequest, columns: &[String], key: &[String], row_filter: Option<&str>) -> Self {
         let names = |names: &[String], after: &str| {
             let names: Vec<String> = names.iter().map(|name| format!("{}{after}", quoted(name))).collect();
             names.join(", ")
@@ -158,7 +161,11 @@ impl Query {
             key: names(key, ""),
             falling_key: names(key, " DESC"),
             // What it says may end with a comment.
-            condition: format!("({}\n)", request.asked.condition.as_deref().unwrap_or("true")),
+            condition: format!(
+                "({}\n) AND {}",
+                request.asked.condition.as_deref().unwrap_or("true"),
+                row_filter.unwrap_or("true")
+            ),
         }
     }
 
@@ -177,7 +184,8 @@ impl Query {
     }
 }
 
-fn literals(texts: &[String]) -> String {
+/// Returns texts as a list of SQL literals.
+pub(super) fn literals(texts: &[String]) -> String {
     let literal = |text: &String| format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"));
     texts.iter().map(literal).collect::<Vec<String>>().join(", ")
 }
@@ -213,11 +221,11 @@ mod tests {
             known: Vec::new(),
         };
         let texts = |texts: [&str; 2]| texts.map(str::to_owned);
-        let query = Query::new(&request, &texts(["id", "x"]), &texts(["x", "id"]));
+        let query = Query::new(&request, &texts(["id", "x"]), &texts(["x", "id"]), None);
         assert_eq!(
             query.rows(Some(&texts(["it's", "a\\b"])), &texts(["9", "9"]), 10),
             "SELECT \"id\", \"x\" FROM ONLY \"public\".\"a\" WHERE (\"x\", \"id\") > (E'it''s', E'a\\\\b') AND \
-             (\"x\", \"id\") <= (E'9', E'9') AND (x > 1 -- all\n) ORDER BY \"x\", \"id\" LIMIT 10"
+             (\"x\", \"id\") <= (E'9', E'9') AND (x > 1 -- all\n) AND true ORDER BY \"x\", \"id\" LIMIT 10"
         );
         assert_eq!(
             query.last_key(),

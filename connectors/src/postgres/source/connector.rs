@@ -2,6 +2,7 @@
 
 use tidemill_connect_api::{BoxFuture, Config, ConfigKey, ConfigProblem, Connector, Settings, Task};
 
+use super::advice;
 use super::keys::{KEYS, ignored};
 use super::options::Options;
 use super::preflight;
@@ -29,6 +30,10 @@ impl Connector for PostgresSource {
         KEYS
     }
 
+    fn ignored_keys(&self) -> Vec<&'static str> {
+        ignored().collect()
+    }
+
     fn validate<'a>(&'a self, settings: &'a Settings) -> BoxFuture<'a, Vec<ConfigProblem>> {
         Box::pin(async {
             match Options::read(settings) {
@@ -44,17 +49,11 @@ impl Connector for PostgresSource {
             else {
                 return Vec::new();
             };
-            let setting = config.get("value.converter.replace.null.with.default");
-            let replaces_nulls = setting.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"));
-            let warnings = preflight::warnings(&options, replaces_nulls).await;
-            warnings.unwrap_or_else(|error| vec![format!("cannot check the tables: {error}")])
+            advice::warnings(&options, config).await.unwrap_or_else(|error| vec![error.to_string()])
         })
     }
 
     fn task_configs(&self, config: &Config, _max_tasks: usize) -> Vec<Config> {
-        for key in ignored().filter(|key| config.contains_key(*key)) {
-            tracing::warn!(key, "this key has no effect");
-        }
         vec![config.clone()]
     }
 

@@ -56,6 +56,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ),
     key("database.sslcert", (String, ""), CONNECTION, "A file with the certificate of the user, in PEM."),
     key("database.sslkey", (String, ""), CONNECTION, "A file with the key of that certificate, in PEM."),
+    key("plugin.name", (String, "pgoutput"), REPLICATION, "The output plugin; pgoutput is used whatever the value."),
     key(
         "slot.name",
         (String, "debezium"),
@@ -266,6 +267,9 @@ pub(super) const KEYS: &[ConfigKey] = &[
         VALUES,
         "Entries such as public.*:FULL; the task sets that replica identity on the captured tables that match.",
     ),
+    key("post.processors", (List, ""), VALUES, "The name of a ReselectColumnsPostProcessor, which queries unchanged long values."),
+    several("post.processors.*", VALUES, "The keys of that post processor, after its name."),
+    several("reselector.*", VALUES, "The same keys in the form of Debezium 2, if its name is reselector."),
     required("topic.prefix", RECORDS, "Names the database in topics and records."),
     key("topic.delimiter", (String, "."), RECORDS, "What stands between the parts of a topic's name."),
     key(
@@ -387,7 +391,7 @@ pub(super) fn ignored() -> impl Iterator<Item = &'static str> {
         guardrail.collections.max \
         incremental.snapshot.watermarking.strategy legacy.snapshot.max.threads lsn.flush.timeout.action \
         lsn.flush.timeout.ms max.queue.size.in.bytes notification.enabled.channels \
-        offset.mismatch.strategy plugin.name poll.dispatch.interval.ms poll.interval.ms read.only \
+        offset.mismatch.strategy poll.dispatch.interval.ms poll.interval.ms read.only \
         retriable.restart.connector.wait.ms schema.refresh.mode \
         signal.enabled.channels slot.max.retries slot.retry.delay.ms slot.stream.params \
         snapshot.delay.ms snapshot.isolation.mode snapshot.lock.timeout.ms snapshot.locking.mode \

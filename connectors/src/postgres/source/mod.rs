@@ -3,17 +3,20 @@
 //! In reading order:
 //! * `connector` is what the worker sees; `keys` and `options` are its configuration, `selection`, `mask` and `snapshot_mode` parts
 //!   of it;
-//! * `preflight` and `pattern_check` look for what is wrong before it runs, `preview` shows what would come;
+//! * `preflight`, `table_checks` and `pattern_check` look for what is wrong before it runs, `advice` for risks;
+//!   `preview` shows what would come;
 //! * `task` goes from rows to changes, `start_plan` says where it begins, `position` is what is stored, `missed_changes` why it cannot
 //!   go on, `slot_guard` what the server keeps meanwhile;
 //! * `snapshot` reads the rows of one moment, in `ranges`; `rows` makes records of them, `progress` says how far it is;
-//! * `streaming` follows changes, of which `changes` makes records; `signals` ask for rows between them: `incremental` says which,
+//! * `streaming` follows changes, of which `changes` makes records, completed by `reselect`;
+//!   `signals` ask for rows between them: `incremental` says which,
 //!   `chunks` reads them, and in a `window` they wait for their place;
-//! * `replication`, `catalog` and `publication` talk with the server; `pgoutput` and `copy_text` read bytes;
+//! * `replication`, `catalog`, `publication` and `replica_identity` talk with the server; `pgoutput` and `copy_text` read bytes;
 //! * `table` knows what becomes of a row, `records`, `origin` and `envelope` what is around it;
 //! * `column_type` and `conversion` are the types, `source_type` tells sinks of them, with `calendar`, `decimal`, `interval`, `lists`, `geometry`, `structured`, and
 //!   `stand_in` for values that are not there.
 
+mod advice;
 mod calendar;
 mod catalog;
 mod changes;
@@ -46,6 +49,7 @@ mod ranges;
 mod records;
 mod replica_identity;
 mod replication;
+mod reselect;
 mod rows;
 mod selection;
 mod signals;

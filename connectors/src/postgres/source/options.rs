@@ -13,10 +13,11 @@ use super::column_type::{Representation, TimeMode};
 use super::conversion::{Amount, Binary};
 use super::mask::MaskRule;
 use super::replica_identity::IdentityRule;
+use super::reselect::Reselection;
 use super::selection::{Selection, TableName, patterns};
 use super::snapshot_mode::SnapshotMode;
 use super::source_type::Described;
-use crate::postgres::connection::Server;
+use crate::postgres::connection::{Server, TlsFiles};
 
 /// See the module.
 #[derive(Clone)]
@@ -33,6 +34,7 @@ pub(super) struct Options {
     pub(super) selection: Selection,
     pub(super) key_rules: Vec<KeyRule>,
     pub(super) identity_rules: Vec<IdentityRule>,
+    pub(super) reselection: Reselection,
     pub(super) masks: Vec<MaskRule>,
     pub(super) described: Described,
     pub(super) representation: Representation,
@@ -119,6 +121,7 @@ impl Options {
         let selection = Selection::new(settings).map_err(|more| problems.extend(more)).ok();
         let key_rules = collected(key_rules(settings), &mut problems);
         let identity_rules = collected(IdentityRule::read(settings), &mut problems).unwrap_or_default();
+        let reselection = collected(Reselection::read(settings), &mut problems).unwrap_or_default();
         let masks = collected(masks(settings), &mut problems);
         let described = collected(Described::new(settings), &mut problems);
         let records = collected(RecordOptions::read(settings), &mut problems);
@@ -159,6 +162,7 @@ impl Options {
             selection,
             key_rules,
             identity_rules,
+            reselection,
             masks,
             described,
             representation: representation(settings),
@@ -188,6 +192,19 @@ impl Options {
     pub(super) fn application_name(&self) -> String {
         // The server cuts it off after 63 bytes; the prefix is ASCII.
         format!("tidemill {:.54}", self.prefix)
+    }
+
+    /// Returns the columns that `message.key.columns` makes the key of a table.
+    pub(super) fn custom_key(&self, table: &TableName) -> Option<&[String]> {
+        let rule = self.key_rules.iter().find(|rule| rule.tables.is_match(&table.to_string()));
+        rule.map(|rule| rule.columns.as_slice())
+    }
+
+    /// Says whether the source reads a column of a table whose own key is `key`.
+    pub(super) fn reads_column(&self, table: &TableName, column: &String, key: &[String]) -> bool {
+        self.selection.has_column(table, column)
+            || key.contains(column)
+            || self.custom_key(table).is_some_and(|key| key.contains(column))
     }
 
     /// Returns the topic of a table; what a topic's name cannot have becomes `_`.
@@ -249,9 +266,11 @@ fn server(settings: &Settings) -> Server {
         password: text("database.password"),
         database: text("database.dbname"),
         ssl_mode: choice(settings, "database.sslmode").parse().unwrap_or(PgSslMode::Prefer),
-        ssl_root_certificate: file("database.sslrootcert"),
-        ssl_certificate: file("database.sslcert"),
-        ssl_key: file("database.sslkey"),
+        tls_files: TlsFiles {
+            roots: file("database.sslrootcert"),
+            certificate: file("database.sslcert"),
+            key: file("database.sslkey"),
+        },
     }
 }
 

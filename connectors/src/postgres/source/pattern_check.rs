@@ -32,6 +32,17 @@ pub(super) async fn tables(connection: &mut PgConnection) -> Result<Vec<TableCol
 
 /// Returns what is wrong with the patterns of a configuration.
 pub(super) fn problems(options: &Options, tables: &[TableColumns]) -> Vec<ConfigProblem> {
+    check(options, tables, &mut Vec::new())
+}
+
+/// Returns the patterns that match nothing yet.
+pub(super) fn warnings(options: &Options, tables: &[TableColumns]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    check(options, tables, &mut warnings);
+    warnings
+}
+
+fn check(options: &Options, tables: &[TableColumns], warnings: &mut Vec<String>) -> Vec<ConfigProblem> {
     let table_names: Vec<String> = tables.iter().map(|table| table.name.to_string()).collect();
     let column = |table: &TableColumns| {
         let name = table.name.to_string();
@@ -45,26 +56,34 @@ pub(super) fn problems(options: &Options, tables: &[TableColumns]) -> Vec<Config
     let of_masks = options.masks.iter().map(|rule| (rule.key.as_str(), &rule.columns));
     let mut problems = Vec::new();
     for (key, patterns) in of_tables.chain(of_keys) {
-        problems.extend(unmatched(key, patterns, "table", &table_names));
+        problems.extend(unmatched(key, patterns, "table", &table_names, warnings));
     }
     for (key, patterns) in of_columns.chain(of_masks) {
-        problems.extend(unmatched(key, patterns, "column", &column_names));
+        problems.extend(unmatched(key, patterns, "column", &column_names, warnings));
     }
     problems.extend(options.key_rules.iter().flat_map(|rule| missing_keys(rule, tables)));
     let is_wanted = |table: &TableColumns| options.selection.has_table(&table.name);
     if problems.is_empty() && options.selection.wanted_tables().is_some() && !tables.iter().any(is_wanted) {
-        problems.push(ConfigProblem::new("table.include.list", "The database has none of these tables"));
+        let message = "The database has none of these tables. Name each as SCHEMA.TABLE, such as public.orders; views and unlogged tables \
+                       cannot be captured (ALTER TABLE .. SET LOGGED)";
+        problems.push(ConfigProblem::new("table.include.list", message));
     }
     problems
 }
 
-fn unmatched(key: &str, patterns: &RegexSet, kind: &str, names: &[String]) -> Vec<ConfigProblem> {
+fn unmatched(
+    key: &str,
+    patterns: &RegexSet,
+    kind: &str,
+    names: &[String],
+    warnings: &mut Vec<String>,
+) -> Vec<ConfigProblem> {
     let matched: BTreeSet<usize> = names.iter().flat_map(|name| patterns.matches(name).into_iter()).collect();
     let unmatched = patterns.patterns().iter().enumerate().filter(|(index, _)| !matched.contains(index));
     let problem = |(_, pattern): (usize, &String)| {
         let name = single_name(given(pattern)).filter(|name| kind != "table" || !may_come(name, names));
         let Some(name) = name else {
-            tracing::warn!(key, pattern = given(pattern), "the pattern matches no {kind} of the database");
+            warnings.push(format!("{} in {key} matches no {kind} of the database", given(pattern)));
             return None;
         };
         let hint = hint(&name, names);
@@ -155,7 +174,7 @@ mod tests {
             ("message.key.columns", ".*:tenant;sales.x:id"),
         ];
         assert_eq!(messages(&right), [""; 0]);
-        let none = "table.include.list: The database has none of these tables";
-        assert_eq!(messages(&[("table.include.list", "archive.*")]), [none]);
+        let none = messages(&[("table.include.list", "archive.*")]).concat();
+        assert!(none.starts_with("table.include.list: The database has none of these tables."), "{none}");
     }
 }

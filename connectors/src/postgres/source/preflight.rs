@@ -52,7 +52,7 @@ pub(super) async fn problems(options: &Options) -> Vec<ConfigProblem> {
         Ok(facts) => {
             if facts.keeps_all {
                 tracing::warn!(
-                    "without max_slot_wal_keep_size, the server keeps changes for a connector that is away until \
+                    "without max_slot_wal_keep_size, the server retains WAL while the connector is stopped, until \
                      its disk is full"
                 );
             }
@@ -166,12 +166,4 @@ fn publication_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem
         _ => return None,
     };
     Some(ConfigProblem::new("publication.name", message))
-}
-
-/// Returns the warnings about a database that has no problems.
-pub(super) async fn warnings(options: &Options, replaces_nulls: bool) -> Result<Vec<String>, sqlx::Error> {
-    let mut connection = options.server.connect(&options.application_name(), &PARAMETERS).await?;
-    let version = sqlx::query_scalar("SELECT current_setting('server_version_num')::int / 10000");
-    let version = version.fetch_one(&mut connection).await?;
-    Ok(Tables::read(&mut connection, options, version).await?.warnings(replaces_nulls))
 }

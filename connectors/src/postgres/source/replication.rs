@@ -59,7 +59,7 @@ pub(super) async fn export_snapshot(
         let rows = session.simple_query(&format!("{create} {form}")).await?;
         Ok((session, rows))
     };
-    let opened = tls::open(config(options, 0, 0), open).await;
+    let opened = log_in(config(options, 0, 0), open).await;
     let (session, rows) = opened.map_err(|error| failure(action(), error))?;
     let unexpected = || ConnectorError::failed(action(), "the server does not say where it begins");
     let lsn = text(&rows, 1).and_then(|lsn| lsn.parse::<Lsn>().ok()).ok_or_else(unexpected)?.as_u64();
@@ -112,7 +112,7 @@ impl ChangeStream {
             client.wait_started().await?;
             Ok(Self(client))
         };
-        tls::open(config(options, lsn, stored_lsn), open).await
+        log_in(config(options, lsn, stored_lsn), open).await
     }
 
     /// Waits for the next event.
@@ -135,15 +135,33 @@ impl ChangeStream {
     }
 }
 
+/// Opens a session. SCRAM needs the password normalised by SASLprep, which the library omits; MD5 needs it as it is.
+async fn log_in<T, F: Future<Output = Result<T, PgWireError>>>(
+    config: ReplicationConfig,
+    open: impl Fn(ReplicationConfig) -> F + Copy,
+) -> Result<T, PgWireError> {
+    const INVALID_PASSWORD: &str = "28P01";
+    let normalised = stringprep::saslprep(&config.password).ok().map(String::from);
+    if let Some(password) = normalised.filter(|normalised| *normalised != config.password) {
+        let mut for_scram = config.clone();
+        for_scram.password = password;
+        match tls::open(for_scram, open).await {
+            Err(error) if error.to_string().contains(INVALID_PASSWORD) => {}
+            opened => return opened,
+        }
+    }
+    tls::open(config, open).await
+}
+
 fn config(options: &Options, lsn: u64, stored_lsn: u64) -> ReplicationConfig {
-    let Server { host, port, user, password, database, .. } = &options.server;
+    let Server { host, port, user, password, database, ssl_mode, tls_files } = &options.server;
     let parameters: Vec<String> =
         PARAMETERS.iter().map(|(name, value)| format!("-c {name}={value}")).collect();
     // Unquoted, the server takes the name in lower case.
     let publication = quoted(&options.publication.name);
     ReplicationConfig::new(host, user, password, database, &options.slot, publication)
         .with_port(*port)
-        .with_tls(tls::config(&options.server))
+        .with_tls(tls::config(host, *ssl_mode, tls_files))
         .with_start_lsn(Lsn::from_u64(lsn))
         .with_ack_lsn(Lsn::from_u64(stored_lsn))
         .with_status_interval(options.status_interval)

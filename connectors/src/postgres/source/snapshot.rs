@@ -20,6 +20,7 @@ use tokio::sync::{Mutex, mpsc};
 use super::catalog::Catalog;
 use super::copy_text;
 use super::options::Options;
+use super::pgoutput::Cell;
 use super::position::{NextRows, SnapshotPosition};
 use super::publication;
 use super::ranges::{Range, Ranges, StoredTable};
@@ -83,7 +84,10 @@ impl Snapshot {
     ) -> Result<Self, ConnectorError> {
         let mut first = Reader::connect(options, &exported).await?;
         let since = first.first_unseen().await?;
-        let ranges = Ranges::new(first.tables(from).await?, options.snapshot.statements.clone(), from);
+        let tables = first.tables(from).await?;
+        let restricted = first.catalog.restricted_reads(&tables).await?;
+        let statements = restricted.into_iter().chain(options.snapshot.statements.clone()).collect();
+        let ranges = Ranges::new(tables, statements, from);
         let (tables, blocks) = (ranges.tables().len(), ranges.blocks());
         let count = options.snapshot.readers;
         tracing::info!(tables, blocks, readers = count, lsn = exported.lsn, "begins to read rows");
@@ -323,7 +327,9 @@ async fn rows(
 
 /// Makes a row of a line of `COPY`. One that has no record ends the task, or is left out if that is asked for.
 pub(super) fn row(table: &Table, line: &[u8], skips_failures: bool) -> Result<Option<Row>, ConnectorError> {
-    match table.row(copy_text::cells(line), None) {
+    // An empty line is a row without columns, or a single empty string.
+    let empty = (line == b"\n" && table.width() == 1).then(|| Ok(Cell::Text("".into())));
+    match table.row(copy_text::cells(line).chain(empty), None) {
         Ok(row) => Ok(Some(row)),
         Err(error) if skips_failures => {
             tracing::warn!("leaves out a row: {error}");

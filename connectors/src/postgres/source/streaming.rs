@@ -103,6 +103,10 @@ impl Running {
         if let Some(relation) = self.changes.outdated(&event) {
             self.define(relation).await?;
         }
+        if let Some((request, transaction)) = self.changes.reselection(&event) {
+            self.changes.reselected =
+                self.options.reselection.run(&mut self.catalog.connection, &request, transaction).await?;
+        }
         if let Some(relation) = self.changes.event(event).map_err(failed)? {
             self.define(relation).await?;
         }

@@ -98,8 +98,7 @@ impl Table {
     ) -> Self {
         let TableDefinition { name, columns, key } = definition;
         let topic = options.topic(&name);
-        let rule = options.key_rules.iter().find(|rule| rule.tables.is_match(&name.to_string()));
-        let key = rule.map_or(key, |rule| rule.columns.clone());
+        let key = options.custom_key(&name).map_or(key, <[String]>::to_vec);
         let (mut key_fields, mut row_fields) = (vec![None; key.len()], Vec::new());
         let mut plans = Vec::with_capacity(columns.len());
         for definition in columns {
@@ -234,6 +233,16 @@ impl Table {
         }
     }
 
+    /// Says whether rows have the column at this position.
+    pub(super) fn is_field(&self, position: usize) -> bool {
+        self.columns.get(position).is_some_and(|column| column.is_field)
+    }
+
+    /// Returns the number of cells in a row.
+    pub(super) fn width(&self) -> usize {
+        self.columns.len()
+    }
+
     /// Says whether a column is an enum.
     pub(super) fn has_enums(&self) -> bool {
         self.columns.iter().any(|column| matches!(column.conversion, Some(Conversion::Enum(_))))
@@ -263,7 +272,7 @@ impl Table {
         if !self.has_null_for_unreadable || !column.null.is_null() {
             return Err(error);
         }
-        tracing::warn!("a null stands there instead: {error}");
+        tracing::warn!("a value is replaced by NULL: {error}");
         Ok(Value::Null)
     }
 }

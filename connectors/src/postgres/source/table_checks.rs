@@ -16,7 +16,18 @@ const TABLES: &str = "
     WITH published AS MATERIALIZED (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1)
     SELECT n.nspname::text AS schema, c.relname::text AS name, rn.nspname::text AS root_schema, r.relname::text AS root_name,
         c.relkind = 'p' AS is_partitioned, c.relreplident::text AS identity,
-        has_table_privilege(c.oid, 'SELECT') AS is_readable, row_security_active(c.oid) AS has_policies,
+        row_security_active(c.oid) AS has_policies,
+        ARRAY(SELECT a.attname::text FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+            AND NOT has_column_privilege(c.oid, a.attnum, 'SELECT')) AS unreadable_columns,
+        ARRAY(SELECT a.attname::text FROM pg_index i JOIN pg_attribute a ON a.attrelid = c.oid
+            AND a.attnum = ANY ((i.indkey::int2[])[:i.indnkeyatts - 1]) WHERE i.indrelid = c.oid
+            AND CASE c.relreplident WHEN 'i' THEN i.indisreplident ELSE i.indisprimary END) AS identity_columns,
+        ARRAY(SELECT a.attname::text FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+            AND a.attstorage <> 'p' AND a.atttypid <> 'numeric'::regtype AND a.atttypmod NOT BETWEEN 0 AND 500
+            AND c.reltoastrelid <> 0) AS long_columns,
+        ARRAY(SELECT a.attname::text FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attgenerated <> ''
+            AND NOT a.attisdropped) AS generated_columns,
+        EXISTS (SELECT FROM pg_partition_tree(c.oid) p JOIN pg_foreign_table f ON f.ftrelid = p.relid) AS has_foreign_partitions,
         (n.nspname, c.relname) IN (SELECT * FROM published) AS is_published,
         pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid) > 0 AS was_changed,
         EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND i.indimmediate) AS has_usable_key,
@@ -25,7 +36,6 @@ const TABLES: &str = "
             WHERE p.indrelid = c.oid AND p.indisprimary
             AND NOT (p.indkey::int2[])[:p.indnkeyatts - 1] <@ (i.indkey::int2[])[:i.indnkeyatts - 1]) AS index_lacks_key,
         EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attgenerated = 's' AND NOT a.attisdropped) AS has_generated,
-        c.reltoastrelid <> 0 AS may_toast,
         EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = c.oid AND a.atthasdef AND NOT a.attnotnull
             AND a.attgenerated = '') AS has_nullable_default
     FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
@@ -54,6 +64,10 @@ impl KnownTable<'_> {
     /// Returns the table that it is a partition of, or itself.
     fn root(self) -> TableName {
         TableName { schema: self.0.get("root_schema"), table: self.0.get("root_name") }
+    }
+
+    fn columns(self, list: &str) -> Vec<String> {
+        self.0.get(list)
     }
 
     fn flag(self, column: &str) -> bool {
@@ -86,6 +100,12 @@ impl<'a> Tables<'a> {
 
     fn is_selected(&self, table: KnownTable<'_>) -> bool {
         [table.name(), table.root()].iter().any(|name| self.options.selection.has_table(name))
+    }
+
+    /// Says whether records come under the table's own name; those of a partition may come under its root's.
+    fn has_own_topic(&self, table: KnownTable<'_>) -> bool {
+        let is_via_root = self.via_root.unwrap_or(self.options.publication.is_via_root);
+        self.options.selection.has_table(&table.name()) && (table.name() == table.root() || !is_via_root)
     }
 
     /// Returns the selected tables that are no partitions.
@@ -145,7 +165,9 @@ impl<'a> Tables<'a> {
             messages.extend(self.lost_rows(table));
             messages.extend(self.lost_changes(table));
             let (name, topic) = (table.name(), self.options.topic(&table.name()));
-            if let Some(other) = topics.insert(topic.clone(), name.clone()) {
+            if self.has_own_topic(table)
+                && let Some(other) = topics.insert(topic.clone(), name.clone())
+            {
                 messages.push(format!(
                     "{other} and {name} would share the topic {topic}: capture them with separate connectors"
                 ));
@@ -158,7 +180,15 @@ impl<'a> Tables<'a> {
     /// Returns why a snapshot cannot read every row of a table.
     fn lost_rows(&self, table: KnownTable<'_>) -> Option<String> {
         let (name, user) = (table.name(), quoted(&self.options.server.user));
-        if !table.flag("is_readable") {
+        if !self.has_own_topic(table) {
+            return None;
+        }
+        let key = table.columns("identity_columns");
+        if table
+            .columns("unreadable_columns")
+            .iter()
+            .any(|column| self.options.reads_column(&name, column, &key))
+        {
             return Some(format!(
                 "The user may not read {name}: run GRANT SELECT ON {} TO {user};",
                 name.quoted()
@@ -221,32 +251,43 @@ impl<'a> Tables<'a> {
             .any(|pattern| given(pattern).replace('\\', "").eq_ignore_ascii_case(&table.to_string()))
     }
 
-    /// Returns the set-ups that work as Debezium documents them but may surprise, each with its remedy.
+    /// Returns the set-ups that work as Debezium documents them but may lose data, each with its remedy.
     pub(super) fn warnings(&self, replaces_nulls: bool) -> Vec<String> {
-        let selected =
-            || self.all().filter(|table| self.is_selected(*table) && !table.flag("is_partitioned"));
-        let mut warnings: Vec<String> = selected()
-            .filter_map(|table| self.blocked_writes(table).filter(|_| self.may_be_a_log(table)))
-            .collect();
+        let (options, selection) = (self.options, &self.options.selection);
+        let selected = || self.all().filter(|table| self.is_selected(*table));
+        let blocked =
+            selected().filter_map(|table| self.blocked_writes(table).filter(|_| self.may_be_a_log(table)));
+        let mut warnings: Vec<String> = blocked.collect();
         let mut about = |holds: &dyn Fn(KnownTable<'_>) -> bool, consequence: &str| {
-            const SHOWN: usize = 5;
             let names: Vec<String> =
                 selected().filter(|table| holds(*table)).map(|table| table.name().to_string()).collect();
-            let more = if names.len() > SHOWN {
-                format!(" and {} more", names.len() - SHOWN)
-            } else {
-                String::new()
-            };
-            let shown = names[..names.len().min(SHOWN)].join(", ");
-            warnings.extend((!names.is_empty()).then(|| format!("{shown}{more}: {consequence}")));
+            warnings.extend(warning(&names, consequence));
+        };
+        let lacks_old_rows =
+            |table: KnownTable<'_>| !table.flag("is_partitioned") && self.identity(table) != "f";
+        let may_be_missing = |name: &TableName, column: &String| {
+            selection.has_column(name, column) && !options.reselection.covers(name, column)
         };
         about(
-            &|table| table.flag("may_toast") && self.identity(table) != "f",
+            &|table| {
+                lacks_old_rows(table)
+                    && table
+                        .columns("long_columns")
+                        .iter()
+                        .any(|column| may_be_missing(&table.root(), column))
+            },
             &format!(
                 "an update does not carry a value of over 2 kB that it leaves unchanged. Tidemill's sinks and SQL tables keep the old \
-                 value unless the key changes; other consumers see a placeholder. To send whole rows, set {}=.*:FULL",
+                 value; other consumers see a placeholder. To send whole rows, set {}=.*:FULL",
                 replica_identity::KEY
             ),
+        );
+        about(
+            &|table| {
+                let (sent, key) = (table.columns("identity_columns"), options.custom_key(&table.root()));
+                lacks_old_rows(table) && key.unwrap_or_default().iter().any(|column| !sent.contains(column))
+            },
+            "the replica identity lacks a column of message.key.columns, so a delete has no key and fails the task. Use REPLICA IDENTITY FULL",
         );
         about(
             &|table| replaces_nulls && table.flag("has_nullable_default"),
@@ -254,13 +295,35 @@ impl<'a> Tables<'a> {
              value.converter.replace.null.with.default=false on this connector and on its sinks",
         );
         about(
-            &|table| table.flag("has_generated"),
-            "changes do not carry generated columns, so their snapshot values go stale; list them in column.exclude.list",
+            &|table| {
+                table
+                    .columns("generated_columns")
+                    .iter()
+                    .any(|column| selection.has_column(&table.name(), column))
+            },
+            "changes do not carry generated columns, so their snapshot values go stale. List them in column.exclude.list, or on \
+             Postgres 18 create the publication with publish_generated_columns = stored",
         );
         about(
-            &|table| self.unpublished(table).is_some() && !self.is_named(&table.root()),
-            "not in the publication, and therefore not captured; use ALTER PUBLICATION .. ADD TABLE, or exclude them",
+            &|table| table.flag("has_foreign_partitions"),
+            "partitions that are foreign tables send no changes. Capture them on their own server",
+        );
+        about(
+            &|table| {
+                !table.flag("is_partitioned")
+                    && self.unpublished(table).is_some()
+                    && !self.is_named(&table.root())
+            },
+            "not in the publication, and therefore not captured. Use ALTER PUBLICATION .. ADD TABLE, or exclude them",
         );
         warnings
     }
+}
+
+/// Returns a warning about some tables or columns, unless there are none.
+pub(super) fn warning(names: &[String], consequence: &str) -> Option<String> {
+    const SHOWN: usize = 5;
+    let more = if names.len() > SHOWN { format!(" and {} more", names.len() - SHOWN) } else { String::new() };
+    (!names.is_empty())
+        .then(|| format!("{}{more}: {consequence}", names[..names.len().min(SHOWN)].join(", ")))
 }

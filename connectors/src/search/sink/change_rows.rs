@@ -48,7 +48,10 @@ impl ChangeRows {
         }) {
             let field = |(name, view): &&(&str, View<'_>)| Some(Field::new(name, view.schema?.clone()));
             let schema = Schema::new(SchemaKind::Struct(fields.iter().map(field).collect::<Option<_>>()?));
-            self.last = Some(([Arc::clone(key), Arc::clone(value)], Arc::new(schema)));
+            self.last = Some((
+                [Arc::clone(key), Arc::clone(value)],
+                Arc::new(schema.named(&format!("{}.Value", record.topic))),
+            ));
         }
         let values = fields.iter().map(|(_, view)| view.value.clone()).collect();
         Some(Datum::new(Arc::clone(&self.last.as_ref()?.1), Value::Struct(values)))

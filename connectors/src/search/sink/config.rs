@@ -11,6 +11,8 @@ pub(super) struct SinkConfig {
     pub(super) bulk: BulkConfig,
     pub(super) documents: DocumentConfig,
     pub(super) target: Target,
+    /// `topic.index.map`: index names that replace those of topics.
+    pub(super) index_names: BTreeMap<String, String>,
     /// Topics whose schemas make no mapping.
     pub(super) schema_ignored: Topics,
     pub(super) on_invalid: OnBadRecord,

@@ -1,21 +1,24 @@
 //! The sink: puts records into the index of their topic.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
 use reqwest::Method;
-use serde_json::{Value as Json, json};
+use serde_json::json;
 use tidemill_connect_api::{
-    BoxFuture, ConfigKey, ConfigProblem, Connector, ConnectorError, ErrantRecords, Record, SafeOffsets,
-    Settings, SinkTask, Task, TaskContext,
+    BoxFuture, Config, ConfigKey, ConfigProblem, Connector, ConnectorError, Datum, ErrantRecords, Origin,
+    Record, SafeOffsets, Settings, SinkTask, Task, TaskContext, TopicPartition,
 };
 
 use super::change_rows::ChangeRows;
-use super::config::SinkConfig;
-use super::document::Destination;
+use super::config::{OnNull, SinkConfig};
+use super::document::{Destination, RawFields};
 use super::indexes::Indexes;
 use super::refusals::Refusals;
+use super::truncation::DocumentIds;
 use super::writer::BulkWriter;
 use super::{elasticsearch, opensearch};
+use crate::change_event::View;
 use crate::search::client::SearchClient;
 use crate::search::server::{self, ConnectionKeys};
 
@@ -82,6 +85,22 @@ impl Connector for SearchSink {
         })
     }
 
+    fn advise<'a>(&'a self, config: &'a Config) -> BoxFuture<'a, Vec<String>> {
+        const KEY: &str = "behavior.on.null.values";
+        let read =
+            Settings::read(self.keys(), config).ok().and_then(|settings| (self.0.read)(&settings).ok());
+        let skips_deletes = read
+            .is_some_and(|read| read.documents.on_null == OnNull::Ignore && !read.documents.key_ignored.all);
+        let advice = || {
+            format!(
+                "deletes are skipped, so deleted rows stay in the index. Set {KEY}=delete, or ignore to keep them"
+            )
+        };
+        Box::pin(std::future::ready(
+            (skips_deletes && !config.contains_key(KEY)).then(advice).into_iter().collect(),
+        ))
+    }
+
     fn new_task(&self) -> Task {
         Task::Sink(Box::new(IndexWriter { read: self.0.read, running: None }))
     }
@@ -100,6 +119,8 @@ struct Running {
     writer: BulkWriter,
     client: Arc<SearchClient>,
     rows: ChangeRows,
+    /// Every partition that was assigned to the task.
+    partitions: BTreeSet<TopicPartition>,
 }
 
 impl SinkTask for IndexWriter {
@@ -118,11 +139,24 @@ impl SinkTask for IndexWriter {
                 indexes: Indexes::new(Arc::clone(&client), Arc::clone(&config)),
                 client,
                 rows: ChangeRows::default(),
+                partitions: BTreeSet::new(),
                 refusals,
                 config,
             });
             Ok(())
         })
+    }
+
+    fn open<'a>(
+        &'a mut self,
+        partitions: &'a [TopicPartition],
+    ) -> BoxFuture<'a, Result<BTreeMap<TopicPartition, i64>, ConnectorError>> {
+        self.running
+            .as_mut()
+            .expect("partitions come after the start")
+            .partitions
+            .extend(partitions.iter().cloned());
+        Box::pin(std::future::ready(Ok(BTreeMap::new())))
     }
 
     fn put(&mut self, records: Vec<Record>) -> BoxFuture<'_, Result<(), ConnectorError>> {
@@ -148,10 +182,16 @@ impl Running {
     async fn put(&mut self, record: &Record) -> Result<(), ConnectorError> {
         let origin = record.origin.as_ref().expect("a record for a sink was read from a topic");
         let has_id = !self.config.documents.key_ignored.contain(&record.topic);
+        if has_id
+            && record.key.value.is_null()
+            && View::of(&record.value).envelope().is_some_and(|event| event.operation == "t")
+        {
+            return self.truncate(record, origin).await;
+        }
         let unwrapped = has_id.then(|| self.rows.unwrap(record)).flatten();
         let record = unwrapped.as_ref().unwrap_or(record);
         let index = self.indexes.of(record).await?;
-        let mut current = Json::Null;
+        let mut current = RawFields::new();
         if let Some(id) = self.config.documents.id_to_complete(record) {
             // A partial update would be simpler, but it takes no external version, so a replay could undo later changes.
             self.writer.flush().await?;
@@ -165,27 +205,77 @@ impl Running {
             Err(error) => self.refusals.report(self.config.on_invalid, origin, error.to_string()).await,
         }
     }
+
+    /// Deletes the documents that precede a truncate event.
+    async fn truncate(&mut self, event: &Record, origin: &Origin) -> Result<(), ConnectorError> {
+        let mut delete = Record { key: Datum::NULL, value: Datum::NULL, ..event.clone() };
+        let index = self.indexes.of(&delete).await?.name.clone();
+        let is_routed = event.topic != origin.partition.topic;
+        let is_other = |other: &TopicPartition| {
+            *other != origin.partition && (is_routed || other.topic == origin.partition.topic)
+        };
+        let is_ordered = origin.partition.partition == 0
+            && !self.partitions.iter().any(is_other)
+            && !self.indexes.is_shared(&index);
+        let refusal = match self.config.documents.on_null {
+            OnNull::Ignore => return Ok(()),
+            OnNull::Fail => Some("the record truncates the table: behavior.on.null.values=delete empties the index, ignore skips it"),
+            OnNull::Delete => (!is_ordered).then_some(
+                "the record truncates the table, but several partitions write to the index and have no common order: empty the index \
+                 and take a new snapshot, or set skipped.operations=t on the source",
+            ),
+        };
+        if let Some(reason) = refusal {
+            return self.refusals.report(self.config.on_invalid, origin, reason.to_owned()).await;
+        }
+        self.writer.flush().await?;
+        let mut documents = DocumentIds::new(&self.client, &index);
+        loop {
+            let ids = documents.next().await?;
+            if ids.is_empty() {
+                return Ok(());
+            }
+            for id in ids {
+                delete.key = Datum::schemaless(id.into());
+                let destination = Destination { index: &index, raw_fields: &[], current: &RawFields::new() };
+                match self.config.documents.operation(&delete, origin, destination) {
+                    Ok(Some(operation)) => self.writer.write(operation).await?,
+                    Ok(None) => {}
+                    Err(error) => {
+                        return self.refusals.report(self.config.on_invalid, origin, error.to_string()).await;
+                    }
+                }
+            }
+        }
+    }
 }
 
-/// Returns the source of a document; null if there is none.
-async fn current_document(client: &SearchClient, index: &str, id: &str) -> Result<Json, ConnectorError> {
-    let found = client.send(Method::POST, &format!("/{index}/_mget"), &json!({ "ids": [id] })).await;
-    let mut found = found.map_err(|error| error.during("read a document to keep its unchanged fields"))?;
-    let mut document = found.pointer_mut("/docs/0").map(Json::take).unwrap_or_default();
-    match document["found"].as_bool() {
-        Some(true) => Ok(document["_source"].take()),
-        Some(false) => {
+/// Returns the source of a document; no fields if there is none.
+async fn current_document(client: &SearchClient, index: &str, id: &str) -> Result<RawFields, ConnectorError> {
+    const ACTION: &str = "read a document to keep its unchanged fields";
+    let parse = |text: &[u8]| {
+        serde_json::from_slice::<BTreeMap<String, Vec<RawFields>>>(text).ok()?.remove("docs")?.pop()
+    };
+    let request = json!({ "ids": [id] }).to_string().into_bytes();
+    let found = client.call_with(Method::POST, &format!("/{index}/_mget"), Some(request), parse).await;
+    let document = found.map_err(|error| error.during(ACTION))?;
+    let field = |name: &str| document.get(name).map_or("", |value| value.get());
+    match field("found") {
+        "true" => serde_json::from_str(field("_source")).map_err(|_| {
+            ConnectorError::failed(
+                ACTION,
+                format!("{index} stores no _source: set REPLICA IDENTITY FULL on the source table"),
+            )
+        }),
+        "false" => {
             tracing::warn!(
                 index,
                 id,
                 "a new document lacks a long value that its change event does not carry; set REPLICA IDENTITY FULL"
             );
-            Ok(Json::Null)
+            Ok(RawFields::new())
         }
-        None => Err(ConnectorError::retriable(
-            "read a document to keep its unchanged fields",
-            document["error"].to_string(),
-        )),
+        _ => Err(ConnectorError::retriable(ACTION, field("error").to_owned())),
     }
 }
 

@@ -7,10 +7,11 @@
 //!
 //! The offset is the version: a record that comes again finds a document that is as new, and changes nothing.
 
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-use serde_json::Value as Json;
+use serde_json::value::RawValue;
 use tidemill_connect_api::json::{write_list, write_text};
 use tidemill_connect_api::{Datum, Origin, Record, Schema, SchemaKind, Value};
 
@@ -58,9 +59,12 @@ pub(super) struct Destination<'a> {
     pub(super) index: &'a str,
     /// Fields whose logical types are not converted.
     pub(super) raw_fields: &'a [Arc<str>],
-    /// The current document, which supplies the fields that the record marks as unchanged; otherwise null.
-    pub(super) current: &'a Json,
+    /// The current document, which supplies the fields that the record marks as unchanged; otherwise empty.
+    pub(super) current: &'a RawFields,
 }
+
+/// The fields of a JSON object as text, so that numbers keep all their digits.
+pub(super) type RawFields = BTreeMap<String, Box<RawValue>>;
 
 type Field<'a> = (&'a str, &'a Value, Option<&'a Schema>);
 
@@ -156,7 +160,7 @@ impl DocumentConfig {
             fields.push((TIMESTAMP, value, schema));
         }
         let Destination { raw_fields, current, .. } = destination;
-        fields.retain(|(name, value, _)| !self.placeholder.matches(value) || current.get(name).is_some());
+        fields.retain(|(name, value, _)| !self.placeholder.matches(value) || current.contains_key(*name));
         let is_upsert = self.method == WriteMethod::Upsert;
         lines.extend_from_slice(if is_upsert { b"{\"doc_as_upsert\":true,\"doc\":" } else { b"" });
         write_list(lines, b"{}", fields, |json, (name, value, schema)| {
@@ -164,7 +168,7 @@ impl DocumentConfig {
             json.push(b':');
             let is_raw = raw_fields.iter().any(|raw| **raw == *name);
             match current.get(name).filter(|_| self.placeholder.matches(value)) {
-                Some(kept) => json.extend(kept.to_string().bytes()),
+                Some(kept) => json.extend(kept.get().replace(['\n', '\r'], " ").bytes()),
                 None => {
                     JsonWriter { has_compact_maps: self.has_compact_maps, is_raw }.write(json, value, schema)
                 }

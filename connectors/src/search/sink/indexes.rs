@@ -39,7 +39,8 @@ impl Indexes {
     pub(super) async fn of(&mut self, record: &Record) -> Result<&Index, ConnectorError> {
         let topic = &record.topic;
         if !self.by_topic.contains_key(topic) {
-            let name = self.config.target.name(topic).ok_or_else(|| {
+            let mapped = self.config.index_names.get(&**topic).map_or(&**topic, String::as_str);
+            let name = self.config.target.name(mapped).ok_or_else(|| {
                 let reason = "the configuration maps other topics only: add it to the mapping";
                 ConnectorError::failed(format!("find the index of topic {topic}"), reason)
             })?;
@@ -64,6 +65,16 @@ impl Indexes {
             index.schema = Some(Arc::clone(schema));
         }
         Ok(index)
+    }
+
+    /// Says whether several topics write to an index, according to the configuration and the records so far.
+    pub(super) fn is_shared(&self, index: &str) -> bool {
+        let mapped = match &self.config.target {
+            Target::Existing(names) => names,
+            _ => &self.config.index_names,
+        };
+        mapped.values().filter(|name| *name == index).count() > 1
+            || self.by_topic.values().filter(|known| known.name == index).count() > 1
     }
 
     async fn create_if_missing(&self, name: &str) -> Result<(), RequestError> {

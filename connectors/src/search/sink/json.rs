@@ -114,7 +114,7 @@ fn write_float(json: &mut Vec<u8>, is_finite: bool, text: &str) {
     if is_finite {
         json.extend_from_slice(text.as_bytes());
     } else {
-        // JSON has no such numbers: as a text, the server says what it thinks of them.
-        write_text(json, text);
+        // JSON has no such numbers; these are the strings of Java and Postgres.
+        write_text(json, &text.replace("inf", "Infinity"));
     }
 }

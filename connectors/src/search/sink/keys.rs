@@ -85,6 +85,13 @@ pub(super) const KEYS: &[ConfigKey] = &[
         "Whether ids are TOPIC+PARTITION+OFFSET, not the keys.",
     )
     .or("false"),
+    key(
+        DOCUMENTS,
+        "topic.index.map",
+        ConfigType::List,
+        "Indexes that are not named after their topics: topic:index.",
+    )
+    .or(""),
     key(DOCUMENTS, "topic.key.ignore", ConfigType::List, "Topics for which key.ignore holds.").or(""),
     key(
         DOCUMENTS,
@@ -141,6 +148,12 @@ pub(super) fn config(settings: &Settings, choices: Choices) -> Result<SinkConfig
     // Of a data stream every record is a document, whatever its key.
     key_ignored.all |= is_stream;
     let header = settings.text("external.version.header").trim();
+    let index_names = existing(settings, "topic.index.map")?.unwrap_or_default();
+    if !index_names.is_empty() && choices.target != Target::Index {
+        let message =
+            "topic.index.map cannot be combined with data streams or a mapping to existing resources";
+        return Err(ConfigProblem::new("topic.index.map", message));
+    }
     let drops_invalid = settings.is_set("drop.invalid.message");
     Ok(SinkConfig {
         connection: connection(settings, choices.tls)?,
@@ -156,6 +169,7 @@ pub(super) fn config(settings: &Settings, choices: Choices) -> Result<SinkConfig
             time_fields: is_stream.then_some(choices.time_fields),
         },
         target: choices.target,
+        index_names,
         schema_ignored: topics(settings, "schema.ignore", "topic.schema.ignore"),
         on_invalid: if drops_invalid { OnBadRecord::Ignore } else { OnBadRecord::Report },
         on_malformed: choices.on_malformed,

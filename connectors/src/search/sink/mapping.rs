@@ -4,13 +4,31 @@ use serde_json::{Map, Value as Json, json};
 use tidemill_connect_api::{DATE, DECIMAL, LogicalType, Schema, SchemaKind, TIME, TIMESTAMP};
 
 use super::json::debezium_type;
+use crate::change_event::is_captured_row;
 
 /// Returns the mapping of documents with this schema; nothing if it is no struct.
 ///
 /// What the schema leaves open, the server finds out from the first document.
 pub(super) fn of_documents(schema: &Schema, has_compact_maps: bool) -> Option<Json> {
     let is_struct = matches!(schema.kind, SchemaKind::Struct(_));
-    is_struct.then(|| of_value(schema, has_compact_maps)).flatten()
+    let mut mapping = is_struct.then(|| of_value(schema, has_compact_maps)).flatten()?;
+    if is_captured_row(schema)
+        && let Some(fields) = mapping["properties"].as_object_mut()
+    {
+        fields.values_mut().for_each(widen);
+    }
+    Some(mapping)
+}
+
+/// A mapping cannot change, but the column of a captured table can: its numbers get the widest type, and a value that no longer fits
+/// stays in `_source`.
+fn widen(field: &mut Json) {
+    let widest = match field["type"].as_str() {
+        Some("byte" | "short" | "integer" | "long") => "long",
+        Some("float" | "double") => "double",
+        _ => return,
+    };
+    *field = json!({ "type": widest, "ignore_malformed": true });
 }
 
 fn of_value(schema: &Schema, has_compact_maps: bool) -> Option<Json> {

@@ -22,6 +22,8 @@ pub(super) enum FieldKind {
     /// Sorted by milliseconds since the Unix epoch.
     Date,
     Number,
+    /// `unsigned_long`: the server refuses negative bounds.
+    Unsigned,
     Text,
 }
 
@@ -31,6 +33,7 @@ impl FieldKind {
         match name {
             "date" | "date_nanos" => Self::Date,
             "keyword" | "constant_keyword" | "wildcard" | "text" | "ip" | "version" => Self::Text,
+            "unsigned_long" => Self::Unsigned,
             _ => Self::Number,
         }
     }
@@ -56,11 +59,13 @@ impl Cursor {
     pub(super) fn new(field: &str, kind: FieldKind, overlap: i64, stored: Option<&str>) -> Self {
         let position = stored.map(|text| match kind {
             FieldKind::Text => json!(text),
-            FieldKind::Date | FieldKind::Number => match serde_json::from_str::<Json>(text) {
-                Ok(number) if number.is_number() => number,
-                // A date as the documents have it.
-                _ => json!(text),
-            },
+            FieldKind::Date | FieldKind::Number | FieldKind::Unsigned => {
+                match serde_json::from_str::<Json>(text) {
+                    Ok(number) if number.is_number() => number,
+                    // A date as the documents have it.
+                    _ => json!(text),
+                }
+            }
         });
         Self {
             field: field.to_owned(),
@@ -100,7 +105,7 @@ impl Cursor {
     pub(super) fn sort(&self) -> Json {
         match self.kind {
             FieldKind::Date => json!({ &self.field: { "order": "asc", "numeric_type": "date" } }),
-            FieldKind::Number | FieldKind::Text => json!({ &self.field: "asc" }),
+            FieldKind::Number | FieldKind::Unsigned | FieldKind::Text => json!({ &self.field: "asc" }),
         }
     }
 
@@ -108,7 +113,9 @@ impl Cursor {
     pub(super) fn take(&mut self, hit: &Json) -> bool {
         let value = &hit["sort"][0];
         let mut document = DefaultHasher::new();
-        (hit["_id"].as_str(), hit["_version"].as_i64()).hash(&mut document);
+        // Ids repeat across the indexes of an alias, and versions start again after a deletion.
+        (hit["_index"].as_str(), hit["_id"].as_str(), hit["_version"].as_i64(), hit["_seq_no"].as_i64())
+            .hash(&mut document);
         let is_new = self.known.insert(document.finish(), value.clone()).is_none();
         if self.position.as_ref().is_none_or(|position| is_less(position, value)) {
             self.position = Some(value.clone());
@@ -134,6 +141,9 @@ impl Cursor {
     /// Returns the value with which the next round begins.
     fn begin(&self) -> Option<Json> {
         let position = self.position.as_ref()?;
+        if let (FieldKind::Unsigned, Some(number)) = (self.kind, position.as_u64()) {
+            return Some(json!(number.saturating_sub(self.overlap.unsigned_abs())));
+        }
         Some(match (position.as_i64(), position.as_f64()) {
             (Some(number), _) => json!(number.saturating_sub(self.overlap)),
             #[expect(clippy::cast_precision_loss, reason = "the field has fractions")]
@@ -143,10 +153,14 @@ impl Cursor {
     }
 }
 
+fn integer(value: &Json) -> Option<i128> {
+    value.as_number()?.as_i128()
+}
+
 fn is_less(one: &Json, other: &Json) -> bool {
     match (one, other) {
         (Json::String(one), Json::String(other)) => one < other,
-        _ => match (one.as_i64(), other.as_i64()) {
+        _ => match (integer(one), integer(other)) {
             (Some(one), Some(other)) => one < other,
             // A text is a position of another connector: any value that is read takes its place.
             _ => one.as_f64().unwrap_or(f64::NEG_INFINITY) < other.as_f64().unwrap_or(f64::NEG_INFINITY),
@@ -201,5 +215,15 @@ mod tests {
         assert_eq!(bound(FieldKind::Number, "1.5"), json!({ "gte": -3.5 }));
         assert_eq!(bound(FieldKind::Text, "0017"), json!({ "gte": "0017" }));
         assert_eq!(bound(FieldKind::Date, "2026-01-01T00:00:00Z"), json!({ "gte": "2026-01-01T00:00:00Z" }));
+    }
+
+    #[test]
+    fn an_unsigned_field_has_no_negative_bound_and_keeps_all_64_bits() {
+        let mut cursor = Cursor::new("n", FieldKind::of("unsigned_long"), 5000, Some("1"));
+        assert_eq!(cursor.begin(), Some(json!(0)));
+        for value in [u64::MAX - 1, u64::MAX] {
+            assert!(cursor.take(&json!({ "_id": value.to_string(), "sort": [value] })));
+        }
+        assert_eq!(cursor.begin(), Some(json!(u64::MAX - 5000)));
     }
 }

@@ -91,10 +91,28 @@ impl Rounds {
         let answer = self.client.call(Method::GET, &path, None).await?;
         let names = answer.as_array().into_iter().flatten().filter_map(|index| index["index"].as_str());
         // The server keeps its own affairs in indexes with a point.
-        Ok(names
-            .filter(|name| !name.starts_with('.') || prefix.starts_with('.'))
-            .map(str::to_owned)
-            .collect())
+        let names = names.filter(|name| !name.starts_with('.') || prefix.starts_with('.'));
+        Ok(names.map(str::to_owned).chain(self.data_streams(prefix).await?).collect())
+    }
+
+    /// Lists the data streams with a prefix; the listing of indexes has only their hidden backing indexes.
+    async fn data_streams(&self, prefix: &str) -> Result<Vec<String>, RequestError> {
+        let answer = match self.client.call(Method::GET, &format!("/_resolve/index/{prefix}*"), None).await {
+            Err(error) if error.status() == Some(403) => {
+                tracing::warn!(
+                    prefix,
+                    "data streams are not read without the privilege view_index_metadata: {error}"
+                );
+                return Ok(Vec::new());
+            }
+            answer => answer?,
+        };
+        let names = answer["data_streams"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|stream| stream["name"].as_str());
+        Ok(names.filter(|name| !name.starts_with('.')).map(str::to_owned).collect())
     }
 
     /// Begins to read an index; nothing if it is not there, or has no values in the field yet.
@@ -126,7 +144,7 @@ impl Rounds {
         sort.push(json!({ self.dialect.tie_breaker(): "asc" }));
         let mut search = json!({
             "size": self.config.page_size, "pit": within(&view.id), "query": view.query, "sort": sort,
-            "version": true, "track_total_hits": false,
+            "version": true, "seq_no_primary_term": true, "track_total_hits": false,
         });
         if let Some(after) = view.after.take() {
             search["search_after"] = after;

@@ -98,9 +98,9 @@ fn is_read(offsets: &Json, bytes: usize) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "needs Apache Kafka; `make faults` runs it"]
 fn workers_of_kafka_connect_and_ours_go_on_where_the_others_ended() {
-    // `make faults` says where the script is that runs Kafka's programs.
-    let Ok(script) = std::env::var("TIDEMILL_TEST_KAFKA") else { return };
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/kafka");
     let mut connect = Connect::start();
     connect.stop();
     connect.properties.extend(SHARED.map(|(key, value)| (key.to_owned(), value.to_owned())));
@@ -113,7 +113,7 @@ fn workers_of_kafka_connect_and_ours_go_on_where_the_others_ended() {
     for round in 0..2 {
         text.push_str(&format!("java {round}\n"));
         std::fs::write(&input, &text).unwrap();
-        let java = JavaWorker::start(&script, &connect);
+        let java = JavaWorker::start(script, &connect);
         if round == 0 {
             eventually(|| java.ask("PUT", "/connectors/read/config", Some(&config)));
         }

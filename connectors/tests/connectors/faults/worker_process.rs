@@ -46,7 +46,12 @@ impl WorkerProcess {
         let log = connect.dir.path().join("worker.log");
         let errors = OpenOptions::new().create(true).append(true).open(&log).unwrap();
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["--exact", "faults::worker_process::runs_a_worker_if_it_is_told_how", "--nocapture"]);
+        command.args([
+            "--exact",
+            "faults::worker_process::runs_a_worker_if_it_is_told_how",
+            "--ignored",
+            "--nocapture",
+        ]);
         command.env(ORDER, order.to_string()).envs(environment.iter().copied());
         let mut process =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(errors).spawn().unwrap();
@@ -89,9 +94,9 @@ impl Drop for WorkerProcess {
 }
 
 #[test]
+#[ignore = "the entry point of worker processes, not a test"]
 fn runs_a_worker_if_it_is_told_how() {
-    // Among the other tests nobody tells it.
-    let Ok(order) = std::env::var(ORDER) else { return };
+    let order = std::env::var(ORDER).unwrap();
     let order: Json = serde_json::from_str(&order).unwrap();
     let filter = EnvFilter::builder().with_default_directive(LevelFilter::WARN.into()).from_env_lossy();
     tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).init();

@@ -1,0 +1,141 @@
+//! A batch of the Postgres sink has the effect of its records one by one, whatever the table's definition.
+
+use serde_json::{Value as Json, json};
+
+use crate::postgres_server::PostgresServer;
+use crate::postgres_sink::{confluent, wait_for_rows};
+use crate::search_sink::with;
+use crate::topics::{consume, produce};
+use crate::worker::Connect;
+
+/// Returns a sink that upserts and deletes by the column `id`, with a dead letter queue `dead-TOPIC`.
+fn upserts(server: &PostgresServer, topic: &str) -> Json {
+    confluent(
+        server,
+        &json!({
+            "topics": topic, "insert.mode": "upsert", "pk.mode": "record_key", "pk.fields": "id", "delete.enabled": "true",
+            "value.converter.schemas.enable": "false", "errors.tolerance": "all",
+            "errors.deadletterqueue.topic.name": format!("dead-{topic}"), "errors.deadletterqueue.topic.replication.factor": "1",
+        }),
+    )
+}
+
+#[test]
+fn constraints_and_triggers_see_the_records_in_order() {
+    let (connect, server) = (Connect::start(), PostgresServer::start());
+    let v = |v: i64| json!({ "v": v });
+    let cases = [
+        (
+            "tree",
+            "CREATE TABLE tree (id int PRIMARY KEY, v int REFERENCES tree ON DELETE CASCADE);
+             INSERT INTO tree VALUES (1, NULL), (2, NULL), (3, 1), (4, 3), (9, NULL)",
+            vec![("8", Json::Null), ("3", v(1)), ("9", Json::Null), ("3", v(2)), ("1", Json::Null)],
+            "2|\n3|2\n4|3",
+        ),
+        (
+            "swap",
+            "CREATE TABLE swap (id int PRIMARY KEY, v int UNIQUE); INSERT INTO swap VALUES (1, 1), (2, 2)",
+            vec![("1", v(3)), ("2", v(1)), ("1", v(2))],
+            "1|2\n2|1",
+        ),
+        (
+            "sums",
+            "CREATE TABLE sums (id int PRIMARY KEY, v int);
+             CREATE FUNCTION add() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN new.v = old.v + new.v; RETURN new; END';
+             CREATE TRIGGER add BEFORE UPDATE ON sums FOR EACH ROW EXECUTE FUNCTION add()",
+            vec![("1", v(1)), ("1", v(2)), ("1", v(4))],
+            "1|7",
+        ),
+        (
+            "identity",
+            "CREATE TABLE identity (id int PRIMARY KEY, v int, n int GENERATED ALWAYS AS IDENTITY)",
+            vec![("1", json!({ "v": 1, "n": 7 })), ("1", json!({ "v": 2, "n": 7 }))],
+            "1|2|7",
+        ),
+        (
+            "replayed",
+            "CREATE TABLE replayed (id int PRIMARY KEY, v int, long text NOT NULL); INSERT INTO replayed VALUES (2, 0, 'kept')",
+            ["1", "2"].map(|id| (id, json!({ "v": 1, "long": "__debezium_unavailable_value" }))).to_vec(),
+            "2|1|kept",
+        ),
+        (
+            "flat",
+            "CREATE TABLE flat (id int PRIMARY KEY, op text, source text, after text)",
+            vec![("1", json!({ "op": "d", "source": "web", "after": "x" }))],
+            "1|d|web|x",
+        ),
+    ];
+    for (table, sql, records, expected) in cases {
+        server.query(sql);
+        produce(&connect, table, &records);
+        connect.create(table, &with(upserts(&server, table), json!({ "errors.tolerance": "none" })));
+        wait_for_rows(&connect, &server, &format!("SELECT * FROM {table} ORDER BY id"), expected);
+    }
+}
+
+#[test]
+fn a_domain_or_a_policy_refuses_only_the_offending_record() {
+    let (connect, server) = (Connect::start(), PostgresServer::start());
+    server.query(
+        "CREATE DOMAIN code AS varchar(5); CREATE TABLE codes (id int PRIMARY KEY, v code);
+         CREATE TABLE secured (id int PRIMARY KEY, v text); ALTER TABLE secured ENABLE ROW LEVEL SECURITY;
+         CREATE POLICY short ON secured USING (length(v) < 6);
+         CREATE ROLE ann LOGIN; GRANT ALL ON codes, secured TO ann; GRANT CREATE ON SCHEMA public TO ann",
+    );
+    for table in ["codes", "secured"] {
+        produce(
+            &connect,
+            table,
+            &[("1", "a"), ("2", "abcdefghij"), ("3", "c")].map(|(id, v)| (id, json!({ "v": v }))),
+        );
+        connect.create(table, &with(upserts(&server, table), json!({ "connection.user": "ann" })));
+        wait_for_rows(&connect, &server, &format!("SELECT * FROM {table} ORDER BY id"), "1|a\n3|c");
+        assert_eq!(consume(&connect, &format!("dead-{table}"), 1)[0].key, "2");
+    }
+}
+
+#[test]
+fn a_batch_that_exceeds_the_statement_timeout_is_split() {
+    let (connect, server) = (Connect::start(), PostgresServer::start());
+    server.query(
+        "CREATE TABLE slow (id int PRIMARY KEY, v int CHECK (pg_sleep(0.02)::text = ''));
+         ALTER DATABASE postgres SET statement_timeout = '1s'",
+    );
+    let ids: Vec<String> = (0..80).map(|id| id.to_string()).collect();
+    produce(&connect, "slow", &ids.iter().map(|id| (id.as_str(), json!({ "v": 1 }))).collect::<Vec<_>>());
+    connect.create("slow", &upserts(&server, "slow"));
+    wait_for_rows(&connect, &server, "SELECT count(*) FROM slow", "80");
+}
+
+#[test]
+fn the_url_can_turn_off_named_statements_for_a_pooler() {
+    let (connect, server) = (Connect::start(), PostgresServer::start());
+    server.query("CREATE FUNCTION has_named() RETURNS bool LANGUAGE sql AS 'SELECT count(*) > 0 FROM pg_prepared_statements'");
+    // `sslmode` also overrides `ssl`, in either order: the server has no TLS.
+    for (table, parameters, expected) in [
+        ("direct", "ssl=true&sslmode=prefer", "t"),
+        ("pooled", "sslmode=prefer&ssl=true&prepareThreshold=0", "f"),
+    ] {
+        server.query(&format!(
+            "CREATE TABLE {table} (id int PRIMARY KEY, v int, named bool DEFAULT has_named())"
+        ));
+        produce(&connect, table, &[("1", json!({ "v": 1 }))]);
+        let url = format!("jdbc:postgresql://127.0.0.1:{}/postgres?{parameters}", server.port());
+        connect.create(table, &with(upserts(&server, table), json!({ "connection.url": url })));
+        wait_for_rows(&connect, &server, &format!("SELECT named FROM {table}"), expected);
+    }
+}
+
+#[test]
+fn dots_and_quotes_in_a_source_table_stay_in_the_name() {
+    let (connect, server) = (Connect::start(), PostgresServer::start());
+    server.query(r#"CREATE TABLE "other.v2" (id int); CREATE TABLE "a""b" (id int)"#);
+    let event = |table: &str| ("", json!({ "op": "c", "after": { "id": 1 }, "source": { "table": table } }));
+    produce(&connect, "events", &[event("other.v2"), event("a\"b")]);
+    let sink = json!({
+        "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "connection.username": "postgres", "topics": "events",
+        "collection.name.format": "${source.table}", "value.converter.schemas.enable": "false",
+    });
+    connect.create("events", &confluent(&server, &sink));
+    wait_for_rows(&connect, &server, r#"TABLE "other.v2" UNION ALL TABLE "a""b""#, "1\n1");
+}
