@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::io::IoSlice;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
-use tidemill_protocol::records::{BatchHeader, NO_TIMESTAMP, RecordBatch};
+use tidemill_protocol::records::{BatchError, BatchHeader, NO_TIMESTAMP, RecordBatch};
 
 /// Sizes of the files of a partition's directory, by name.
 pub(crate) type FileSizes = BTreeMap<String, u64>;
@@ -222,7 +222,8 @@ impl Segment {
         self.times.flushed_file(storage)?.sync_data()
     }
 
-    /// The end offset of the last batch in the file, which is below [`Self::end_offset`] if a gap follows.
+    /// The end offset of the last batch in the file, which is below [`Self::end_offset`] if a gap follows. Batches whose
+    /// offsets overlap are corrupt and say nothing about a gap: the checksum does not cover the base offset.
     pub(crate) fn stored_end_offset(&self, storage: &dyn Storage) -> Result<i64, ScanError> {
         let file = self.open_log(storage)?;
         let last_entry = self.offsets.last(storage)?.map_or(0, |entry| u64::from(entry.position));
@@ -230,7 +231,13 @@ impl Segment {
         // The index has no checksum, so an apparent gap is confirmed from the start of the file.
         for start in [last_entry, 0] {
             let mut scan = BatchScan::new(&file, start, self.size_bytes);
-            while let Some((_, header)) = scan.next_header()? {
+            end_offset = self.base_offset;
+            while let Some((position, header)) = scan.next_header()? {
+                if header.base_offset < end_offset {
+                    let (base_offset, last_offset_delta) = (header.base_offset, header.last_offset_delta);
+                    let source = BatchError::InvalidOffsetDelta { base_offset, last_offset_delta };
+                    return Err(ScanError::Damaged { path: self.path().to_path_buf(), position, source });
+                }
                 end_offset = header.end_offset();
             }
             if end_offset == self.end_offset {

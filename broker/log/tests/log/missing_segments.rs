@@ -91,3 +91,15 @@ fn a_gap_in_a_version_1_log_is_tolerated_because_compaction_may_have_left_it() {
         assert_eq!(offsets(&open(&folder, true).unwrap()), [0, 2]);
     }
 }
+
+#[test]
+fn a_corrupt_base_offset_is_not_reported_as_a_missing_segment() {
+    let folder = three_segments();
+    let path = folder.path().join(segment(1));
+    let mut bytes = fs::read(&path).unwrap();
+    bytes[7] = 0;
+    fs::write(&path, bytes).unwrap();
+    let log = open(&folder, true).unwrap();
+    let found = log.segment_to_scrub(1).unwrap().unwrap().verify(&mut |_| true).unwrap();
+    assert_eq!(found[0].path, path);
+}
