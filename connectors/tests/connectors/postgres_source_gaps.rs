@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use serde_json::{Value as Json, json};
 
 use crate::postgres_copy::LONG_TEXT;
+use crate::postgres_server::psql;
 use crate::postgres_sink::wait_for_rows;
 use crate::postgres_source::{Source, Topic};
 
@@ -26,9 +27,9 @@ fn rows(topic: &mut Topic<'_>, count: usize) -> Json {
 #[test]
 fn a_commit_right_after_a_nontransactional_message_survives_a_restart() {
     let source = started(TABLE, &json!({ "snapshot.mode": "no_data" }));
-    let mut psql = Command::new("psql");
-    psql.args(["-Xq", "-U", "postgres", "-h", "127.0.0.1", "-p", &source.server.port().to_string()]);
-    let mut session = psql.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+    let mut command = Command::new("psql");
+    command.args(["-Xq", "-U", "postgres", "-h", "127.0.0.1", "-p", &source.server.port().to_string()]);
+    let mut session = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
     // Before Postgres 17 only another commit flushes the message, and then the next record is not this transaction's commit.
     let can_flush =
         source.server.query("SELECT current_setting('server_version_num')::int >= 170000").trim() == "t";
@@ -184,4 +185,24 @@ fn both_remedies_replace_the_placeholder_by_the_value() {
         let rows = rows(&mut source.topic("db.public.t"), 2);
         assert_eq!(["a", "b"].map(|column| rows[1][column] == rows[0][column]), expected, "{more}");
     }
+}
+
+#[test]
+fn a_table_is_described_only_once_its_migration_is_visible() {
+    let mut source = started("CREATE TABLE t (id int PRIMARY KEY, n int NOT NULL)", &json!({}));
+    // A commit that waits for a standby is in the WAL, but not yet visible.
+    source.stop();
+    source.server.settings.push("synchronous_standby_names=absent".to_owned());
+    source.server.restart();
+    source.resume();
+    source.wait_for_changes();
+    let port = source.server.port();
+    let migration = std::thread::spawn(move || {
+        psql(port, "postgres", "ALTER TABLE t ALTER n DROP NOT NULL; INSERT INTO t VALUES (1, NULL)")
+    });
+    let waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+    wait_for_rows(&source.connect, &source.server, &format!("SELECT count(*) {waiting}"), "1");
+    source.server.query(&format!("SELECT pg_sleep(0.3), pg_cancel_backend(pid) {waiting}"));
+    migration.join().unwrap().unwrap();
+    assert_eq!(rows(&mut source.topic("db.public.t"), 1), json!([{ "id": 1, "n": null }]));
 }

@@ -100,8 +100,17 @@ fn a_publication_that_is_dropped_ends_the_task_with_what_to_do() {
     source.server.query("DROP PUBLICATION dbz_publication");
     source.server.query("INSERT INTO people (name) VALUES ('unpublished')");
     let trace = source.failure();
-    assert!(trace.starts_with("the publication did not exist when the next changes were made"), "{trace}");
-    assert!(trace.contains("Restart the task, which makes the publication dbz_publication"), "{trace}");
+    let is_skipping =
+        source.server.query("SELECT current_setting('server_version_num')::int >= 180000").trim() == "t";
+    let (cause, remedy) = if is_skipping {
+        ("the publication was dropped, and the server skips", "delete its offsets")
+    } else {
+        (
+            "the publication did not exist when the next changes were made",
+            "Restart the task, which makes the publication dbz_publication",
+        )
+    };
+    assert!(trace.starts_with(cause) && trace.contains(remedy), "{trace}");
 }
 
 #[test]

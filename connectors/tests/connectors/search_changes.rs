@@ -122,3 +122,30 @@ fn widened_columns_and_exact_numbers_reach_the_index() {
         if text.starts_with(&expected) { Ok(()) } else { Err(format!("{text:.200}")) }
     });
 }
+
+#[test]
+fn keys_and_values_that_the_server_would_refuse_are_adapted() {
+    let sql = r#"CREATE TABLE t (id text PRIMARY KEY, data json, n numeric);
+        INSERT INTO t VALUES ('', '{"a": 1, "b": "\":", "a": 2}', NULL), (repeat('x', 600), NULL, NULL), ('huge', NULL, 1e400)"#;
+    let source = indexed(sql, "cdc-odd", &json!({}));
+    // The test's own JSON parser cannot read that number, so the document is gone before the comparison.
+    let wait_for_huge = |exists: bool| {
+        eventually(|| {
+            let found = SearchServer::shared().ask("GET", "/cdc-odd/_doc/huge?_source=false", &Json::Null);
+            if found["found"] == exists {
+                Ok(())
+            } else {
+                Err(source.connect.get("/connectors/search/status").to_string())
+            }
+        });
+    };
+    wait_for_huge(true);
+    source.server.query("DELETE FROM t WHERE id = 'huge'");
+    wait_for_huge(false);
+    let hash = source.server.query("SELECT encode(sha256(repeat('x', 600)::bytea), 'hex')");
+    let expected = json!({
+        r#"[""]"#: { "id": "", "data": { "a": 2, "b": "\":" }, "n": null },
+        hash.trim(): { "id": "x".repeat(600), "data": null, "n": null },
+    });
+    wait_for_documents(&source.connect, "cdc-odd", &expected);
+}

@@ -14,6 +14,7 @@ use super::ranges::{StoredTable, TableFile};
 use super::selection::TableName;
 use super::start_plan::Slot;
 use super::table::{ColumnDefinition, Table, TableDefinition};
+use super::window::SeenTransactions;
 use crate::postgres::connection::{failure, quoted};
 
 /// How long a slot is left alone that a session still has.
@@ -177,6 +178,26 @@ impl Catalog {
         let is_rewritten: Option<bool> =
             query.await.map_err(|error| failure("ask whether a table was rewritten", error))?;
         Ok(is_rewritten.unwrap_or(true))
+    }
+
+    /// Waits until queries see a transaction, whose commit reaches the WAL first. The wait is bounded, because with synchronous
+    /// replication the commit may be waiting for this connector.
+    pub(super) async fn wait_until_visible(
+        &mut self,
+        transaction: Option<u32>,
+    ) -> Result<(), ConnectorError> {
+        const ATTEMPTS: usize = 400;
+        for _ in 0..ATTEMPTS {
+            let snapshot = sqlx::query_scalar::<_, String>("SELECT pg_current_snapshot()::text")
+                .fetch_one(&mut self.connection)
+                .await;
+            let snapshot = snapshot.map_err(|error| failure("ask which transactions are visible", error))?;
+            if SeenTransactions::read(&snapshot).zip(transaction).is_none_or(|(seen, id)| seen.has(id)) {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+        Ok(())
     }
 
     /// Says whether the server only repeats what another writes.

@@ -94,6 +94,11 @@ impl Changes {
         self.reach(self.lsn);
     }
 
+    /// Returns the transaction that is being read.
+    pub(super) fn transaction(&self) -> Option<u32> {
+        self.origin.transaction
+    }
+
     /// Returns the last transactions that were read.
     pub(super) fn known_transactions(&self) -> impl Iterator<Item = u32> {
         self.known.iter().copied()
@@ -192,8 +197,8 @@ impl Changes {
         })
     }
 
-    /// Returns the query that completes an event, if it needs one, and the event's transaction.
-    pub(super) fn reselection(&self, event: &ReplicationEvent) -> Option<(Request, Option<u32>)> {
+    /// Returns the query that completes an event, if it needs one.
+    pub(super) fn reselection(&self, event: &ReplicationEvent) -> Option<Request> {
         let ReplicationEvent::XLogData { data, .. } = event else { return None };
         let reselection = &self.options.reselection;
         // `K` precedes an old key, `N` a new row; `O` precedes a whole old row, which has the values.
@@ -204,7 +209,7 @@ impl Changes {
         };
         let Message::Update { relation, old, new } = decode(data).ok()? else { return None };
         let (table, columns) = (self.tables.get(&relation)?.as_ref()?, self.columns.get(&relation)?);
-        Some((reselection.request(table, columns, old.map(|old| old.row), new)?, self.origin.transaction))
+        reselection.request(table, columns, old.map(|old| old.row), new)
     }
 
     /// Takes an event. Returns a table that has to be [defined](Self::define) before the next.

@@ -3,8 +3,6 @@
 //! The query sees the row as it is now, which may be newer than the change; the later changes then follow with the same values. An
 //! update that changes the key is always reselected, because no consumer has an old row under the new key.
 
-use std::time::Duration;
-
 use regex::RegexSet;
 use sqlx::postgres::PgConnection;
 use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
@@ -14,8 +12,7 @@ use super::copy_text::{cells, copy};
 use super::pgoutput::{Cell, RelationColumn, Tuple};
 use super::selection::{TableName, patterns};
 use super::table::Table;
-use super::window::SeenTransactions;
-use crate::postgres::connection::{failure, quoted};
+use crate::postgres::connection::quoted;
 
 const KEY: &str = "post.processors";
 const CLASS: &str = "io.debezium.processors.reselect.ReselectColumnsPostProcessor";
@@ -117,14 +114,12 @@ impl Reselection {
         })
     }
 
-    /// Runs a query for a change of `transaction`. Returns no values if the row, the column or the table is gone.
+    /// Runs a query. Returns no values if the row, the column or the table is gone.
     pub(super) async fn run(
         &self,
         connection: &mut PgConnection,
         request: &Request,
-        transaction: Option<u32>,
     ) -> Result<Vec<Reselected>, ConnectorError> {
-        wait_until_visible(connection, transaction).await?;
         // The error of `copy` would quote the key.
         let reason = match copy(connection, &request.sql, usize::MAX).await {
             Err(error @ ConnectorError::Retriable { .. }) => return Err(error),
@@ -152,24 +147,4 @@ fn owned_cells(line: &[u8], positions: &[usize]) -> Result<Vec<Reselected>, Conn
         None => Cell::Text("".into()),
     };
     Ok(positions.iter().enumerate().map(|(index, position)| (*position, owned(index))).collect())
-}
-
-/// A commit is in the WAL before queries see it. The wait is bounded, because the commit may be waiting for this connector.
-async fn wait_until_visible(
-    connection: &mut PgConnection,
-    transaction: Option<u32>,
-) -> Result<(), ConnectorError> {
-    const PAUSE: Duration = Duration::from_millis(5);
-    const ATTEMPTS: usize = 200;
-    for _ in 0..ATTEMPTS {
-        let snapshot = sqlx::query_scalar::<_, String>("SELECT pg_current_snapshot()::text")
-            .fetch_one(&mut *connection)
-            .await;
-        let snapshot = snapshot.map_err(|error| failure("reselect columns", error))?;
-        if SeenTransactions::read(&snapshot).zip(transaction).is_none_or(|(seen, id)| seen.has(id)) {
-            break;
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
-    Ok(())
 }

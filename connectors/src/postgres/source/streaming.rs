@@ -103,9 +103,10 @@ impl Running {
         if let Some(relation) = self.changes.outdated(&event) {
             self.define(relation).await?;
         }
-        if let Some((request, transaction)) = self.changes.reselection(&event) {
+        if let Some(request) = self.changes.reselection(&event) {
+            self.catalog.wait_until_visible(self.changes.transaction()).await?;
             self.changes.reselected =
-                self.options.reselection.run(&mut self.catalog.connection, &request, transaction).await?;
+                self.options.reselection.run(&mut self.catalog.connection, &request).await?;
         }
         if let Some(relation) = self.changes.event(event).map_err(failed)? {
             self.define(relation).await?;
@@ -119,6 +120,7 @@ impl Running {
     /// Works out what becomes of the rows of a table from now on.
     async fn define(&mut self, relation: Relation) -> Result<(), ConnectorError> {
         let id = relation.id;
+        self.catalog.wait_until_visible(self.changes.transaction()).await?;
         self.changes.define(id, self.catalog.table_of_relation(relation, &self.options).await?);
         Ok(())
     }

@@ -2,10 +2,14 @@
 
 use std::sync::Arc;
 
+use sha2::{Digest, Sha256};
 use tidemill_connect_api::{Datum, Field, Record, Schema, SchemaKind, Value};
 
 use super::json::JsonWriter;
 use crate::change_event::View;
+
+/// The servers refuse longer ids.
+const MAX_ID_BYTES: usize = 512;
 
 /// Remembers the schema of the last row, so that consecutive rows share it.
 #[derive(Default)]
@@ -58,17 +62,22 @@ impl ChangeRows {
     }
 }
 
-/// Returns the value of a single key field, or else a JSON array of all.
+/// Returns the value of a single key field unless it is empty, or else a JSON array of all. An id that is too long is hashed.
 fn id(keys: &[(&str, View<'_>)]) -> String {
     let json = |(_, view): &(&str, View<'_>)| {
         let mut json = Vec::new();
         JsonWriter { has_compact_maps: true, is_raw: false }.write(&mut json, view.value, view.schema);
         String::from_utf8_lossy(&json).into_owned()
     };
-    match keys {
-        [only] => {
+    let id = match keys {
+        [only] if only.1.value.as_text() != Some("") => {
             only.1.value.as_text().map_or_else(|| json(only).trim_matches('"').to_owned(), str::to_owned)
         }
         _ => format!("[{}]", keys.iter().map(json).collect::<Vec<_>>().join(",")),
+    };
+    if id.len() > MAX_ID_BYTES {
+        Sha256::digest(id).iter().map(|byte| format!("{byte:02x}")).collect()
+    } else {
+        id
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! Kafka Connect's dates and times are milliseconds, Debezium's are ISO 8601, decimals are numbers with all their digits, bytes are base64.
 
+use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use tidemill_connect_api::json::{write_bytes, write_list, write_text};
 use tidemill_connect_api::{
@@ -99,15 +100,45 @@ fn converted(logical: LogicalType, value: &Value) -> Option<String> {
             [Value::Int32(scale), Value::Bytes(digits)] => Some(decimal_text(digits, *scale)),
             _ => None,
         },
-        // A bulk request has one line per document, and a line break in valid JSON is white space.
-        (LogicalType::Json, Value::String(text)) => {
-            serde_json::from_str::<&RawValue>(text).ok().map(|json| json.get().replace(['\n', '\r'], " "))
-        }
+        (LogicalType::Json, Value::String(text)) => embedded(text),
         (LogicalType::IsoDate, Value::String(text)) => {
             Some(format!("\"{}\"", Moment::parse(text)?.iso_text(false)))
         }
         _ => Some(format!("\"{}\"", logical.iso_text(value.as_integer()?)?)),
     }
+}
+
+/// Returns a JSON text as a bulk request takes it: on one line, and without duplicate keys, of which the last counts.
+fn embedded(text: &str) -> Option<String> {
+    match serde_json::from_str::<Json>(text) {
+        Ok(parsed) if members(&parsed) < separators(text) => return Some(parsed.to_string()),
+        Ok(_) => {}
+        // Only the raw form takes numbers beyond the range of a double.
+        Err(_) => _ = serde_json::from_str::<&RawValue>(text).ok()?,
+    }
+    Some(text.replace(['\n', '\r'], " "))
+}
+
+/// Counts the members of all objects in a value.
+fn members(json: &Json) -> usize {
+    match json {
+        Json::Object(object) => object.len() + object.values().map(members).sum::<usize>(),
+        Json::Array(elements) => elements.iter().map(members).sum(),
+        _ => 0,
+    }
+}
+
+/// Counts the colons outside the strings of a JSON text.
+fn separators(text: &str) -> usize {
+    let (mut bytes, mut is_in_string, mut count) = (text.bytes(), false, 0);
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => _ = bytes.next(),
+            b'"' => is_in_string = !is_in_string,
+            _ => count += usize::from(byte == b':' && !is_in_string),
+        }
+    }
+    count
 }
 
 fn write_float(json: &mut Vec<u8>, is_finite: bool, text: &str) {
