@@ -206,3 +206,18 @@ fn a_table_is_described_only_once_its_migration_is_visible() {
     migration.join().unwrap().unwrap();
     assert_eq!(rows(&mut source.topic("db.public.t"), 1), json!([{ "id": 1, "n": null }]));
 }
+
+#[test]
+fn a_migration_runs_while_changes_catch_up_with_a_snapshot() {
+    let source = Source::start(&format!(
+        "CREATE TABLE a (id int PRIMARY KEY, v text); INSERT INTO a VALUES (0, {LONG_TEXT}); {TABLE};
+         CREATE PUBLICATION dbz_publication FOR ALL TABLES"
+    ));
+    // With a slot but no offset, the changes come before the snapshot. Each of these is reselected.
+    source.server.query("SELECT pg_create_logical_replication_slot('debezium', 'pgoutput')");
+    source.server.query("DO 'BEGIN FOR i IN 1..2000 LOOP UPDATE a SET id = i; COMMIT; END LOOP; END'");
+    source.create(&json!({ "max.batch.size": "10" }));
+    source.topic("db.public.a").next(1);
+    source.server.query("SET lock_timeout = '30s'; ALTER TABLE a ADD n int");
+    assert_eq!(source.topic("db.public.t").next(3)[2].key["id"], 3);
+}

@@ -56,6 +56,9 @@ pub(super) struct Snapshot {
     pub(super) since: u64,
     pub(super) tables: usize,
     pub(super) blocks: u64,
+    /// Readers start when the first rows are asked for. Earlier, their table locks could block a migration, which would in turn block
+    /// the reselection of the changes that precede the rows.
+    waiting: Vec<(Reader, Arc<Mutex<Work>>)>,
     /// Those that a reader has begun, in order.
     ranges: mpsc::Receiver<RangeRows>,
     current: Option<RangeRows>,
@@ -97,15 +100,12 @@ impl Snapshot {
         }
         let (begun, begun_ranges) = mpsc::channel(count);
         let work = Arc::new(Mutex::new(Work { ranges, table: None, begun }));
-        for reader in readers {
-            // They end when the work or the snapshot does.
-            drop(tokio::spawn(reader.run(Arc::clone(&work))));
-        }
         Ok(Self {
             lsn: exported.lsn,
             since,
             tables,
             blocks,
+            waiting: readers.into_iter().map(|reader| (reader, Arc::clone(&work))).collect(),
             ranges: begun_ranges,
             current: None,
             held: None,
@@ -115,6 +115,10 @@ impl Snapshot {
 
     /// Returns the next rows; nothing after the last. Nothing is lost if it is not waited for.
     pub(super) async fn next(&mut self) -> Result<Option<Portion>, ConnectorError> {
+        for (reader, work) in self.waiting.drain(..) {
+            // They end when the work or the snapshot does.
+            drop(tokio::spawn(reader.run(work)));
+        }
         loop {
             if let Some(ready) = self.ready.pop_front() {
                 return Ok(Some(ready));
@@ -192,6 +196,8 @@ struct Description {
     columns: Arc<str>,
     /// The row filter of the publication.
     filter: Option<String>,
+    /// The table itself, or its partitions.
+    relations: Arc<[u32]>,
 }
 
 struct Reader {
@@ -258,13 +264,15 @@ impl Reader {
         {
             return Ok(description.clone());
         }
-        let published = &work.ranges.tables()[range.table].published;
+        let StoredTable { published, files } = &work.ranges.tables()[range.table];
+        let relations = files.iter().map(|file| file.relation).collect();
         let (table, columns) = self.catalog.table_as_it_is(published, &self.options, true).await?;
         let columns: Vec<String> = columns.iter().map(|column| quoted(column)).collect();
         let restriction =
             publication::restriction(&mut self.catalog.connection, &self.options, &published.name);
         let filter = restriction.await?.filter;
-        let description = Description { table: Arc::new(table), columns: columns.join(", ").into(), filter };
+        let description =
+            Description { table: Arc::new(table), columns: columns.join(", ").into(), filter, relations };
         work.table = Some((range.table, description.clone()));
         Ok(description)
     }
@@ -272,7 +280,7 @@ impl Reader {
     async fn read(
         &mut self,
         range: &Range,
-        Description { table, columns, filter }: &Description,
+        Description { table, columns, filter, relations }: &Description,
         output: &mpsc::Sender<Result<ReadRows, ConnectorError>>,
     ) -> Result<(), ConnectorError> {
         let from = match filter {
@@ -297,12 +305,11 @@ impl Reader {
             }
         }
         drop(copied);
-        if let Some(relation) = range.relation
-            && self.catalog.is_rewritten(relation).await?
-        {
-            let reason =
-                "a table was rewritten after the snapshot had begun, which does not see its rows any more";
-            return Err(ConnectorError::retriable(format!("read rows with {sql}"), reason));
+        for relation in if range.relation.is_some() { range.relation.as_slice() } else { relations } {
+            if self.catalog.is_rewritten(*relation).await? {
+                let reason = "a table was rewritten after the snapshot had begun, which does not see its rows any more";
+                return Err(ConnectorError::retriable(format!("read rows with {sql}"), reason));
+            }
         }
         // Nobody takes them if the task has ended.
         drop(output.send(Ok(rows(table, lines, skips_failures).await?)).await);

@@ -196,22 +196,21 @@ impl Table {
         if columns.next().is_some() { Err(other_columns()) } else { Ok(row) }
     }
 
-    /// Rejects a partial old row that lacks a key column: its record would name another row.
+    /// Rejects a partial old row that lacks a key column for which a zero or a default would stand: its record would name another row.
+    /// A nullable column of `message.key.columns` is null, as in Debezium's records.
     pub(super) fn check_old_key<'a>(
         &self,
         cells: impl Iterator<Item = Result<Cell<'a>, DecodeError>>,
     ) -> Result<(), RowError> {
-        match self
-            .columns
-            .iter()
-            .zip(cells)
-            .find(|(column, cell)| column.key_place.is_some() && matches!(cell, Ok(Cell::Null)))
-        {
-            Some((column, _)) => {
-                Err(RowError::KeyNotSent { table: self.name.clone(), column: column.name.clone() })
+        let key_fields = self.key_schema.as_deref().map_or(&[][..], Schema::fields);
+        for (column, cell) in self.columns.iter().zip(cells) {
+            let (Some(place), Ok(Cell::Null)) = (column.key_place, cell) else { continue };
+            if !column.null.is_null() || key_fields[place].schema.default.is_some() {
+                return Err(RowError::KeyNotSent { table: self.name.clone(), column: column.name.clone() });
             }
-            None => Ok(()),
+            tracing::warn!(table = %self.name, column = column.name, "an old key has NULL for a column outside the replica identity; use REPLICA IDENTITY FULL");
         }
+        Ok(())
     }
 
     /// Takes an unchanged long key column from the old row, which always carries it.

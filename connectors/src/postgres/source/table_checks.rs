@@ -287,7 +287,7 @@ impl<'a> Tables<'a> {
                 let (sent, key) = (table.columns("identity_columns"), options.custom_key(&table.root()));
                 lacks_old_rows(table) && key.unwrap_or_default().iter().any(|column| !sent.contains(column))
             },
-            "the replica identity lacks a column of message.key.columns, so a delete has no key and fails the task. Use REPLICA IDENTITY FULL",
+            "the replica identity lacks a column of message.key.columns, so a delete has no key: it has NULL there, or fails the task. Use REPLICA IDENTITY FULL",
         );
         about(
             &|table| replaces_nulls && table.flag("has_nullable_default"),
