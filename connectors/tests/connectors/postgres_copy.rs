@@ -173,3 +173,11 @@ fn changes_that_wait_during_a_rebuild_keep_their_keys() {
     pipeline.0.resume();
     pipeline.check("INSERT INTO t VALUES (3, 3)");
 }
+
+#[test]
+fn the_representation_of_a_value_alters_no_column() {
+    let schema = "CREATE TABLE t (id int PRIMARY KEY, at timestamp, n numeric(8, 2))";
+    let more = json!({ "time.precision.mode": "isostring", "decimal.handling.mode": "string" });
+    Pipeline::start(schema, "SELECT", &more)
+        .check_columns("INSERT INTO t VALUES (1, '2024-02-29', 1.5)", "*, pg_typeof(at), pg_typeof(n)");
+}

@@ -115,6 +115,13 @@ fn all_snapshots_follow_the_row_filter_and_column_list() {
     );
     let mut topic = source.topic("db.public.t");
     assert_eq!(rows(&mut topic, 1), json!([{ "id": 3 }]));
+    let config = source.config(&json!({ "name": "db", "table.include.list": "public.t" }));
+    let (_, preview) = source.connect.ask(
+        "PUT",
+        "/connector-plugins/PostgresConnector/config/preview?limit=1",
+        Some(&config),
+    );
+    assert_eq!(preview[0]["value"]["after"], json!({ "id": 3 }), "{preview}");
     source.server.query("INSERT INTO t VALUES (0, 'x'), (4, 'x')");
     assert_eq!(rows(&mut topic, 1), json!([{ "id": 4 }]));
     source.server.query(

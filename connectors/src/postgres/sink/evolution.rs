@@ -4,7 +4,7 @@
 
 use std::mem::discriminant;
 
-use tidemill_connect_api::{Schema, SchemaKind};
+use tidemill_connect_api::{LogicalType, Schema, SchemaKind};
 
 use super::column_type::column_type;
 use super::event::{Event, Field, Operation};
@@ -15,14 +15,14 @@ use crate::postgres::connection::quoted;
 /// A type as `format_type` names it, and the wider types as `column_type` names them.
 ///
 /// `numeric` is missing: `decimal.handling.mode` sends its values as doubles or strings without any change of the source table.
-const WIDER: [(&str, &[&str]); 9] = [
+/// So is `uuid`, whose values SQL sends as strings.
+const WIDER: [(&str, &[&str]); 8] = [
     ("smallint", &["integer", "bigint", "numeric", "real", "double precision", "text"]),
     ("integer", &["bigint", "numeric", "double precision", "text"]),
     ("bigint", &["numeric", "text"]),
     ("real", &["double precision", "numeric"]),
     ("double precision", &["numeric"]),
     ("boolean", &["text"]),
-    ("uuid", &["text"]),
     ("date", &["timestamp", "timestamptz"]),
     ("timestamp without time zone", &["timestamptz"]),
 ];
@@ -88,7 +88,11 @@ pub(super) fn alterations(table: &Table, event: &Event<'_>, options: &Options) -
             None => has_all_columns && column.is_required,
         };
         clauses.extend(needs_null.then(|| format!("ALTER COLUMN {name} DROP NOT NULL")));
-        let wanted = place.and_then(|place| event.fields[place].schema).map(column_type);
+        let wanted = place.and_then(|place| event.fields[place].schema);
+        // `time.precision.mode=isostring` gives a timestamp without a zone the suffix `Z`.
+        let wanted = wanted
+            .filter(|schema| LogicalType::of(schema) != Some(LogicalType::IsoTimestamp))
+            .map(column_type);
         let wider = wanted.filter(|wanted| is_wider(wanted, &column.type_name));
         clauses.extend(wider.map(|wider| format!("ALTER COLUMN {name} TYPE {wider}")));
     }

@@ -111,7 +111,10 @@ impl Reading {
         let columns: Vec<String> = columns.iter().map(|column| quoted(column)).collect();
         let statement = self.options.snapshot.statements.get(&published.name.to_string());
         let rows = statement.map_or_else(|| published.rows(), |statement| format!("({statement}) AS rows"));
-        let query = format!("SELECT {} FROM {rows} LIMIT {max_rows}", columns.join(", "));
+        let restriction =
+            publication::restriction(&mut self.catalog.connection, &self.options, &published.name).await?;
+        let filter = restriction.filter.as_deref().unwrap_or("true");
+        let query = format!("SELECT {} FROM {rows} WHERE {filter} LIMIT {max_rows}", columns.join(", "));
         let timestamp_us = self.records.now_ms * 1000;
         let origin = Origin { snapshot: "true", timestamp_us, ..Origin::default() };
         for line in copy(&mut self.catalog.connection, &query, MAX_BYTES).await?.lines {
