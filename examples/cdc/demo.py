@@ -24,15 +24,6 @@ def show(folder: Path, command: str) -> None:
         sys.exit(f"failed: {command}")
 
 
-def wait_for_record(topic: str) -> None:
-    """Waits until a topic has a record from which SQL can infer columns."""
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while not subprocess.run(["tidemill", "consume", topic, "--count=1", "--raw"], capture_output=True, check=False).stdout:
-        if time.monotonic() > deadline:
-            sys.exit(f"topic {topic} has no record after {TIMEOUT_SECONDS} s")
-        time.sleep(0.2)
-
-
 def wait_for_targets(search_url: str) -> str:
     """Waits until both targets match the source database and returns a summary. Exits if they still differ at the timeout."""
     deadline = time.monotonic() + TIMEOUT_SECONDS
@@ -59,8 +50,6 @@ def demonstrate(running: servers.Servers) -> str:
 
     print("\n=== Start the source connector, the join and the aggregate, and both sinks")
     show(folder, "tidemill connector apply shop.json")
-    for table in ("customers", "orders"):
-        wait_for_record(f"shop.public.{table}")
     show(folder, "tidemill sql -f pipeline.sql")
     show(folder, "tidemill connector apply postgres-sink.json elasticsearch-sink.json")
     print(f"snapshot: {wait_for_targets(search_url)}")

@@ -34,7 +34,7 @@ TABLES = [
         "order_details",
         JOIN,
         {
-            "id": Column("integer", "integer"),
+            "id": Column("integer", "long"),
             "customer": TEXT,
             "country": TEXT,
             "amount": NUMERIC,
