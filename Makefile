@@ -141,7 +141,7 @@ test-kafka: build ## Client and Streams tests against Apache Kafka; Streams, SQL
 	@tests/kafka-cluster/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count
 
 .PHONY: faults
-faults: build setup-test ## Kills, power loss, torn writes, transactions and connectors under faults (ROUNDS=, SEEDS=)
+faults: build setup-test ## Kills, power loss, torn writes, transactions and connectors under faults, the CDC model test (ROUNDS=, SEEDS=)
 	@scripts/setup kafka
 	@$(STAGE) "full disk" scripts/full-disk-test $(TIDEMILL)
 	@ROUNDS=$(ROUNDS) SEEDS=$(SEEDS) scripts/faults
