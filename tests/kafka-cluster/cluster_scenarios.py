@@ -20,13 +20,14 @@ OUTAGE_SECONDS = 180
 HEALTHY_READ_TIMEOUT = 8
 
 
-def kill_node(node, cluster, _environment, start_timer):
+def kill_node(node, cluster, _deployment, start_timer):
     cluster.kill(node)
     start_timer().check()
     cluster.start(node)
 
 
-def suspend_node(node, cluster, environment, start_timer):
+def suspend_node(node, cluster, deployment, start_timer):
+    environment = deployment.environment
     partition = next(p for p in partitions_of(cluster.bootstrap, "control-input") if p.leader != node)
     cluster.suspend(node)
     timer = start_timer()
@@ -39,8 +40,8 @@ def suspend_node(node, cluster, environment, start_timer):
     cluster.resume(node)
 
 
-def outage(cluster, _environment, start_timer):
-    cluster.kill(*NODE_IDS)
+def outage(cluster, deployment, start_timer):
+    deployment.feeder.while_settled(lambda: cluster.kill(*NODE_IDS))
     timer = start_timer()
     time.sleep(OUTAGE_SECONDS)
     cluster.start(*NODE_IDS)
@@ -86,7 +87,7 @@ def run(environment, workload_names, faults):
         for name in faults:
             report.scenario = name
             log_coordinators(cluster, report)
-            FAULTS[name](cluster, environment, partial(ResumeTimer, deployment, control.outputs[0]))
+            FAULTS[name](cluster, deployment, partial(ResumeTimer, deployment, control.outputs[0]))
             cluster.wait_until_healthy()
             deployment.check_progress()
             if monitor:

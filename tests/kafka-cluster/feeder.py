@@ -1,5 +1,7 @@
 """Feeds numbered records to all workloads through an idempotent librdkafka producer."""
 
+import threading
+
 from checks import require, require_none
 from confluent_kafka import Producer
 from kafka_admin import PARTITIONS, client_config
@@ -15,6 +17,7 @@ class Feeder:
     def __init__(self, bootstrap):
         self.next_sequence = 0
         self._errors = []
+        self._feeding = threading.Lock()
         # Without a delivery timeout, records stay queued during an outage.
         settings = {"enable.idempotence": True, "message.timeout.ms": 0, "request.timeout.ms": 3000}
         self._producer = Producer({**client_config(bootstrap), **settings})
@@ -28,11 +31,18 @@ class Feeder:
 
     def feed(self, workloads):
         # Incremented first, so that a record numbered `next_sequence` is always still to be produced.
-        sequence = self.next_sequence
-        self.next_sequence += 1
-        for workload in workloads:
-            workload.feed(sequence)
-        self._producer.poll(0)
+        with self._feeding:
+            sequence = self.next_sequence
+            self.next_sequence += 1
+            for workload in workloads:
+                workload.feed(sequence)
+            self._producer.poll(0)
+
+    def while_settled(self, action):
+        """Runs `action` with no record in flight: after a long outage librdkafka resends those under a new epoch, as duplicates."""
+        with self._feeding:
+            self.flush()
+            action()
 
     def flush(self):
         require(self._producer.flush(60) == 0, "the feeder has unacknowledged records")
