@@ -56,7 +56,7 @@ pub use queries::{
 };
 pub use record::{Data, Header, Headers, Record};
 pub use runtime::{
-    Application, ApplicationState, CONFIG_KEYS, DeserializationExceptionHandler, ProcessError,
+    Application, ApplicationState, CONFIG_KEYS, DeserializationExceptionHandler, DroppedRecord, ProcessError,
     ProcessingGuarantee, PunctuationId, PunctuationType, RecordFailureHandler, RecordFailureResponse,
     RestoreProgress, SharedRuntime, StartError, StateHost, StreamsConfig, TaskError, TaskMetrics,
     ThreadError, ThreadFailureHandler, ThreadFailureResponse,

@@ -8,9 +8,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemill_client::{Admin, BlockingAdmin, Consumer};
+use tidemill_config::Settings;
 use tidemill_environment::{SystemClock, warn};
 use tidemill_http::RequestGuard;
 
+use super::TopicPlan;
+use super::alignment::AlignmentPlan;
 use super::assignor::{GroupView, StandbyRules};
 use super::config::StreamsConfig;
 use super::error::{StartError, ThreadError};
@@ -82,18 +85,14 @@ impl Application {
         let settings = config.extra_settings().map_err(StartError::Config)?;
         let admin =
             Admin::connect(config.admin().map_err(StartError::Config)?).map_err(StartError::Config)?;
-        let blocking_admin = admin.blocking();
-        let (sources, plan) = SourceTopics::look_up(topology, &config.application_id, &blocking_admin)?;
-        let sources = Arc::new(sources);
-        internal_topics::ensure(&blocking_admin, &plan.internal, config.replication_factor, &settings)?;
-        topic_checks::check_source_changelogs(&blocking_admin, topology)?;
+        let (sources, plan) = prepare_topics(topology, config, &admin.blocking(), &settings)?;
         let directory = open_directory(topology, config).map_err(StartError::State)?;
         let memory = config.databases();
         let globals = open_globals(topology, config, &directory, &memory).map_err(StartError::State)?;
-        let published = Arc::new(PublishedState::default());
+        let (published, node_counts) = (Arc::<PublishedState>::default(), Arc::<AllNodeCounts>::default());
         globals.publish(&published);
-        let node_counts = Arc::new(AllNodeCounts::default());
         let status = Arc::new(Status::new());
+        let alignment = AlignmentPlan::new(topology, &plan, config, &settings);
         let surroundings = Arc::new(TaskSurroundings {
             topology: topology.clone(),
             application_id: config.application_id.clone(),
@@ -109,6 +108,7 @@ impl Application {
             repartition_topics: plan.repartition_topics(),
             globals: Arc::clone(&globals),
             max_task_idle: config.max_task_idle,
+            alignment,
             undecodable: Undecodable::from(&config.deserialization_exceptions),
             failure_handlers: config.failure_handlers(),
             standby_rules: StandbyRules::from(config),
@@ -119,7 +119,8 @@ impl Application {
         let locations = Locations::new(topology, &plan, Arc::clone(&group));
         let finder = Arc::new(Finder::new(Arc::clone(&published), locations));
         let task_timeout = settings.millis("task.timeout.ms");
-        let threads = StreamThreads { config: config.clone(), surroundings, admin, group, task_timeout };
+        let threads =
+            StreamThreads { config: config.clone(), surroundings, admin: admin.clone(), group, task_timeout };
         let figures = Figures {
             application_id: config.application_id.clone(),
             topology: topology.clone(),
@@ -139,7 +140,7 @@ impl Application {
         };
         if globals.topics().next().is_some() {
             let partitions_of = |topic: &str| sources.partitions_of(topic);
-            application.start_global_thread(config, globals, &blocking_admin, partitions_of)?;
+            application.start_global_thread(config, globals, &admin.blocking(), partitions_of)?;
         }
         for _ in 0..config.threads.max(1) {
             // An error here drops the application, which stops the threads that run already.
@@ -355,6 +356,19 @@ impl Drop for Application {
 fn request_guard(config: &StreamsConfig) -> RequestGuard {
     let advertised = config.application_server.as_deref().unwrap_or_default();
     RequestGuard::new(&config.client_properties).allowing_host(advertised)
+}
+
+/// Finds the source topics, and creates or checks the internal ones.
+fn prepare_topics(
+    topology: &Topology,
+    config: &StreamsConfig,
+    admin: &BlockingAdmin,
+    settings: &Settings<'_>,
+) -> Result<(Arc<SourceTopics>, TopicPlan), StartError> {
+    let (sources, plan) = SourceTopics::look_up(topology, &config.application_id, admin)?;
+    internal_topics::ensure(admin, &plan.internal, config.replication_factor, settings)?;
+    topic_checks::check_source_changelogs(admin, topology)?;
+    Ok((Arc::new(sources), plan))
 }
 
 /// Opens the state directory, unless the topology would take what is in it for something else.

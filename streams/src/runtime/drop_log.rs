@@ -34,6 +34,24 @@ pub(crate) enum DropReason {
     Unsendable(String),
 }
 
+/// A record that a task has dropped; see [`Topology::on_dropped_record`](crate::Topology::on_dropped_record).
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DroppedRecord {
+    /// The topic that the task read it from, if known.
+    pub topic: Option<Arc<str>>,
+    /// Its partition.
+    pub partition: i32,
+    /// Its offset, if known.
+    pub offset: Option<i64>,
+    /// Whether its window had closed.
+    pub is_late: bool,
+    /// The reason, as it is logged.
+    pub reason: String,
+}
+
+pub(crate) type DropListener = Arc<dyn Fn(&DroppedRecord) + Send + Sync>;
+
 /// The drops of one task or producer.
 #[derive(Default)]
 pub(crate) struct DropLog {
@@ -43,6 +61,7 @@ pub(crate) struct DropLog {
     /// The wall-clock time in milliseconds.
     pub(super) wall_ms: i64,
     recent: Vec<RecentWarning>,
+    listener: Option<DropListener>,
 }
 
 struct RecentWarning {
@@ -77,14 +96,19 @@ impl Display for DropReason {
 
 impl DropLog {
     /// Creates the log of a task that reads `partition`.
-    pub(super) fn new(partition: i32) -> Self {
-        Self { partition: Some(partition), ..Self::default() }
+    pub(super) fn new(partition: i32, listener: Option<DropListener>) -> Self {
+        Self { partition: Some(partition), listener, ..Self::default() }
     }
 
     /// Counts the dropped record that came from `offset` of the current topic, and warns about it.
     pub(crate) fn add(&mut self, metrics: &mut TaskMetrics, reason: DropReason, offset: i64) {
         metrics.dropped_records += 1;
-        metrics.late_records += u64::from(matches!(reason, DropReason::Late { .. }));
+        let is_late = matches!(reason, DropReason::Late { .. });
+        metrics.late_records += u64::from(is_late);
+        if let (Some(listener), Some(partition)) = (&self.listener, self.partition) {
+            let (topic, offset) = (self.topic.clone(), (offset >= 0).then_some(offset));
+            listener(&DroppedRecord { topic, partition, offset, is_late, reason: reason.to_string() });
+        }
         self.warn(reason, offset);
     }
 
@@ -130,7 +154,7 @@ mod tests {
 
     #[test]
     fn each_reason_is_logged_once_per_interval_with_the_number_of_suppressed_warnings() {
-        let mut log = DropLog { topic: Some("in".into()), ..DropLog::new(2) };
+        let mut log = DropLog { topic: Some("in".into()), ..DropLog::new(2, None) };
         let first = log.message(DropReason::NullForeignKey, 7).unwrap();
         assert_eq!(first, "dropped a record (topic=in partition=2 offset=7): the foreign key is null");
         assert_eq!(log.message(DropReason::NullForeignKey, 8), None);

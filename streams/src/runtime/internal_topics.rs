@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use tidemill_client::{BlockingAdmin, ErrorCode, NewTopic, Properties};
+use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, NewTopic, Properties};
 use tidemill_config::Settings;
 
 use super::error::StartError;
@@ -286,6 +286,27 @@ fn partitions_of(admin: &BlockingAdmin, topics: &[String]) -> Result<HashMap<Str
     Ok(partitions)
 }
 
+/// Creates topics that accept any future timestamp: the event time of one input record must not stop its task. Brokers before
+/// Kafka 3.6 do not know the key, and have no such limit by default.
+fn create(admin: &BlockingAdmin, topics: &[NewTopic]) -> Result<Vec<Result<(), AdminError>>, AdminError> {
+    let unlimited = |topic: &NewTopic| {
+        let mut topic = topic.clone();
+        topic
+            .configs
+            .entry("message.timestamp.after.max.ms".to_owned())
+            .or_insert_with(|| i64::MAX.to_string());
+        topic
+    };
+    let mut created = admin.create_topics(topics.iter().map(unlimited).collect())?;
+    if created
+        .iter()
+        .any(|(_, result)| result.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::InvalidConfig)))
+    {
+        created = admin.create_topics(topics.to_vec())?;
+    }
+    Ok(created.into_iter().map(|(_, result)| result.map(drop)).collect())
+}
+
 /// Creates the planned topics that do not exist and checks those that do.
 ///
 /// # Errors
@@ -307,15 +328,15 @@ pub(crate) fn ensure(
     };
     let new_topics: Vec<NewTopic> = missing.map(new_topic).collect();
     if !new_topics.is_empty() {
-        let created = admin.create_topics(new_topics).map_err(StartError::admin("create internal topics"))?;
-        for (_, result) in created {
+        let created = create(admin, &new_topics).map_err(StartError::admin("create internal topics"))?;
+        for result in created {
             match result {
                 // Another instance was faster.
                 Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {}
                 Err(source) => {
                     return Err(StartError::admin("create internal topics")(source));
                 }
-                Ok(_) => {}
+                Ok(()) => {}
             }
         }
         existing = wait_until_known(admin, &names, MAX_LOOKS)?;

@@ -19,6 +19,8 @@
 //! how a task does so, `failed_tasks` how one begins again for it, `sent_records` what a cluster may refuse, `dead_letter` what is kept of
 //! them all. `drop_log` warns about every dropped record.
 //!
+//! `scheduler` gives the tasks of a thread their turns; `alignment` keeps them at the same event time.
+//!
 //! Applications of a process may have a `shared_runtime`: then their threads take turns on `shared_threads`. `waiting` is what
 //! belongs to a thread that waits, whether it shares or not.
 //!
@@ -26,6 +28,7 @@
 //! user says, `status` what the outside sees, and `figures` what Prometheus does, with the counts of `metrics` and
 //! `node_counts`.
 
+mod alignment;
 mod application;
 mod assigned_partitions;
 mod assignor;
@@ -62,6 +65,7 @@ mod restore;
 mod restore_progress;
 mod restored_rows;
 mod run;
+mod scheduler;
 mod sent_records;
 mod shared_runtime;
 mod shared_threads;
@@ -81,6 +85,7 @@ mod waiting;
 pub use application::Application;
 pub use assignor::StateHost;
 pub use config::{DeserializationExceptionHandler, KEYS as CONFIG_KEYS, ProcessingGuarantee, StreamsConfig};
+pub use drop_log::DroppedRecord;
 pub use error::{ProcessError, StartError, TaskError, ThreadError};
 pub use failure_handlers::{RecordFailureHandler, RecordFailureResponse};
 pub use metrics::TaskMetrics;
@@ -91,7 +96,7 @@ pub use status::ApplicationState;
 pub use uncaught::{ThreadFailureHandler, ThreadFailureResponse};
 
 pub(crate) use assignor::GroupView;
-pub(crate) use drop_log::{DropLog, DropReason};
+pub(crate) use drop_log::{DropListener, DropLog, DropReason};
 pub(crate) use failure_handlers::FailureHandlers;
 pub(crate) use figures::Figures;
 pub(crate) use global_tables::GlobalTables;

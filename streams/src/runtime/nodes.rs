@@ -64,7 +64,7 @@ impl Nodes {
             stores,
             output: Vec::new(),
             metrics: TaskMetrics::default(),
-            drops: DropLog::new(id.partition),
+            drops: DropLog::new(id.partition, topology.drop_listener().cloned()),
             counts: Arc::new(NodeCounts::new(topology.nodes().len())),
             failed_records: FailedRecords::default(),
             punctuations: Punctuations::default(),

@@ -82,6 +82,9 @@ pub(crate) trait PartitionQueue: Send {
     /// Returns the event time of the next record, milliseconds.
     fn head_timestamp(&self) -> Option<i64>;
 
+    /// Returns the greatest event time among the next `count` records.
+    fn reach_ms(&self, count: usize) -> Option<i64>;
+
     /// Takes the longest run that the limit allows.
     fn take_run(&mut self, limit: RunLimit) -> TakenRun;
 
@@ -192,6 +195,10 @@ impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
 
     fn head_timestamp(&self) -> Option<i64> {
         self.records.front().map(|record| record.timestamp)
+    }
+
+    fn reach_ms(&self, count: usize) -> Option<i64> {
+        self.records.iter().take(count).map(|record| record.timestamp).max()
     }
 
     fn take_run(&mut self, limit: RunLimit) -> TakenRun {

@@ -1,8 +1,10 @@
 //! How far the time of a source partition had come, in the metadata of its committed offset, as Kafka Streams keeps it.
 //!
 //! ```text
-//! base64 of: u8 version = 2 | i64 big-endian, ms | metadata of processors, here none
+//! base64 of: u8 version = 2 | i64 big-endian, ms | metadata of processors
 //! ```
+//!
+//! The processor metadata is absent, or has one entry: the frontier of an aligned task.
 
 use std::collections::BTreeMap;
 
@@ -14,11 +16,25 @@ use super::error::ThreadError;
 
 const VERSION: u8 = 2;
 
-/// Writes a time in milliseconds.
-pub(super) fn encode(time_ms: i64) -> String {
+/// One entry, the length of its key, and the key; the value follows.
+const FRONTIER_ENTRY: &[u8] = b"\0\0\0\x01\0\0\0\x11tidemill.frontier";
+
+/// Writes a time in milliseconds, and the event time of the next record if tasks are aligned.
+pub(super) fn encode(time_ms: i64, frontier: Option<i64>) -> String {
     let mut bytes = vec![VERSION];
     bytes.extend_from_slice(&time_ms.to_be_bytes());
+    if let Some(frontier) = frontier {
+        bytes.extend_from_slice(FRONTIER_ENTRY);
+        bytes.extend_from_slice(&frontier.to_be_bytes());
+    }
     STANDARD.encode(bytes)
+}
+
+/// Reads the frontier, if there is one.
+pub(super) fn decode_frontier(metadata: &str) -> Option<i64> {
+    let bytes = STANDARD.decode(metadata).ok()?;
+    let value = bytes.get(1 + size_of::<i64>()..)?.strip_prefix(FRONTIER_ENTRY)?;
+    Some(i64::from_be_bytes(*value.first_chunk()?))
 }
 
 /// Returns the times that were committed for partitions, of all at once.
@@ -37,7 +53,7 @@ pub(super) fn committed(
 }
 
 /// Reads a time; -1 if there is none.
-fn decode(metadata: &str) -> i64 {
+pub(super) fn decode(metadata: &str) -> i64 {
     let bytes = STANDARD.decode(metadata).unwrap_or_default();
     let time = bytes.split_first().and_then(|(_version, time)| time.first_chunk());
     time.map_or(-1, |time| i64::from_be_bytes(*time))
@@ -49,8 +65,9 @@ mod tests {
 
     #[test]
     fn a_time_reads_back_and_other_metadata_is_none() {
-        assert_eq!(encode(258), "AgAAAAAAAAEC");
-        assert_eq!(decode(&encode(258)), 258);
+        assert_eq!(encode(258, None), "AgAAAAAAAAEC");
+        assert_eq!(decode(&encode(258, Some(7))), 258);
+        assert_eq!([None, Some(7)].map(|frontier| decode_frontier(&encode(258, frontier))), [None, Some(7)]);
         // With the metadata of a processor behind it.
         assert_eq!(decode("AgAAAAAAAAECAAAAAA=="), 258);
         assert_eq!([decode(""), decode("a note")], [-1, -1]);

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tidemill_client::{BlockingConsumer, Consumer, Polled, RebalanceListener, TopicPartition};
 use tidemill_environment::{Clock, Recoverable, Recovery};
 
+use super::alignment::PEER_WAIT;
 use super::assignor::Inbox;
 use super::commit_pace::CommitPace;
 use super::config::StreamsConfig;
@@ -290,7 +291,8 @@ impl StreamThread {
                 let punctuation = if is_paused { Duration::MAX } else { tasks.time_until_wall_clock() };
                 let commit = if tasks.are_busy() { self.time_until_commit(tasks) } else { Duration::MAX };
                 let following = if tasks.follow_others() { FOLLOWING_POLL } else { Duration::MAX };
-                self.options.config.poll.min(commit).min(punctuation).min(following)
+                let aligning = if tasks.await_alignment() && !is_paused { PEER_WAIT } else { Duration::MAX };
+                self.options.config.poll.min(commit).min(punctuation).min(following).min(aligning)
             } else {
                 UNCLAIMED_POLL
             })

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tidemill_environment::Clock;
 
+use super::alignment::AlignmentPlan;
 use super::assignor::StandbyRules;
 use super::failure_handlers::FailureHandlers;
 use super::global_tables::GlobalTables;
@@ -36,6 +37,7 @@ pub(super) struct TaskSurroundings {
     pub(super) repartition_topics: BTreeSet<String>,
     pub(super) globals: Arc<GlobalTables>,
     pub(super) max_task_idle: Option<Duration>,
+    pub(super) alignment: AlignmentPlan,
     pub(super) undecodable: Undecodable,
     pub(super) failure_handlers: FailureHandlers,
     pub(super) standby_rules: StandbyRules,

@@ -234,9 +234,14 @@ impl Task {
         self.queues.iter().any(|source| source.queue.len() == 0)
     }
 
+    /// Returns the queue of each topic.
+    pub(crate) fn queues(&self) -> impl Iterator<Item = (&Arc<str>, &dyn PartitionQueue)> {
+        self.queues.iter().map(|source| (&source.topic, &*source.queue))
+    }
+
     /// Returns how many records of each topic wait.
     pub(crate) fn queued(&self) -> impl Iterator<Item = (&Arc<str>, usize)> {
-        self.queues.iter().map(|source| (&source.topic, source.queue.len()))
+        self.queues().map(|(topic, queue)| (topic, queue.len()))
     }
 
     /// Processes one run of at most `max_records` from the queue whose head has the smallest timestamp, and returns its
@@ -245,7 +250,12 @@ impl Task {
     /// # Errors
     /// [`TaskError`] if a node fails or panics.
     pub(crate) fn process(&mut self, max_records: usize) -> Result<usize, TaskError> {
-        let Some((chosen, last_timestamp)) = self.choose_queue() else {
+        self.process_until(max_records, i64::MAX)
+    }
+
+    /// As [`process`](Self::process), but leaves records after the event time `horizon` queued.
+    pub(super) fn process_until(&mut self, max_records: usize, horizon: i64) -> Result<usize, TaskError> {
+        let Some((chosen, last_timestamp)) = self.choose_queue(horizon) else {
             return Ok(0);
         };
         let _span = self.span();
@@ -465,14 +475,15 @@ impl Task {
 
     /// Returns the queue to serve and the last timestamp up to which no other queue would be served first. Equal
     /// timestamps go in the order of the queues.
-    fn choose_queue(&self) -> Option<(usize, i64)> {
+    fn choose_queue(&self, horizon: i64) -> Option<(usize, i64)> {
         let heads = || self.queues.iter().map(|source| source.queue.head_timestamp()).enumerate();
         let waiting = || heads().filter_map(|(queue, head)| Some((queue, head?)));
-        let (chosen, _) = waiting().min_by_key(|(queue, head)| (*head, *queue))?;
+        let (chosen, _) =
+            waiting().filter(|(_, head)| *head <= horizon).min_by_key(|(queue, head)| (*head, *queue))?;
         let last_timestamp = waiting()
             .filter(|(queue, _)| *queue != chosen)
             .map(|(queue, head)| if chosen < queue { head } else { head - 1 })
             .min();
-        Some((chosen, last_timestamp.unwrap_or(i64::MAX)))
+        Some((chosen, last_timestamp.unwrap_or(i64::MAX).min(horizon)))
     }
 }

@@ -10,24 +10,27 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_client::{
-    BlockingConsumer, ConsumedBatch, Delivery, OffsetAndMetadata, TopicPartition, TransactionError,
+    BlockingAdmin, BlockingConsumer, ConsumedBatch, Delivery, OffsetAndMetadata, TopicPartition,
+    TransactionError,
 };
 use tidemill_environment::{Recoverable, Recovery};
 
+use super::alignment::Alignment;
 use super::assigned_partitions::{AssignedPartitions, note_positions};
+use super::config::StreamsConfig;
 use super::error::ThreadError;
 use super::failed_tasks::FailedTasks;
 use super::fetch_flow::FetchFlow;
 use super::fetched::records_of;
 use super::metrics::TaskMetrics;
 use super::overlay_memory::OverlayPart;
-use super::pace::Pace;
 use super::partition_time;
 use super::pending_tasks::PendingTasks;
 use super::purge::Purge;
 use super::record_sender::RecordSender;
 use super::restore::{Purpose, Restorer, consumer_refused};
 use super::restore_progress::RestoreProgress;
+use super::scheduler::Scheduler;
 use super::surroundings::TaskSurroundings;
 use super::task::{PreparedCommit, Task};
 use crate::topology::TaskId;
@@ -56,10 +59,7 @@ pub(super) struct ThreadTasks {
     undone: u32,
     /// What may be held above the databases.
     overlay: OverlayPart,
-    /// That of the tasks of each sub-topology: a record of one may take a thousand times as long as one of another.
-    paces: BTreeMap<usize, Pace>,
-    /// The task whose records were processed last.
-    last_served: Option<TaskId>,
+    scheduler: Scheduler,
     /// When it is next written down how far state has come.
     positions_due: Duration,
     /// Counts of the tasks that were closed.
@@ -72,9 +72,11 @@ impl ThreadTasks {
         surroundings: Arc<TaskSurroundings>,
         sender: RecordSender,
         restorer: Restorer,
-        purge: Purge,
-        flow: FetchFlow,
+        admin: BlockingAdmin,
+        config: &StreamsConfig,
     ) -> Self {
+        let (purged, now) = (surroundings.repartition_topics.clone(), surroundings.clock.now().monotonic);
+        let alignment = Alignment::new(surroundings.alignment.clone(), admin.clone());
         let topic =
             |store: &crate::topology::StoreSpec| store.changelog_topic(&surroundings.application_id).into();
         let changelog_topics = surroundings.topology.stores().iter().map(topic).collect();
@@ -84,16 +86,15 @@ impl ThreadTasks {
             assigned: AssignedPartitions::new(Arc::clone(&surroundings.sources)),
             pending: PendingTasks::new(Arc::clone(&surroundings), restorer),
             overlay: OverlayPart::of(&surroundings.overlays),
+            scheduler: Scheduler::new(Arc::clone(&surroundings), alignment),
             surroundings,
             sender,
             running: BTreeMap::new(),
             changelog_topics,
-            purge,
-            flow,
+            purge: Purge::new(admin, purged, config.purge_interval, now),
+            flow: FetchFlow::new(config.buffered_records),
             committed: HashMap::new(),
             undone: 0,
-            paces: BTreeMap::new(),
-            last_served: None,
             positions_due: Duration::ZERO,
             closed_metrics: TaskMetrics::default(),
         }
@@ -112,6 +113,7 @@ impl ThreadTasks {
     /// # Errors
     /// [`ThreadError::Sources`] if two sources read the same.
     pub(super) fn assign(&mut self, partitions: &[TopicPartition]) -> Result<(), ThreadError> {
+        self.scheduler.alignment.forget_published();
         let tasks = self.assigned.add(partitions)?;
         self.pending.extend(tasks);
         Ok(())
@@ -269,15 +271,19 @@ impl ThreadTasks {
     /// [`ThreadError`] if the batch or one of its records cannot be read.
     pub(super) fn push(&mut self, batch: &ConsumedBatch) -> Result<(), ThreadError> {
         let reader = self.assigned.task_of(batch.topic_partition());
-        let Some(task) = reader.and_then(|task| self.running.get_mut(&task)) else {
+        let Some((id, task)) = reader.and_then(|id| Some((id, self.running.get_mut(&id)?))) else {
             return Ok(());
         };
+        self.scheduler.alignment.note_arrival(
+            id,
+            batch.topic_partition(),
+            self.surroundings.clock.now().monotonic,
+        );
         let records = records_of(batch)?;
         task.push(batch.topic(), &records, batch.next_offset()).map_err(ThreadError::Task)
     }
 
-    /// Processes some records of the tasks that have any, in turn, sends what they produce, and says whether there were. Stops
-    /// after the task that goes on when `time_left` is over; the next call begins with the one behind it.
+    /// See [`Scheduler::process`]. Commits early if aligned tasks wait for it.
     ///
     /// # Errors
     /// [`ThreadError`] if a task fails or a record cannot be sent.
@@ -286,42 +292,17 @@ impl ThreadTasks {
         consumer: &BlockingConsumer,
         time_left: Duration,
     ) -> Result<bool, ThreadError> {
-        let surroundings = &self.surroundings;
-        let began = surroundings.clock.now().monotonic;
-        let (mut any, mut now) = (false, began);
-        let mut turn: Vec<TaskId> = self.running.keys().copied().collect();
-        let first = turn.partition_point(|id| self.last_served.is_some_and(|last| *id <= last));
-        turn.rotate_left(first);
-        for id in turn {
-            let Some(task) = self.running.get_mut(&id) else { continue };
-            self.last_served = Some(id);
-            let lag = |topic: &str| consumer.lag(&TopicPartition::new(topic, id.partition));
-            if surroundings.max_task_idle.is_some_and(|max_idle| !task.knows_next(now, max_idle, lag)) {
-                continue;
-            }
-            // Runs are short where the records of several queues take turns.
-            let pace = self.paces.entry(id.sub_topology).or_default();
-            let portion = pace.records_within(surroundings.commit_interval, surroundings.max_run_records);
-            let mut left = portion;
-            while left > 0 {
-                let processed = task.process(left).map_err(ThreadError::Task)?;
-                if processed == 0 {
-                    break;
-                }
-                left -= processed;
-                any = true;
-                if surroundings.max_task_idle.is_some() && task.has_empty_queue() {
-                    break;
-                }
-            }
-            self.sender.send_all(task.take_output())?;
-            let before = std::mem::replace(&mut now, surroundings.clock.now().monotonic);
-            pace.note(portion - left, now.saturating_sub(before));
-            if now.saturating_sub(began) >= time_left {
-                break;
-            }
+        let now = self.surroundings.clock.now();
+        if self.scheduler.alignment.prepare_checkpoint(&mut self.running, consumer, now)? {
+            self.commit(consumer)?;
+            self.scheduler.alignment.checkpoint(&self.running, consumer, self.surroundings.clock.now())?;
         }
-        Ok(any)
+        self.scheduler.process(&mut self.running, &mut self.sender, consumer, time_left)
+    }
+
+    /// Says whether queued records wait for the tasks that they are aligned with.
+    pub(super) fn await_alignment(&self) -> bool {
+        self.scheduler.alignment.is_waiting()
     }
 
     /// Has partitions fetched or not, by how many of their records wait.
@@ -403,6 +384,7 @@ impl ThreadTasks {
         if self.sender.abort()? {
             self.undone = 0;
         }
+        self.scheduler.alignment.forget_published();
         let running = std::mem::take(&mut self.running);
         // Before anything can fail: a database that readers hold cannot be opened again.
         running.values().for_each(|task| task.withdraw(&self.surroundings.published));
@@ -445,10 +427,12 @@ impl ThreadTasks {
             self.sender.send_all(task.take_output())?;
             let last_changes =
                 self.sender.send_changes(&self.changelog_topics, id.partition, commit.changelog())?;
+            let frontiers =
+                self.scheduler.alignment.publish(*id, task, consumer, self.surroundings.clock.now());
             for (topic, offset, time_ms) in task.offsets() {
-                let metadata = partition_time::encode(time_ms);
-                let next = OffsetAndMetadata { metadata, ..OffsetAndMetadata::new(offset) };
-                offsets.insert(TopicPartition::new(topic, id.partition), next);
+                let partition = TopicPartition::new(topic, id.partition);
+                let metadata = partition_time::encode(time_ms, frontiers.get(&partition).copied());
+                offsets.insert(partition, OffsetAndMetadata { metadata, ..OffsetAndMetadata::new(offset) });
             }
             prepared.push((*id, commit, last_changes));
         }

@@ -13,8 +13,6 @@ use super::assignor::{GroupView, Inbox, TaskAssignor};
 use super::changelogs::Changelogs;
 use super::config::StreamsConfig;
 use super::error::{StartError, ThreadError};
-use super::fetch_flow::FetchFlow;
-use super::purge::Purge;
 use super::record_sender::RecordSender;
 use super::restore::Restorer;
 use super::stream_thread::{StreamThread, ThreadOptions};
@@ -190,10 +188,6 @@ impl StreamThreads {
         let consumer_config = config.group_consumer(process_id, number)?;
         let consumer =
             Consumer::connect_with_assignors(consumer_config, vec![Arc::new(assignor)])?.blocking();
-        let now = surroundings.clock.now().monotonic;
-        let purged = surroundings.repartition_topics.clone();
-        let purge = Purge::new(self.admin.blocking(), purged, config.purge_interval, now);
-        let flow = FetchFlow::new(config.buffered_records);
         let options = ThreadOptions {
             number,
             config: config.clone(),
@@ -202,7 +196,8 @@ impl StreamThreads {
             status: Arc::clone(&surroundings.status),
             inbox,
         };
-        let tasks = ThreadTasks::new(Arc::clone(surroundings), sender, restorer, purge, flow);
+        let tasks =
+            ThreadTasks::new(Arc::clone(surroundings), sender, restorer, self.admin.blocking(), config);
         Ok(StreamThread::new(options, consumer, tasks))
     }
 }

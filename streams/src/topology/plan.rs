@@ -9,6 +9,7 @@ use super::mermaid::mermaid;
 use super::node::{Node, StoreSpec};
 use super::sub_topology::SubTopology;
 use crate::record::Data;
+use crate::runtime::{DropListener, DroppedRecord};
 use crate::state::{
     PublishedState, ReadOnlyKeyValueStore, ReadOnlySessionStore, ReadOnlyVersionedStore, ReadOnlyWindowStore,
     StateError, StoreKind, StoreReader, StoreSerdes,
@@ -18,6 +19,7 @@ use crate::state::{
 #[derive(Clone)]
 pub struct Topology {
     plan: Arc<Plan>,
+    drop_listener: Option<DropListener>,
 }
 
 /// The parts of a topology, which fit together.
@@ -33,7 +35,18 @@ pub(super) struct Plan {
 impl Topology {
     /// Makes a topology of its parts.
     pub(super) fn new(plan: Plan) -> Self {
-        Self { plan: Arc::new(plan) }
+        Self { plan: Arc::new(plan), drop_listener: None }
+    }
+
+    /// Returns this topology with a listener that its tasks call for every record they drop, such as a late one. The log has a
+    /// rate-limited warning in any case.
+    #[must_use]
+    pub fn on_dropped_record(self, listener: impl Fn(&DroppedRecord) + Send + Sync + 'static) -> Self {
+        Self { drop_listener: Some(Arc::new(listener)), ..self }
+    }
+
+    pub(crate) fn drop_listener(&self) -> Option<&DropListener> {
+        self.drop_listener.as_ref()
     }
 
     /// Returns a copy of its parts.

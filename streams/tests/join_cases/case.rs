@@ -45,7 +45,32 @@ pub(crate) fn read(path: &str) -> Result<Vec<Case>, Error> {
         }
         Ok(Case { name, input: input.clone(), expected })
     };
-    file["cases"].as_array().ok_or("no cases")?.iter().map(case).collect()
+    let mut cases =
+        file["cases"].as_array().ok_or("no cases")?.iter().map(case).collect::<Result<Vec<_>, _>>()?;
+    let with_grace = inputs.get("input").into_iter().flat_map(|input| with_grace(input));
+    let added: Vec<Case> =
+        with_grace.filter(|added| cases.iter().all(|case| case.name != added.name)).collect();
+    cases.extend(added);
+    Ok(cases)
+}
+
+/// Returns the results that Kafka's stream-table joins with a grace period have for its standard input: the position of the input
+/// that releases a row, its value and its timestamp.
+fn with_grace(input: &[Input]) -> [Case; 2] {
+    let results = [(4, "A-null", 3), (8, "B-a", 5), (14, "D-b", 6), (18, "C-null", 9), (21, "F-a", 4)];
+    ["Inner", "Left"].map(|kind| {
+        let mut expected = vec![Vec::new(); input.len()];
+        for (position, value, timestamp) in
+            results.into_iter().filter(|(_, value, _)| kind == "Left" || !value.ends_with("null"))
+        {
+            expected[position].push((Some(0), Some(value.to_owned()), timestamp));
+        }
+        Case {
+            name: format!("StreamTableJoinWithGraceIntegrationTest.test{kind}WithVersionedStore"),
+            input: input.to_vec(),
+            expected,
+        }
+    })
 }
 
 fn input(record: &Value) -> Result<Input, Error> {

@@ -17,6 +17,8 @@ type Table = KTable<Key, String>;
 
 /// What a versioned store remembers.
 const HISTORY: Duration = Duration::from_secs(5 * 60);
+/// How long Kafka's stream-table joins with a grace period buffer the stream.
+const GRACE: Duration = Duration::from_millis(2);
 
 #[derive(Debug, Clone, Copy)]
 enum Kind {
@@ -28,10 +30,11 @@ enum Kind {
 /// Adds the topology of a test, from `left` and `right` to `output`.
 pub(crate) fn add(case: &str, builder: &StreamsBuilder) -> Result<(), String> {
     let unknown = || format!("no topology is known for {case}");
-    let (sides, test) = case.split_once("JoinIntegrationTest.test").ok_or_else(unknown)?;
-    let output = match sides {
+    let (class, test) = case.split_once("IntegrationTest.test").ok_or_else(unknown)?;
+    let output = match &*class.replace("Join", "") {
         "StreamStream" => streams(test, builder),
-        "StreamTable" => stream_and_table(test, builder),
+        "StreamTable" => stream_and_table(test, builder, Joined::inherited()),
+        "StreamTableWithGrace" => stream_and_table(test, builder, Joined::inherited().grace(GRACE)),
         "TableTable" => tables(test, builder),
         _ => None,
     };
@@ -57,18 +60,14 @@ fn streams(test: &str, builder: &StreamsBuilder) -> Option<Stream> {
     Some(join_streams(&left, &right, *kinds(test)?.first()?))
 }
 
-fn stream_and_table(test: &str, builder: &StreamsBuilder) -> Option<Stream> {
+fn stream_and_table(test: &str, builder: &StreamsBuilder, joined: Joined<Key, Text>) -> Option<Stream> {
     let left = stream(builder, "left");
     let (kind, is_versioned) =
         test.strip_suffix("WithVersionedStore").map_or((test, false), |kind| (kind, true));
     let right = table(builder, "right", is_versioned);
     let joined = match kinds(kind)?.as_slice() {
-        [Kind::Inner] => {
-            left.join_table(&right, |left, right| both(left.as_ref(), Some(right)), Joined::inherited())
-        }
-        [Kind::Left] => {
-            left.left_join_table(&right, |left, right| both(left.as_ref(), right), Joined::inherited())
-        }
+        [Kind::Inner] => left.join_table(&right, |left, right| both(left.as_ref(), Some(right)), joined),
+        [Kind::Left] => left.left_join_table(&right, |left, right| both(left.as_ref(), right), joined),
         _ => return None,
     };
     Some(joined.map_values(Some))

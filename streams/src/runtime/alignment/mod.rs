@@ -1,0 +1,276 @@
+//! Aligns the tasks of an application by event time, so that replaying in-order partitions writes in-order topics.
+//!
+//! Without alignment one task runs days ahead of another, and the windows behind a repartition topic close before the slower
+//! task's records arrive. With it, the tasks of a sub-topology (a `stage`) advance in rounds up to a common horizon:
+//!
+//! | input | limits the horizon to |
+//! |---|---|
+//! | a partition of this thread | its last queued record; the round's output is merged by timestamp, so the order is exact |
+//! | a partition of another thread or instance (`peers`) | the next event time that it committed, plus the allowed drift |
+//! | a repartition topic that is read to its end | the event time that the upstream tasks had reached at the last checkpoint |
+//!
+//! A thread that cannot advance takes a checkpoint: it commits, then reads the peers' progress and the end offsets of its
+//! repartition topics.
+
+mod peers;
+mod stage;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tidemill_client::{BlockingAdmin, BlockingConsumer, OffsetSpec, TopicPartition};
+use tidemill_config::Settings;
+use tidemill_environment::Now;
+
+use self::peers::Peers;
+use self::stage::{Input, Stage, inputs_of};
+use super::config::StreamsConfig;
+use super::error::ThreadError;
+use super::internal_topics::TopicPlan;
+use super::output::OutgoingRecord;
+use super::task::Task;
+use crate::topology::{TaskId, Topology};
+
+/// The frontier of a partition without a backlog.
+const CAUGHT_UP: i64 = i64::MAX;
+/// Records younger than this are live traffic, which waits for neither idle partitions nor other instances.
+const LIVE_MS: i64 = 10_000;
+/// How long history waits for a partition that has no records at the moment.
+const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
+/// The least time between checkpoints of a thread that waits for a peer.
+pub(super) const PEER_WAIT: Duration = Duration::from_millis(10);
+/// The least time between other checkpoints.
+const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(100);
+
+type Tasks = BTreeMap<TaskId, Task>;
+
+/// The stages of an application, before any has run.
+#[derive(Clone, Default)]
+pub(super) struct AlignmentPlan {
+    stages: BTreeMap<usize, Stage>,
+    drift: peers::Drift,
+}
+
+impl AlignmentPlan {
+    /// Plans no stage unless `tidemill.task.alignment` is on and `max_task_idle` lets tasks wait.
+    pub(super) fn new(
+        topology: &Topology,
+        topics: &TopicPlan,
+        config: &StreamsConfig,
+        settings: &Settings<'_>,
+    ) -> Self {
+        let Some(max_idle) = config.max_task_idle.filter(|_| settings.boolean("tidemill.task.alignment"))
+        else {
+            return Self::default();
+        };
+        let drift = peers::Drift {
+            ahead_ms: settings.integer("tidemill.task.alignment.drift.ms"),
+            step_ms: settings.integer("tidemill.task.alignment.step.ms"),
+        };
+        Self { stages: stage::plan(topology, topics, &config.application_id, max_idle), drift }
+    }
+}
+
+/// The alignment of one thread's tasks.
+pub(super) struct Alignment {
+    stages: BTreeMap<usize, Stage>,
+    peers: Peers,
+    admin: BlockingAdmin,
+    /// The end offsets of the local repartition partitions at the last checkpoint.
+    ends: BTreeMap<TopicPartition, i64>,
+    /// Whether a local task may have written to a repartition topic since then.
+    has_written: bool,
+    last_checkpoint: Duration,
+}
+
+impl Alignment {
+    pub(super) fn new(plan: AlignmentPlan, admin: BlockingAdmin) -> Self {
+        let AlignmentPlan { stages, drift } = plan;
+        let (peers, ends) = (Peers::new(drift), BTreeMap::new());
+        Self { stages, peers, admin, ends, has_written: true, last_checkpoint: Duration::ZERO }
+    }
+
+    /// Returns the sub-topologies whose tasks advance in rounds.
+    pub(super) fn aligned(&self) -> Vec<usize> {
+        self.stages.iter().filter(|(_, stage)| stage.is_aligned).map(|(number, _)| *number).collect()
+    }
+
+    /// Says whether queued records wait for another partition.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.stages.values().any(|stage| stage.blocked_since.is_some())
+    }
+
+    /// Notes that records of a partition were fetched.
+    pub(super) fn note_arrival(&mut self, task: TaskId, partition: &TopicPartition, now: Duration) {
+        if let Some(stage) = self.stages.get_mut(&task.sub_topology) {
+            stage.note_arrival(partition, now);
+        }
+    }
+
+    /// Notes that a task has processed records.
+    pub(super) fn note_processed(&mut self, sub_topology: usize) {
+        self.has_written |= self.stages.values().any(|stage| stage.upstream.contains(&sub_topology));
+    }
+
+    /// Returns the event time up to which the tasks of a sub-topology may process now, about `portion` records of each partition.
+    pub(super) fn horizon(
+        &mut self,
+        sub_topology: usize,
+        (tasks, consumer): (&Tasks, &BlockingConsumer),
+        portion: usize,
+        now: Now,
+    ) -> Option<i64> {
+        let inputs = inputs_of(sub_topology, tasks, consumer);
+        // Nothing is in flight if all upstream tasks are here and have been idle since the checkpoint.
+        if !self.has_written && self.stages.get(&sub_topology)?.is_gated() && self.remote(tasks).is_empty() {
+            self.settle(sub_topology, tasks, consumer);
+        }
+        let is_complete = |input: &Input<'_>| self.is_read_to_checkpoint(input, consumer);
+        let complete: Vec<bool> = inputs.iter().map(is_complete).collect();
+        self.stages.get_mut(&sub_topology)?.horizon((&inputs, &complete), &self.peers, portion, now)
+    }
+
+    /// Says whether the thread is to commit now and call [`checkpoint`](Self::checkpoint). Tasks whose committed frontier would
+    /// mislead the peers are marked for that commit.
+    ///
+    /// # Errors
+    /// [`ThreadError`] if the position in a partition is unknown.
+    pub(super) fn prepare_checkpoint(
+        &mut self,
+        tasks: &mut Tasks,
+        consumer: &BlockingConsumer,
+        now: Now,
+    ) -> Result<bool, ThreadError> {
+        let since = now.monotonic.saturating_sub(self.last_checkpoint);
+        if self.stages.is_empty() || since < PEER_WAIT {
+            return Ok(false);
+        }
+        let has_peers = !self.remote(tasks).is_empty();
+        let waits_for_peer = self.stages.values().any(|stage| stage.waits_for_peer);
+        if !waits_for_peer && since < CHECKPOINT_INTERVAL {
+            return Ok(false);
+        }
+        let has_waited = |stage: &Stage| {
+            let is_long = |since| now.monotonic.saturating_sub(since) >= PEER_WAIT;
+            stage.is_gated() && stage.blocked_since.is_some_and(is_long)
+        };
+        let is_outdated = has_peers && self.peers.mark_outdated(tasks, consumer, now)?;
+        let replays = has_peers && self.stages.values().any(|stage| stage.is_replaying);
+        Ok(waits_for_peer || is_outdated || replays || self.stages.values().any(has_waited))
+    }
+
+    /// Reads how far the peers and the repartition topics have come. The thread has just committed.
+    ///
+    /// # Errors
+    /// [`ThreadError`] if the group's coordinator does not answer.
+    pub(super) fn checkpoint(
+        &mut self,
+        tasks: &Tasks,
+        consumer: &BlockingConsumer,
+        now: Now,
+    ) -> Result<(), ThreadError> {
+        self.last_checkpoint = now.monotonic;
+        for partition in self.peers.refresh(&self.remote(tasks), consumer)? {
+            let readers = self.stages.values_mut().filter(|stage| stage.partitions.contains(&partition));
+            readers.for_each(|stage| stage.note_arrival(&partition, now.monotonic));
+        }
+        let gated: Vec<usize> =
+            self.stages.iter().filter(|(_, stage)| stage.is_gated()).map(|(number, _)| *number).collect();
+        if gated.is_empty() {
+            return Ok(());
+        }
+        // After the peers' progress, so that the ends include everything that they had written by then.
+        let inputs = self.stages.keys().flat_map(|number| inputs_of(*number, tasks, consumer));
+        let is_repartition =
+            |input: &Input<'_>| self.stages.values().any(|stage| stage.is_repartition(input));
+        let wanted =
+            inputs.filter(is_repartition).map(|input| (input.partition, OffsetSpec::Latest)).collect();
+        let Ok(found) = self.admin.list_offsets(&wanted) else { return Ok(()) };
+        let ends = found.into_iter().map(|(partition, end)| Some((partition, end.ok()??.offset)));
+        // After a failure the stages wait for the next checkpoint.
+        if let Some(ends) = ends.collect() {
+            (self.ends, self.has_written) = (ends, false);
+            gated.into_iter().for_each(|number| self.settle(number, tasks, consumer));
+        }
+        Ok(())
+    }
+
+    /// Returns the frontiers to commit with the offsets of a task, by partition.
+    pub(super) fn publish(
+        &mut self,
+        id: TaskId,
+        task: &Task,
+        consumer: &BlockingConsumer,
+        now: Now,
+    ) -> BTreeMap<TopicPartition, i64> {
+        if self.stages.is_empty() { BTreeMap::new() } else { self.peers.publish(id, task, consumer, now) }
+    }
+
+    /// Forgets the frontiers of a commit that did not take effect.
+    pub(super) fn forget_published(&mut self) {
+        self.peers.forget_published();
+        self.has_written = true;
+        self.ends.clear();
+    }
+
+    /// Records up to which event time the repartition topics of a stage are complete, once they are read to the checkpoint.
+    fn settle(&mut self, sub_topology: usize, tasks: &Tasks, consumer: &BlockingConsumer) {
+        let mut frontier = CAUGHT_UP;
+        for number in &self.stages[&sub_topology].upstream {
+            let (stage, inputs) = (&self.stages[number], inputs_of(*number, tasks, consumer));
+            let local = inputs.iter().map(|input| match input.frontier() {
+                CAUGHT_UP if stage.is_repartition(input) && !self.is_read_to_checkpoint(input, consumer) => {
+                    input.queue.taken_time_ms()
+                }
+                frontier => frontier,
+            });
+            let remote = stage.remote(&inputs).map(|partition| self.peers.frontier(partition));
+            frontier = local.chain(remote).fold(frontier, i64::min);
+        }
+        // Records that are fetched later may have been written after upstream records that are not fetched yet.
+        let inputs = inputs_of(sub_topology, tasks, consumer);
+        let queued = inputs.iter().filter_map(|input| input.queue.reach_ms(usize::MAX)).max();
+        if let Some(stage) = self.stages.get_mut(&sub_topology) {
+            stage.settled_ms = frontier.saturating_sub(1).min(queued.unwrap_or(i64::MIN));
+        }
+    }
+
+    fn is_read_to_checkpoint(&self, input: &Input<'_>, consumer: &BlockingConsumer) -> bool {
+        // A known lag implies a known position, so the call does not wait.
+        let is_at = |end: &i64| consumer.position(&input.partition).is_ok_and(|position| position >= *end);
+        input.lag.is_some() && self.ends.get(&input.partition).is_some_and(is_at)
+    }
+
+    /// Returns the source partitions of all tasks that do not run on this thread.
+    fn remote(&self, tasks: &Tasks) -> Vec<TopicPartition> {
+        let of_stage = self.stages.iter().flat_map(|(number, stage)| {
+            let is_remote = move |source: &&TopicPartition| {
+                !tasks.contains_key(&TaskId { sub_topology: *number, partition: source.partition })
+            };
+            stage.partitions.iter().filter(is_remote)
+        });
+        of_stage.cloned().collect()
+    }
+}
+
+/// Merges the outputs of a round by timestamp, keeping the order of each task's records.
+pub(super) fn merge(mut outputs: Vec<Vec<OutgoingRecord>>) -> Vec<OutgoingRecord> {
+    outputs.retain(|output| !output.is_empty());
+    if outputs.len() <= 1 {
+        return outputs.pop().unwrap_or_default();
+    }
+    let mut timed = Vec::with_capacity(outputs.iter().map(Vec::len).sum());
+    for output in outputs {
+        let mut time_ms = i64::MIN;
+        for record in output {
+            time_ms = time_ms.max(record.timestamp);
+            timed.push((time_ms, record));
+        }
+    }
+    timed.sort_by_key(|(time_ms, _)| *time_ms);
+    timed.into_iter().map(|(_, record)| record).collect()
+}
+
+fn is_live(timestamp: i64, now: Now) -> bool {
+    timestamp >= now.wall_ms.saturating_sub(LIVE_MS)
+}
