@@ -17,7 +17,8 @@ PREFIX ?= $(HOME)/.local
 DIST ?= dist
 # Where the cases of `make conformance-cases` lie.
 CASES ?= ../shared/conformance
-KSQL_CASES = $(CARGO_TARGET_DIR)/debug/examples/ksql_cases $(abspath $(CASES))/ksql-cases.jsonl
+KSQL_CASES = $(CARGO_TARGET_DIR)/debug/examples/ksql_cases $(abspath $(CASES))/ksql-cases.jsonl \
+  --expected sql/examples/ksql_cases/expected-failures.txt
 # Rounds of the fault tests; the acceptance figure is the default.
 ROUNDS ?= 200
 SEEDS ?= 10000
@@ -122,9 +123,11 @@ conformance-cases: setup-build ## Expectations of other projects' tests, read fr
 	  cargo test --quiet --workspace --test join_cases
 	@cargo build --quiet --workspace --example ksql_cases
 	@# On the engine: record by record, then with queued inputs; then over HTTP, each with a broker and a server.
-	@$(KSQL_CASES) --suite qtt --at-least 835
-	@$(KSQL_CASES) --suite qtt --queued 1 --at-least 838
-	@$(KSQL_CASES) --suite rqtt --jobs 2 --at-least 178
+	@$(KSQL_CASES) --suite qtt
+	@$(KSQL_CASES) --suite qtt --queued 1
+	@$(KSQL_CASES) --suite rqtt --jobs 2
+	@# The engine cases again, on a server with default settings.
+	@$(KSQL_CASES) --on server --jobs 6
 
 .PHONY: test-kafka
 test-kafka: build ## Client and Streams tests against Apache Kafka; Streams, SQL and Connect on three nodes under faults

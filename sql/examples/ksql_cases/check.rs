@@ -8,6 +8,7 @@ use crate::case::{Case, CaseHeader, CaseRecord, PostSource};
 use crate::json::Json;
 use crate::run::{TopicRecord, Topics};
 
+/// Absolute, and relative below 1.
 const TOLERANCE: f64 = 1e-6;
 
 /// Compares the topics that a case names.
@@ -64,7 +65,7 @@ fn decoded(
     (key, decode(record.value.as_deref(), &source.value_format, &kinds(source, false)))
 }
 
-fn record(
+pub(crate) fn record(
     expected: &CaseRecord,
     found: &TopicRecord,
     source: Option<&SourceDescription>,
@@ -138,13 +139,18 @@ fn fields(
             .map(|(_, value)| value)
     };
     expected.len() == found.len()
-        && expected.iter().all(|(name, expected)| same(name, expected, value(name).unwrap_or(&Json::Null)))
+        && expected
+            .iter()
+            .all(|(name, expected)| value(name).is_some_and(|found| same(name, expected, found)))
 }
 
 fn same(expected: &Json, found: &Json, kind: &str) -> bool {
     match (expected, found) {
-        (Json::Number(expected), Json::Number(found) | Json::Text(found))
-        | (Json::Text(expected), Json::Number(found)) => same_number(expected, found, kind),
+        (Json::Number(expected), Json::Number(found)) => same_number(expected, found, kind),
+        // The cases write a decimal as a text where its scale matters.
+        (Json::Text(expected), Json::Number(found)) if kind.contains("DECIMAL") => {
+            same_number(expected, found, kind)
+        }
         (Json::Array(expected), Json::Array(found)) => {
             expected.len() == found.len()
                 && expected.iter().zip(found).all(|(expected, found)| same(expected, found, kind))
@@ -157,14 +163,15 @@ fn same(expected: &Json, found: &Json, kind: &str) -> bool {
 }
 
 fn same_number(expected: &str, found: &str, kind: &str) -> bool {
-    let scale = |text: &str| text.split_once('.').map_or(0, |(_, fraction)| fraction.len());
-    if kind.contains("DECIMAL") && !kind.contains("DOUBLE") && scale(expected) != scale(found) {
-        return false;
+    if kind.contains("DECIMAL") && !kind.contains("DOUBLE") {
+        return expected == found;
     }
     match (expected.parse::<i64>(), found.parse::<i64>()) {
         (Ok(expected), Ok(found)) => expected == found,
         _ => match (expected.parse::<f64>(), found.parse::<f64>()) {
-            (Ok(expected), Ok(found)) => expected == found || (expected - found).abs() < TOLERANCE,
+            (Ok(expected), Ok(found)) => {
+                expected == found || (expected - found).abs() < TOLERANCE * expected.abs().min(1.0)
+            }
             _ => expected == found,
         },
     }

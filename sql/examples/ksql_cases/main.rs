@@ -2,20 +2,25 @@
 //!
 //! ```text
 //! ksql_cases FILE [--suite qtt|rqtt] [--filter REGEX] [--json OUT] [--queued SEED] [--jobs N] [--at-least N]
+//!                 [--on engine|server] [--expected FILE]
 //! ```
 //!
-//! Each line of the file is a case. A line is printed for each that fails, and one at the end with the count. With `--queued`, the
-//! inputs are queued, and runs of random size must give what runs of one record give. It fails if fewer than N cases pass.
+//! Each line of the file is a case. With `--queued`, the inputs are queued, and runs of random size must give the same as runs of one
+//! record. With `--on server`, the engine cases run on a real server with default settings. The run fails if the failures differ from
+//! those that `--expected` lists, or if fewer than N cases pass.
 //!
 //! `case` is what a line says, `json` and `bytes` how records are read and written, `run` executes a case, `check` compares;
-//! `rest` asks a server, `answers` compares what it says, `messages` reads those of Protobuf.
+//! `rest` asks a server, `answers` compares what it says, `messages` reads those of Protobuf; `on_server` runs engine cases there.
 
 mod answers;
 mod bytes;
 mod case;
 mod check;
+mod cluster;
+mod expected;
 mod json;
 mod messages;
+mod on_server;
 mod rest;
 mod run;
 
@@ -30,7 +35,7 @@ use regex::Regex;
 
 use crate::case::Case;
 
-const USAGE: &str = "usage: ksql_cases FILE [--suite qtt|rqtt] [--filter REGEX] [--json OUT] [--queued SEED] [--jobs N] [--at-least N]";
+const USAGE: &str = "usage: ksql_cases FILE [--suite qtt|rqtt] [--filter REGEX] [--json OUT] [--queued SEED] [--jobs N] [--at-least N] [--on engine|server] [--expected FILE]";
 
 struct Arguments {
     file: String,
@@ -40,6 +45,8 @@ struct Arguments {
     json: Option<String>,
     queued: Option<u64>,
     at_least: usize,
+    is_on_server: bool,
+    expected: Option<String>,
     /// How many cases run at the same time.
     jobs: usize,
 }
@@ -47,13 +54,24 @@ struct Arguments {
 fn arguments() -> Result<Arguments, String> {
     let mut given = std::env::args().skip(1);
     let file = given.next().ok_or(USAGE)?;
-    let mut arguments =
-        Arguments { file, suite: None, filter: None, json: None, queued: None, jobs: 1, at_least: 0 };
+    let mut arguments = Arguments {
+        file,
+        suite: None,
+        filter: None,
+        json: None,
+        queued: None,
+        jobs: 1,
+        at_least: 0,
+        is_on_server: false,
+        expected: None,
+    };
     while let Some(name) = given.next() {
         let value = given.next().ok_or(USAGE)?;
         match name.as_str() {
             "--suite" => arguments.suite = Some(value),
             "--filter" => arguments.filter = Some(Regex::new(&value).map_err(|error| error.to_string())?),
+            "--on" => arguments.is_on_server = value == "server",
+            "--expected" => arguments.expected = Some(value),
             "--json" => arguments.json = Some(value),
             "--queued" => arguments.queued = Some(value.parse().map_err(|_| "SEED is a number")?),
             "--at-least" => arguments.at_least = value.parse().map_err(|_| "N is a number")?,
@@ -75,8 +93,20 @@ fn skipped(case: &Case) -> Option<&'static str> {
     }
 }
 
-fn outcome(case: &Case, queued: Option<u64>) -> Result<(), String> {
-    let run = || match queued {
+impl Arguments {
+    /// Returns the name of the run in the list of expected failures.
+    fn mode(&self) -> &'static str {
+        match (self.queued, self.is_on_server) {
+            (_, true) => "server",
+            (Some(_), _) => "queued",
+            (None, false) => "plain",
+        }
+    }
+}
+
+fn outcome(case: &Case, arguments: &Arguments) -> Result<(), String> {
+    let run = || match arguments.queued {
+        _ if arguments.is_on_server => on_server::run(case),
         Some(seed) => run::queued(case, seed),
         None => run::run(case),
     };
@@ -90,7 +120,7 @@ fn outcomes(cases: &[Case], arguments: &Arguments) -> Vec<Result<(), String>> {
         while let Some((index, case)) =
             Some(next.fetch_add(1, Ordering::Relaxed)).and_then(|index| Some((index, cases.get(index)?)))
         {
-            let outcome = outcome(case, arguments.queued);
+            let outcome = outcome(case, arguments);
             outcomes.lock().unwrap_or_else(PoisonError::into_inner)[index] = outcome;
         }
     };
@@ -107,6 +137,7 @@ fn all(arguments: &Arguments) -> Result<bool, String> {
         let case: Case =
             serde_json::from_str(text).map_err(|error| format!("{}:{line}: {error}", arguments.file))?;
         let is_other = arguments.suite.as_ref().is_some_and(|suite| *suite != case.suite);
+        let is_other = is_other || (arguments.is_on_server && !on_server::applies(&case));
         if is_other || arguments.filter.as_ref().is_some_and(|filter| !filter.is_match(&case.id)) {
             continue;
         }
@@ -116,12 +147,20 @@ fn all(arguments: &Arguments) -> Result<bool, String> {
             None => cases.push(case),
         }
     }
-    let mut results = Vec::new();
+    let expected =
+        arguments.expected.as_deref().map(|path| expected::read(path, arguments.mode())).transpose()?;
+    let (mut results, mut surprises) = (Vec::new(), 0);
     for (case, outcome) in cases.iter().zip(outcomes(&cases, arguments)) {
-        match &outcome {
-            Ok(()) => passed += 1,
-            Err(reason) => println!("FAILED {}: {}", case.id, reason.replace('\n', "\\n")),
+        let is_listed = expected.as_ref().is_some_and(|expected| expected.contains(&case.id));
+        match (&outcome, is_listed) {
+            (Ok(()), true) => println!("PASSED, but is listed as failing: {}", case.id),
+            (Err(reason), false) => println!("FAILED {}: {}", case.id, reason.replace('\n', "\\n")),
+            _ => {}
         }
+        passed += usize::from(outcome.is_ok());
+        // On a server, a commit may happen to fall between two updates that the cache would merge.
+        let is_tolerated = arguments.is_on_server && outcome.is_ok();
+        surprises += usize::from(expected.is_some() && outcome.is_ok() == is_listed && !is_tolerated);
         results.push(serde_json::json!({ "id": case.id, "suite": case.suite, "problem": outcome.err() }));
     }
     if let Some(path) = &arguments.json {
@@ -130,15 +169,20 @@ fn all(arguments: &Arguments) -> Result<bool, String> {
     }
     let skipped: usize = reasons.values().sum();
     let reasons: Vec<String> = reasons.iter().map(|(reason, count)| format!("{count} {reason}")).collect();
-    println!("passed {passed} of {total} (skipped {skipped}: {})", reasons.join(", "));
-    Ok(total > 0 && passed >= arguments.at_least)
+    let comparison = if arguments.queued.is_some() {
+        "; compares batch sizes with each other, not with ksqlDB"
+    } else {
+        ""
+    };
+    println!("passed {passed} of {total} (skipped {skipped}: {}){comparison}", reasons.join(", "));
+    Ok(total > 0 && surprises == 0 && passed >= arguments.at_least)
 }
 
 fn main() -> ExitCode {
     match arguments().and_then(|arguments| all(&arguments)) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => {
-            eprintln!("there are no cases, or too few of them pass");
+            eprintln!("there are no cases, too few of them pass, or the failures are not the expected ones");
             ExitCode::FAILURE
         }
         Err(error) => {

@@ -36,6 +36,15 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
                     .try_for_each(|record| translate(topic, record, &session, ValueCodec::decode))?;
             }
             check::outputs(case, &topics, &session.sources())?;
+            if case.outputs.is_empty() && !case.inputs.is_empty() {
+                let queries = session.queries().map_err(|error| error.to_string())?;
+                if let Some(query) = queries
+                    .iter()
+                    .find(|query| topics.get(&query.output).is_some_and(|records| !records.is_empty()))
+                {
+                    return Err(format!("{} has records, expected none", query.output));
+                }
+            }
             check::sources(case, &session)
         }
         (Some(_), Ok(_)) => Err("it should have failed".to_owned()),
@@ -99,10 +108,10 @@ fn executed(case: &Case) -> Result<(Session, Topics), String> {
 }
 
 /// Reads or writes a value.
-type Direction = fn(&ValueCodec, &[u8]) -> Result<Option<Vec<u8>>, SqlError>;
+pub(crate) type Direction = fn(&ValueCodec, &[u8]) -> Result<Option<Vec<u8>>, SqlError>;
 
 /// Translates a value of Protobuf from JSON (`encode`) or to it (`decode`).
-fn translate(
+pub(crate) fn translate(
     topic: &str,
     record: &mut TopicRecord,
     session: &Session,

@@ -1,15 +1,19 @@
 //! `AVG`, `STDDEV_SAMP`, `STDDEV_SAMPLE` and `CORRELATION`. Their states are structs of doubles.
 
-use super::signature::{Aggregate, AggregateFunction, BIGINT, DOUBLE, INTEGER, Taken, Undo, each};
+use super::decimal_average;
+use super::signature::{Aggregate, AggregateFunction, BIGINT, DECIMAL, DOUBLE, INTEGER, Taken, Undo, each};
 use crate::functions::Outcome;
 use crate::schema::{SqlType, StructField};
 use crate::value::Value;
 
 pub(super) const AVG: AggregateFunction = AggregateFunction {
     name: "AVG",
-    description: "Returns the average of a column, 0 if it has no values",
-    overloads: &each([&[INTEGER], &[BIGINT], &[DOUBLE]], 0, |columns, _, _| {
-        Ok(Box::new(Statistic { adds_whole_numbers: columns[0] != SqlType::Double, ..AVERAGE }))
+    description: "Returns the average of a column, 0 if it has no values. That of decimals has four more fraction digits, and is null without values",
+    overloads: &each([&[INTEGER], &[BIGINT], &[DOUBLE], &[DECIMAL]], 0, |columns, constants, properties| {
+        match columns[0] {
+            SqlType::Decimal { .. } => decimal_average::MAKE(columns, constants, properties),
+            _ => Ok(Box::new(Statistic { adds_whole_numbers: columns[0] != SqlType::Double, ..AVERAGE })),
+        }
     }),
 };
 

@@ -8,6 +8,7 @@ mod by_offset;
 mod collect;
 mod count;
 mod count_distinct;
+mod decimal_average;
 mod extreme;
 mod occurrences;
 mod signature;

@@ -7,7 +7,7 @@ use super::signature::{
 };
 use crate::functions::{EvaluationError, Outcome, Parameter, ParameterKind};
 use crate::schema::SqlType;
-use crate::value::{Decimal, DecimalError, Rounding, Value};
+use crate::value::{Decimal, Rounding, Value};
 
 pub(super) const SUM: AggregateFunction = AggregateFunction {
     name: "SUM",
@@ -43,38 +43,26 @@ struct Sum {
 }
 
 impl Sum {
-    fn plus(&self, sum: &Value, number: &Value) -> Outcome {
-        Ok(match (sum, number) {
+    fn plus(sum: &Value, number: &Value, is_merge: bool) -> Value {
+        match (sum, number) {
             (Value::Integer(sum), Value::Integer(number)) => Value::Integer(sum.wrapping_add(*number)),
             (Value::Bigint(sum), Value::Bigint(number)) => Value::Bigint(sum.wrapping_add(*number)),
             (Value::Double(sum), Value::Double(number)) => Value::Double(sum + number),
+            // The state is exact even while the sum does not fit the result's type. Beyond 38 digits it is lost, and stays null.
             (Value::Decimal(sum), Value::Decimal(number)) => {
-                Value::Decimal(self.fit(sum.checked_add(*number), *number)?)
+                sum.checked_add(*number).map_or(Value::Null, Value::Decimal)
             }
+            (Value::Decimal(_), Value::Null) if is_merge => Value::Null,
             _ => sum.clone(),
-        })
+        }
     }
 
-    fn fit(&self, sum: Result<Decimal, DecimalError>, number: Decimal) -> Result<Decimal, EvaluationError> {
-        let SqlType::Decimal { precision, scale } = self.kind else { return Ok(number) };
-        sum.and_then(|sum| sum.fit(precision, scale, Rounding::HalfUp)).map_err(|_| {
-            let digits = precision - scale;
-            EvaluationError(format!(
-                "Numeric field overflow: A field with precision {precision} and scale {scale} must round to an absolute value less than \
-                 10^{digits}. Got {}",
-                sum.map_or_else(|error| error.to_string(), |sum| sum.to_string())
-            ))
-        })
-    }
-
-    fn all(&self, state: &mut Value, column: &Value, change: fn(&Value) -> Value) -> Taken {
+    fn all(state: &mut Value, column: &Value, change: fn(&Value) -> Value) {
         let numbers = match column {
             Value::Array(numbers) => numbers.as_slice(),
             number => slice::from_ref(number),
         };
-        let sum = numbers.iter().try_fold(state.clone(), |sum, number| self.plus(&sum, &change(number)));
-        *state = sum?;
-        Ok(())
+        *state = numbers.iter().fold(state.clone(), |sum, number| Self::plus(&sum, &change(number), false));
     }
 }
 
@@ -97,7 +85,8 @@ impl Aggregate for Sum {
     }
 
     fn add(&self, state: &mut Value, columns: &[Value]) -> Taken {
-        self.all(state, &columns[0], Value::clone)
+        Self::all(state, &columns[0], Value::clone);
+        Ok(())
     }
 
     fn undo(&self) -> Option<&dyn Undo> {
@@ -105,27 +94,37 @@ impl Aggregate for Sum {
     }
 
     fn merge(&self, left: Value, right: Value) -> Outcome {
-        self.plus(&left, &right)
+        Ok(Self::plus(&left, &right, true))
     }
 
     fn merges_exactly(&self) -> bool {
-        // Doubles are rounded with each row, and a decimal that is too much is left out alone.
+        // Doubles are rounded with each row, and a partial sum of decimals may overflow where the whole does not.
         matches!(self.kind, SqlType::Integer | SqlType::Bigint)
     }
 
     fn result(&self, state: &Value) -> Outcome {
-        Ok(state.clone())
+        let SqlType::Decimal { precision, scale } = self.kind else { return Ok(state.clone()) };
+        let fitted = state.as_decimal().and_then(|sum| sum.fit(precision, scale, Rounding::HalfUp).ok());
+        fitted.map(Value::Decimal).ok_or_else(|| {
+            let sum = state.as_decimal().map_or_else(|| "more than 38 digits".to_owned(), |sum| sum.to_string());
+            EvaluationError(format!(
+                "Numeric field overflow: A field with precision {precision} and scale {scale} must round to an absolute value less than \
+                 10^{}. Got {sum}. Cast the argument of SUM to a wider DECIMAL",
+                precision - scale
+            ))
+        })
     }
 }
 
 impl Undo for Sum {
     fn undo(&self, state: &mut Value, columns: &[Value]) -> Taken {
-        self.all(state, &columns[0], |number| match number {
+        Self::all(state, &columns[0], |number| match number {
             Value::Integer(number) => Value::Integer(number.wrapping_neg()),
             Value::Bigint(number) => Value::Bigint(number.wrapping_neg()),
             Value::Double(number) => Value::Double(-number),
             Value::Decimal(number) => Value::Decimal(number.negated()),
             _ => Value::Null,
-        })
+        });
+        Ok(())
     }
 }

@@ -177,7 +177,7 @@ pub(super) fn missing_groups(
         let texts: Vec<String> =
             calls.iter().map(|call| call.to_string().replace("(*)", "(ROWTIME)")).collect();
         let message = format!(
-            "CREATE TABLE AS SELECT statement does not support aggregate function [{}] without a GROUP BY clause.",
+            "CREATE TABLE AS SELECT statement does not support aggregate function [{}] without a GROUP BY clause. For a single total, group by a constant: SELECT 1 AS k, .. GROUP BY 1.",
             texts.join(", ")
         );
         return Err(AnalysisError::at(calls.first().map(|call| call.span).unwrap_or_default(), message));

@@ -7,6 +7,7 @@ use super::query::Defaults;
 use crate::ast::{ColumnConstraint, ColumnDefinition, CreateSource, SourceKind};
 use crate::catalog::{Catalog, FormatInfo, Source, Topic, is_system};
 use crate::expressions::AnalysisError;
+use crate::formats::debezium;
 use crate::schema::{Column, Namespace, Schema, SqlType, StructField};
 
 /// Checks a definition and returns what it defines.
@@ -33,7 +34,7 @@ pub(crate) fn define(
         let message = "Windowed sources require a key column.";
         return Err(AnalysisError::at(with.span("WINDOW_TYPE"), message));
     }
-    let key = with.format("KEY", None)?.unwrap_or_else(|| FormatInfo::new(&defaults.key_format));
+    let key = with.format("KEY", None)?;
     let value = with.format("VALUE", None)?.or_else(|| defaults.value_format.as_deref().map(FormatInfo::new));
     let value = value.ok_or_else(|| {
         AnalysisError::new(
@@ -41,11 +42,14 @@ pub(crate) fn define(
              'ksql.persistence.default.format.value' config.",
         )
     })?;
-    let key = key_format(key, &schema, window);
+    // Change events have keys in the same format.
+    let usual_key = if *value.name == *debezium::NAME { debezium::NAME } else { &defaults.key_format };
+    let key = key_format(key.unwrap_or_else(|| FormatInfo::new(usual_key)), &schema, window);
     let value = with.value_format(value, &schema, defaults.wraps_single)?;
     check_formats(&schema, &key, &value, &with)?;
     let timestamp = with.timestamp(&schema)?;
     Ok(Source {
+        logical_types: with.column_types(&schema, &value)?,
         name: statement.name.clone(),
         kind: statement.kind,
         schema,

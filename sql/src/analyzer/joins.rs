@@ -28,7 +28,7 @@ pub(super) struct Joined {
 
 /// Reads a source of a query.
 pub(super) fn source(known: &NamedSource) -> Node {
-    let key_format = known.source.topic.key.clone();
+    let key_format = known.source.internal_key_format();
     Node {
         step: Step::Source(Arc::clone(&known.source)),
         schema: known.schema.clone(),
@@ -73,7 +73,7 @@ impl Joined {
             return self.with_foreign(&condition, known, join, sources);
         }
         let left = self.prepared(&condition.left, sources)?;
-        let right = rekey(prefixed(right, &known.alias)?, vec![sources.plain(&condition.right)])?;
+        let right = partitioned(prefixed(right, &known.alias)?, sources.plain(&condition.right))?;
         let (left, right) = in_one_format(left, right)?;
         let (equal, keys) =
             if join.kind == JoinKind::Full { (Vec::new(), Vec::new()) } else { self.equal_to(&condition) };
@@ -92,7 +92,7 @@ impl Joined {
     fn prepared(&self, on: &Expression, sources: &Sources) -> Result<Node, AnalysisError> {
         let node = self.node.clone();
         let node = if self.is_first() { prefixed(node, &self.aliases[0])? } else { node };
-        if self.equal.contains(on) { Ok(node) } else { rekey(node, vec![sources.plain(on)]) }
+        if self.equal.contains(on) { Ok(node) } else { partitioned(node, sources.plain(on)) }
     }
 
     /// Returns what is equal to the key of the next join, and which columns of it are.
@@ -122,6 +122,11 @@ impl Joined {
         let keys: Vec<Expression> =
             sources.list[0].source.schema.key().map(|key| qualified(first, &key.name)).collect();
         let (left, right) = (prefixed(self.node, first)?, prefixed(source(known), &known.alias)?);
+        let right = if known.source.has_described_keys() {
+            partitioned(right, sources.plain(&condition.right))?
+        } else {
+            right
+        };
         let columns = left.schema.columns.iter().chain(right.schema.value()).cloned().collect();
         let (schema, key_format) = (Schema { columns }, left.key_format.clone());
         let method = JoinMethod::ForeignKey(sources.plain(&condition.left));
@@ -136,6 +141,12 @@ impl Joined {
         let aliases = vec![Arc::clone(first), Arc::clone(&known.alias)];
         Ok(Self { node, aliases, equal: Vec::new(), keys, is_synthetic: false, is_foreign: true })
     }
+}
+
+/// Partitions one side of a join by a key. A source with described keys is repartitioned even if it has that key.
+fn partitioned(node: Node, key: Expression) -> Result<Node, AnalysisError> {
+    let is_described = matches!(node.sources()[..], [only] if only.has_described_keys());
+    if is_described { force_rekey(node, vec![key]) } else { rekey(node, vec![key]) }
 }
 
 /// Refuses conditions that compare something else than two sources.

@@ -9,8 +9,10 @@
 //! properties    WITH (..)                          definition   CREATE STREAM and CREATE TABLE with columns
 //! transient     queries whose rows go to whoever asks
 //! upgrade       what ALTER and CREATE OR REPLACE may change
+//! admission     checks of new statements that stored ones skip
 //! ```
 
+mod admission;
 mod aggregation;
 mod aliases;
 mod clauses;
@@ -27,6 +29,7 @@ mod sources;
 mod transient;
 mod upgrade;
 
+pub(crate) use admission::{admit_expression, admit_query, admit_statement, windows_per_record};
 pub(crate) use aggregation::has_aggregate;
 pub(crate) use clauses::has_table_function;
 pub(crate) use definition::define;

@@ -186,7 +186,8 @@ pub(super) fn select(input: Node, keys: Vec<Column>, values: Vec<Selected>) -> R
         Ok(Column::value(Arc::clone(&selected.name), type_in(&selected.expression, &scope)?))
     };
     let columns = values.iter().map(typed).collect::<Result<Vec<Column>, AnalysisError>>()?;
-    if columns.is_empty() {
+    // A change event tells a row without values from a deleted one, so a link table needs no value column.
+    if columns.is_empty() && !input.sources().iter().all(|source| source.has_change_events()) {
         return Err(AnalysisError::new("The projection contains no value columns."));
     }
     let schema = Schema { columns: keys.into_iter().chain(columns).collect() };

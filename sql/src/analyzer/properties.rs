@@ -8,6 +8,7 @@ use crate::ast::{ExpressionKind, Properties, Span, name_suggestion, word_suggest
 use crate::catalog::{FormatInfo, KeyFormat, TimestampColumn, ValueFormat, WindowInfo, WindowType, Wrapping};
 use crate::expressions::AnalysisError;
 use crate::formats;
+use crate::formats::debezium::{self, ColumnTypes};
 use crate::schema::{Column, Schema};
 
 /// What `WITH` may have: names, and what they say.
@@ -34,6 +35,10 @@ pub(crate) const PROPERTIES: &[(&str, &str)] = &[
     ("WRAP_SINGLE_VALUE", "`false`: a value of one column is written alone, without an object around it"),
     ("TIMESTAMP", "the column that says when something happened: `ROWTIME` has it then"),
     ("TIMESTAMP_FORMAT", "how that column is written if it is a text: `yyyy-MM-dd HH:mm:ss`"),
+    (
+        "COLUMN_TYPES",
+        "for `DEBEZIUM_JSON`, the columns that a sink connector creates as `JSON`, `UUID` or `TIMESTAMPTZ`: `details JSON, id UUID`; default: inferred, or that of the column that is selected",
+    ),
     ("KEY_PROTOBUF_NULLABLE_REPRESENTATION", "how fields of keys can be null: `OPTIONAL` or `WRAPPER`"),
     ("VALUE_PROTOBUF_NULLABLE_REPRESENTATION", "the same for values"),
     ("KEY_SCHEMA_FULL_NAME", REFUSED),
@@ -205,6 +210,30 @@ impl With {
             name: name.into(),
             format: self.get("TIMESTAMP_FORMAT").map(str::to_owned),
         }))
+    }
+
+    /// Returns the logical types that the statement gives to columns.
+    pub(super) fn column_types(
+        &self,
+        schema: &Schema,
+        value: &ValueFormat,
+    ) -> Result<ColumnTypes, AnalysisError> {
+        let Some(text) = self.get("COLUMN_TYPES") else { return Ok(ColumnTypes::new()) };
+        let invalid = |reason: String| {
+            AnalysisError::at(self.span("COLUMN_TYPES"), format!("Invalid COLUMN_TYPES: {reason}."))
+        };
+        if *value.info.name != *debezium::NAME {
+            return Err(invalid(format!("only the format {} writes types", debezium::NAME)));
+        }
+        let types = debezium::read_column_types(text).map_err(invalid)?;
+        match types.iter().find(|(name, logical)| {
+            !schema.find(name).is_some_and(|column| debezium::fits(**logical, &column.kind))
+        }) {
+            Some((name, _)) => Err(invalid(format!(
+                "`{name}` must be a STRING column for JSON or UUID, or a TIMESTAMP column for TIMESTAMPTZ"
+            ))),
+            None => Ok(types),
+        }
     }
 
     /// Returns the windows that keys name.

@@ -9,11 +9,17 @@ use super::sources::Sources;
 use crate::ast::SourceKind;
 use crate::catalog::{Catalog, FormatInfo, Source, Topic};
 use crate::expressions::AnalysisError;
+use crate::formats::debezium;
 use crate::plan::Node;
 use crate::schema::{Column, Namespace, Schema, SqlType};
 
 /// What functions remember is written in the format of the value by ksqlDB: it says so.
 pub(super) fn with_hint(error: AnalysisError, has_groups: bool) -> AnalysisError {
+    if error.message.starts_with("Key format") && error.message.contains("only supports a single field") {
+        let message =
+            format!("{}\nFor a key of several columns, add WITH (KEY_FORMAT='JSON').", error.message);
+        return AnalysisError { message, ..error };
+    }
     if !has_groups || !error.message.starts_with("Value format") {
         return error;
     }
@@ -108,7 +114,12 @@ pub(super) fn new_sink(
     let topic = with
         .get("KAFKA_TOPIC")
         .map_or_else(|| format!("{}{}", defaults.topic_prefix, target.name), str::to_owned);
+    let copied = plan.schema.columns.iter().enumerate().filter_map(|(position, column)| {
+        let logical = plan.logical_type(position).filter(|logical| debezium::fits(*logical, &column.kind))?;
+        Some((Arc::clone(&column.name), logical))
+    });
     Ok(Source {
+        logical_types: copied.chain(with.column_types(&plan.schema, &value)?).collect(),
         name: Arc::clone(target.name),
         kind: plan.kind,
         schema: plan.schema.clone(),

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::aggregation::Grouping;
+use super::aggregation::{Grouping, has_aggregate};
 use super::clauses::{check_formats_of_sources, missing_groups, table_functions};
 use super::input::Input;
 use super::joins::source;
 use super::projection::{Selected, column, select};
 use super::query::{Defaults, FINAL_WITHOUT_WINDOW, PersistentQuery, WINDOW_WITHOUT_GROUPS};
 use super::sources::{NamedSource, Sources};
-use crate::ast::{Emit, Expression, ExpressionKind, Query, SourceKind, Span};
+use crate::ast::{Emit, Expression, ExpressionKind, Query, SelectItem, SourceKind, Span};
 use crate::catalog::{Catalog, Source, WINDOW_END, WINDOW_START, extended};
 use crate::expressions::AnalysisError;
 use crate::plan::{Node, Step};
@@ -64,6 +64,12 @@ impl TransientQuery {
 /// # Errors
 /// [`AnalysisError`] in the words of ksqlDB.
 pub(crate) fn transient_query(query: &Query, catalog: &Catalog) -> Result<TransientQuery, AnalysisError> {
+    let is_aggregate = |item: &SelectItem| matches!(item, SelectItem::Expression { expression, .. } if has_aggregate(expression));
+    if query.group_by.is_empty() && query.emit.is_some() && query.select.iter().any(is_aggregate) {
+        // All rows form one group.
+        let constant = Expression { kind: ExpressionKind::Integer(i32::MIN), span: Span::default() };
+        return transient_query(&Query { group_by: vec![constant], ..query.clone() }, catalog);
+    }
     let sources = Sources::new(query, catalog)?;
     check_formats_of_sources(query, &sources)?;
     let Input { node, selected, has_groups, .. } = Input::new(query, &sources)?;

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemill_connect_api::LogicalType;
+
 use crate::ast::SourceKind;
+use crate::formats::debezium;
 use crate::schema::Schema;
 
 /// A stream or table.
@@ -17,6 +20,8 @@ pub(crate) struct Source {
     pub(crate) timestamp: Option<TimestampColumn>,
     /// `CREATE SOURCE ..`: nobody writes it here.
     pub(crate) is_read_only: bool,
+    /// The Connect types of the columns whose SQL type does not imply one, such as JSON in a `STRING`.
+    pub(crate) logical_types: BTreeMap<Arc<str>, LogicalType>,
 }
 
 /// The topic of a stream or table.
@@ -94,4 +99,40 @@ pub(crate) struct TimestampColumn {
     pub(crate) name: Arc<str>,
     /// Of a text, in the patterns of Java's `DateTimeFormatter`.
     pub(crate) format: Option<String>,
+}
+
+impl Source {
+    /// Says whether its values are change events, which may leave out unchanged columns.
+    pub(crate) fn has_change_events(&self) -> bool {
+        *self.topic.value.info.name == *debezium::NAME
+    }
+
+    /// Says whether its keys carry a schema. Their bytes, and so their partitions, then depend on more than their values.
+    pub(crate) fn has_described_keys(&self) -> bool {
+        *self.topic.key.info.name == *debezium::NAME
+    }
+
+    /// Returns its topic, with the logical types as properties of the formats that write a schema.
+    pub(crate) fn typed_topic(&self) -> Topic {
+        let mut topic = self.topic.clone();
+        for info in [&mut topic.key.info, &mut topic.value.info] {
+            if *info.name == *debezium::NAME {
+                info.properties.insert(
+                    debezium::COLUMN_TYPES.to_owned(),
+                    debezium::write_column_types(&self.logical_types),
+                );
+            }
+        }
+        topic
+    }
+
+    /// Returns the format of its keys in stores and internal topics.
+    pub(crate) fn internal_key_format(&self) -> KeyFormat {
+        let key = self.topic.key.clone();
+        if !self.has_described_keys() {
+            return key;
+        }
+        let wrapping = (self.schema.key().count() == 1).then_some(Wrapping::Unwrapped);
+        KeyFormat { info: FormatInfo::new("JSON"), wrapping, ..key }
+    }
 }

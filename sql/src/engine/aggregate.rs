@@ -9,12 +9,14 @@ use tidemill_streams::{
 };
 
 use super::early_fold::EarlyFold;
+use super::join::keyed_rows;
 use super::kept_table::{KeptTable, STORE};
 use super::key::{Key, KeySerde};
 use super::lowering::{Flow, Lowering, Table};
 use super::problems::{Problems, RecordPlace};
 use super::row_serde::RowSerde;
 use super::source::Stream;
+use crate::analyzer::windows_per_record;
 use crate::ast::{WindowClause, WindowKind};
 use crate::expressions::{BoundAggregate, Compiled, bind_aggregate};
 use crate::functions::EvaluationError;
@@ -57,7 +59,7 @@ impl Folding {
         for (value, function) in state[self.columns.len()..].iter_mut().zip(&self.functions) {
             let arguments = function.arguments(row, &|error| self.problems.failed_function(row, error));
             if let Err(error) = arguments.and_then(|arguments| change(function, value, &arguments)) {
-                self.problems.add("a row is left out of a group", row, &error);
+                self.problems.or_null("a row is left out of a group", row, Err(error));
             }
         }
         state
@@ -122,6 +124,7 @@ pub(super) fn aggregate(lowering: &Lowering, node: &Node, step: &Aggregation) ->
         row_length: columns.len(),
         problems: lowering.problems.at(node),
     });
+    step.window.map(windows_per_record).transpose()?;
     let is_exact = folding.functions.iter().all(|function| function.function.merges_exactly());
     // Windows need the time of each row.
     let folds_early = lowering.folds_early && is_exact && step.window.is_none();
@@ -210,7 +213,7 @@ fn of_stream(
 ) -> Result<Flow, String> {
     let grouped = Grouped::with(serde, RowSerde);
     let grouped = if step.is_keyed {
-        let rows = stream.filter(|key, row| !key.is_null() && row.is_some()).flat_map_values(|row| row);
+        let rows = keyed_rows(&stream, Some(folding.problems.clone()));
         rows.group_by_key(grouped)
     } else {
         let (keys, problems) = (Arc::new(keys), folding.problems.clone());

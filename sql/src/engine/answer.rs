@@ -70,8 +70,10 @@ pub(crate) fn push_topology(
     rows: mpsc::Sender<AnswerRow>,
 ) -> Result<Topology, String> {
     let asked = Arc::clone(query);
-    open_topology(problems, &query.plan, properties, move |key, row| {
-        if let Some(row) = AnswerRow::of(&asked, &key, row) {
+    open_topology(problems.clone(), &query.plan, properties, move |key, row| {
+        if let Some(row) =
+            problems.tally().failure().map(AnswerRow::failed).or_else(|| AnswerRow::of(&asked, &key, row))
+        {
             // Nobody may listen any more: then the topology ends soon.
             let _ = rows.blocking_send(row);
         }

@@ -6,6 +6,7 @@ use tidemill_streams::{JoinWindows, Joined, KStream, Materialized, StreamJoined}
 
 use super::key::{Key, KeySerde};
 use super::lowering::{Flow, Lowering, Table};
+use super::problems::Problems;
 use super::row_serde::RowSerde;
 use super::source::Stream;
 use crate::ast::{JoinKind, JoinWithin};
@@ -38,12 +39,19 @@ impl Joiner {
 pub(super) fn join(lowering: &Lowering, node: &Node, step: &Join) -> Result<Flow, String> {
     let joiner = Joiner { left: step.left.schema.value().count(), right: step.right.schema.value().count() };
     let serde = KeySerde::new(&step.left.schema, &step.left.key_format)?;
+    let rows = |stream: &Stream, outer: JoinKind| {
+        keyed_rows(stream, [outer, JoinKind::Full].contains(&step.kind).then(|| lowering.problems.at(node)))
+    };
     let joined = match (&step.method, lowering.lower(&step.left)?, lowering.lower(&step.right)?) {
-        (JoinMethod::Streams(within), Flow::Stream(left), Flow::Stream(right)) => {
-            Flow::Stream(streams(&left, &right, (step.kind, *within), serde, joiner))
-        }
+        (JoinMethod::Streams(within), Flow::Stream(left), Flow::Stream(right)) => Flow::Stream(streams(
+            &rows(&left, JoinKind::Left),
+            &rows(&right, JoinKind::Right),
+            (step.kind, *within),
+            serde,
+            joiner,
+        )),
         (JoinMethod::StreamTable, Flow::Stream(left), Flow::Table(right)) => {
-            let left = rows(&left);
+            let left = rows(&left, JoinKind::Left);
             let options = Joined::with(serde, RowSerde);
             Flow::Stream(some(if step.kind == JoinKind::Inner {
                 left.join_table(
@@ -81,9 +89,15 @@ pub(super) fn join(lowering: &Lowering, node: &Node, step: &Join) -> Result<Flow
         .keyed(KeySerde::new(&node.schema, &node.key_format)?))
 }
 
-/// Leaves out records without key or value: they are joined with nothing.
-fn rows(stream: &Stream) -> KStream<Key, Row> {
-    stream.filter(|key, row| !key.is_null() && row.is_some()).flat_map_values(|row| row)
+/// Drops records without key or value. `problems` is told of rows without a key, where the query would otherwise keep them.
+pub(super) fn keyed_rows(stream: &Stream, problems: Option<Problems>) -> KStream<Key, Row> {
+    let is_kept = move |key: &Key, row: &Option<Row>| {
+        if let (true, Some(row), Some(problems)) = (key.is_null(), row, &problems) {
+            problems.add("a row is left out", row, &"the key that it is joined or grouped by is null");
+        }
+        !key.is_null() && row.is_some()
+    };
+    stream.filter(is_kept).flat_map_values(|row| row)
 }
 
 fn some(stream: KStream<Key, Row>) -> Stream {
@@ -91,13 +105,12 @@ fn some(stream: KStream<Key, Row>) -> Stream {
 }
 
 fn streams(
-    left: &Stream,
-    right: &Stream,
+    left: &KStream<Key, Row>,
+    right: &KStream<Key, Row>,
     (kind, within): (JoinKind, JoinWithin),
     serde: KeySerde,
     joiner: Joiner,
 ) -> Stream {
-    let (left, right) = (rows(left), rows(right));
     let windows = JoinWindows::of_time_difference(within.before).before(within.before).after(within.after);
     let windows = match within.grace {
         Some(grace) => windows.grace(grace),
@@ -106,21 +119,21 @@ fn streams(
     let options = StreamJoined::with(serde, RowSerde, RowSerde);
     some(match kind {
         JoinKind::Inner => left.join(
-            &right,
+            right,
             move |left: &Row, right: &Row| joiner.join(Some(left), Some(right)),
             windows,
             options,
         ),
         JoinKind::Left => {
-            left.left_join(&right, move |left: &Row, right| joiner.join(Some(left), right), windows, options)
+            left.left_join(right, move |left: &Row, right| joiner.join(Some(left), right), windows, options)
         }
         JoinKind::Right => {
             // The same with the sides exchanged, and so before and after.
             let windows = windows.before(within.after).after(within.before);
-            right.left_join(&left, move |right: &Row, left| joiner.join(left, Some(right)), windows, options)
+            right.left_join(left, move |right: &Row, left| joiner.join(left, Some(right)), windows, options)
         }
         JoinKind::Full => {
-            left.outer_join(&right, move |left, right| joiner.join(left, right), windows, options)
+            left.outer_join(right, move |left, right| joiner.join(left, right), windows, options)
         }
     })
 }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use tidemill_streams::serde::{Presence, Serde, SerdeError};
 use tidemill_streams::{Window, Windowed};
 
-use crate::catalog::{FormatInfo, KeyFormat, WindowType};
+use crate::catalog::{FormatInfo, KeyFormat, WINDOW_END, WINDOW_START, WindowType};
 use crate::formats::{self, ByteOrder, RowFormat};
-use crate::schema::Schema;
-use crate::value::Row;
+use crate::schema::{Column, Schema, SqlType};
+use crate::value::{Row, Value};
 
 /// A key; without columns it is null.
 #[derive(Debug, Clone, PartialEq)]
@@ -42,10 +42,13 @@ impl Key {
 /// key bytes | start                a time window, as Kafka Streams writes it
 /// key bytes | end | start          a session
 /// ```
+///
+/// A key with a schema has the bounds as fields instead, so that a sink connector can read it.
 #[derive(Clone)]
 pub(super) struct KeySerde {
     format: Arc<dyn RowFormat>,
     window: Option<(WindowType, i64)>,
+    has_bound_fields: bool,
 }
 
 const BOUND_BYTES: usize = size_of::<i64>();
@@ -53,11 +56,16 @@ const BOUND_BYTES: usize = size_of::<i64>();
 impl KeySerde {
     /// Makes the serde for the key of a schema.
     pub(super) fn new(schema: &Schema, format: &KeyFormat) -> Result<Self, String> {
-        let columns: Vec<_> = schema.key().cloned().collect();
-        let window = format.window.map(|window| (window.kind, window.size_ms()));
+        let mut columns: Vec<_> = schema.key().cloned().collect();
+        let has_bound_fields = format.window.is_some() && *format.info.name == *formats::debezium::NAME;
+        if has_bound_fields {
+            columns.extend([WINDOW_START, WINDOW_END].map(|name| Column::key(name, SqlType::Timestamp)));
+        }
+        let window =
+            format.window.filter(|_| !has_bound_fields).map(|window| (window.kind, window.size_ms()));
         let none = FormatInfo::new("NONE");
         let info = if columns.is_empty() { &none } else { &format.info };
-        Ok(Self { format: formats::rows(&columns, info, format.wrapping)?.into(), window })
+        Ok(Self { format: formats::rows(&columns, info, format.wrapping)?.into(), window, has_bound_fields })
     }
 
     /// Returns the serde for keys without their windows.
@@ -86,7 +94,14 @@ impl Serde<Key> for KeySerde {
             type_name: "a key",
             reason: error.to_string(),
         };
-        if !self.format.write(columns, output).map_err(invalid)? {
+        let with_bounds = key.window.filter(|_| self.has_bound_fields).map(|window| {
+            columns
+                .iter()
+                .cloned()
+                .chain([window.start_ms, window.end_ms].map(Value::Timestamp))
+                .collect::<Row>()
+        });
+        if !self.format.write(with_bounds.as_ref().unwrap_or(columns), output).map_err(invalid)? {
             return Ok(Presence::Null);
         }
         if let (Some((kind, _)), Some(window)) = (self.window, key.window) {
@@ -115,7 +130,13 @@ impl Serde<Key> for KeySerde {
             type_name: "a key",
             reason: error.to_string(),
         };
-        let columns = self.format.read(Some(bytes)).map_err(invalid)?;
+        let mut columns = self.format.read(Some(bytes)).map_err(invalid)?;
+        if let Some(columns) = columns.as_mut().filter(|_| self.has_bound_fields)
+            && let [Value::Timestamp(start_ms), Value::Timestamp(end_ms)] =
+                columns.split_off(columns.len() - 2)[..]
+        {
+            window = Some(Window { start_ms, end_ms });
+        }
         Ok(Key { columns: columns.map(Into::into), window, problem: None })
     }
 

@@ -20,7 +20,7 @@ use super::source::{self, EventTime, Stream};
 use super::{aggregate, join, selection};
 use crate::analyzer::PersistentQuery;
 use crate::ast::{Expression, ExpressionKind, SourceKind};
-use crate::catalog::Source;
+use crate::catalog::{Source, Topic};
 use crate::expressions::{Compiled, Scope, compile};
 use crate::plan::{Node, Step};
 use crate::schema::{Column, Namespace, Needed};
@@ -103,7 +103,7 @@ pub(crate) fn asked_topology(
         lowering.write(flow, &query.sink)?;
     }
     let topology = lowering.builder.build().map_err(|error| error.to_string())?;
-    Ok((topology, lowering.kept.into_inner()))
+    Ok((lowering.problems.watch(topology), lowering.kept.into_inner()))
 }
 
 /// Builds a topology whose rows go to `output`; a row that is gone has a key only.
@@ -122,7 +122,11 @@ pub(super) fn open_topology(
         Flow::Table(table) => table.to_stream().for_each(output),
         Flow::Windowed(table) => table.to_stream().for_each(move |key, row| output(Key::windowed(key), row)),
     }
-    lowering.builder.build().map_err(|error| error.to_string())
+    lowering
+        .builder
+        .build()
+        .map(|topology| lowering.problems.watch(topology))
+        .map_err(|error| error.to_string())
 }
 
 impl Lowering {
@@ -265,8 +269,9 @@ impl Lowering {
     /// Writes the result of a query to the topic of its stream or table.
     fn write(&self, flow: Flow, sink: &Source) -> Result<(), String> {
         let columns: Vec<Column> = sink.schema.value().cloned().collect();
-        let (key, value) =
-            (KeySerde::new(&sink.schema, &sink.topic.key)?, ValueSerde::new(&columns, &sink.topic.value)?);
+        let Topic { key, value, .. } = sink.typed_topic();
+        let key = KeySerde::new(&sink.schema, &key)?;
+        let value = ValueSerde::new(&columns, &value)?.unless_failed(self.problems.clone());
         let topic = &sink.topic.name;
         let stream = match flow {
             Flow::Stream(stream) => stream,

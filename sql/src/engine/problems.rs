@@ -5,22 +5,26 @@
 //! ```
 
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 
 use parking_lot::Mutex;
 use tidemill_environment::Clock;
-use tidemill_streams::RecordMetadata;
+use tidemill_streams::{RecordMetadata, Topology};
 
+use super::tally::{Kind, Tally};
 use crate::catalog::{ROWOFFSET, ROWPARTITION};
 use crate::expressions::Compiled;
-use crate::functions::{EvaluationError, Outcome};
+use crate::functions::{EvaluationError, Outcome, check_size};
 use crate::plan::Node;
-use crate::value::Value;
+use crate::value::{MAX_ROW_BYTES, Row, Value};
 
 /// How many problems of a query are logged in a second; others are counted.
 const MOST_A_SECOND: u32 = 100;
+/// A page of smaller rows cannot exhaust memory.
+const LARGE_BYTES: usize = 64 << 10;
 
 /// The record that a row came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +47,8 @@ pub(crate) enum ProblemKind {
     Unreadable(&'static str),
     /// A row could not be processed.
     Row,
+    /// A record was late or misplaced. It is logged like [`Self::Row`], but counted elsewhere.
+    Notice,
     /// The cluster refuses a row for what it is.
     Refused,
     /// A thread of this application failed.
@@ -123,17 +129,77 @@ pub(crate) struct Problems {
     /// One for each source, as long as rows have these columns.
     places: Arc<[PlaceColumns]>,
     log: Option<Arc<QueryLog>>,
+    tally: Arc<Tally>,
+    /// The partition counts of the source topics whose keys must lie in the partition of their hash.
+    keyed_topics: Arc<BTreeMap<String, i32>>,
+    /// Whether large computed values count against a limit of the whole answer.
+    is_pulled: bool,
 }
 
 impl Problems {
     /// Takes the problems of a query that has no log: it is only planned, or its rows are those of a table.
     pub(crate) fn of(query: &str) -> Self {
-        Self { query: query.into(), step: "KsqlTopic.Source", places: Arc::new([]), log: None }
+        Self {
+            query: query.into(),
+            step: "KsqlTopic.Source",
+            places: Arc::new([]),
+            log: None,
+            tally: Arc::default(),
+            keyed_topics: Arc::default(),
+            is_pulled: false,
+        }
     }
 
     /// Takes the problems of a query that runs.
     pub(crate) fn logged(query: &str, log: QueryLog) -> Self {
         Self { log: Some(Arc::new(log)), ..Self::of(query) }
+    }
+
+    /// Takes the problems of a pull query on a table.
+    pub(super) fn pulled(tally: &Arc<Tally>) -> Self {
+        Self { is_pulled: true, ..Self::of("pull query").with_tally(tally) }
+    }
+
+    /// Counts the problems in the tally of a request.
+    pub(crate) fn with_tally(self, tally: &Arc<Tally>) -> Self {
+        Self { tally: Arc::clone(tally), ..self }
+    }
+
+    /// Has the sources check the partitions of the keys in these topics, given with their partition counts.
+    pub(crate) fn with_keyed_topics(self, topics: BTreeMap<String, i32>) -> Self {
+        Self { keyed_topics: Arc::new(topics), ..self }
+    }
+
+    pub(super) fn partitions_of_keyed(&self, topic: &str) -> Option<i32> {
+        self.keyed_topics.get(topic).copied()
+    }
+
+    pub(crate) fn tally(&self) -> &Tally {
+        &self.tally
+    }
+
+    /// Reports the late records of a topology.
+    pub(super) fn watch(&self, topology: Topology) -> Topology {
+        let problems = Self { step: "Aggregate", ..self.clone() };
+        topology.on_dropped_record(move |dropped| {
+            if dropped.is_late {
+                let place = dropped.topic.clone().zip(dropped.offset);
+                let place =
+                    place.map(|(topic, offset)| RecordPlace { topic, position: (dropped.partition, offset) });
+                problems.tally.add(Kind::Late, || {
+                    format!("{}. A longer GRACE PERIOD keeps such records", dropped.reason)
+                });
+                problems.log(ProblemKind::Notice, place, format!("a record is dropped: {}", dropped.reason));
+            }
+        })
+    }
+
+    /// Warns once about the whole query.
+    pub(super) fn warn(&self, place: RecordPlace, warning: &str) {
+        if self.tally.note(warning) {
+            tracing::warn!(query = %self.query, "{warning}");
+            self.log(ProblemKind::Notice, Some(place), warning.to_owned());
+        }
     }
 
     /// Returns what takes the problems of a step.
@@ -162,11 +228,17 @@ impl Problems {
 
     /// Notes what went wrong with a record.
     pub(super) fn add_at(&self, what: &str, place: Option<RecordPlace>, reason: &dyn Display) {
-        self.log(ProblemKind::Row, place, format!("{what}: {reason}"));
+        let message = format!("{what}: {reason}");
+        let is_null = what.ends_with("null") || what.starts_with("a function");
+        self.tally
+            .add(if is_null { Kind::Failed } else { Kind::Skipped }, || placed(&message, place.as_ref()));
+        self.log(ProblemKind::Row, place, message);
     }
 
     /// Notes that a part of a record, `key` or `value`, cannot be read.
     pub(super) fn unreadable(&self, part: &'static str, place: RecordPlace, reason: &dyn Display) {
+        self.tally
+            .add(Kind::Skipped, || placed(&format!("its {part} cannot be read: {reason}"), Some(&place)));
         self.log(ProblemKind::Unreadable(part), Some(place), format!("a record is skipped: {reason}"));
     }
 
@@ -199,6 +271,31 @@ impl Problems {
         self.or_null(what, row, outcome)
     }
 
+    /// Returns the columns of a row. Together they are within the memory limit of a row, or the query fails.
+    pub(super) fn columns(
+        &self,
+        (row, known): (&[Value], &[OnceCell<Value>]),
+        expressions: &[Compiled],
+    ) -> Row {
+        let mut computed_bytes = 0;
+        let column = |expression: &Compiled| {
+            if expression.is_column() {
+                return self.value_knowing("a column is null", (row, known), expression);
+            }
+            if self.tally.failure().is_some() {
+                return Value::Null;
+            }
+            let value = self.value_knowing("a column is null", (row, known), expression);
+            computed_bytes += value.size_up_to(MAX_ROW_BYTES);
+            self.or_null("a column is null", row, check_size(computed_bytes, 1).map(|()| value))
+        };
+        let columns = expressions.iter().map(column).collect();
+        if self.is_pulled && computed_bytes > LARGE_BYTES {
+            self.tally.add_pulled(computed_bytes);
+        }
+        columns
+    }
+
     /// Notes that a function in an expression fails; the expression goes on with a null.
     pub(super) fn failed_function(&self, row: &[Value], error: &EvaluationError) {
         self.add("a function has no value", row, error);
@@ -207,10 +304,19 @@ impl Problems {
     /// Returns a value; what has none is null.
     pub(super) fn or_null(&self, what: &str, row: &[Value], outcome: Outcome) -> Value {
         outcome.unwrap_or_else(|error| {
-            self.add(what, row, &error);
+            if error.is_too_large() {
+                self.tally.fail(&error);
+            } else {
+                self.add(what, row, &error);
+            }
             Value::Null
         })
     }
+}
+
+fn placed(message: &str, place: Option<&RecordPlace>) -> String {
+    let Some(RecordPlace { topic, position: (partition, offset) }) = place else { return message.to_owned() };
+    format!("{message} (topic {topic}, partition {partition}, offset {offset})")
 }
 
 /// Finds the columns that say which record a row came from: there is a pair for each source until others are selected.

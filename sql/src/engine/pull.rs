@@ -12,6 +12,7 @@ use super::problems::Problems;
 use super::ranges::{KeyRange, window_starts};
 use super::row_steps::RowSteps;
 use super::source::put_behind_value;
+use super::tally::Tally;
 use crate::analyzer::TransientQuery;
 use crate::ast::{Expression, ExpressionKind, Query, SelectItem, SourceKind, Span};
 use crate::catalog::{ROWOFFSET, ROWPARTITION, Source, WindowInfo};
@@ -131,12 +132,12 @@ fn wanted(
 /// Why there is no answer.
 pub(crate) fn pull(
     query: &TransientQuery,
-    kept: &KeptTable,
-    application: &Application,
+    (kept, application): (&KeptTable, &Application),
     rules: PullRules,
     copies: &BTreeSet<i32>,
+    tally: &Arc<Tally>,
 ) -> Result<(Pages, Rest), String> {
-    let problems = Problems::of("pull query");
+    let problems = Problems::pulled(tally);
     let steps = RowSteps::of(&query.plan, &problems)?.ok_or("Pull queries don't support this.")?;
     let source = Arc::clone(query.plan.sources()[0]);
     let key_columns: Vec<Column> = source.schema.key().cloned().collect();

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use tidemill_streams::serde::{Presence, Serde, SerdeError};
 
+use super::problems::Problems;
 use crate::catalog::ValueFormat;
 use crate::formats::{self, RowFormat};
 use crate::schema::{Column, Needed};
@@ -204,6 +205,8 @@ pub(super) struct ValueSerde {
     format: Arc<dyn RowFormat>,
     /// How many values rows have that are read. Those behind the columns are null.
     places: usize,
+    /// The query that writes the values; nothing is written once it has failed.
+    writer: Option<Problems>,
 }
 
 /// The value of a record: a row, a null, or what is wrong with it. The query goes on.
@@ -219,7 +222,12 @@ impl ValueSerde {
     pub(super) fn needing(needed: &Needed, columns: &[Column], format: &ValueFormat) -> Result<Self, String> {
         let mut rows = formats::rows(columns, &format.info, format.wrapping)?;
         rows.need_only(needed);
-        Ok(Self { format: rows.into(), places: columns.len() })
+        Ok(Self { format: rows.into(), places: columns.len(), writer: None })
+    }
+
+    /// Refuses to write once the query has failed, since its rows are incomplete from then on.
+    pub(super) fn unless_failed(self, problems: Problems) -> Self {
+        Self { writer: Some(problems), ..self }
     }
 
     /// Makes room for more in the rows that are read.
@@ -238,6 +246,9 @@ impl ValueSerde {
 
 impl Serde<Option<Row>> for ValueSerde {
     fn serialize(&self, row: &Option<Row>, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
+        if let Some(reason) = self.writer.as_ref().and_then(|writer| writer.tally().failure()) {
+            return Err(SerdeError::Invalid { type_name: "a value of the topic", reason: reason.to_owned() });
+        }
         let Some(row) = row else { return Ok(Presence::Null) };
         let written = self.format.write(row, output);
         let written = written.map_err(|error| SerdeError::Invalid {

@@ -2,6 +2,7 @@
 
 use super::problems::Problems;
 use crate::expressions::{Compiled, Scope, compile};
+use crate::functions::check_size;
 use crate::plan::{Node, Step};
 use crate::schema::Column;
 use crate::value::{Row, Value};
@@ -70,10 +71,7 @@ fn apply(steps: &[(RowStep, Problems)], row: Row, take: &mut dyn FnMut(Row)) -> 
             let holds = problems.value("a row is left out", &row, condition);
             holds == Value::Boolean(true) && apply(rest, row, take)
         }
-        RowStep::Select(values) => {
-            let value = |value: &Compiled| problems.value("a column is null", &row, value);
-            apply(rest, values.iter().map(value).collect(), take)
-        }
+        RowStep::Select(values) => apply(rest, problems.columns((&row, &[]), values), take),
         RowStep::FlatMap(functions) => {
             flat_map(&row, functions, problems).into_iter().for_each(|row| {
                 apply(rest, row, take);
@@ -86,9 +84,12 @@ fn apply(steps: &[(RowStep, Problems)], row: Row, take: &mut dyn FnMut(Row)) -> 
 /// Returns the rows that table functions make of one: behind its values, each has an element of every result, or null where others are
 /// longer.
 pub(super) fn flat_map(row: &Row, functions: &[Compiled], problems: &Problems) -> Vec<Row> {
-    let result = |function: &Compiled| problems.value("a table function makes no rows", row, function);
-    let results: Vec<Value> = functions.iter().map(result).collect();
+    let results = problems.columns((row, &[]), functions);
     let count = results.iter().map(|result| result.elements().len()).max().unwrap_or_default();
+    if let Err(error) = check_size(count, size_of_val(&**row) + size_of_val(&*results)) {
+        problems.tally().fail(&error);
+        return Vec::new();
+    }
     let with = |index: usize| {
         let elements = results.iter().map(|result| result.elements().get(index).cloned());
         row.iter().cloned().chain(elements.map(|element| element.unwrap_or(Value::Null))).collect()

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use smallvec::SmallVec;
 use tidemill_client::{ConsumedBatch, Consumer, Polled, TopicPartition};
 use tokio::sync::mpsc;
 
@@ -14,6 +15,7 @@ use super::key::Key;
 use super::problems::Problems;
 use super::row_steps::RowSteps;
 use super::source::RecordReader;
+use super::unchanged_columns::fill;
 use crate::analyzer::TransientQuery;
 use crate::value::{Row, memory_bytes};
 
@@ -30,6 +32,7 @@ pub(crate) struct TopicScan {
     reader: RecordReader,
     steps: RowSteps,
     counts: Arc<ScanCounts>,
+    problems: Problems,
 }
 
 /// What a scan has counted so far.
@@ -52,7 +55,13 @@ impl TopicScan {
         let Some(steps) = RowSteps::of(&query.plan, problems)? else { return Ok(None) };
         let source = query.plan.sources()[0];
         let reader = RecordReader::new(source, &query.plan.needed(), problems)?;
-        Ok(Some(Self { query: Arc::clone(query), reader, steps, counts: Arc::default() }))
+        Ok(Some(Self {
+            query: Arc::clone(query),
+            reader,
+            steps,
+            counts: Arc::default(),
+            problems: problems.clone(),
+        }))
     }
 
     /// Returns what it counts, as it goes on.
@@ -76,9 +85,17 @@ impl TopicScan {
             for batch in polled.batches() {
                 let end =
                     ends.as_ref().map(|ends| ends.get(batch.topic_partition()).copied().unwrap_or_default());
-                for row in self.rows(batch, end.unwrap_or(i64::MAX)) {
-                    if rows.send(row).await.is_err() {
+                for (key, row) in self.records(batch, end.unwrap_or(i64::MAX)) {
+                    let results = self.rows(&key, row);
+                    if let Some(reason) = self.problems.tally().failure() {
+                        // The client may have gone.
+                        let _ = rows.send(AnswerRow::failed(reason)).await;
                         return;
+                    }
+                    for row in results {
+                        if rows.send(row).await.is_err() {
+                            return;
+                        }
                     }
                 }
             }
@@ -101,15 +118,17 @@ impl TopicScan {
     ) -> Result<Vec<AnswerRow>, String> {
         let mut latest: BTreeMap<(i32, Vec<u8>), Row> = BTreeMap::new();
         let mut bytes = 0;
+        // A change event may need columns of the row before it.
+        let keeps_whole_rows = self.query.plan.sources()[0].has_change_events();
         while !ends.is_empty() {
             for batch in poll(&consumer, POLL_NEAR_END).await.batches() {
                 let end = ends.get(batch.topic_partition()).copied().unwrap_or_default();
                 for (key, row) in self.records(batch, end) {
-                    let mut result = None;
-                    if let Some(row) = row {
-                        self.steps.apply(row, &mut |row| result = Some(row));
-                    }
                     let place = (batch.partition(), self.reader.key_bytes(&key)?);
+                    let result = row.and_then(|mut row| {
+                        fill(&mut row, latest.get(&place), &self.problems);
+                        if keeps_whole_rows { Some(row) } else { self.result(row) }
+                    });
                     let size = |row: &Row| size_of_val(&place) + place.1.len() + memory_bytes(row);
                     bytes += result.as_ref().map_or(0, size);
                     bytes -= latest.get(&place).map_or(0, size);
@@ -117,30 +136,43 @@ impl TopicScan {
                         Some(row) => latest.insert(place, row),
                         None => latest.remove(&place),
                     };
+                    take_memory(bytes)?;
                 }
             }
             take_memory(bytes)?;
             forget_read(&consumer, &mut ends).await;
         }
-        Ok(latest.into_values().map(AnswerRow::Values).collect())
-    }
-
-    fn rows(&self, batch: &ConsumedBatch, end: i64) -> Vec<AnswerRow> {
-        let mut rows = Vec::with_capacity(batch.len());
-        let (mut made, mut kept) = (0, 0);
-        for (key, row) in self.records(batch, end) {
-            let before = rows.len();
-            if let Some(row) = row {
-                made += 1;
-                kept += u64::from(self.steps.apply(row, &mut |row| rows.push(AnswerRow::Values(row))));
-            }
-            if rows.len() == before {
-                // Without a result, a row of a stream is left out, and one of a table is gone.
-                rows.extend(AnswerRow::of(&self.query, &key, None));
+        let mut results = Vec::new();
+        for row in latest.into_values() {
+            if !keeps_whole_rows {
+                results.push(AnswerRow::Values(row));
+            } else if let Some(result) = self.result(Arc::clone(&row)) {
+                bytes += memory_bytes(&result).saturating_sub(memory_bytes(&row));
+                take_memory(bytes)?;
+                results.push(AnswerRow::Values(result));
             }
         }
-        self.counts.rows.fetch_add(made, Ordering::Relaxed);
-        self.counts.kept.fetch_add(kept, Ordering::Relaxed);
+        Ok(results)
+    }
+
+    fn result(&self, row: Row) -> Option<Row> {
+        let mut result = None;
+        self.steps.apply(row, &mut |row| result = Some(row));
+        result
+    }
+
+    fn rows(&self, key: &Key, row: Option<Row>) -> SmallVec<[AnswerRow; 1]> {
+        let mut rows = SmallVec::new();
+        if let Some(mut row) = row {
+            fill(&mut row, None, &self.problems);
+            let is_kept = self.steps.apply(row, &mut |row| rows.push(AnswerRow::Values(row)));
+            self.counts.rows.fetch_add(1, Ordering::Relaxed);
+            self.counts.kept.fetch_add(is_kept.into(), Ordering::Relaxed);
+        }
+        if rows.is_empty() {
+            // Without a result, a row of a stream is left out, and one of a table is gone.
+            rows.extend(AnswerRow::of(&self.query, key, None));
+        }
         rows
     }
 

@@ -49,8 +49,7 @@ impl Selection {
         {
             return None;
         }
-        let value = |value: &Compiled| self.problems.value_knowing("a column is null", (row, &known), value);
-        Some(self.values.iter().map(value).collect())
+        Some(self.problems.columns((row, &known), &self.values))
     }
 }
 

@@ -12,10 +12,12 @@ use tidemill_streams::{
 };
 
 use super::key::{Key, KeySerde};
+use super::key_placement::KeyPlacement;
 use super::lowering::is_in_value;
 use super::problems::{Problems, RecordPlace};
 use super::row_serde::Read;
 use super::shared_rows::{SharedRows, SourceSerde};
+use super::unchanged_columns;
 use crate::ast::SourceKind;
 use crate::catalog::{PSEUDO_COLUMNS, Source, TimestampColumn, WINDOW_BOUNDS};
 use crate::schema::{Column, Namespace, Needed, SqlType};
@@ -43,13 +45,14 @@ pub(super) fn read(
     let key = KeySerde::new(&source.schema, &source.topic.key)?;
     let mut consumed = Consumed::with(SourceKeySerde(key.clone()), value);
     let mut extension = Extension::new(source, problems);
-    extension.must_be_readable = properties.iter().any(|(key, value)| match key.as_str() {
-        FAILS_IF_UNREADABLE => value.eq_ignore_ascii_case("true"),
-        _ => {
-            key.ends_with(".deserialization.exception.handler")
-                && value.ends_with("LogAndFailExceptionHandler")
-        }
+    extension.placement =
+        problems.partitions_of_keyed(&source.topic.name).map(|partitions| KeyPlacement::new(key, partitions));
+    let has_failing_handler = properties.iter().any(|(key, value)| {
+        key.ends_with(".deserialization.exception.handler") && value.ends_with("LogAndFailExceptionHandler")
     });
+    // Skipping a change event would leave a stale row for good.
+    let fails = properties.get(FAILS_IF_UNREADABLE).map(|value| value.eq_ignore_ascii_case("true"));
+    extension.must_be_readable = has_failing_handler || fails.unwrap_or_else(|| source.has_change_events());
     if let Some(timestamp) = &source.timestamp {
         let time = Arc::new(EventTime::new(timestamp, source, &columns)?);
         extension.time = Some(Arc::clone(&time));
@@ -57,7 +60,13 @@ pub(super) fn read(
         consumed = consumed.timestamp_extractor(move |record, _| time.of(record).unwrap_or(NO_TIME));
     }
     let stream = builder.stream(&source.topic.name, consumed);
-    Ok(stream.process_values(move || extension.clone(), &[]).key_serde(key))
+    let key = KeySerde::new(&source.schema, &source.internal_key_format())?;
+    let stream = stream.process_values(move || extension.clone(), &[]).key_serde(key.clone());
+    Ok(if source.has_change_events() {
+        unchanged_columns::restore(builder, &stream, source, key, problems)
+    } else {
+        stream
+    })
 }
 
 /// Reads the keys of a source. One that cannot be read says why: whoever gets it next knows which record it is.
@@ -86,6 +95,7 @@ pub(super) fn columns(source: &Source) -> Vec<Column> {
 /// Reads the records of a source outside of a topology, as one would have them.
 pub(super) struct RecordReader {
     key: KeySerde,
+    internal_key: KeySerde,
     value: SourceSerde,
     extension: Extension,
 }
@@ -98,6 +108,7 @@ impl RecordReader {
         let time = time.transpose()?.map(Arc::new);
         Ok(Self {
             key: KeySerde::new(&source.schema, &source.topic.key)?,
+            internal_key: KeySerde::new(&source.schema, &source.internal_key_format())?,
             value: SourceSerde::new(source, needed, None)?,
             extension: Extension { time, ..Extension::new(source, problems) },
         })
@@ -106,7 +117,7 @@ impl RecordReader {
     /// Returns the bytes that a key has if it is written as this source has it: they tell it from others.
     pub(super) fn key_bytes(&self, key: &Key) -> Result<Vec<u8>, String> {
         let mut bytes = Vec::new();
-        self.key.serialize(key, &mut bytes).map_err(|error| error.to_string())?;
+        self.internal_key.serialize(key, &mut bytes).map_err(|error| error.to_string())?;
         Ok(bytes)
     }
 
@@ -197,6 +208,7 @@ struct Extension {
     needs_time: bool,
     /// The query fails at an unreadable record.
     must_be_readable: bool,
+    placement: Option<KeyPlacement>,
 }
 
 impl Processor<Key, Read, Key, Option<Row>> for Extension {
@@ -222,10 +234,19 @@ impl Processor<Key, Read, Key, Option<Row>> for Extension {
                 place.1, self.source.topic.name, place.0
             )));
         }
+        if let Some(placement) = &mut self.placement {
+            let place = || RecordPlace { topic: Arc::clone(&self.source.topic.name), position: place };
+            placement.check(&record.key, place, &self.problems);
+        }
         if let Some(row) = self.row(&mut record, place) {
             context.forward(record.with_value(row));
         }
         Ok(())
+    }
+
+    /// A query that has failed commits nothing.
+    fn flush(&mut self, _: &mut ProcessorContext<'_, '_, Key, Option<Row>>) -> Result<(), ProcessError> {
+        self.problems.tally().failure().map_or(Ok(()), |reason| Err(ProcessError::user(reason.to_owned())))
     }
 }
 
@@ -243,6 +264,7 @@ impl Extension {
             time: None,
             needs_time: false,
             must_be_readable: false,
+            placement: None,
         }
     }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::aggregate::unknown_function;
 use super::cast::caster;
 use super::compile::compile;
+use super::decimal_type::common_decimal;
 use super::scope::{AnalysisError, Compiled, FindElement, Frame, Scope};
 use crate::ast::{Expression, ExpressionKind};
 use crate::functions::{self, Argument, Body, CallTypes, Function, Lambda, Outcome, Overload, resolve};
@@ -25,6 +26,13 @@ pub(super) fn call(
     for argument in arguments {
         values.push(value(argument, scope)?);
     }
+    if ["COALESCE", "IFNULL", "NULLIF"].contains(&function.name)
+        && let Some(common) = common_decimal(values.iter().flatten())
+    {
+        let widened =
+            values.into_iter().map(|value| value.map(|value| converted(value, &common)).transpose());
+        values = widened.collect::<Result<_, _>>()?;
+    }
     // What lambdas take is only known once the other arguments are: resolving asks for the types of their bodies.
     let bodies: Vec<RefCell<Option<Compiled>>> = arguments.iter().map(|_| RefCell::default()).collect();
     let (overload, types) = resolve_call(function, arguments, &values, (scope, &bodies))?;
@@ -33,26 +41,6 @@ pub(super) fn call(
     let values = values.filter_map(|(value, kind)| Some(converted(value?, kind)));
     let values = values.collect::<Result<Vec<Compiled>, _>>()?;
     Ok(evaluated(overload, types, values, lambdas))
-}
-
-/// Compiles a call whose arguments are the columns of a row, in their order; none is a lambda.
-///
-/// # Errors
-/// [`AnalysisError`] if the function does not take them.
-pub(crate) fn call_with_columns(
-    function: &'static Function,
-    arguments: &[Argument<'_>],
-) -> Result<Compiled, AnalysisError> {
-    let resolved = resolve(function, arguments);
-    let (overload, types) = resolved.map_err(|error| AnalysisError::new(error.to_string()))?;
-    let column = |(position, (argument, kind)): (usize, (&Argument<'_>, &SqlType))| {
-        // What has no type of its own has that of the parameter.
-        let own = if let Argument::Type(own) = argument { own } else { kind };
-        converted(Compiled::part(own.clone(), vec![position]), kind)
-    };
-    let columns = arguments.iter().zip(&types.arguments).enumerate().map(column);
-    let columns = columns.collect::<Result<Vec<Compiled>, _>>()?;
-    Ok(evaluated(overload, types, columns, Vec::new()))
 }
 
 /// Compiles an argument; a lambda has no value.
@@ -107,18 +95,21 @@ fn lambda_type<'a>(
 }
 
 /// Casts an argument to what the overload takes.
-fn converted(argument: Compiled, kind: &SqlType) -> Result<Compiled, AnalysisError> {
+pub(super) fn converted(argument: Compiled, kind: &SqlType) -> Result<Compiled, AnalysisError> {
     let Some(own) = argument.kind.as_ref().filter(|own| *own != kind) else { return Ok(argument) };
     let cast = caster(own, kind).map_err(AnalysisError::new)?;
     Ok(Compiled::new(kind.clone(), move |frame: &Frame<'_>| cast((argument.evaluate)(frame)?)))
 }
 
-/// A function that fails has no value; what it is an argument of goes on.
+/// A function that fails is null and the expression around it continues, unless it ran out of memory.
 fn or_null(frame: &Frame<'_>, outcome: Outcome) -> Outcome {
-    Ok(outcome.unwrap_or_else(|error| {
-        (frame.failures)(&error);
-        Value::Null
-    }))
+    match outcome {
+        Err(error) if !error.is_too_large() => {
+            (frame.failures)(&error);
+            Ok(Value::Null)
+        }
+        outcome => outcome,
+    }
 }
 
 /// Calls a function that is null if an argument is.
@@ -173,9 +164,13 @@ fn evaluated(
             })
         }
         Body::HigherOrder(body) => Compiled::new(returned, move |frame: &Frame<'_>| {
+            // Each result of a reduction replaces the one before; other results accumulate.
+            let reduces = overload.parameters.iter().any(|parameter| parameter.name == "initial");
+            let start = frame.held_bytes.get();
             let call = |lambda: &Compiled, parameters: &[Value]| {
+                let before = if reduces { start } else { frame.held_bytes.get() };
                 let parameters = [frame.parameters, parameters].concat();
-                (lambda.evaluate)(&Frame { parameters: &parameters, ..*frame })
+                frame.hold(before, (lambda.evaluate)(&Frame { parameters: &parameters, ..*frame }))
             };
             let bodies: Vec<_> =
                 lambdas.iter().map(|lambda| move |parameters: &[Value]| call(lambda, parameters)).collect();

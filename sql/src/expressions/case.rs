@@ -1,5 +1,7 @@
 //! `CASE`: the first branch whose condition holds is evaluated, and no other.
 
+use super::call::converted;
+use super::decimal_type::common_decimal;
 use super::scope::{AnalysisError, Compiled, Frame};
 use crate::schema::SqlType;
 use crate::value::Value;
@@ -14,6 +16,7 @@ pub(super) struct Branch {
 
 /// Compiles branches and what stands for none of them.
 pub(super) fn case(branches: Vec<Branch>, default: Option<Compiled>) -> Result<Compiled, AnalysisError> {
+    let (branches, default) = with_common_decimal(branches, default)?;
     let mut then: Option<SqlType> = None;
     for Branch { condition, condition_text, result, text } in &branches {
         if condition.kind != Some(SqlType::Boolean) {
@@ -53,4 +56,17 @@ pub(super) fn case(branches: Vec<Branch>, default: Option<Compiled>) -> Result<C
         }
         default.as_ref().map_or(Ok(Value::Null), |default| (default.evaluate)(frame))
     }))
+}
+
+/// Widens the results to one decimal type if they are decimals of different types, or decimals and integers.
+fn with_common_decimal(
+    branches: Vec<Branch>,
+    default: Option<Compiled>,
+) -> Result<(Vec<Branch>, Option<Compiled>), AnalysisError> {
+    let Some(common) = common_decimal(branches.iter().map(|branch| &branch.result).chain(&default)) else {
+        return Ok((branches, default));
+    };
+    let widen = |branch: Branch| Ok(Branch { result: converted(branch.result, &common)?, ..branch });
+    let branches = branches.into_iter().map(widen).collect::<Result<_, AnalysisError>>()?;
+    Ok((branches, default.map(|default| converted(default, &common)).transpose()?))
 }

@@ -16,7 +16,18 @@ use crate::value::Value;
 /// # Errors
 /// [`AnalysisError`] in the words of ksqlDB.
 pub(crate) fn compile(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, AnalysisError> {
-    kind(expression, scope).map_err(|error| error.or_at(expression.span))
+    let compiled = kind(expression, scope).map_err(|error| error.or_at(expression.span))?;
+    let allocates = match expression.kind {
+        ExpressionKind::Call { .. }
+        | ExpressionKind::Array(_)
+        | ExpressionKind::Map(_)
+        | ExpressionKind::Struct(_) => true,
+        ExpressionKind::Cast { .. } | ExpressionKind::Arithmetic { .. } => {
+            compiled.kind.as_ref().is_some_and(|kind| !kind.is_number())
+        }
+        _ => false,
+    };
+    Ok(if allocates { compiled.limited() } else { compiled })
 }
 
 /// Compiles an expression that needs its text for errors.

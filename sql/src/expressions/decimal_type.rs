@@ -1,8 +1,9 @@
 //! How many digits the results of decimal arithmetic have: the rules of SQL Server, which ksqlDB follows.
 
+use super::scope::Compiled;
 use crate::ast::ArithmeticOperator;
 use crate::schema::SqlType;
-use crate::value::Decimal;
+use crate::value::{Decimal, Value};
 
 /// Returns the type that a number is calculated with beside a decimal, as precision and scale.
 pub(super) fn digits(kind: &SqlType) -> Option<(u32, u32)> {
@@ -25,6 +26,21 @@ pub(crate) fn decimal_of(value: Decimal) -> SqlType {
 pub(crate) fn widened(left: (u32, u32), right: (u32, u32)) -> SqlType {
     let scale = left.1.max(right.1);
     SqlType::Decimal { precision: (left.0 - left.1).max(right.0 - right.1) + scale, scale }
+}
+
+/// Returns the type that holds all of these values, if they are decimals or a mix of decimals and integers.
+pub(super) fn common_decimal<'a>(values: impl Iterator<Item = &'a Compiled>) -> Option<SqlType> {
+    let (mut common, mut has_decimal) = (None, false);
+    for value in values {
+        let Some(kind) = &value.kind else { continue };
+        has_decimal |= matches!(kind, SqlType::Decimal { .. });
+        // An integer constant needs only its own digits: COALESCE(price, 0) keeps the type of the price.
+        let constant = value.constant.as_ref().and_then(Value::as_bigint);
+        let own = constant
+            .map_or_else(|| digits(kind), |number| Some((Decimal::new(number.into(), 0).precision(), 0)))?;
+        common = digits(&widened(common.unwrap_or(own), own));
+    }
+    common.filter(|_| has_decimal).map(|(precision, scale)| SqlType::Decimal { precision, scale })
 }
 
 /// Returns the type of a result.

@@ -25,7 +25,6 @@ mod scope;
 pub(crate) use aggregate::{
     AggregateType, BoundAggregate, aggregate_constants, aggregate_type, bind_aggregate, unknown_function,
 };
-pub(crate) use call::call_with_columns;
 pub(crate) use cast::caster;
 pub(crate) use compile::compile;
 pub(crate) use repeated::{RepeatedCalls, nothing_known};

@@ -1,7 +1,7 @@
 //! What expressions are compiled in, and what they become.
 
 use std::borrow::Cow;
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::repeated::RepeatedCalls;
 use crate::ast::{Expression, Span};
 use crate::functions::{EvaluationError, Outcome};
 use crate::schema::{Column, SqlType};
-use crate::value::Value;
+use crate::value::{MAX_ROW_BYTES, Value};
 
 /// Why a statement is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -84,6 +84,17 @@ pub(crate) struct Frame<'a> {
     pub(crate) failures: &'a dyn Fn(&EvaluationError),
     /// The values of calls that stand in several places: see `repeated`.
     pub(super) known: &'a [OnceCell<Value>],
+    /// The bytes of the intermediate values that are alive.
+    pub(super) held_bytes: &'a Cell<usize>,
+}
+
+impl Frame<'_> {
+    /// Accounts for a result, which replaces the values that were computed since `before` bytes were held.
+    pub(super) fn hold(&self, before: usize, outcome: Outcome) -> Outcome {
+        let held = before + outcome.as_ref().map_or(0, |value| value.size_up_to(MAX_ROW_BYTES));
+        self.held_bytes.set(held);
+        if held > MAX_ROW_BYTES { Err(EvaluationError::too_large()) } else { outcome }
+    }
 }
 
 pub(crate) type Evaluate = Box<dyn Fn(&Frame<'_>) -> Outcome + Send + Sync>;
@@ -133,6 +144,21 @@ impl Compiled {
         Self { constant: Some(constant), ..Self::new(kind, move |_| Ok(value.clone())) }
     }
 
+    /// Says whether it is a column or a field of one, which allocates nothing.
+    pub(crate) fn is_column(&self) -> bool {
+        self.path.is_some()
+    }
+
+    /// Counts its result against the memory limit of the row.
+    pub(super) fn limited(self) -> Self {
+        if self.constant.is_some() {
+            return self;
+        }
+        let inner = self.evaluate;
+        let evaluate = move |frame: &Frame<'_>| frame.hold(frame.held_bytes.get(), inner(frame));
+        Self { evaluate: Box::new(evaluate), ..self }
+    }
+
     /// Evaluates it now, if what it is made of is the same for all rows.
     pub(super) fn folded(self, are_constant: bool) -> Self {
         let value = are_constant.then(|| self.evaluate(&[]).ok()).flatten();
@@ -174,7 +200,7 @@ impl Compiled {
         (row, known): (&[Value], &[OnceCell<Value>]),
         failures: &dyn Fn(&EvaluationError),
     ) -> Outcome {
-        (self.evaluate)(&Frame { row, parameters: &[], failures, known })
+        (self.evaluate)(&Frame { row, parameters: &[], failures, known, held_bytes: &Cell::new(0) })
     }
 
     /// Returns its type as a text, `null` if it has none.

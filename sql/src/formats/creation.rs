@@ -131,7 +131,7 @@ mod tests {
             ),
             (
                 find("jsn").err().unwrap(),
-                "Unknown format: JSN. Did you mean JSON? There are DELIMITED, JSON, KAFKA, NONE, PROTOBUF_NOSR.",
+                "Unknown format: JSN. Did you mean JSON? There are DEBEZIUM_JSON, DELIMITED, JSON, KAFKA, NONE, PROTOBUF_NOSR.",
             ),
         ];
         for (problem, expected) in texts {

@@ -67,8 +67,10 @@ struct DelimitedRows {
 impl RowFormat for DelimitedRows {
     fn read(&self, bytes: Option<&[u8]>) -> Result<Option<Vec<Value>>, FormatError> {
         let Some(bytes) = bytes else { return Ok(None) };
-        let text = String::from_utf8_lossy(bytes);
-        let fields = fields(&text, self.delimiter).map_err(FormatError::Data)?;
+        let text = str::from_utf8(bytes)
+            .map_err(|error| FormatError::Data(format!("the record is not UTF-8: {error}")))?;
+        let fields =
+            fields(text.trim_start_matches('\u{feff}'), self.delimiter).map_err(FormatError::Data)?;
         let (expected, got) = (self.kinds.len(), fields.len());
         if expected != got {
             let message =
@@ -77,7 +79,6 @@ impl RowFormat for DelimitedRows {
         }
         let value = |(field, kind): (&Cow<'_, str>, &SqlType)| match kind {
             _ if field.is_empty() => Ok(Value::Null),
-            SqlType::Boolean => Ok(Value::Boolean(field.eq_ignore_ascii_case("true"))),
             _ => from_text(kind, field).map_err(FormatError::Data),
         };
         fields.iter().zip(&self.kinds).map(value).collect::<Result<_, _>>().map(Some)
@@ -115,7 +116,7 @@ fn needs_quotes(text: &str, delimiter: char, is_first: bool) -> bool {
         || text.contains([delimiter, '\n', '\r', '"'])
 }
 
-/// Splits the first line that is not empty.
+/// Splits the only line that is not empty.
 fn fields(text: &str, delimiter: char) -> Result<Vec<Cow<'_, str>>, String> {
     let mut rest = text.trim_start_matches(['\r', '\n']);
     if rest.is_empty() {
@@ -140,7 +141,8 @@ fn fields(text: &str, delimiter: char) -> Result<Vec<Cow<'_, str>>, String> {
         };
         match rest[end..].strip_prefix(delimiter) {
             Some(next) => rest = next,
-            None => return Ok(fields),
+            None if rest[end..].trim().is_empty() => return Ok(fields),
+            None => return Err("the record has more than one line; produce each line as a record".to_owned()),
         }
     }
 }

@@ -3,6 +3,7 @@
 //! `creation` checks what all formats have in common, `scalar` reads texts of values for those that have texts.
 
 mod creation;
+pub(crate) mod debezium;
 mod delimited;
 mod json;
 mod kafka;
@@ -21,8 +22,8 @@ pub(crate) use creation::{find, rows};
 pub(crate) use protobuf::messages;
 
 /// All formats, by which statements name them.
-pub(crate) const ALL: [&Format; 5] =
-    [&delimited::FORMAT, &json::FORMAT, &kafka::FORMAT, &none::FORMAT, &protobuf::FORMAT];
+pub(crate) const ALL: [&Format; 6] =
+    [&debezium::FORMAT, &delimited::FORMAT, &json::FORMAT, &kafka::FORMAT, &none::FORMAT, &protobuf::FORMAT];
 
 /// Why bytes are no row, or a row has no bytes. A record that cannot be read is skipped, and the processing log says so.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -4,10 +4,12 @@
 
 mod array;
 mod conditional;
+mod constants;
 mod conversion;
 mod date_time;
 mod json;
 mod lambda;
+mod limit;
 mod map;
 mod math;
 mod other;
@@ -23,6 +25,8 @@ mod table;
 pub(crate) mod testing;
 mod url;
 
+pub(crate) use constants::check_constant;
+pub(crate) use limit::check_size;
 pub(crate) use resolve::{Argument, ResolveError, Signature, choose, resolve};
 pub(crate) use signature::{
     Body, CallTypes, EvaluationError, Function, Lambda, Outcome, Overload, Parameter, ParameterKind, Returned,

@@ -8,14 +8,15 @@ use std::{fmt, mem, slice};
 use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::{DataType, Field, FieldRef};
 use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::FunctionRegistry;
 use datafusion::logical_expr::function::{AccumulatorArgs, StateFieldsArgs};
 use datafusion::logical_expr::utils::format_state_name;
-use datafusion::logical_expr::{Accumulator, AggregateUDFImpl, Signature, Volatility};
+use datafusion::logical_expr::{Accumulator, AggregateUDF, AggregateUDFImpl, Signature, Volatility};
 use datafusion::physical_expr::expressions::Literal;
+use datafusion::prelude::SessionContext;
 use datafusion::scalar::ScalarValue;
 
-use super::columns::{array, arrow_type, values_as};
-use super::ksql_functions::kinds;
+use super::columns::{array, arrow_type, sql_type, values_as};
 use crate::aggregates::{self, Aggregate, AggregateOverload};
 use crate::expressions::unknown_function;
 use crate::functions::Argument;
@@ -30,10 +31,28 @@ pub(super) fn needs_order(name: &str) -> bool {
     ORDERED.contains(&name)
 }
 
+/// Adds the aggregate functions that DataFusion lacks to a session.
+pub(super) fn register(context: &SessionContext) {
+    for function in &aggregates::ALL {
+        let own = KsqlAggregate::new(function.name);
+        if context.udaf(&own.name).is_err() {
+            context.register_udaf(AggregateUDF::new_from_impl(own));
+        }
+    }
+}
+
+fn kinds(types: &[DataType]) -> Result<Vec<SqlType>> {
+    let kind = |data_type| {
+        sql_type(data_type)
+            .ok_or_else(|| DataFusionError::Plan(format!("this function does not accept {data_type}")))
+    };
+    types.iter().map(kind).collect()
+}
+
 /// An aggregate function of ksqlDB. Its name is all that tells it from others.
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(super) struct KsqlAggregate {
-    pub(super) name: String,
+struct KsqlAggregate {
+    name: String,
     signature: Signature,
 }
 
@@ -63,7 +82,7 @@ impl Call {
 }
 
 impl KsqlAggregate {
-    pub(super) fn new(name: &str) -> Self {
+    fn new(name: &str) -> Self {
         Self { name: name.to_lowercase(), signature: Signature::user_defined(Volatility::Immutable) }
     }
 

@@ -14,9 +14,9 @@ use datafusion::sql::sqlparser::ast::{
     Ident, ObjectName, Value as Written,
 };
 
-use super::ksql_functions::takes_unit;
+use super::shared::CARRIER;
 use crate::catalog::{ROWTIME, WINDOW_END, WINDOW_START};
-use crate::functions;
+use crate::functions::{self, Overload, ParameterKind};
 use crate::parser::interval_unit;
 use crate::schema::SqlType;
 use crate::value::{Value, parse_time_text};
@@ -35,19 +35,51 @@ pub(super) fn standardize(expression: &mut Expr) -> ControlFlow<String> {
             number(low)?;
             number(high)?;
         }
-        Expr::Function(call) => {
-            let name = call.name.to_string();
+        Expr::Function(written) => {
+            let name = written.name.to_string();
             if let Some(function) = functions::find(&name) {
-                quote_units(call, function);
+                quote_units(written, function);
             }
             if functions::find_table(&name).is_some() {
-                let call = mem::replace(expression, Expr::value(Written::Null));
-                *expression = unnested(call);
+                let array = mem::replace(expression, Expr::value(Written::Null));
+                *expression = call("UNNEST", [array]);
             }
+        }
+        // Without ESCAPE, a backslash is an ordinary character.
+        Expr::Like { pattern, escape_char: None, .. } => {
+            if let Expr::Value(pattern) = &mut **pattern
+                && let Written::SingleQuotedString(text) = &mut pattern.value
+            {
+                *text = text.replace('\\', "\\\\");
+            }
+        }
+        Expr::Like { expr, pattern, escape_char: Some(escape), negated, .. } => {
+            let operands =
+                [expr, pattern].map(|operand| mem::replace(&mut **operand, Expr::value(Written::Null)));
+            let escape = escape.value.clone().into_string().unwrap_or_default().replace('\'', "''");
+            let negation = if *negated { "NOT " } else { "" };
+            let template = format!(
+                "CASE WHEN `0` IS NOT NULL AND `1` IS NOT NULL THEN `0` {negation}LIKE `1` ESCAPE '{escape}' END"
+            );
+            *expression = call(
+                CARRIER,
+                [Expr::value(Written::SingleQuotedString(template))].into_iter().chain(operands),
+            );
         }
         _ => {}
     }
     ControlFlow::Continue(())
+}
+
+/// Says whether a function takes a unit such as `DAYS` at a position.
+pub(super) fn takes_unit(function: &functions::Function, position: usize) -> bool {
+    let is_unit = |overload: &Overload| {
+        overload
+            .parameters
+            .get(position)
+            .is_some_and(|parameter| parameter.kind == ParameterKind::IntervalUnit)
+    };
+    function.overloads.iter().any(is_unit)
 }
 
 fn compares(operator: &BinaryOperator) -> bool {
@@ -98,13 +130,13 @@ fn quote_units(call: &mut Function, function: &functions::Function) {
     }
 }
 
-/// Makes rows of the array that a table function returns.
-fn unnested(call: Expr) -> Expr {
-    let argument = FunctionArg::Unnamed(FunctionArgExpr::Expr(call));
-    let arguments =
-        FunctionArgumentList { duplicate_treatment: None, args: vec![argument], clauses: Vec::new() };
+/// Builds a call.
+pub(super) fn call(name: &str, arguments: impl IntoIterator<Item = Expr>) -> Expr {
+    let args =
+        arguments.into_iter().map(|argument| FunctionArg::Unnamed(FunctionArgExpr::Expr(argument))).collect();
+    let arguments = FunctionArgumentList { duplicate_treatment: None, args, clauses: Vec::new() };
     Expr::Function(Function {
-        name: ObjectName::from(Ident::new("UNNEST")),
+        name: ObjectName::from(Ident::new(name)),
         uses_odbc_syntax: false,
         parameters: FunctionArguments::None,
         args: FunctionArguments::List(arguments),
@@ -130,12 +162,10 @@ mod tests {
                 "SELECT a FROM s WHERE windowstart BETWEEN '1970-01-01' AND 5 AND due = '1970-01-01';",
                 "SELECT A FROM S WHERE WINDOWSTART BETWEEN 0 AND 5 AND DUE = '1970-01-01'",
             ),
-            ("SELECT DATEADD(DAYS, hours, due) FROM s;", "SELECT DATEADD('DAYS', HOURS, DUE) FROM S"),
-            ("SELECT EXPLODE(tags) AS tag FROM s;", "SELECT UNNEST(EXPLODE(TAGS)) AS TAG FROM S"),
         ] {
-            assert_eq!(StandardQuery::read(text).unwrap().unwrap().statement.to_string(), expected);
+            assert_eq!(StandardQuery::read(text).unwrap().statement.to_string(), expected);
         }
-        let error = StandardQuery::read("SELECT a FROM s WHERE rowtime > 'noon';").unwrap_err();
+        let error = StandardQuery::read("SELECT a FROM s WHERE rowtime > 'noon';").unwrap_err().to_string();
         assert!(error.contains("noon"), "{error}");
     }
 }

@@ -132,7 +132,7 @@ mod tests {
 
     fn rewritten(text: &str) -> String {
         let hidden = ["A", "B"].map(|name| (name.to_owned(), vec!["ROWTIME".to_owned()]));
-        let Statement::Statement(mut query) = StandardQuery::read(text).unwrap().unwrap().statement else {
+        let Statement::Statement(mut query) = StandardQuery::read(text).unwrap().statement else {
             panic!("{text} is more than standard SQL");
         };
         assert_eq!(query.visit(&mut Stars { hidden: hidden.into() }), ControlFlow::Continue(()));

@@ -24,18 +24,21 @@ use tokio::task::block_in_place;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::columns::{rows, sql_type};
-use super::ksql_functions::register;
 use super::provenance::Stars;
 use super::reader::SourceReader;
+use super::shared::{self, Surroundings};
 use super::source_table::SourceTable;
 use super::statement::StandardQuery;
+use super::{bounded, ksql_aggregates};
 use crate::analyzer::SelectedColumn;
 use crate::catalog::{Catalog, ROWOFFSET};
-use crate::engine::AnswerRow;
+use crate::engine::{AnswerRow, Tally};
 use crate::schema::SqlType;
+use crate::value::memory_bytes;
 
 /// How many rows wait for whoever asked.
 const ROWS: usize = 1_000;
+const LARGE_ROW_BYTES: usize = 64 << 10;
 
 /// What all queries together may take, and how long each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -103,11 +106,16 @@ impl History {
         query: StandardQuery,
         catalog: &Catalog,
         reader: &Arc<dyn SourceReader>,
+        tally: &Arc<Tally>,
     ) -> Result<HistoryAnswer, String> {
         let limits = self.limits;
         let config = config().with_round_robin_repartition(!query.is_ordered);
-        let context = SessionContext::new_with_config_rt(config, Arc::clone(&self.environment));
-        register(&context);
+        let mut context = SessionContext::new_with_config_rt(config, Arc::clone(&self.environment));
+        let pool = Arc::clone(&self.environment.memory_pool);
+        ksql_aggregates::register(&context);
+        bounded::register(&context, &pool);
+        shared::register(&mut context, Surroundings { pool, tally: Arc::clone(tally) })
+            .map_err(|error| limits.explain(&error))?;
         let statement = prepared(query, catalog, &context, reader)?;
         let deadline = Instant::now() + limits.timeout;
         let begun = self.threads.block_on(async { timeout_at(deadline, begin(&context, statement)).await });
@@ -204,8 +212,13 @@ async fn send(begun: Begun, sender: &mpsc::Sender<AnswerRow>) -> Result<()> {
     let mut next = first;
     while let Some(batch) = next {
         for row in rows(&batch, &kinds)? {
+            let is_large = memory_bytes(&row) > LARGE_ROW_BYTES;
             if sender.send(AnswerRow::Values(row)).await.is_err() {
                 return Ok(());
+            }
+            if is_large {
+                // Waits until the queue is empty, so that it never holds many such rows.
+                drop(sender.reserve_many(ROWS).await);
             }
         }
         next = rest.next().await.transpose()?;

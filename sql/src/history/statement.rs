@@ -6,13 +6,16 @@ use std::ops::ControlFlow;
 use datafusion::common::TableReference;
 use datafusion::sql::parser::Statement;
 use datafusion::sql::resolve::resolve_table_references;
-use datafusion::sql::sqlparser::ast;
+use datafusion::sql::sqlparser::ast::{self, VisitMut};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Word};
 
 use super::ksql_aggregates::needs_order;
 use super::ksql_syntax::standardize;
+use super::shared::{Templates, with_templates};
+use super::sort_columns::SortColumns;
+use super::syntax_check::check_size;
 use crate::catalog::is_pseudo;
 
 /// A tree as deep as this many words and signs can make it is freed on the stack of any thread.
@@ -30,19 +33,45 @@ pub(crate) struct StandardQuery {
     pub(super) is_ordered: bool,
 }
 
+/// Why a text is not a query that can be planned.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Unread {
+    /// It is not one query of standard SQL with a semicolon.
+    #[error("{0}")]
+    Syntax(String),
+    /// It is too large, a name has too many parts, or a time is invalid.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+impl Unread {
+    /// Puts the position first, where the other syntax errors have it.
+    fn syntax(error: impl ToString) -> Self {
+        let text = error.to_string();
+        let text = text.trim_start_matches("sql parser error: ");
+        let placed = text
+            .rsplit_once(" at Line: ")
+            .and_then(|(message, place)| Some((message, place.split_once(", Column: ")?)));
+        Self::Syntax(match placed {
+            Some((message, (line, column))) => format!("line {line}:{column}: Syntax Error\n{message}"),
+            None => format!("Syntax Error\n{text}"),
+        })
+    }
+}
+
 impl StandardQuery {
-    /// Reads a text that is one query, with its semicolon; nothing if it is something else, such as a query with `EMIT CHANGES`.
+    /// Reads a text that is one query, with its semicolon.
     ///
     /// # Errors
-    /// What the user should know if the text is too long, a name has too many parts, or a time is none.
-    pub(crate) fn read(text: &str) -> Result<Option<Self>, String> {
-        let Ok(tokens) = Tokenizer::new(&GenericDialect {}, text).tokenize_with_location() else {
-            return Ok(None);
-        };
-        let tokens = named(tokens);
+    /// [`Unread`].
+    pub(crate) fn read(text: &str) -> Result<Self, Unread> {
+        let mut tokens =
+            Tokenizer::new(&GenericDialect {}, text).tokenize_with_location().map_err(Unread::syntax)?;
+        tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
         if tokens.len() > MAX_TOKENS {
-            return Err(format!("the query has more than {MAX_TOKENS} words and signs"));
+            return Err(Unread::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
         }
+        let tokens = named(with_templates(&tokens).map_err(Unread::Syntax)?);
         let provenance = tokens.iter().filter_map(|token| match &token.token {
             Token::Word(word) if is_pseudo(&word.value) => Some(word.value.clone()),
             _ => None,
@@ -51,33 +80,35 @@ impl StandardQuery {
         let is_ordered =
             tokens.iter().any(|token| matches!(&token.token, Token::Word(word) if needs_order(&word.value)));
         let mut parser = Parser::new(&GenericDialect {}).with_tokens_with_locations(tokens);
-        let Ok(mut query) = parser.parse_query() else { return Ok(None) };
-        let is_whole = parser.consume_token(&Token::SemiColon) && parser.peek_token_ref().token == Token::EOF;
-        if !is_whole {
-            return Ok(None);
-        }
+        let mut query = parser.parse_query().map_err(Unread::syntax)?;
+        parser
+            .expect_token(&Token::SemiColon)
+            .and_then(|_| parser.expect_token(&Token::EOF))
+            .map_err(Unread::syntax)?;
+        check_size(&query).map_err(Unread::Invalid)?;
         if let ControlFlow::Break(reason) = ast::visit_expressions_mut(&mut query, standardize) {
-            return Err(reason);
+            return Err(Unread::Invalid(reason));
         }
+        // Neither stops early.
+        let _ = (query.visit(&mut Templates), query.visit(&mut SortColumns));
         let statement = Statement::Statement(Box::new(ast::Statement::Query(query)));
         let named = resolve_table_references(&statement, false);
-        let (named, _) = named.map_err(|error| error.message().into_owned())?;
+        let (named, _) = named.map_err(|error| Unread::Invalid(error.message().into_owned()))?;
         let sources = named.iter().map(TableReference::table).map(str::to_owned).collect();
-        Ok(Some(Self { statement, sources, provenance, is_ordered }))
+        Ok(Self { statement, sources, provenance, is_ordered })
     }
 }
 
-/// Gives names the case that they have in the catalog, and makes `['FIELD']` of `->field`.
+/// Gives names the case that they have in the catalog, and makes `["FIELD"]` of `->field`; the quotes tell it from a map key.
 fn named(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
-    let is_code = |token: &TokenWithSpan| !matches!(token.token, Token::Whitespace(_));
-    let mut tokens = tokens.into_iter().filter(is_code).peekable();
+    let mut tokens = tokens.into_iter().peekable();
     let mut named = Vec::new();
     while let Some(TokenWithSpan { token, span }) = tokens.next() {
         let is_word = |token: &TokenWithSpan| matches!(token.token, Token::Word(_));
         let new = match token {
             Token::Arrow => match tokens.next_if(is_word).map(|next| next.token) {
                 Some(Token::Word(field)) => {
-                    vec![Token::LBracket, Token::SingleQuotedString(in_case(field).value), Token::RBracket]
+                    vec![Token::LBracket, Token::DoubleQuotedString(in_case(field).value), Token::RBracket]
                 }
                 _ => vec![Token::Arrow],
             },
@@ -99,17 +130,16 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Option<String> {
-        StandardQuery::read(text).unwrap().map(|read| read.statement.to_string())
+        StandardQuery::read(text).ok().map(|read| read.statement.to_string())
     }
 
     #[test]
     fn names_have_the_case_of_ksqldb() {
         assert_eq!(
             read("select id, `Key`, address->city as c from orders o order by id;").as_deref(),
-            Some("SELECT ID, `Key`, ADDRESS['CITY'] AS C FROM ORDERS O ORDER BY ID")
+            Some("SELECT ID, `Key`, ADDRESS[\"CITY\"] AS C FROM ORDERS O ORDER BY ID")
         );
-        let provenance =
-            StandardQuery::read("SELECT 1 FROM s WHERE rowtime > 5;").unwrap().unwrap().provenance;
+        let provenance = StandardQuery::read("SELECT 1 FROM s WHERE rowtime > 5;").unwrap().provenance;
         assert_eq!(provenance, BTreeSet::from(["ROWTIME".to_owned()]));
     }
 

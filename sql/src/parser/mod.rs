@@ -18,5 +18,5 @@ mod variables;
 pub(crate) use error::line_and_column;
 pub(crate) use primary::interval_unit;
 pub(crate) use sql_type::{COMPOSED_TYPES, PLAIN_TYPES};
-pub(crate) use statement::{ParsedStatement, parse};
+pub(crate) use statement::{ParsedStatement, parse, parse_expression};
 pub(crate) use variables::substitute;

@@ -6,8 +6,8 @@ use super::cursor::{Parsed, Parser, TypeLookup};
 use super::error::ParseError;
 use super::lexer::TokenKind;
 use crate::ast::{
-    AssertSchema, AssertTopic, ExpressionKind, Pause, PrintTopic, Shown, SourceKind, Span, Statement,
-    word_suggestion,
+    AssertSchema, AssertTopic, Expression, ExpressionKind, Pause, PrintTopic, Shown, SourceKind, Span,
+    Statement, word_suggestion,
 };
 
 /// Enough for any statement that somebody wrote; the tree is many times as large as its text.
@@ -64,6 +64,19 @@ pub(crate) fn parse(text: &str, types: TypeLookup<'_>) -> Result<Vec<ParsedState
         statements.push(ParsedStatement { statement, text: text[start..end].into(), subject });
     }
     Ok(statements)
+}
+
+/// Reads a text that is one expression.
+///
+/// # Errors
+/// As [`parse`].
+pub(crate) fn parse_expression(text: &str) -> Result<Expression, ParseError> {
+    let mut parser = Parser::new(text, &|_| None);
+    let expression = parser.expression()?;
+    match parser.token().kind {
+        TokenKind::End => Ok(expression),
+        _ => Err(parser.syntax_error("", &["the end of the expression"])),
+    }
 }
 
 impl Parser<'_> {

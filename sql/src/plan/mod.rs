@@ -1,8 +1,11 @@
 //! What a query does with rows, step by step: what the analyser makes of a statement, and what a topology is made of.
 //!
-//! Expressions name columns of the input's value; each step says which schema its rows have. `explain` is how a plan is shown, `needed` what it looks at.
+//! Expressions name columns of the input's value; each step says which schema its rows have. `explain` is how a plan is shown, `needed` what it looks at,
+//! `execution` how it must be run, and `lineage` where its columns come from.
 
+mod execution;
 mod explain;
+mod lineage;
 mod needed;
 
 use std::sync::Arc;

@@ -10,6 +10,7 @@ mod cluster;
 mod connections;
 mod information;
 mod inserts;
+mod notices;
 mod parts;
 mod row_text;
 mod rows;

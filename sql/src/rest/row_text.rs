@@ -158,12 +158,22 @@ impl RowText {
         Ok(())
     }
 
+    /// Appends an inline warning.
+    pub(super) fn warning(&self, warning: &str, text: &mut String) {
+        let object = json!({ "warning": warning });
+        text.push_str(&if self.form == Form::Lines { format!("{object}\n") } else { format!(",\n{object}") });
+    }
+
     /// Returns what stands behind all rows.
-    pub(super) fn end(&self, message: &str) -> String {
-        match (self.form, self.end) {
-            (Form::Lines, _) => String::new(),
-            (Form::Objects | Form::Messages, AnswerEnd::Spoken) => {
-                format!(",\n{}]\n", json!({ "finalMessage": message }))
+    pub(super) fn end(&self, message: &str, warnings: &[String]) -> String {
+        match self.form {
+            Form::Lines => String::new(),
+            Form::Objects | Form::Messages if self.end == AnswerEnd::Spoken || !warnings.is_empty() => {
+                let mut end = json!({ "finalMessage": message });
+                if !warnings.is_empty() {
+                    end["warnings"] = warnings.into();
+                }
+                format!(",\n{end}]\n")
             }
             _ => "]\n".to_owned(),
         }

@@ -9,9 +9,11 @@ use axum::response::IntoResponse;
 use futures_util::{StreamExt, stream};
 use serde_json::{Value as Json, json};
 use tokio::sync::mpsc;
+use tokio::time::{Instant, timeout_at};
 
 use super::access::caller;
 use super::answer::{Answer, JSON, KSQL_JSON, accepted, blocking, media_type, ok, with_warnings};
+use super::notices::{INTERVAL, Notices};
 use super::parts::body;
 use super::row_text::{Form, RowText};
 use crate::engine::AnswerRow;
@@ -64,13 +66,14 @@ async fn answer(instance: Arc<Instance>, headers: &HeaderMap, body: &str, form: 
         Form::Objects | Form::Arrays => media_type(headers),
     };
     let warnings = std::mem::take(&mut request.warnings);
+    let notices = Notices::new(&request, headers);
     let answered = match instance.look_up(&mut request) {
         Some(answered) => answered?,
         None => blocking(move || instance.query(&request)).await?,
     };
     let response = match answered {
         Answered::Rows(answer) => {
-            ([(header::CONTENT_TYPE, media_type)], text(*answer, form)?).into_response()
+            ([(header::CONTENT_TYPE, media_type)], text(*answer, form, notices)?).into_response()
         }
         Answered::Lines(printed) => lines(printed).into_response(),
     };
@@ -119,6 +122,10 @@ impl Rows {
                 }
             }
         }
+        // Rows that were computed after a failure are incomplete.
+        if let Some(reason) = self.answer.tally.failure().filter(|_| self.left > 0) {
+            rows = vec![AnswerRow::failed(reason)];
+        }
         let failure = rows.iter().position(|row| matches!(row, AnswerRow::Failed(_)));
         self.left = match failure {
             // What comes behind it, of other servers, is no answer any more.
@@ -133,21 +140,38 @@ impl Rows {
 }
 
 /// Makes the body of an answer, which is written while its rows come.
-fn text(answer: server::Answer, form: Form) -> Result<Body, RequestError> {
+fn text(answer: server::Answer, form: Form, notices: Notices) -> Result<Body, RequestError> {
     let text = RowText::new(&answer, form)?;
     let head = stream::iter([text.head()]);
     // A line is a part: see `parts`.
     let most = if form == Form::Lines { 1 } else { ROWS_TOGETHER };
-    let rest = stream::unfold(Some((Rows::of(answer), text)), move |left| async move {
-        let (mut rows, text) = left?;
-        let found = rows.next(most).await;
-        let mut part = String::new();
-        found.iter().for_each(|row| text.row(row, &mut part));
-        if !found.is_empty() {
-            return Some((part, Some((rows, text))));
-        }
-        let end = text.end(if rows.left == 0 { "Limit Reached" } else { "Query Completed" });
-        (!end.is_empty()).then_some((end, None))
-    });
+    let rest = stream::unfold(
+        Some((Rows::of(answer), text, notices, Instant::now() + INTERVAL)),
+        move |left| async move {
+            let (mut rows, text, mut notices, mut due) = left?;
+            let mut part = String::new();
+            while part.is_empty() {
+                let found = if notices.is_inline {
+                    timeout_at(due, rows.next(most)).await.ok()
+                } else {
+                    Some(rows.next(most).await)
+                };
+                let is_end = found.as_ref().is_some_and(Vec::is_empty);
+                found.iter().flatten().for_each(|row| text.row(row, &mut part));
+                if is_end || (notices.is_inline && Instant::now() >= due) {
+                    notices.take_new().iter().for_each(|warning| text.warning(warning, &mut part));
+                    due = Instant::now() + INTERVAL;
+                }
+                if is_end {
+                    part += &text.end(
+                        if rows.left == 0 { "Limit Reached" } else { "Query Completed" },
+                        &notices.at_end(),
+                    );
+                    return (!part.is_empty()).then_some((part, None));
+                }
+            }
+            Some((part, Some((rows, text, notices, due))))
+        },
+    );
     Ok(body(head.chain(rest)))
 }

@@ -2,10 +2,9 @@
 //! have.
 //!
 //! ```text
-//! ksqlDB's grammar does not know the text, or it has JOIN, GROUP BY, HAVING, an aggregate function or a table function that pull queries
-//! refuse, and no EMIT
-//!     and it is a query of standard SQL    ->  full SQL answers
-//! anything else                            ->  ksqlDB's pull and push queries, with their errors
+//! ORDER BY, WITH, a subquery and the like; JOIN, GROUP BY, HAVING or an aggregate without EMIT  ->  full SQL, with its errors
+//! other standard syntax that ksqlDB's grammar lacks, such as `a::INT`                            ->  full SQL, with both errors
+//! anything else, including slips such as `==`                                                    ->  ksqlDB's queries, with their errors
 //! ```
 
 use std::fmt;
@@ -22,7 +21,7 @@ use super::running_query::ends;
 use crate::analyzer::{TransientQuery, has_aggregate, has_table_function, transient_query};
 use crate::ast::{Query, SelectItem, Statement};
 use crate::engine::{AnswerRow, Session, TopicScan};
-use crate::history::{Offsets, Ranges, SourceReader, StandardQuery};
+use crate::history::{Dialect, Offsets, Ranges, SourceReader, StandardQuery, Unread};
 use crate::parser::substitute;
 
 /// Says whether a query has a clause of standard SQL that pull queries have not.
@@ -47,19 +46,25 @@ impl Instance {
         session: Arc<Session>,
         request: &Request,
         refused: RequestError,
+        is_beyond_pull: bool,
     ) -> Result<Answered, RequestError> {
         let text = substitute(&request.text, session.variables());
         let (Ok(text), true) = (text, self.config.answers_full_sql) else { return Err(refused) };
-        let answered = match StandardQuery::read(&text) {
-            Ok(None) => return Err(refused),
-            Ok(Some(query)) => {
+        let dialect = Dialect::of(&text);
+        let answered = match (dialect != Dialect::Ksql).then(|| StandardQuery::read(&text)) {
+            None => return Err(refused),
+            Some(Err(Unread::Syntax(_))) if dialect == Dialect::Unknown => return Err(refused),
+            Some(Err(unread)) => Err(unread.to_string()),
+            Some(Ok(query)) => {
                 let sources = query.sources.iter().map(String::as_str);
                 self.authorize_topics(&request.caller, Operation::Read, sources, &session)?;
                 self.ask(query, session, request)
             }
-            Err(reason) => Err(reason),
         };
         answered.map_err(|reason| match refused {
+            RequestError::Statement { text, .. } if is_beyond_pull || dialect == Dialect::Standard => {
+                RequestError::Statement { message: reason, text }
+            }
             RequestError::Statement { message, text } => {
                 RequestError::Statement { message: format!("{message}\nIn full SQL: {reason}"), text }
             }
@@ -73,13 +78,14 @@ impl Instance {
         session: Arc<Session>,
         request: &Request,
     ) -> Result<Answered, String> {
-        let (catalog, open) = (session.catalog().clone(), OpenQuery::of(&request.caller));
+        let (catalog, open) = (session.catalog().clone(), OpenQuery::of(request));
         // Its variables have their values already. Rows of other servers are read here, whatever becomes of them, and some of them when
         // the answer has begun.
         let request =
             Request { variables: Properties::new(), in_messages: false, asking: None, ..request.clone() };
+        let tally = Arc::clone(&request.tally);
         let reader: Arc<dyn SourceReader> = Arc::new(Reader { instance: Arc::clone(self), session, request });
-        let answer = self.history.ask(query, &catalog, &reader)?;
+        let answer = self.history.ask(query, &catalog, &reader, &tally)?;
         let id = format!("query_{}", rand::random::<u64>());
         let mut answer = self.answer_of(id, answer.columns, answer.rows, open);
         answer.end = AnswerEnd::Silent;
@@ -126,7 +132,7 @@ impl SourceReader for Reader {
             return Ok(rows);
         }
         let planned = self.planned(query)?;
-        let problems = self.instance.problems_of("full SQL", &planned.plan);
+        let problems = self.instance.problems_of("full SQL", &planned.plan, &self.request);
         let scan = TopicScan::of(&problems, &planned)?;
         let scan = scan.ok_or("a stream is read row by row")?;
         let consumer = self.instance.config.consumer(self.session.properties()).and_then(Consumer::connect);

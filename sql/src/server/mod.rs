@@ -28,6 +28,7 @@ mod forwarding;
 mod functions;
 mod headless;
 mod history;
+mod inference;
 mod inserts;
 mod instance;
 mod keys;

@@ -109,7 +109,7 @@ fn entry(problem: &Problem) -> Json {
             error["recordB64"] = Json::Null;
             (0, "deserializationError")
         }
-        ProblemKind::Row => {
+        ProblemKind::Row | ProblemKind::Notice => {
             error["record"] = Json::Null;
             (1, "recordProcessingError")
         }

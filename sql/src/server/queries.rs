@@ -6,21 +6,25 @@ use std::time::Duration;
 
 use tidemill_client::{BlockingAdmin, Consumer, Properties, TopicPartition};
 use tidemill_environment::{Operation, Resource};
-use tidemill_streams::{Application, StreamsConfig};
+use tidemill_streams::{Application, Emission, StreamsConfig, ThreadFailureHandler, ThreadFailureResponse};
 use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc};
 
 use super::access::{Caller, sources};
 use super::history::is_beyond_pull;
 use super::instance::Instance;
 use super::keys::MAX_LAG;
+use super::query_errors::is_lasting;
 use super::request::{Request, RequestError};
-use super::running_query::{application_id, begins_at_end, ends, forget, skip_to_end, streams_config};
+use super::running_query::{
+    application_id, ends, forget, keyed_topics, skip_to_end, skipped_topics, streams_config,
+};
 use super::silence::Watch;
-use crate::analyzer::{SelectedColumn, TransientQuery, transient_query};
+use crate::analyzer::{SelectedColumn, TransientQuery, admit_query, transient_query};
 use crate::ast::{Query, SourceKind, Statement};
 use crate::catalog::Source;
 use crate::engine::{
-    AnswerRow, Problems, PullRules, Session, SqlError, StartedQuery, TopicScan, check_pull, push_topology,
+    AnswerRow, Problems, PullRules, Session, SqlError, StartedQuery, Tally, TopicScan, check_pull,
+    push_topology,
 };
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
@@ -51,6 +55,7 @@ pub(crate) struct Answer {
     pub(crate) limit: Option<u32>,
     pub(crate) end: AnswerEnd,
     pub(crate) rows: mpsc::Receiver<AnswerRow>,
+    pub(crate) tally: Arc<Tally>,
     /// Notified when somebody else ends the query.
     pub(crate) closed: Arc<Notify>,
     /// Dropped, it ends the query.
@@ -71,6 +76,7 @@ pub(crate) enum Answered {
 pub(crate) struct OpenQuery {
     /// Who has asked it.
     caller: Caller,
+    tally: Arc<Tally>,
     /// Empty if it is not worth a line among the queries that run.
     pub(super) text: String,
     closed: Arc<Notify>,
@@ -82,8 +88,8 @@ pub(crate) struct OpenQuery {
 
 impl OpenQuery {
     /// Makes one that ends by itself.
-    pub(super) fn of(caller: &Caller) -> Self {
-        Self { caller: caller.clone(), ..Self::default() }
+    pub(super) fn of(request: &Request) -> Self {
+        Self { caller: request.caller.clone(), tally: Arc::clone(&request.tally), ..Self::default() }
     }
 
     /// Ends it, and deletes what it has left on the cluster.
@@ -158,7 +164,7 @@ impl Instance {
             Ok(parsed) => parsed,
             Err(error) => {
                 let refused = RequestError::statement(error, &request.text);
-                return self.in_full_sql(session, request, refused);
+                return self.in_full_sql(session, request, refused, false);
             }
         };
         let [parsed] = &statements[..] else {
@@ -169,7 +175,9 @@ impl Instance {
             Statement::Query(query) => {
                 self.authorize_topics(&request.caller, Operation::Read, sources(query), &session)?;
                 match self.answer(query, parsed, (&session, &text), request) {
-                    Err(refused) if is_beyond_pull(query) => self.in_full_sql(session, request, refused),
+                    Err(refused) if is_beyond_pull(query) => {
+                        self.in_full_sql(session, request, refused, true)
+                    }
                     answered => answered.map(|answer| Answered::Rows(Box::new(answer))),
                 }
             }
@@ -199,6 +207,7 @@ impl Instance {
         let refused = |error: &AnalysisError| {
             RequestError::statement(SqlError::in_text(error, text, &parsed.text), &parsed.text)
         };
+        admit_query(query).map_err(|error| refused(&error))?;
         let properties = session.properties();
         let source = session.catalog().source(&query.from.name).cloned();
         if query.emit.is_none() {
@@ -225,7 +234,7 @@ impl Instance {
                 self.pull(&planned, &source, (properties, request)).map_err(failed)
             }
             _ => {
-                let asked = (&*parsed.text, &request.caller);
+                let asked = (&*parsed.text, request);
                 let answer = self.read(&planned, query.emit.is_none(), properties, asked);
                 answer.map(|answer| Answer { _place: place, ..answer }).map_err(failed)
             }
@@ -241,7 +250,7 @@ impl Instance {
     ) -> Result<Answer, String> {
         let rows = self.table_rows(query, source, asked)?;
         let id = format!("query_{}", rand::random::<u64>());
-        let open = OpenQuery::of(&asked.1.caller);
+        let open = OpenQuery::of(asked.1);
         let answer = self.answer_of(id, query.columns.clone(), rows, open);
         Ok(Answer { limit: query.limit, shows_keys: true, end: AnswerEnd::Silent, ..answer })
     }
@@ -252,15 +261,19 @@ impl Instance {
         query: &Arc<TransientQuery>,
         ends_now: bool,
         properties: &Properties,
-        (text, caller): (&str, &Caller),
+        (text, request): (&str, &Request),
     ) -> Result<Answer, String> {
         let topics = query.plan.topics();
-        let at_end = begins_at_end(properties) && !ends_now;
+        let skipped = skipped_topics(&query.plan, properties);
+        let at_end = !skipped.is_empty() && !ends_now;
+        // A table of change events needs a store for the columns that an update leaves out.
+        let first = query.plan.sources()[0];
+        let needs_store = first.has_change_events() && first.kind == SourceKind::Table && !ends_now;
         let number = rand::random::<u64>();
-        let (sender, receiver) = mpsc::channel(ROWS);
+        let (sender, receiver) = mpsc::channel(query.plan.batch_limit().unwrap_or(ROWS));
         let mut id = format!("transient_{}_{number}", query.plan.sources()[0].name);
-        let (problems, mut scanned) = (self.problems_of(&id, &query.plan), Arc::default());
-        let application = match TopicScan::of(&problems, query)? {
+        let (problems, mut scanned) = (self.problems_of(&id, &query.plan, request), Arc::default());
+        let application = match TopicScan::of(&problems, query)?.filter(|_| !needs_store) {
             Some(scan) => {
                 scanned = scan.counts();
                 if at_end
@@ -286,30 +299,57 @@ impl Instance {
                 if ends_now {
                     return Err("Pull queries don't support this.".to_owned());
                 }
-                let topology = push_topology(problems.clone(), query, properties, sender)?;
-                let host = (&self.config, &self.shared);
-                let config = streams_config(host, application_id(&self.config, &id), properties);
-                let mut config = config.map_err(|error| error.to_string())?;
-                config.static_membership = false;
-                config.emission = tidemill_streams::Emission::EveryUpdate;
+                let config = self.push_config(&id, &query.plan, properties, &sender)?;
+                let problems = problems.clone().with_keyed_topics(keyed_topics(&self.admin, &query.plan));
+                let topology = push_topology(problems, query, properties, sender)?;
                 if at_end {
-                    skip_to_end(&self.admin, &config.application_id, &topics)
+                    skip_to_end(&self.admin, &config.application_id, &skipped)
                         .map_err(|error| error.to_string())?;
                 }
                 Some((Application::start(&topology, &config).map_err(|error| error.to_string())?, config))
             }
         };
         let watch = (!ends_now).then(|| Watch { query: Arc::clone(query), at_end, scanned, problems });
-        let open = OpenQuery { text: text.to_owned(), application, watch, ..OpenQuery::of(caller) };
+        let open = OpenQuery { text: text.to_owned(), application, watch, ..OpenQuery::of(request) };
         let answer = self.answer_of(id, query.columns.clone(), receiver, open);
         Ok(Answer { limit: query.limit, is_table: query.is_table(), ..answer })
     }
 
-    /// Returns what takes the problems of a query that answers somebody.
-    pub(super) fn problems_of(&self, query: &str, plan: &Node) -> Problems {
+    /// Returns how the topology of a push query runs. A lasting error ends the answer.
+    fn push_config(
+        &self,
+        id: &str,
+        plan: &Node,
+        properties: &Properties,
+        rows: &mpsc::Sender<AnswerRow>,
+    ) -> Result<StreamsConfig, String> {
+        let config =
+            streams_config((&self.config, &self.shared), application_id(&self.config, id), plan, properties);
+        let mut config = config.map_err(|error| error.to_string())?;
+        config.static_membership = false;
+        let given = self.config.streams_properties(properties);
+        if !given.contains_key("statestore.cache.max.bytes") && !given.contains_key("tidemill.emission") {
+            config.emission = Emission::EveryUpdate;
+        }
+        let rows = rows.clone();
+        config.thread_failures = ThreadFailureHandler::new(move |error| {
+            tracing::warn!(%error, "a push query failed");
+            if !is_lasting(error) {
+                return ThreadFailureResponse::ReplaceThread;
+            }
+            let (rows, failure) = (rows.clone(), AnswerRow::failed(&error.to_string()));
+            // The queue may be full, and the caller must not wait for the client.
+            std::thread::spawn(move || rows.blocking_send(failure));
+            ThreadFailureResponse::ShutDownClient
+        });
+        Ok(config)
+    }
+
+    /// Returns the collector of the problems of a transient query.
+    pub(super) fn problems_of(&self, query: &str, plan: &Node, request: &Request) -> Problems {
         let running = self.running();
         let others: Vec<&StartedQuery> = running.values().map(|other| &other.started).collect();
-        self.problems.problems(query, plan, &others)
+        self.problems.problems(query, plan, &others).with_tally(&request.tally)
     }
 
     pub(super) fn answer_of(
@@ -319,7 +359,7 @@ impl Instance {
         rows: mpsc::Receiver<AnswerRow>,
         open: OpenQuery,
     ) -> Answer {
-        let closed = Arc::clone(&open.closed);
+        let (closed, tally) = (Arc::clone(&open.closed), Arc::clone(&open.tally));
         self.open.lock().insert(id.clone(), Arc::new(open));
         Answer {
             columns,
@@ -328,6 +368,7 @@ impl Instance {
             limit: None,
             end: AnswerEnd::Spoken,
             rows,
+            tally,
             closed,
             _guard: Guard { instance: Arc::clone(self), id: id.clone() },
             _place: None,

@@ -89,8 +89,17 @@ impl QueryErrors {
 fn describe(error: &ThreadError, topic: &str) -> String {
     match error {
         ThreadError::Send(_) => format!("{error}; the query writes to topic {topic}"),
+        _ if error.to_string().contains("INVALID_TIMESTAMP") => format!(
+            "{error}. A row's event time is too far from the broker's clock for the topic: raise its message.timestamp.after.max.ms or \
+             message.timestamp.before.max.ms"
+        ),
         _ => error.to_string(),
     }
+}
+
+/// Says whether restarting the query would meet the same error.
+pub(super) fn is_lasting(error: &ThreadError) -> bool {
+    type_of(error) == "USER"
 }
 
 /// Returns `USER` for what does not pass by itself, `SYSTEM` for what may, and `UNKNOWN`.

@@ -1,6 +1,6 @@
 //! What a server is asked, and how it refuses.
 
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 
 use serde_json::Value as Json;
 use tidemill_client::Properties;
@@ -9,7 +9,7 @@ use super::access::Caller;
 use super::command_log::CommandLogError;
 use super::settings;
 use crate::ast::Span;
-use crate::engine::SqlError;
+use crate::engine::{SqlError, Tally};
 use crate::expressions::AnalysisError;
 
 /// Statements with what holds for them.
@@ -32,6 +32,10 @@ pub(crate) struct Request {
     pub(crate) asking: Option<Weak<()>>,
     /// Whether a query is refused that would have to wait for a table, or for other servers: whoever answers it serves everybody.
     pub(crate) must_not_wait: bool,
+    /// The problems that the query meets.
+    pub(crate) tally: Arc<Tally>,
+    /// The problems of the queries that maintain the tables it reads.
+    pub(crate) inherited: Arc<Tally>,
 }
 
 /// Why a request is refused. The numbers are those of ksqlDB.
@@ -136,7 +140,14 @@ impl Request {
             in_messages: false,
             asking: None,
             must_not_wait: false,
+            tally: Arc::default(),
+            inherited: Arc::default(),
         })
+    }
+
+    /// Says whether another server has sent it.
+    pub(crate) fn is_forwarded(&self) -> bool {
+        super::forwarding::asked_topic(self).is_some()
     }
 
     /// Says whether whoever asked has gone before there was an answer.

@@ -15,8 +15,10 @@ use tidemill_streams::{
 use super::config::SqlServerConfig;
 use super::keys;
 use super::query_errors::QueryErrors;
-use super::topics::NeededTopic;
-use crate::engine::{KeptTable, Problems, SharedRows, StartedQuery, asked_topology};
+use super::topics::{NeededTopic, find, partitions};
+use crate::ast::SourceKind;
+use crate::engine::{KeptTable, Problems, SharedRows, StartedQuery, Tally, asked_topology};
+use crate::plan::Node;
 
 /// How long a query may take to end.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -61,11 +63,20 @@ pub(super) fn application_id(config: &SqlServerConfig, query: &str) -> String {
 const RESET_KEYS: [&str; 3] =
     ["auto.offset.reset", "consumer.auto.offset.reset", "main.consumer.auto.offset.reset"];
 
-/// Says whether a query starts at the end of its topics, which is the default.
-pub(super) fn begins_at_end(properties: &Properties) -> bool {
+/// Returns the topics that a new query starts to read at their end. Unless `auto.offset.reset` is set, those are the topics of
+/// its streams: a table consists of its whole topic.
+pub(super) fn skipped_topics<'a>(plan: &'a Node, properties: &Properties) -> Vec<&'a str> {
     let streams = keys::of_streams(properties);
     let reset = RESET_KEYS.iter().rev().find_map(|key| streams.get(*key));
-    reset.is_none_or(|reset| !reset.trim().eq_ignore_ascii_case("earliest"))
+    let sources = plan.sources();
+    let is_of_table = |topic: &str| {
+        sources.iter().any(|source| source.kind == SourceKind::Table && *source.topic.name == *topic)
+    };
+    let mut topics = plan.topics();
+    topics.retain(|topic| {
+        reset.map_or_else(|| !is_of_table(topic), |reset| !reset.trim().eq_ignore_ascii_case("earliest"))
+    });
+    topics
 }
 
 impl Shared {
@@ -75,13 +86,33 @@ impl Shared {
     }
 }
 
+/// Returns the Streams keys that follow from a plan, unless the user sets them.
+fn plan_properties(plan: &Node) -> Properties {
+    let millis = |duration: Duration| duration.as_millis().min(i64::MAX as u128).to_string();
+    let alignment = plan.drift().into_iter().flat_map(|drift| {
+        [("", true.to_string()), (".drift.ms", millis(drift.ahead)), (".step.ms", millis(drift.step))]
+            .map(|(suffix, value)| (format!("tidemill.task.alignment{suffix}"), value))
+    });
+    alignment
+        .chain(plan.batch_limit().map(|limit| ("tidemill.run.max.records".to_owned(), limit.to_string())))
+        .collect()
+}
+
+/// Returns the partition counts of the topics whose keys a plan does not repartition, if they have several partitions.
+pub(super) fn keyed_topics(admin: &BlockingAdmin, plan: &Node) -> BTreeMap<String, i32> {
+    let count = |topic: &str| Some((topic.to_owned(), partitions(&find(admin, topic).ok()??)));
+    plan.keyed_topics().into_iter().filter_map(count).filter(|(_, count)| *count > 1).collect()
+}
+
 /// Returns how a topology runs, together with others. Later properties are stronger.
 pub(super) fn streams_config(
     (config, shared): (&SqlServerConfig, &Shared),
     application_id: String,
+    plan: &Node,
     properties: &Properties,
 ) -> Result<StreamsConfig, ConfigError> {
-    let mut all = config.streams_properties(properties);
+    let mut all = plan_properties(plan);
+    all.extend(config.streams_properties(properties));
     // `skip_to_end` sets the start of the sources; internal topics are read from their first record.
     all.retain(|key, _| !RESET_KEYS.contains(&key.as_str()));
     // An earlier release stored statements with values that it ignored and that are rejected now; those queries keep running.
@@ -188,7 +219,13 @@ impl RunningQuery {
     /// Starts the topology of a query; one that cannot be started is there to be tried again.
     pub(super) fn start(host: &Host<'_>, id: &str, started: StartedQuery, problems: Problems) -> Self {
         let Host { config, address, admin, shared } = *host;
-        let streams = streams_config((config, shared), application_id(config, id), &started.properties);
+        let streams = streams_config(
+            (config, shared),
+            application_id(config, id),
+            &started.query.plan,
+            &started.properties,
+        );
+        let problems = problems.with_keyed_topics(keyed_topics(admin, &started.query.plan));
         let fails_at_refusals = config.fails_at_refusals(&started.properties);
         let folds_early = streams.as_ref().is_ok_and(|streams| folds_early(fails_at_refusals, streams));
         let server = Some((&shared.rows, folds_early));
@@ -271,6 +308,18 @@ impl RunningQuery {
         [metrics.processed_records, metrics.dropped_records, self.problems.count()]
     }
 
+    /// Returns the problems that it has met on this server since it started.
+    pub(super) fn tally(&self) -> &Tally {
+        self.problems.tally()
+    }
+
+    /// Returns its last error while it fails for a reason that does not pass by itself.
+    pub(super) fn lasting_error(&self) -> Option<String> {
+        let last =
+            self.errors.list().pop().filter(|error| error["type"] == "USER" && self.state() == "ERROR")?;
+        last["errorMessage"].as_str().map(str::to_owned)
+    }
+
     /// Returns the servers that share its work.
     pub(super) fn hosts(&self) -> Vec<StateHost> {
         self.application.as_ref().map(Application::hosts).unwrap_or_default()
@@ -298,15 +347,15 @@ fn run(
     started: &StartedQuery,
 ) -> Result<Application, String> {
     let (plan, sink) = (&started.query.plan, &started.query.sink);
-    let topics = plan.topics();
+    let skipped = skipped_topics(plan, &started.properties);
     if let Some(rebuild) = &started.rebuild {
         // Its name has the number of the statement, which nobody knew before.
         let topic = NeededTopic::of(sink, &rebuild.properties, plan.sources().first().copied());
         topic.provide(admin, &started.text).map_err(|error| error.to_string())?;
     }
     // A table is all of its topic.
-    if begins_at_end(&started.properties) && !started.only_keeps {
-        skip_to_end(admin, &streams.application_id, &topics).map_err(|error| error.to_string())?;
+    if !skipped.is_empty() && !started.only_keeps {
+        skip_to_end(admin, &streams.application_id, &skipped).map_err(|error| error.to_string())?;
     }
     Application::start(topology, streams).map_err(|error| error.to_string())
 }
@@ -314,13 +363,21 @@ fn run(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::engine::Session;
+
+    fn plan() -> Node {
+        let mut session = Session::new(&BTreeMap::new());
+        let source = "CREATE STREAM s (v INT) WITH (kafka_topic='s', value_format='JSON');";
+        session.execute(&format!("{source} CREATE STREAM c AS SELECT * FROM s;")).unwrap();
+        session.started().values().next().unwrap().query.plan.clone()
+    }
 
     #[test]
     fn a_query_never_has_the_name_of_another_application() {
         let server = SqlServerConfig::new("localhost:9092").unwrap();
         let shared = Shared::new(&server);
         let asked = Properties::from([("ksql.streams.application.id".to_owned(), "orders".to_owned())]);
-        let streams = streams_config((&server, &shared), "own".to_owned(), &asked).unwrap();
+        let streams = streams_config((&server, &shared), "own".to_owned(), &plan(), &asked).unwrap();
         assert_eq!(streams.application_id, "own");
     }
 
@@ -336,7 +393,7 @@ mod tests {
             let given = [("bootstrap.servers", "localhost:9092"), (key, value)];
             let given = Properties::from(given.map(|(key, value)| (key.to_owned(), value.to_owned())));
             let server = SqlServerConfig::from_properties(&given).unwrap();
-            let streams = streams_config((&server, &shared), "own".to_owned(), &given).unwrap();
+            let streams = streams_config((&server, &shared), "own".to_owned(), &plan(), &given).unwrap();
             assert_eq!(
                 folds_early(server.fails_at_refusals(&Properties::new()), &streams),
                 expected,

@@ -57,7 +57,8 @@ impl SharedTable<'_> {
         if !asked.is_empty() {
             return self.due(&asked).and_then(Begun::of);
         }
-        let (pages, rest) = pull(self.query, self.kept, self.application, self.rules, &copies)?;
+        let (pages, rest) =
+            pull(self.query, (self.kept, self.application), self.rules, &copies, &self.request.tally)?;
         let mut begun = Begun::of(pages)?;
         if forwarding::asked_topic(self.request).is_some() || begun.count() >= rest.whole {
             return Ok(begun);
@@ -128,7 +129,13 @@ impl SharedTable<'_> {
         for _ in 0..LOOKS {
             let open = self.application.open_partitions(STORE);
             if partitions.iter().all(|partition| open.contains(partition)) {
-                let (pages, _) = pull(self.query, self.kept, self.application, self.rules, partitions)?;
+                let (pages, _) = pull(
+                    self.query,
+                    (self.kept, self.application),
+                    self.rules,
+                    partitions,
+                    &self.request.tally,
+                )?;
                 return Ok(pages);
             }
             if self.request.must_not_wait
@@ -185,7 +192,8 @@ impl SharedTable<'_> {
         if let Some(missing) = partitions.difference(&self.there()).next() {
             return Err(format!("{} has no copy of partition {missing} that is new enough", self.own));
         }
-        let (pages, _) = pull(self.query, self.kept, self.application, self.rules, partitions)?;
+        let (pages, _) =
+            pull(self.query, (self.kept, self.application), self.rules, partitions, &self.request.tally)?;
         Begun::of(pages)
     }
 }

@@ -15,7 +15,7 @@ use tidemill_streams::Application;
 use super::instance::Instance;
 use super::queries::OpenQuery;
 use super::request::RequestError;
-use super::running_query::{application_id, begins_at_end, ends, offsets};
+use super::running_query::{application_id, ends, offsets, skipped_topics};
 use crate::analyzer::TransientQuery;
 use crate::ast::JoinKind;
 use crate::engine::{Problems, ScanCounts, StartedQuery, closes_at_ms};
@@ -83,7 +83,8 @@ impl Instance {
             None => Counts::of_scan(&watch.scanned),
         };
         let counts = Counts { failed: watch.problems.count(), ..counts };
-        self.reasons(&watch.query.plan, watch.at_end, counts, None)
+        Ok([self.reasons(&watch.query.plan, watch.at_end, counts, None)?, watch.problems.tally().notes()]
+            .concat())
     }
 
     /// Returns why a query may write nothing, with what this server has counted of it.
@@ -104,9 +105,11 @@ impl Instance {
         let [_, _, failed] = running.counts();
         let counts = Counts { failed, ..Counts::of_topology(application) };
         // A table is all of its topic.
-        let at_end = begins_at_end(&started.properties) && !started.only_keeps;
+        let at_end =
+            !skipped_topics(&started.query.plan, &started.properties).is_empty() && !started.only_keeps;
         let group = application_id(&self.config, id);
-        self.reasons(&started.query.plan, at_end, counts, Some(&group))
+        Ok([self.reasons(&started.query.plan, at_end, counts, Some(&group))?, running.tally().notes()]
+            .concat())
     }
 
     /// Finds out what topics have, and how far a group has come there, if there is one.

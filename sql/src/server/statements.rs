@@ -14,8 +14,9 @@ use super::keys::full_name;
 use super::request::{Request, RequestError};
 use super::settings;
 use super::topics::{NeededTopic, find, partitions};
+use crate::analyzer::admit_statement;
 use crate::ast::{CreateSourceAs, SourceKind, Statement};
-use crate::engine::{ExecutedStatement, InsertedRecord, Session};
+use crate::engine::{ExecutedStatement, InsertedRecord, Session, SqlError};
 use crate::parser::ParsedStatement;
 use crate::schema::quoted;
 
@@ -115,7 +116,12 @@ impl Instance {
         let mut session = Session::clone(&self.session(request));
         let mut properties = self.properties(&request.properties);
         let parsed = session.parsed(&request.text);
-        let (text, statements) = parsed.map_err(|error| RequestError::statement(error, &request.text))?;
+        let (mut text, mut statements) =
+            parsed.map_err(|error| RequestError::statement(error, &request.text))?;
+        if let Some(completed) = self.with_inferred_columns(&text, &statements, &session, &request.caller)? {
+            (text, statements) =
+                session.parsed(&completed).map_err(|error| RequestError::statement(error, &completed))?;
+        }
         let mut warnings = request.warnings.clone();
         let mut steps = Vec::with_capacity(statements.len());
         for parsed in &statements {
@@ -194,6 +200,8 @@ impl Instance {
         let consequence = session.consequence(statement);
         let refused = |error| RequestError::statement(error, &parsed.text);
         let executed = session.execute_parsed(parsed, text).map_err(refused)?;
+        admit_statement(statement, session.catalog())
+            .map_err(|error| refused(SqlError::in_text(&error, text, &parsed.text)))?;
         // A topic that nobody can be asked about is not compared.
         let count = |topic: &str| find(&self.admin, topic).ok().flatten().map(|found| partitions(&found));
         session.check_partitions(parsed, text, &count).map_err(refused)?;

@@ -160,6 +160,20 @@ impl Instance {
                  FROM {name}'. See https://cnfl.io/queries for more info."
             )
         })?;
+        if let Some(keeper) = &keeper {
+            let name = &source.name;
+            if let Some(error) = keeper.lasting_error() {
+                let message = format!("The query that maintains `{name}` is failing: {error}");
+                // Its state would pass for a current copy of the database, or is not open.
+                if source.has_change_events() || application.state() == ApplicationState::Starting {
+                    return Err(message);
+                }
+                request.inherited.note(&message);
+            }
+            for warning in keeper.tally().warnings() {
+                request.inherited.note(&format!("in the query that maintains `{name}`, {warning}"));
+            }
+        }
         let mut state = application.state();
         if state == ApplicationState::Starting && !request.must_not_wait {
             state = block_in_place(|| application.wait_until_running(START_TIMEOUT));
@@ -191,7 +205,7 @@ impl Instance {
         source: &Source,
         request: &Request,
     ) -> Result<Pages, String> {
-        let problems = self.problems_of("pull query", &query.plan);
+        let problems = self.problems_of("pull query", &query.plan, request);
         let scan = TopicScan::of(&problems, query)?.ok_or("Pull queries don't support this.")?;
         let mut ends = ends(&self.admin, &[&*source.topic.name]).map_err(|error| error.to_string())?;
         let consumer = self

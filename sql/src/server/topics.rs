@@ -106,7 +106,16 @@ impl NeededTopic {
             new = new.config(*key, value.as_str());
         }
         let refused = |message: String| RequestError::Statement { message, text: statement.to_owned() };
-        create(admin, new).map_err(|error| refused(error.to_string()))
+        // One future event time must not stop the query that writes it. Brokers before Kafka 3.6 have neither the key nor the limit.
+        let unlimited = self
+            .like
+            .as_ref()
+            .map(|_| new.clone().config("message.timestamp.after.max.ms", i64::MAX.to_string()));
+        let created = match unlimited.map(|unlimited| create(admin, unlimited)) {
+            Some(Err(error)) if error.code() == Some(ErrorCode::InvalidConfig) => create(admin, new),
+            created => created.unwrap_or_else(|| create(admin, new)),
+        };
+        created.map_err(|error| refused(error.to_string()))
     }
 
     fn check(&self, found: &TopicMetadata) -> Result<(), String> {

@@ -1,6 +1,7 @@
 //! The values of columns.
 
 mod decimal;
+mod size;
 mod text;
 mod time_text;
 
@@ -10,6 +11,7 @@ use std::mem;
 use std::sync::Arc;
 
 pub(crate) use decimal::{Decimal, DecimalError, Rounding};
+pub(crate) use size::MAX_ROW_BYTES;
 pub(crate) use text::simple_text;
 pub(crate) use time_text::{parse_time_text, time_text};
 

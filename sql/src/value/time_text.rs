@@ -4,6 +4,7 @@
 
 use std::sync::LazyLock;
 
+use tidemill_connect_api::{Moment, TimeUnit};
 use tidemill_date_format::{DateFormat, Dialect, TimeZone, zone};
 
 use super::Value;
@@ -29,12 +30,23 @@ pub(crate) struct TimeTextError {
     example: &'static str,
 }
 
-/// Prints a timestamp, a date or a time, of which seconds that are zero and milliseconds are left out; nothing if the value is none, or
-/// outside of the years -9999 to 9999.
+/// The first millisecond of the year 1, and that of the last day of 9999, which the pattern library cannot print.
+const USUAL_MS: std::ops::Range<i64> = -62_135_596_800_000..253_402_128_000_000;
+
+fn distant_timestamp(milliseconds: i64) -> String {
+    let moment = Moment::of_timestamp(milliseconds, TimeUnit::Millis);
+    let Ok(time) = moment.calendar() else { return moment.iso_text(true) };
+    format!("{}T{}.{:03}", moment.iso_text(false), &time.time_text()[..8], milliseconds.rem_euclid(1_000))
+}
+
+/// Prints a timestamp, a date or a time, of which seconds that are zero and milliseconds are left out; nothing for other values.
 pub(crate) fn time_text(value: &Value) -> Option<String> {
     match value {
+        Value::Timestamp(milliseconds) if !USUAL_MS.contains(milliseconds) => {
+            Some(distant_timestamp(*milliseconds))
+        }
         Value::Timestamp(milliseconds) => TIMESTAMP_FORMAT.format(*milliseconds, &TimeZone::UTC),
-        Value::Date(days) => DATE_FORMAT.format(i64::from(*days) * 86_400_000, &TimeZone::UTC),
+        Value::Date(days) => Some(Moment::of_days((*days).into()).iso_text(false)),
         Value::Time(milliseconds) => {
             let (minutes, seconds) = (milliseconds / 60_000, milliseconds / 1_000 % 60);
             let text = format!("{:02}:{:02}", minutes / 60, minutes % 60);
@@ -58,7 +70,11 @@ pub(crate) fn parse_time_text(text: &str, kind: &SqlType) -> Result<Value, TimeT
             let time = TIME_FORMAT.parse(text).and_then(|time| time.milliseconds_of_day());
             (time.map(Value::Time), "time", "23:59:58.123")
         }
-        _ => (parse_timestamp(text).map(Value::Timestamp), "timestamp", "2020-05-26T23:59:58.123+0200"),
+        _ => (
+            parse_timestamp(text).or_else(|| Moment::parse(text).map(Moment::millis)).map(Value::Timestamp),
+            "timestamp",
+            "2020-05-26T23:59:58.123+0200",
+        ),
     };
     value.ok_or_else(|| TimeTextError { kind, text: text.to_owned(), example })
 }

@@ -69,6 +69,20 @@ impl Cluster {
         producer.send(record).unwrap().wait().unwrap();
     }
 
+    /// Writes records in their order.
+    pub(crate) fn write_all(&self, records: impl IntoIterator<Item = ProducerRecord>) {
+        let producer =
+            Producer::connect(ProducerConfig::new(&self.broker.bootstrap_servers())).unwrap().blocking();
+        let deliveries: Vec<_> = records.into_iter().map(|record| producer.send(record).unwrap()).collect();
+        deliveries.into_iter().for_each(|delivery| drop(delivery.wait().unwrap()));
+    }
+
+    /// Starts a server with default settings.
+    pub(crate) fn plain_server(&self, name: &str) -> Server {
+        let server = SqlServer::start(self.config_of(name, &[])).unwrap();
+        Server { server, agent: agent().build().into() }
+    }
+
     /// Writes a record without a key in a transaction, and aborts the transaction.
     pub(crate) fn write_aborted(&self, topic: &str, value: &str) {
         let mut config = ProducerConfig::new(&self.broker.bootstrap_servers());
@@ -81,11 +95,14 @@ impl Cluster {
     }
 
     fn config(&self, name: &str, more: &[(&str, &str)]) -> SqlServerConfig {
+        self.config_of(name, &[&[("ksql.streams.auto.offset.reset", "earliest")], more].concat())
+    }
+
+    fn config_of(&self, name: &str, more: &[(&str, &str)]) -> SqlServerConfig {
         let properties = [
             ("bootstrap.servers", self.broker.bootstrap_servers()),
             ("listeners", "http://127.0.0.1:0".to_owned()),
             ("ksql.streams.state.dir", self.folder.path().join(name).display().to_string()),
-            ("ksql.streams.auto.offset.reset", "earliest".to_owned()),
         ];
         let mut properties: BTreeMap<_, _> = properties.map(|(key, value)| (key.to_owned(), value)).into();
         properties.extend(more.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())));
@@ -180,6 +197,27 @@ impl Server {
         assert_eq!(status, 200, "{body}");
         let parts: Vec<Json> = serde_json::from_str(&body).unwrap();
         parts.into_iter().filter_map(|part| part.pointer("/row/columns").cloned()).collect()
+    }
+
+    /// Returns the error of a query, whether it comes instead of the rows or after them.
+    pub(crate) fn query_error(&self, query: &str) -> String {
+        let (_, body) = self.post("/query", &json!({ "ksql": query }));
+        let answer: Json = serde_json::from_str(&body).unwrap();
+        let last = answer.as_array().and_then(|parts| parts.iter().find_map(|part| part.get("errorMessage")));
+        let message = last.unwrap_or(&answer)["message"].as_str();
+        message.unwrap_or_else(|| panic!("{query:.200} answers {body:.500}")).to_owned()
+    }
+
+    /// Returns the inline warnings of a query.
+    pub(crate) fn warnings(&self, query: &str) -> String {
+        let request = self
+            .agent
+            .post(format!("http://{}/query", self.server.address()))
+            .header("Tidemill-Warnings", "inline");
+        let body =
+            request.send(json!({ "ksql": query }).to_string()).unwrap().body_mut().read_to_string().unwrap();
+        let parts: Vec<Json> = serde_json::from_str(&body).unwrap();
+        parts.iter().filter_map(|part| part["warning"].as_str()).collect::<Vec<_>>().join("\n")
     }
 
     /// Asks a query until it answers with these rows, in whatever order.

@@ -4,15 +4,20 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod access;
+mod change_events;
 mod cluster;
 mod configuration;
+mod diagnostics;
 mod gone_servers;
 mod history;
+mod limits;
 mod many_queries;
 mod mistakes;
+mod parity;
 mod queries;
 mod rebuilds;
 mod reference;
+mod replay;
 mod rest;
 mod restarts;
 mod robustness;

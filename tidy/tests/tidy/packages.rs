@@ -22,7 +22,16 @@ const ALLOWED: [(&str, &[&str]); 19] = [
         &["tidemill-connect-api", "tidemill-date-format", "tidemill-client", "tidemill-http"],
     ),
     ("tidemill-connectors", &["tidemill-connect-api"]),
-    ("tidemill-sql", &["tidemill-date-format", "tidemill-streams", "tidemill-client", "tidemill-http"]),
+    (
+        "tidemill-sql",
+        &[
+            "tidemill-connect-api",
+            "tidemill-date-format",
+            "tidemill-streams",
+            "tidemill-client",
+            "tidemill-http",
+        ],
+    ),
     ("tidemill-examples", &["tidemill-streams", "tidemill-client"]),
     (
         "tidemill",

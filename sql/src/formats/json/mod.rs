@@ -58,6 +58,11 @@ impl RowFormat for JsonRows {
         let Some(bytes) = bytes else { return Ok(false) };
         let text =
             simdutf8::compat::from_utf8(bytes).map_err(|error| FormatError::Data(error.to_string()))?;
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+        // Kafka Connect's JsonConverter writes a deleted row like this.
+        if !self.is_unwrapped && text.trim_ascii() == "null" {
+            return Ok(false);
+        }
         let mut reader = Reader::new(text);
         match &*self.fields.fields {
             [only] if self.is_unwrapped => places[0] = only.read(&mut reader)?,

@@ -68,7 +68,9 @@ impl Node {
             (Self::Scalar(SqlType::String), _) => text(reader).map(|text| Value::String(text.into())),
             (Self::Scalar(kind), Some(b'"')) => {
                 let text = reader.string()?;
-                if *kind == SqlType::Boolean {
+                if *kind == SqlType::Boolean
+                    && !["true", "false"].iter().any(|word| text.eq_ignore_ascii_case(word))
+                {
                     return Err(mismatch("STRING", "BOOLEAN"));
                 }
                 from_text(kind, &text).map_err(Problem::new)

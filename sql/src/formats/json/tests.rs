@@ -92,7 +92,7 @@ fn what_does_not_fit_is_an_error_with_its_path() {
         (SqlType::Integer, "\"x\"", "Can't coerce string to type. targetType: INTEGER, path: $.V"),
         (
             SqlType::Boolean,
-            "\"true\"",
+            "\"maybe\"",
             "Can't convert type. sourceType: STRING, requiredType: BOOLEAN, path: $.V",
         ),
         (
@@ -111,7 +111,8 @@ fn what_does_not_fit_is_an_error_with_its_path() {
     for (kind, json, expected) in problems {
         assert_eq!(value(kind, json).unwrap_err(), expected);
     }
-    assert!(read(&[("V", SqlType::Integer)], "null").is_err(), "a row is an object");
+    assert!(read(&[("V", SqlType::Integer)], "7").is_err(), "a row is an object");
+    assert_eq!(rows(&[("V", SqlType::Integer)], false).read(Some(b"null")), Ok(None), "null is a tombstone");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! `GENERATE_SERIES`
 
+use crate::functions::check_size;
 use crate::functions::overload::{bigint, failure, integer};
 use crate::functions::signature::{Function, Outcome, Overload, ParameterKind};
 use crate::value::Value;
@@ -18,9 +19,6 @@ pub(super) const GENERATE_SERIES: Function = Function {
     ],
 };
 
-/// One row cannot take all memory.
-const MAX_LENGTH: usize = 10_000_000;
-
 fn series(arguments: &[Value]) -> Outcome {
     let number = |index: usize| arguments.get(index).and_then(Value::as_bigint).map(i128::from);
     let (Some(start), Some(end)) = (number(0), number(1)) else { return Ok(Value::Null) };
@@ -32,9 +30,7 @@ fn series(arguments: &[Value]) -> Outcome {
         return failure("GENERATE_SERIES step has wrong sign");
     }
     let length = usize::try_from((end - start) / step + 1).unwrap_or(usize::MAX);
-    if length > MAX_LENGTH {
-        return failure(format!("GENERATE_SERIES makes at most {MAX_LENGTH} numbers"));
-    }
+    check_size(length, size_of::<Value>())?;
     let numbers = (0..length as i128).map(|index| start + index * step);
     Ok(Value::array(match arguments[0] {
         Value::Integer(_) => numbers.map(|number| Value::Integer(number as i32)).collect(),

@@ -1,6 +1,7 @@
 //! `ARRAY_JOIN`
 
 use super::ARRAY;
+use crate::functions::check_size;
 use crate::functions::overload::{failure, string};
 use crate::functions::signature::{Function, Outcome, Overload, Parameter, ParameterKind};
 use crate::value::{Value, simple_text};
@@ -24,6 +25,7 @@ pub(super) const ARRAY_JOIN: Function =
     };
 
 fn join(array: &Value, delimiter: &str) -> Outcome {
+    check_size(array.elements().len(), delimiter.len())?;
     let mut texts = Vec::new();
     for element in array.elements() {
         match simple_text(element) {

@@ -50,7 +50,7 @@ fn read<const SIZE: usize>(values: &[Value], number: fn([u8; SIZE]) -> Value) ->
     Ok(number(bytes))
 }
 
-fn is_little_endian(order: &str) -> Result<bool, EvaluationError> {
+pub(super) fn is_little_endian(order: &str) -> Result<bool, EvaluationError> {
     match order.to_ascii_uppercase().as_str() {
         "BIG_ENDIAN" => Ok(false),
         "LITTLE_ENDIAN" => Ok(true),

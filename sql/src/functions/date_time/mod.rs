@@ -11,6 +11,8 @@ mod pattern;
 #[cfg(test)]
 mod tests;
 
+pub(super) use pattern::{compile, find_zone};
+
 use super::signature::{Function, Parameter, ParameterKind};
 
 const DATE: Parameter = Parameter { name: "date", kind: ParameterKind::Date };

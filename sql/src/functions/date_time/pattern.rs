@@ -26,12 +26,12 @@ pub(super) fn with_simple_pattern(call: fn(&Value, &DateFormat, &TimeZone) -> Op
     with_dialect(|pattern| compile(pattern, Dialect::SimpleDateFormat), call)
 }
 
-fn compile(pattern: &str, dialect: Dialect) -> Result<DateFormat, EvaluationError> {
+pub(in crate::functions) fn compile(pattern: &str, dialect: Dialect) -> Result<DateFormat, EvaluationError> {
     DateFormat::new(pattern, dialect).map_err(|error| EvaluationError(error.to_string()))
 }
 
 /// Finds a time zone.
-pub(super) fn find_zone(name: &str) -> Result<TimeZone, EvaluationError> {
+pub(in crate::functions) fn find_zone(name: &str) -> Result<TimeZone, EvaluationError> {
     zone(name).map_err(|error| EvaluationError(format!("Invalid time zone: {error}")))
 }
 

@@ -6,10 +6,12 @@ use super::super::signature::{EvaluationError, Made, Outcome};
 use super::document::Json;
 use crate::value::Value;
 
+pub(in crate::functions) fn path(text: &str) -> Result<Vec<String>, EvaluationError> {
+    steps(text).ok_or_else(|| EvaluationError(format!("Invalid JSON path: '{text}'")))
+}
+
 pub(super) fn extract() -> Made {
-    let paths = Remembered::new(|path| {
-        steps(path).ok_or_else(|| EvaluationError(format!("Invalid JSON path: '{path}'")))
-    });
+    let paths = Remembered::new(path);
     Box::new(move |values| match values {
         [Value::Null, _] | [_, Value::Null] => Ok(Value::Null),
         [Value::String(text), Value::String(path)] => paths.with(path, |steps| follow(text, steps)),

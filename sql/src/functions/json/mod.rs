@@ -7,6 +7,8 @@ mod query;
 #[cfg(test)]
 mod tests;
 
+pub(super) use field::path;
+
 use super::overload::{generic, string};
 use super::signature::{Function, Overload, ParameterKind};
 

@@ -1,5 +1,6 @@
 //! `REGEXP_EXTRACT` and `REGEXP_EXTRACT_ALL`.
 
+use super::super::check_size;
 use super::super::overload::{failure, mismatch};
 use super::super::signature::Outcome;
 use super::pattern::Pattern;
@@ -10,7 +11,16 @@ pub(super) fn first(pattern: &Pattern, values: &[Value]) -> Outcome {
 }
 
 pub(super) fn all(pattern: &Pattern, values: &[Value]) -> Outcome {
-    extract(pattern, values, |matches| matches.collect::<Result<_, _>>().map(Value::array))
+    extract(pattern, values, |matches| {
+        let (mut elements, mut bytes) = (Vec::new(), 0);
+        for found in matches {
+            let found = found?;
+            bytes += size_of::<Value>() + found.size_up_to(usize::MAX);
+            check_size(bytes, 1)?;
+            elements.push(found);
+        }
+        Ok(Value::array(elements))
+    })
 }
 
 fn extract(

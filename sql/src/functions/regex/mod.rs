@@ -7,7 +7,7 @@ mod split;
 #[cfg(test)]
 mod tests;
 
-use pattern::Pattern;
+pub(super) use pattern::Pattern;
 
 use super::overload::{integer, mismatch, string};
 use super::remembered::Remembered;

@@ -9,7 +9,7 @@ use smallvec::{SmallVec, smallvec};
 use super::super::signature::EvaluationError;
 
 /// A pattern.
-pub(super) enum Pattern {
+pub(in crate::functions) enum Pattern {
     /// One that takes time in proportion to the text, and no memory.
     Plain(regex_automata::meta::Regex),
     /// One that may have look-around, back references and possessive repetitions.
@@ -20,7 +20,7 @@ pub(super) enum Pattern {
 pub(super) type Covered = SmallVec<[Option<Range<usize>>; 3]>;
 
 impl Pattern {
-    pub(super) fn compile(pattern: &str) -> Result<Self, EvaluationError> {
+    pub(in crate::functions) fn compile(pattern: &str) -> Result<Self, EvaluationError> {
         let translated = translate(pattern);
         // The other library takes more than Java does: what can be read by both is compiled by one.
         if is_plain(&translated)

@@ -1,5 +1,6 @@
 //! `REGEXP_REPLACE`.
 
+use super::super::check_size;
 use super::super::overload::mismatch;
 use super::super::signature::{EvaluationError, Outcome};
 use super::pattern::Pattern;
@@ -14,6 +15,7 @@ pub(super) fn replace(pattern: &Pattern, values: &[Value]) -> Outcome {
         let group =
             |number: usize| covered.get(number).cloned().flatten().map_or("", |covered| &text[covered]);
         expand(replacement, pattern, group, &mut result)?;
+        check_size(result.len(), 1)?;
         end = whole.end;
     }
     result.push_str(&text[end..]);
@@ -30,6 +32,7 @@ fn expand<'a>(
     let invalid = || EvaluationError(format!("Illegal group reference in '{replacement}'"));
     let mut rest = replacement;
     while let Some(position) = rest.find(['\\', '$']) {
+        check_size(result.len(), 1)?;
         result.push_str(&rest[..position]);
         let (sign, after) = rest[position..].split_at(1);
         let next = after.chars().next().ok_or_else(invalid)?;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::super::check_size;
 use super::super::overload::mismatch;
 use super::super::signature::Outcome;
 use super::pattern::Pattern;
@@ -18,6 +19,7 @@ pub(super) fn split(pattern: &Pattern, values: &[Value]) -> Outcome {
         if is_between || !delimiter.is_empty() {
             parts.push(&text[start..delimiter.start]);
             start = delimiter.end;
+            check_size(parts.len(), size_of::<Value>())?;
         }
     }
     parts.push(&text[start..]);

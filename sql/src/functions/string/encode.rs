@@ -83,6 +83,10 @@ fn hex(bytes: &[u8]) -> String {
     })
 }
 
+pub(in crate::functions) fn check_encoding(name: &str) -> Result<(), EvaluationError> {
+    Encoding::find(name).map(drop)
+}
+
 pub(super) fn from_bytes(values: &[Value]) -> Outcome {
     let [Value::Bytes(bytes), Value::String(encoding)] = values else { return mismatch(values) };
     let encoding = Encoding::find(encoding)?;

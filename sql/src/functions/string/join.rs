@@ -1,5 +1,6 @@
 //! `CONCAT` and `CONCAT_WS`.
 
+use super::super::check_size;
 use super::super::overload::{failure, mismatch};
 use super::super::signature::Outcome;
 use crate::value::Value;
@@ -18,6 +19,8 @@ pub(super) fn concat_ws(values: &[Value]) -> Outcome {
 
 fn join(values: &[Value], separator: &Value) -> Outcome {
     let known: Vec<&Value> = values.iter().filter(|value| !value.is_null()).collect();
+    let part_bytes = |value: &&Value| value.size_up_to(usize::MAX) + separator.size_up_to(usize::MAX);
+    check_size(known.iter().map(part_bytes).sum(), 1)?;
     if let Value::Bytes(_) = known.first().copied().unwrap_or(separator) {
         let separator: &[u8] = if let Value::Bytes(separator) = separator { separator } else { &[] };
         let parts: Option<Vec<&[u8]>> = known

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::super::check_size;
 use super::super::overload::mismatch;
 use super::super::signature::Outcome;
 use crate::value::Value;
@@ -58,5 +59,8 @@ pub(super) fn replace(values: &[Value]) -> Outcome {
     let [Value::String(text), Value::String(old), Value::String(new)] = values else {
         return mismatch(values);
     };
+    if check_size(text.len() + 1, new.len()).is_err() {
+        check_size(text.matches(&**old).count(), new.len())?;
+    }
     Ok(Value::text(text.replace(&**old, new)))
 }

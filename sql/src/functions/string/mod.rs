@@ -11,6 +11,8 @@ mod split;
 mod tests;
 mod utf16;
 
+pub(super) use encode::check_encoding;
+
 use super::overload::{bytes, integer, string};
 use super::signature::{Body, Function, Overload, ParameterKind, Returned};
 

@@ -1,15 +1,13 @@
 //! `LPAD` and `RPAD`.
 
-use super::super::overload::{bytes, failure, integer, mismatch, string};
+use super::super::check_size;
+use super::super::overload::{bytes, integer, mismatch, string};
 use super::super::signature::{Outcome, Overload, Parameter, ParameterKind};
 use super::utf16;
 use crate::value::Value;
 
 const TEXT: &[Parameter] = &[string("input"), integer("targetLen"), string("padding")];
 const BYTES: &[Parameter] = &[bytes("input"), integer("targetLen"), bytes("padding")];
-
-/// No record is longer.
-const MAX_LENGTH: usize = 1 << 28;
 
 pub(super) const fn overloads(body: fn(&[Value]) -> Outcome) -> [Overload; 2] {
     [Overload::strict(TEXT, ParameterKind::String, body), Overload::strict(BYTES, ParameterKind::Bytes, body)]
@@ -18,9 +16,7 @@ pub(super) const fn overloads(body: fn(&[Value]) -> Outcome) -> [Overload; 2] {
 pub(super) fn pad(values: &[Value], on_left: bool) -> Outcome {
     let [input, Value::Integer(length), padding] = values else { return mismatch(values) };
     let Ok(length) = usize::try_from(*length) else { return Ok(Value::Null) };
-    if length > MAX_LENGTH {
-        return failure(format!("{length} characters are too many"));
-    }
+    check_size(length, 1)?;
     match (input, padding) {
         (Value::String(_), Value::String(padding)) if padding.is_empty() => Ok(Value::Null),
         (Value::String(input), Value::String(padding)) => {

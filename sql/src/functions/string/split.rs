@@ -2,21 +2,27 @@
 
 use std::sync::Arc;
 
+use super::super::limit::limited_array;
 use super::super::overload::mismatch;
 use super::super::signature::Outcome;
 use crate::value::Value;
 
 pub(super) fn split(values: &[Value]) -> Outcome {
-    let parts = match values {
+    match values {
         [Value::String(text), Value::String(delimiter)] if delimiter.is_empty() && !text.is_empty() => {
-            text.chars().map(|character| Value::text(character.to_string())).collect()
+            limited_array(text.chars().map(|character| Value::text(character.to_string())))
         }
-        [Value::String(text), Value::String(_)] if text.is_empty() => vec![Value::String(Arc::clone(text))],
-        [Value::String(text), Value::String(delimiter)] => parts(text, delimiter).map(Value::text).collect(),
-        [Value::Bytes(bytes), Value::Bytes(delimiter)] => split_bytes(bytes, delimiter),
-        _ => return mismatch(values),
-    };
-    Ok(Value::Array(Arc::new(parts)))
+        [Value::String(text), Value::String(_)] if text.is_empty() => {
+            Ok(Value::array(vec![Value::String(Arc::clone(text))]))
+        }
+        [Value::String(text), Value::String(delimiter)] => {
+            limited_array(parts(text, delimiter).map(Value::text))
+        }
+        [Value::Bytes(bytes), Value::Bytes(delimiter)] => {
+            limited_array(split_bytes(bytes, delimiter).map(|part| Value::Bytes(part.into())))
+        }
+        _ => mismatch(values),
+    }
 }
 
 /// Returns the element at a position that [`split`] has there, or a null.
@@ -54,23 +60,17 @@ fn parts<'a>(text: &'a str, delimiter: &'a str) -> impl Iterator<Item = &'a str>
     by_character.into_iter().flatten().chain(by_text.into_iter().flatten())
 }
 
-fn split_bytes(bytes: &[u8], delimiter: &[u8]) -> Vec<Value> {
-    if delimiter.is_empty() && !bytes.is_empty() {
-        return bytes.chunks(1).map(|byte| Value::Bytes(byte.into())).collect();
-    }
-    let mut parts = Vec::new();
-    let (mut start, mut position) = (0, 0);
-    while !delimiter.is_empty() && position + delimiter.len() <= bytes.len() {
-        if bytes[position..].starts_with(delimiter) {
-            parts.push(Value::Bytes(bytes[start..position].into()));
-            position += delimiter.len();
-            start = position;
-        } else {
-            position += 1;
-        }
-    }
-    parts.push(Value::Bytes(bytes[start..].into()));
-    parts
+fn split_bytes<'a>(bytes: &'a [u8], delimiter: &'a [u8]) -> impl Iterator<Item = &'a [u8]> {
+    let mut rest = Some(bytes);
+    std::iter::from_fn(move || {
+        let bytes = rest?;
+        let end = match delimiter.len() {
+            0 => (bytes.len() > 1).then_some(1),
+            length => bytes.windows(length).position(|window| window == delimiter),
+        };
+        rest = end.map(|end| &bytes[end + delimiter.len()..]);
+        Some(&bytes[..end.unwrap_or(bytes.len())])
+    })
 }
 
 pub(super) fn split_to_map(values: &[Value]) -> Outcome {

@@ -1,6 +1,7 @@
 //! `CUBE_EXPLODE`
 
 use super::{ARRAY, ARRAYS};
+use crate::functions::check_size;
 use crate::functions::overload::failure;
 use crate::functions::signature::{Function, Outcome, Overload, Parameter};
 use crate::value::Value;
@@ -21,6 +22,8 @@ fn cube(arguments: &[Value]) -> Outcome {
     if arguments[0].is_null() {
         return Ok(Value::array(Vec::new()));
     }
+    let doublings = columns.iter().filter(|column| !column.is_null()).count();
+    check_size(1 << doublings, size_of_val(columns))?;
     // Each element that is not null doubles the rows: first without it, then with it.
     let mut rows = vec![Vec::new()];
     for column in columns {

@@ -1,0 +1,113 @@
+//! Runs an engine case on a server with default settings, so with caching, pre-aggregation and shared decoding. A stream must have the
+//! expected records, and a table the expected final rows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::thread;
+use std::time::Duration;
+
+use tidemill_sql::{Session, ValueCodec};
+
+use crate::case::{Case, CaseRecord};
+use crate::check;
+use crate::cluster::Cluster;
+use crate::json::Json;
+use crate::run::{TopicRecord, input, translate};
+
+const PAUSE: Duration = Duration::from_millis(100);
+/// How often the outputs are read while they differ: they arrive after the inputs are committed if the query repartitions.
+const LOOKS: u32 = 50;
+
+/// Says whether a case has results to compare.
+pub(crate) fn applies(case: &Case) -> bool {
+    case.suite == "qtt" && case.expected_exception.is_none() && !case.outputs.is_empty()
+}
+
+pub(crate) fn run(case: &Case) -> Result<(), String> {
+    let mut session =
+        Session::new(&case.properties.iter().map(|(name, value)| (name.clone(), value.plain())).collect());
+    let statements = case.statements.join("\n");
+    session.execute(&statements).map_err(|error| error.to_string())?;
+    let (sources, queries) = (session.sources(), session.queries().map_err(|error| error.to_string())?);
+    let cluster = Cluster::start(&[])?;
+    let is_input =
+        |topic: &String| queries.iter().all(|query| query.output != *topic || query.id.starts_with("INSERT"));
+    let topics = sources.iter().map(|source| source.topic.clone()).filter(is_input);
+    let partitions =
+        |topic: &str| case.topics.iter().find(|known| known.name == topic).and_then(|known| known.partitions);
+    cluster.create(topics.map(|topic| (topic.clone(), partitions(&topic).unwrap_or(1))).collect())?;
+    let answered = cluster.ask("/ksql", &statements, case, || ())?;
+    if answered.status != 200 {
+        return Err(answered.body);
+    }
+    // The order between topics is part of the case, so each is processed before the next is written.
+    for records in case.inputs.chunk_by(|one, next| one.topic == next.topic) {
+        let mut encoded = Vec::new();
+        for record in records {
+            let mut written = input(record, &sources)?;
+            translate(&record.topic, &mut written, &session, ValueCodec::encode)?;
+            encoded.push((record.topic.clone(), written));
+        }
+        cluster.produce(&encoded)?;
+        queries.iter().try_for_each(|query| cluster.wait_for(&query.id, &query.inputs))?;
+    }
+    let mut outcome = compare(&cluster, case, &session);
+    for _ in 0..LOOKS {
+        if outcome.is_ok() {
+            break;
+        }
+        thread::sleep(PAUSE);
+        outcome = compare(&cluster, case, &session);
+    }
+    outcome
+}
+
+fn compare(cluster: &Cluster, case: &Case, session: &Session) -> Result<(), String> {
+    let sources = session.sources();
+    let topics: BTreeSet<&str> = case.outputs.iter().map(|output| &*output.topic).collect();
+    // Internal topics have other names here.
+    for source in topics.into_iter().filter_map(|topic| sources.iter().rfind(|source| source.topic == topic))
+    {
+        let mut expected: Vec<CaseRecord> =
+            case.outputs.iter().filter(|output| output.topic == source.topic).cloned().collect();
+        let mut found = cluster.read(&source.topic)?;
+        found
+            .iter_mut()
+            .try_for_each(|record| translate(&source.topic, record, session, ValueCodec::decode))?;
+        if source.is_table {
+            expected = final_expected(expected);
+            found = final_found(found);
+        }
+        let counts = format!("{}: {} records, expected {}", source.topic, found.len(), expected.len());
+        for record in &expected {
+            let differences: Vec<_> = found
+                .iter()
+                .map(|found| check::record(record, found, Some(source), !case.inputs.is_empty()))
+                .collect();
+            let position = differences
+                .iter()
+                .position(Result::is_ok)
+                .ok_or_else(|| format!("{counts}: {differences:?}"))?;
+            found.remove(position);
+        }
+        if !found.is_empty() {
+            return Err(counts);
+        }
+    }
+    Ok(())
+}
+
+fn final_expected(records: Vec<CaseRecord>) -> Vec<CaseRecord> {
+    let last: BTreeMap<String, CaseRecord> =
+        records.into_iter().map(|record| (format!("{:?}", (&record.key, &record.window)), record)).collect();
+    let rows =
+        last.into_values().filter(|record| record.value.as_ref().is_some_and(|value| *value != Json::Null));
+    rows.map(|record| CaseRecord { timestamp: None, headers: None, ..record }).collect()
+}
+
+fn final_found(records: Vec<TopicRecord>) -> Vec<TopicRecord> {
+    let last: BTreeMap<_, _> = records.into_iter().map(|record| (record.key, record.value)).collect();
+    last.into_iter()
+        .filter(|(_, value)| value.is_some())
+        .map(|(key, value)| TopicRecord::new(key, value, 0))
+        .collect()
+}

@@ -1,0 +1,84 @@
+//! The problems of a query in summary, for the client that ran it. The processing log has them one by one.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+
+/// The most bytes of large computed values in the answer to a pull query, whose rows are computed page by page.
+const MAX_PULLED_BYTES: usize = 128 << 20;
+
+/// See the module.
+#[derive(Debug, Default)]
+pub(crate) struct Tally {
+    /// The count and the first message, by [`Kind`].
+    counts: Mutex<[(u64, String); 3]>,
+    notes: Mutex<Vec<String>>,
+    failure: OnceLock<String>,
+    pulled_bytes: AtomicUsize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Skipped,
+    Late,
+    /// An expression failed and is null.
+    Failed,
+}
+
+impl Tally {
+    /// Counts a problem with a record; only the first message of a kind is kept.
+    pub(crate) fn add(&self, kind: Kind, message: impl FnOnce() -> String) {
+        let (count, first) = &mut self.counts.lock()[kind as usize];
+        if *count == 0 {
+            *first = message();
+        }
+        *count += 1;
+    }
+
+    /// Adds a warning about the whole query, and says whether it is new.
+    pub(crate) fn note(&self, warning: &str) -> bool {
+        let mut notes = self.notes.lock();
+        let is_new = notes.iter().all(|known| known != warning);
+        notes.extend(is_new.then(|| warning.to_owned()));
+        is_new
+    }
+
+    /// Fails the query. The first reason stays.
+    pub(crate) fn fail(&self, reason: &dyn std::fmt::Display) {
+        self.failure.get_or_init(|| reason.to_string());
+    }
+
+    pub(crate) fn failure(&self) -> Option<&str> {
+        self.failure.get().map(String::as_str)
+    }
+
+    /// Counts a large computed value of a pull query.
+    pub(super) fn add_pulled(&self, bytes: usize) {
+        if self.pulled_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes > MAX_PULLED_BYTES {
+            self.fail(
+                &"the query computes more than 128 MiB of large values; select fewer rows or shorter values",
+            );
+        }
+    }
+
+    /// Returns the warnings about the whole query.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        self.notes.lock().clone()
+    }
+
+    /// Returns all warnings.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let labels = [
+            "skipped records",
+            "late records, dropped from closed windows",
+            "failed expressions, returned as null",
+        ];
+        let counts = self.counts.lock();
+        let counted = labels.iter().zip(&*counts).filter(|(_, (count, _))| *count > 0);
+        counted
+            .map(|(label, (count, first))| format!("{label}: {count}. First: {first}"))
+            .chain(self.notes())
+            .collect()
+    }
+}

@@ -1,0 +1,52 @@
+//! `COLUMN_TYPES='details JSON, id UUID'`: the types that a sink connector gives to columns whose SQL type does not imply them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tidemill_connect_api::LogicalType;
+
+use crate::schema::SqlType;
+
+pub(crate) type ColumnTypes = BTreeMap<Arc<str>, LogicalType>;
+
+const TYPES: [(&str, LogicalType, SqlType); 3] = [
+    ("JSON", LogicalType::Json, SqlType::String),
+    ("UUID", LogicalType::Uuid, SqlType::String),
+    ("TIMESTAMPTZ", LogicalType::ZonedTimestamp, SqlType::Timestamp),
+];
+
+/// Says whether a column of this SQL type can have the logical type.
+pub(crate) fn fits(logical: LogicalType, kind: &SqlType) -> bool {
+    TYPES.iter().any(|(_, known, base)| *known == logical && base == kind)
+}
+
+/// Writes the list. A name that the list cannot hold is left out, and its column stays plain.
+pub(crate) fn write_column_types(types: &ColumnTypes) -> String {
+    let entries = types.iter().filter(|(name, _)| !name.contains([',', '`', '\'', '$'])).filter_map(
+        |(name, logical)| {
+            TYPES.iter().find(|(_, known, _)| known == logical).map(|(word, ..)| format!("`{name}` {word}"))
+        },
+    );
+    entries.collect::<Vec<_>>().join(", ")
+}
+
+/// Reads the list.
+///
+/// # Errors
+/// A message that names the malformed entry.
+pub(crate) fn read_column_types(text: &str) -> Result<ColumnTypes, String> {
+    let entry = |entry: &str| {
+        let (name, word) = entry.rsplit_once(' ')?;
+        let (_, logical, _) = TYPES.into_iter().find(|(known, ..)| known.eq_ignore_ascii_case(word))?;
+        let name = name.trim();
+        let quoted = name.strip_prefix('`').and_then(|name| name.strip_suffix('`'));
+        Some((quoted.map_or_else(|| name.to_uppercase(), str::to_owned).into(), logical))
+    };
+    let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
+    entries
+        .map(|text| {
+            entry(text)
+                .ok_or_else(|| format!("'{text}' is not a column name followed by JSON, UUID or TIMESTAMPTZ"))
+        })
+        .collect()
+}

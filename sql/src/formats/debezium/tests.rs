@@ -1,0 +1,55 @@
+//! Tests of DEBEZIUM_JSON without a database; `tests/cdc-model` uses the real source.
+
+use super::*;
+use crate::formats::FormatOptions;
+use crate::schema::SqlType;
+
+fn format(columns: &[Column]) -> Box<dyn RowFormat> {
+    (FORMAT.make)(columns, &FormatOptions::default()).unwrap()
+}
+
+fn read_without_schema(kind: SqlType, json: &str) -> Result<Value, String> {
+    let event = format!(r#"{{"before":null,"after":{{"v":{json}}},"op":"c"}}"#);
+    let row = format(&[Column::value("V", kind)]).read(Some(event.as_bytes()));
+    row.map(|row| row.unwrap().remove(0)).map_err(|error| error.to_string())
+}
+
+#[test]
+fn written_rows_are_read_back_and_their_columns_inferred() {
+    let price = SqlType::Decimal { precision: 8, scale: 2 };
+    let columns = [
+        Column::value("PRICE", price),
+        Column::value("Seen", SqlType::Timestamp),
+        Column::value("DAYS", SqlType::Array(Box::new(SqlType::Date))),
+    ];
+    let row = vec![
+        Value::Decimal("-19.90".parse().unwrap()),
+        Value::Timestamp(-1),
+        Value::array(vec![Value::Date(3)]),
+    ];
+    let mut bytes = Vec::new();
+    format(&columns).write(&row, &mut bytes).unwrap();
+    assert_eq!(format(&columns).read(Some(&bytes)), Ok(Some(row)));
+    assert_eq!(infer_columns(None, &bytes).unwrap().0, columns);
+}
+
+#[test]
+fn without_a_schema_only_unambiguous_values_are_read() {
+    let decimal = |scale| SqlType::Decimal { precision: 8, scale };
+    for (kind, json, expected) in [
+        (decimal(2), r#""BBo=""#, Value::Decimal("10.50".parse().unwrap())),
+        (decimal(2), r#""10.50""#, Value::Decimal("10.50".parse().unwrap())),
+        (decimal(2), r#"{"scale":1,"value":"aQ=="}"#, Value::Decimal("10.50".parse().unwrap())),
+        (SqlType::Timestamp, "1700000000000123", Value::Timestamp(1_700_000_000_000)),
+        (SqlType::Timestamp, "1700000000000", Value::Timestamp(1_700_000_000_000)),
+        (SqlType::Timestamp, r#""1970-01-01T00:00:01.000999Z""#, Value::Timestamp(1_000)),
+    ] {
+        assert_eq!(read_without_schema(kind, json), Ok(expected), "{json}");
+    }
+    for (kind, json) in
+        [(decimal(0), r#""1234""#), (SqlType::Timestamp, "100000000000000"), (SqlType::Time, "5")]
+    {
+        assert!(read_without_schema(kind, json).unwrap_err().contains("schemas.enable=true"), "{json}");
+    }
+    assert!(read_without_schema(SqlType::Integer, "3000000000").is_err());
+}

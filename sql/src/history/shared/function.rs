@@ -1,0 +1,212 @@
+//! A template as a function of DataFusion. It converts its arguments and evaluates row by row; a row that fails is null and is reported.
+
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use datafusion::arrow::datatypes::DataType;
+use datafusion::error::{DataFusionError, Result};
+use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool};
+use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
+use datafusion::logical_expr::{
+    ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+};
+use parking_lot::Mutex;
+
+use super::template::{Typed, placeholder, substituted, typed};
+use crate::ast::{Expression, ExpressionKind};
+use crate::engine::{Tally, TallyKind};
+use crate::functions::EvaluationError;
+use crate::history::columns::{array, arrow_type, values_as};
+use crate::value::{MAX_ROW_BYTES, Value};
+
+/// The most nodes of a fused template, which is compiled again for each part that joins it.
+const MAX_FUSED_NODES: usize = 64;
+
+/// The resources of the query that a function runs in.
+#[derive(Debug, Clone)]
+pub(in crate::history) struct Surroundings {
+    pub(in crate::history) pool: Arc<dyn MemoryPool>,
+    pub(in crate::history) tally: Arc<Tally>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Mode {
+    Plain,
+    /// The result is null if an argument is.
+    Strict,
+    /// Nested templates that have all their casts.
+    Fused,
+}
+
+/// See the module.
+pub(super) struct TemplateFunction {
+    name: String,
+    template: Expression,
+    mode: Mode,
+    signature: Signature,
+    surroundings: Surroundings,
+    last: Mutex<Option<(Vec<DataType>, Arc<Typed>)>>,
+}
+
+impl TemplateFunction {
+    /// Returns the call of a template.
+    pub(super) fn call(
+        template: Expression,
+        mode: Mode,
+        arguments: Vec<Expr>,
+        surroundings: &Surroundings,
+    ) -> Expr {
+        // A call without arguments returns a random number or the time.
+        let is_volatile = |part: &Expression| matches!(&part.kind, ExpressionKind::Call { arguments, .. } if arguments.is_empty());
+        let is_volatile =
+            template.visit(&mut |part| if is_volatile(part) { Err(()) } else { Ok(()) }).is_err();
+        let volatility = if is_volatile { Volatility::Volatile } else { Volatility::Immutable };
+        let signature = if arguments.is_empty() {
+            Signature::nullary(volatility)
+        } else {
+            Signature::any(arguments.len(), volatility)
+        };
+        let (name, surroundings) = (template.to_string(), surroundings.clone());
+        ScalarUDF::new_from_impl(Self {
+            name,
+            template,
+            mode,
+            signature,
+            surroundings,
+            last: Mutex::default(),
+        })
+        .call(arguments)
+    }
+
+    /// Compiles the template. Type coercion may still change the types of the arguments after planning.
+    fn typed(&self, types: &[DataType]) -> Result<Arc<Typed>> {
+        let mut last = self.last.lock();
+        if let Some((_, typed)) = last.as_ref().filter(|(known, _)| known == types) {
+            return Ok(Arc::clone(typed));
+        }
+        let typed =
+            Arc::new(typed(&self.template, types, self.mode == Mode::Fused).map_err(DataFusionError::Plan)?);
+        *last = Some((types.to_vec(), Arc::clone(&typed)));
+        Ok(typed)
+    }
+
+    fn evaluate(&self, typed: &Typed, row: &[Value]) -> Result<Value> {
+        if self.mode == Mode::Strict && row.iter().any(Value::is_null) {
+            return Ok(Value::Null);
+        }
+        let report =
+            |error: &EvaluationError| self.surroundings.tally.add(TallyKind::Failed, || error.to_string());
+        match typed.compiled.evaluate_watched(row, &report) {
+            Err(error) if error.is_too_large() => Err(DataFusionError::Execution(error.to_string())),
+            outcome => Ok(outcome.inspect_err(report).unwrap_or(Value::Null)),
+        }
+    }
+}
+
+fn types_of(arguments: &[Expr], context: &SimplifyContext) -> Result<Vec<DataType>> {
+    arguments.iter().map(|argument| context.get_data_type(argument)).collect()
+}
+
+impl ScalarUDFImpl for TemplateFunction {
+    fn name(&self) -> &str {
+        &self.name
+    }
+
+    fn signature(&self) -> &Signature {
+        &self.signature
+    }
+
+    fn return_type(&self, types: &[DataType]) -> Result<DataType> {
+        self.typed(types).map(|typed| arrow_type(&typed.returned))
+    }
+
+    /// Fuses nested templates, so that an error makes the whole expression null, as in a continuous query. It runs after grouping is
+    /// planned, which needs the parts.
+    fn simplify(&self, arguments: Vec<Expr>, context: &SimplifyContext) -> Result<ExprSimplifyResult> {
+        let own = self.typed(&types_of(&arguments, context)?)?;
+        let (mut fused, mut parts, mut is_changed) = (Vec::new(), Vec::new(), false);
+        for argument in &arguments {
+            let first = fused.len();
+            if let Expr::ScalarFunction(call) = argument
+                && let Some(inner) = call.func.inner().downcast_ref::<Self>()
+                && inner.mode != Mode::Strict
+            {
+                let inner = inner.typed(&types_of(&call.args, context)?)?;
+                parts.push(substituted(&inner.expression, |position| Some(placeholder(first + position))));
+                fused.extend(call.args.iter().cloned());
+                is_changed = true;
+            } else {
+                parts.push(placeholder(first));
+                fused.push(argument.clone());
+            }
+        }
+        let template = substituted(&own.expression, |position| parts.get(position).cloned());
+        let mut nodes = 0;
+        let is_small = template
+            .visit(&mut |_| {
+                nodes += 1;
+                if nodes > MAX_FUSED_NODES { Err(()) } else { Ok(()) }
+            })
+            .is_ok();
+        if is_changed
+            && is_small
+            && self.mode != Mode::Strict
+            && typed(&template, &types_of(&fused, context)?, true)
+                .is_ok_and(|whole| arrow_type(&whole.returned) == arrow_type(&own.returned))
+        {
+            return Ok(ExprSimplifyResult::Simplified(Self::call(
+                template,
+                Mode::Fused,
+                fused,
+                &self.surroundings,
+            )));
+        }
+        Ok(ExprSimplifyResult::Original(arguments))
+    }
+
+    fn invoke_with_args(&self, given: ScalarFunctionArgs) -> Result<ColumnarValue> {
+        let typed = self.typed(&given.args.iter().map(ColumnarValue::data_type).collect::<Vec<_>>())?;
+        let mut columns = Vec::with_capacity(given.args.len());
+        for (argument, kind) in given.args.iter().zip(&typed.arguments) {
+            let rows = if matches!(argument, ColumnarValue::Scalar(_)) { 1 } else { given.number_rows };
+            columns.push(values_as(&argument.to_array(rows)?, kind)?);
+        }
+        let reservation = MemoryConsumer::new("computed values").register(&self.surroundings.pool);
+        let (mut row, mut results, mut bytes) =
+            (Vec::with_capacity(columns.len()), Vec::with_capacity(given.number_rows), 0);
+        for index in 0..given.number_rows {
+            row.clear();
+            row.extend(columns.iter().map(|column| column[index.min(column.len() - 1)].clone()));
+            let result = self.evaluate(&typed, &row)?;
+            // As a value, then in an array that grows by doubling.
+            bytes += 3 * result.size_up_to(MAX_ROW_BYTES);
+            if bytes > reservation.size() {
+                reservation.try_resize(bytes + bytes / 8)?;
+            }
+            results.push(result);
+        }
+        Ok(ColumnarValue::Array(array(&results.iter().collect::<Vec<_>>(), &typed.returned)?))
+    }
+}
+
+impl fmt::Debug for TemplateFunction {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.name)
+    }
+}
+
+impl PartialEq for TemplateFunction {
+    fn eq(&self, other: &Self) -> bool {
+        (&self.template, self.mode) == (&other.template, other.mode)
+    }
+}
+
+impl Eq for TemplateFunction {}
+
+impl Hash for TemplateFunction {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.mode.hash(state);
+        self.signature.hash(state);
+    }
+}
