@@ -57,6 +57,9 @@ pub(crate) struct DevArguments {
     /// Where the REST API for SQL listens
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8088")]
     sql_listen: String,
+    /// Do not create the sample streams orders and pageviews and the table users
+    #[arg(long)]
+    no_samples: bool,
     /// Origins whose web pages may call the REST APIs (access.control.allow.origin)
     #[arg(long, value_name = "ORIGIN,...", default_value = "", hide_default_value = true)]
     allowed_origins: String,
@@ -66,8 +69,15 @@ pub(crate) struct DevArguments {
 }
 
 pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
-    let DevArguments { data_dir, kafka_listen, connect_listen, sql_listen, allowed_origins, allowed_hosts } =
-        arguments;
+    let DevArguments {
+        data_dir,
+        kafka_listen,
+        connect_listen,
+        sql_listen,
+        no_samples,
+        allowed_origins,
+        allowed_hosts,
+    } = arguments;
     let guard =
         [("access.control.allow.origin", allowed_origins), ("tidemill.http.allowed.hosts", allowed_hosts)];
     let guard = guard.map(|(key, value)| (key.to_owned(), value.clone()));
@@ -85,7 +95,7 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     let worker = start_worker(&bootstrap_servers, connect_listen, &guard)?;
     let connect_url = ("ksql.connect.url".to_owned(), format!("http://{}", worker.address()));
     let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, &[&guard[..], &[connect_url]].concat())?;
-    let made_up = make_data_up(data_dir, worker.address(), sql.address());
+    let made_up = (!no_samples).then(|| make_data_up(data_dir, worker.address(), sql.address()));
     output::write(&format!(
         "READY kafka={} connect={} sql={}\n",
         broker.address(),
@@ -93,9 +103,10 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
         sql.address()
     ))?;
     match made_up {
-        Ok(()) => eprintln!("{}", proposals(&bootstrap_servers, worker.address(), sql.address())),
+        None => {}
+        Some(Ok(())) => eprintln!("{}", proposals(&bootstrap_servers, worker.address(), sql.address())),
         // A topic of that name may be there already, and be something else.
-        Err(error) => eprintln!("no data is made up: {}", output::sentence(&error)),
+        Some(Err(error)) => eprintln!("no data is made up: {}", output::sentence(&error)),
     }
     termination.wait();
     sql.shutdown();

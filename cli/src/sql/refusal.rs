@@ -29,6 +29,12 @@ pub(super) fn explain(statement: &str, message: &str) -> String {
     text
 }
 
+/// Names the file and the line of an error in a statement that begins in `first_line`.
+pub(super) fn in_file(error: anyhow::Error, file: &str, first_line: usize) -> anyhow::Error {
+    let line = place(&error.to_string()).map_or(first_line, |(line, _)| first_line + line.saturating_sub(1));
+    error.context(format!("{file}:{line}"))
+}
+
 /// Finds `line 1:8` or `Line: 1, Col: 8`. Both count from 1.
 fn place(message: &str) -> Option<(usize, usize)> {
     [("line ", ":"), ("Line: ", ", Col: ")].into_iter().find_map(|(before, between)| {

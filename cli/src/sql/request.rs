@@ -37,6 +37,8 @@ pub(crate) struct Settings {
 pub(super) struct Part {
     pub(super) header: Option<Header>,
     pub(super) row: Option<Row>,
+    /// Skipped or late records, and the like.
+    pub(super) warning: Option<String>,
     error_message: Option<Json>,
     /// What `PRINT` answers with, which is no JSON.
     #[serde(skip)]
@@ -168,7 +170,8 @@ impl Service {
 
     fn post(&self, path: &str, statement: &str, request: &Json) -> anyhow::Result<Response<Body>> {
         let post = self.agent.post(format!("{}{path}", self.url)).content_type(KSQL_JSON);
-        let answer = post.header("Accept", KSQL_JSON).send(request.to_string());
+        let answer =
+            post.header("Accept", KSQL_JSON).header("Tidemill-Warnings", "inline").send(request.to_string());
         let mut answer = answer.with_context(|| self.silence())?;
         if answer.status().is_success() {
             return Ok(answer);

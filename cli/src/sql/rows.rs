@@ -60,6 +60,10 @@ impl Rows {
         match part {
             Part { header: Some(header), .. } => Ok(self.begin(header)),
             Part { row: Some(row), .. } => self.row(&row),
+            Part { warning: Some(warning), .. } => {
+                crate::output::warn(&printable(&warning));
+                Ok(String::new())
+            }
             Part { line, .. } => Ok(line.unwrap_or_default()),
         }
     }

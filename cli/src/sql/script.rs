@@ -23,10 +23,36 @@ pub(super) fn split(text: &str) -> (Vec<Part<'_>>, &str) {
     let mut parts = Vec::new();
     let mut rest = without_blanks(text);
     while let Some((part, after)) = first(rest) {
-        parts.push(part);
+        parts.extend((part != Part::Statement(";")).then_some(part));
         rest = without_blanks(after);
     }
     (parts, rest)
+}
+
+/// Returns a script with `\n` for its line ends, and with ordinary spaces outside quotes.
+///
+/// # Errors
+/// If a comment is not closed.
+pub(super) fn normalized(text: &str) -> anyhow::Result<String> {
+    let text = if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") };
+    let (mut result, mut copied) = (String::with_capacity(text.len()), 0);
+    for (place, character) in plain(&text) {
+        let rest = &text[place..];
+        if rest.starts_with("/*") && !rest[2..].contains("*/") {
+            anyhow::bail!("the comment that begins in line {} is not closed with */", line_of(&text, rest));
+        }
+        if !character.is_ascii() && (character.is_whitespace() || "\u{feff}\u{200b}".contains(character)) {
+            result.extend([&text[copied..place], " "]);
+            copied = place + character.len_utf8();
+        }
+    }
+    Ok(result + &text[copied..])
+}
+
+/// Returns the number of the line in which a slice of `text` begins.
+pub(super) fn line_of(text: &str, slice: &str) -> usize {
+    let start = (slice.as_ptr() as usize).saturating_sub(text.as_ptr() as usize);
+    text.get(..start).unwrap_or(text).matches('\n').count() + 1
 }
 
 /// Returns the words of a statement in upper case, but for those in quotes and comments.

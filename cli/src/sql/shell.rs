@@ -16,6 +16,7 @@ use crossterm::terminal::{Clear, ClearType};
 use serde_json::Value as Json;
 
 use super::completion::Names;
+use super::refusal;
 use super::rendering;
 use super::request::{Service, Settings};
 use super::rows::Rows;
@@ -95,14 +96,26 @@ impl Shell {
     /// # Errors
     /// For the first part that fails, or that a signal ends before others; those behind it are not carried out.
     pub(super) fn run(&mut self, text: &str) -> anyhow::Result<ControlFlow<()>> {
-        let (parts, rest) = script::split(text);
-        // The last semicolon may be missing. It is in a line of its own: before it may be a comment.
-        let rest = if rest.is_empty() { String::new() } else { format!("{rest}\n;") };
-        let last = Some(Part::Statement(&rest)).filter(|_| !rest.is_empty());
-        let mut parts = parts.into_iter().chain(last).peekable();
+        self.run_from(text, None)
+    }
+
+    /// Runs a text; an error names the `file` and the line of its statement.
+    fn run_from(&mut self, text: &str, file: Option<&Path>) -> anyhow::Result<ControlFlow<()>> {
+        let name = file.map(|file| file.display().to_string());
+        let text = script::normalized(text).map_err(|error| {
+            name.as_ref().map_or_else(|| anyhow!("{error}"), |name| anyhow!("{name}: {error}"))
+        })?;
+        // The last semicolon may be missing. It goes into a line of its own, since a comment may precede it.
+        let text = format!("{text}\n;");
+        let (parts, rest) = script::split(&text);
+        let mut parts =
+            parts.into_iter().chain((!rest.is_empty()).then_some(Part::Statement(rest))).peekable();
         while let Some(part) = parts.next() {
             match part {
-                Part::Statement(statement) => self.statement(statement)?,
+                Part::Statement(statement) => self.statement(statement).map_err(|error| match &name {
+                    Some(name) => refusal::in_file(error, name, script::line_of(&text, statement)),
+                    None => error,
+                })?,
                 Part::Command(command) => {
                     if self.command(command)?.is_break() {
                         return Ok(ControlFlow::Break(()));
@@ -273,7 +286,7 @@ impl Shell {
         let text = tidemill_config::read_text(file)?;
         ensure!(self.scripts < MAX_SCRIPTS, "{} is run by itself", file.display());
         self.scripts += 1;
-        let result = self.run(&text);
+        let result = self.run_from(&text, Some(file));
         self.scripts -= 1;
         result
     }

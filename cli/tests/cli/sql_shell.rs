@@ -113,3 +113,21 @@ fn a_server_that_is_not_there_is_named() {
     shell(folder.path(), &["--server", &address, "-e", "SHOW STREAMS;"], "")
         .failed(1, &["no SQL server answers at http://127.0.0.1", "hint: `tidemill dev`"]);
 }
+
+#[test]
+fn a_script_runs_as_people_save_it_or_its_error_names_the_file_and_line() {
+    let folder = tempfile::tempdir().unwrap();
+    let run_file = |text: &str| {
+        std::fs::write(folder.path().join("script.sql"), text).unwrap();
+        shell(folder.path(), &["-f", "script.sql", "-o", "jsonl"], "")
+    };
+    for text in [
+        "\u{feff}SELECT\u{a0}1 AS n;;",
+        "-- old line ends\rSELECT 1 AS n;\r",
+        "SELECT 1 AS n -- no semicolon",
+    ] {
+        assert_eq!(run_file(text).succeeded(), "{\"N\":1}\n", "{text:?}");
+    }
+    run_file("\n/* open\nSELECT 1 AS n;").failed(1, &["script.sql", "line 2 is not closed"]);
+    run_file("SHOW TYPES;\n\nSELECT *\n  FROM nowhere;").failed(1, &["script.sql:4", "NOWHERE"]);
+}
