@@ -195,6 +195,24 @@ fn both_remedies_replace_the_placeholder_by_the_value() {
 }
 
 #[test]
+fn a_column_that_was_dropped_since_costs_neither_the_task_nor_the_other_values() {
+    let sql = format!(
+        "CREATE TABLE t (id int PRIMARY KEY, a text, b text); INSERT INTO t VALUES (1, {LONG_TEXT}, {LONG_TEXT})"
+    );
+    let source = started(&sql, &json!({ "tombstones.on.delete": "false" }));
+    let mut topic = source.topic("db.public.t");
+    let before = rows(&mut topic, 1);
+    source.stop();
+    for change in ["UPDATE t SET id = 2", "ALTER TABLE t DROP a", "INSERT INTO t VALUES (3, 'short')"] {
+        source.server.query(change);
+    }
+    source.resume();
+    let after = rows(&mut topic, 3);
+    assert_eq!((&after[1]["id"], &after[1]["b"]), (&json!(2), &before[0]["b"]));
+    assert_eq!(after[2], json!({ "id": 3, "b": "short" }));
+}
+
+#[test]
 fn a_table_is_described_only_once_its_migration_is_visible() {
     let mut source = started("CREATE TABLE t (id int PRIMARY KEY, n int NOT NULL)", &json!({}));
     // A commit that waits for a standby is in the WAL, but not yet visible.

@@ -5,14 +5,14 @@
 
 use regex::RegexSet;
 use sqlx::postgres::PgConnection;
+use sqlx::{AssertSqlSafe, Row};
 use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 
 use super::chunks::literals;
-use super::copy_text::{cells, copy};
 use super::pgoutput::{Cell, RelationColumn, Tuple};
 use super::selection::{TableName, patterns};
 use super::table::Table;
-use crate::postgres::connection::quoted;
+use crate::postgres::connection::{failure, quoted};
 
 const KEY: &str = "post.processors";
 const CLASS: &str = "io.debezium.processors.reselect.ReselectColumnsPostProcessor";
@@ -33,8 +33,10 @@ pub(super) type Reselected = (usize, Cell<'static>);
 /// The query for the missing values of one update.
 pub(super) struct Request {
     table: TableName,
-    positions: Vec<usize>,
-    sql: String,
+    /// The position and the quoted name of each column.
+    columns: Vec<(usize, String)>,
+    /// The `FROM` and `WHERE` clauses.
+    row: String,
 }
 
 impl Reselection {
@@ -104,47 +106,80 @@ impl Reselection {
                 && (changes_key || self.covers(&table.name, &column.name))
         };
         let wanted = columns.iter().zip(&new).enumerate().filter(is_wanted);
-        let (positions, wanted): (Vec<usize>, Vec<String>) =
-            wanted.map(|(position, (column, _))| (position, quoted(&column.name))).unzip();
-        (!positions.is_empty() && !names.is_empty()).then(|| {
-            let (wanted, from, names, values) =
-                (wanted.join(", "), table.name.quoted(), names.join(", "), literals(&values));
-            let sql = format!("SELECT {wanted} FROM {from} WHERE ({names}) = ({values})");
-            Request { table: table.name.clone(), positions, sql }
+        let columns: Vec<_> =
+            wanted.map(|(position, (column, _))| (position, quoted(&column.name))).collect();
+        (!columns.is_empty() && !names.is_empty()).then(|| {
+            let row = format!(
+                "FROM {} WHERE ({}) = ({})",
+                table.name.quoted(),
+                names.join(", "),
+                literals(&values)
+            );
+            Request { table: table.name.clone(), columns, row }
         })
     }
 
-    /// Runs a query. Returns no values if the row, the column or the table is gone.
+    /// Runs a query. Returns no value for a column that has been dropped, and none at all if the row or the table is gone.
     pub(super) async fn run(
         &self,
         connection: &mut PgConnection,
         request: &Request,
     ) -> Result<Vec<Reselected>, ConnectorError> {
-        // The error of `copy` would quote the key.
-        let reason = match copy(connection, &request.sql, usize::MAX).await {
-            Err(error @ ConnectorError::Retriable { .. }) => return Err(error),
-            Err(error) => std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default(),
-            Ok(copied) => match &copied.lines[..] {
-                [line] => return owned_cells(line, &request.positions),
-                _ => "the row no longer exists under its key".to_owned(),
-            },
-        };
-        if self.ends_task_on_failure {
-            return Err(ConnectorError::failed(format!("reselect columns of {}", request.table), reason));
+        let mut outcomes = vec![select(connection, &request.columns, &request.row).await?];
+        if request.columns.len() > 1 && matches!(outcomes[0], Err(Missing::Refused(_))) {
+            outcomes.clear();
+            for column in request.columns.chunks(1) {
+                outcomes.push(select(connection, column, &request.row).await?);
+            }
         }
-        tracing::warn!(table = %request.table, "cannot reselect columns, so the record has placeholders: {reason}");
-        Ok(Vec::new())
+        if let Some(reason) = outcomes.iter().find_map(|outcome| outcome.as_ref().err()) {
+            if self.ends_task_on_failure {
+                return Err(ConnectorError::failed(
+                    format!("reselect columns of {}", request.table),
+                    reason.to_string(),
+                ));
+            }
+            tracing::warn!(table = %request.table, "cannot reselect columns, so the record has placeholders: {reason}");
+        }
+        Ok(outcomes.into_iter().flatten().flatten().collect())
     }
 }
 
-fn owned_cells(line: &[u8], positions: &[usize]) -> Result<Vec<Reselected>, ConnectorError> {
-    let cells: Result<Vec<Cell<'_>>, _> = cells(line).collect();
-    let cells = cells.map_err(|error| ConnectorError::failed("read reselected columns", error))?;
-    let owned = |index: usize| match cells.get(index) {
-        Some(Cell::Text(text)) => Cell::Text(text.to_string().into()),
-        Some(_) => Cell::Null,
-        // A single empty string is an empty line.
-        None => Cell::Text("".into()),
+/// Why values cannot be reselected.
+#[derive(Debug, thiserror::Error)]
+enum Missing {
+    #[error("the row no longer exists under its key")]
+    Row,
+    #[error("{0}")]
+    Refused(String),
+}
+
+/// Reads columns as text. It does not use `COPY`, whose failure leaves the driver's connection unusable.
+async fn select(
+    connection: &mut PgConnection,
+    columns: &[(usize, String)],
+    row: &str,
+) -> Result<Result<Vec<Reselected>, Missing>, ConnectorError> {
+    let names: Vec<&str> = columns.iter().map(|(_, name)| name.as_str()).collect();
+    let sql = AssertSqlSafe(format!("SELECT {} {row}", names.join(", ")));
+    let rows = match sqlx::raw_sql(sql)
+        .fetch_all(connection)
+        .await
+        .map_err(|error| failure("reselect columns", error))
+    {
+        Ok(rows) => rows,
+        Err(error @ ConnectorError::Retriable { .. }) => return Err(error),
+        Err(error) => {
+            return Ok(Err(Missing::Refused(
+                std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default(),
+            )));
+        }
     };
-    Ok(positions.iter().enumerate().map(|(index, position)| (*position, owned(index))).collect())
+    let [found] = &rows[..] else { return Ok(Err(Missing::Row)) };
+    let cell = |(index, (position, _)): (usize, &(usize, String))| {
+        let text: Option<String> =
+            found.try_get_unchecked(index).map_err(|error| failure("read reselected columns", error))?;
+        Ok((*position, text.map_or(Cell::Null, |text| Cell::Text(text.into()))))
+    };
+    columns.iter().enumerate().map(cell).collect::<Result<_, _>>().map(Ok)
 }
