@@ -95,7 +95,8 @@ impl Call {
 
 fn evaluate(call: &str, properties: &BTreeMap<String, String>) -> Result<String, String> {
     let call = prepare(call, properties)?;
-    Ok(call.result(&call.add(call.aggregate.initial(), &call.rows)?))
+    let state = call.add(call.aggregate.initial(), &call.rows)?;
+    call.aggregate.result(&state).map(|result| literal(&result)).map_err(|error| error.to_string())
 }
 
 #[test]
@@ -173,7 +174,7 @@ fn what_cannot_be_aggregated_says_why() {
         ("AVG(ARRAY['a'])", "Function 'AVG' does not accept parameters (STRING)."),
         (
             "SUM(ARRAY[9.9, 0.1])",
-            "Numeric field overflow: A field with precision 2 and scale 1 must round to an absolute value less than 10^1. Got 10.0",
+            "Numeric field overflow: A field with precision 2 and scale 1 must round to an absolute value less than 10^1. Got 10.0. Cast the argument of SUM to a wider DECIMAL",
         ),
         ("LATEST_BY_OFFSET(ARRAY[1], 0)", "latestN must be 1 or greater"),
         ("TOPK(ARRAY[1], ARRAY['a'])", "Function 'TOPK' does not accept parameters (INTEGER, STRING)."),

@@ -114,7 +114,8 @@ pub(super) fn new_sink(
     let topic = with
         .get("KAFKA_TOPIC")
         .map_or_else(|| format!("{}{}", defaults.topic_prefix, target.name), str::to_owned);
-    let copied = plan.schema.columns.iter().enumerate().filter_map(|(position, column)| {
+    let typed_columns = if plan.has_logical_types() { &plan.schema.columns[..] } else { &[] };
+    let copied = typed_columns.iter().enumerate().filter_map(|(position, column)| {
         let logical = plan.logical_type(position).filter(|logical| debezium::fits(*logical, &column.kind))?;
         Some((Arc::clone(&column.name), logical))
     });

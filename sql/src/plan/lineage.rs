@@ -10,6 +10,14 @@ const SELECTING: [&str; 7] =
     ["AS_VALUE", "COALESCE", "IFNULL", "EARLIEST_BY_OFFSET", "LATEST_BY_OFFSET", "MIN", "MAX"];
 
 impl Node {
+    /// Says whether a source has logical types. Following a column takes time linear in the number of columns.
+    pub(crate) fn has_logical_types(&self) -> bool {
+        match &self.step {
+            Step::Source(source) => !source.logical_types.is_empty(),
+            _ => self.inputs().into_iter().any(Self::has_logical_types),
+        }
+    }
+
     /// Returns the logical type of the source column that the column at this position copies.
     pub(crate) fn logical_type(&self, position: usize) -> Option<LogicalType> {
         let name = &self.schema.columns.get(position)?.name;

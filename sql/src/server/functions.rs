@@ -124,7 +124,7 @@ mod tests {
         for (name, expected) in [
             ("ENTRIES", &["ARRAY<STRUCT<K VARCHAR, V T>>"][..]),
             ("ABS", &["INT", "BIGINT", "DOUBLE", "DECIMAL"]),
-            ("AVG", &["DOUBLE", "DOUBLE", "DOUBLE"]),
+            ("AVG", &["DOUBLE", "DOUBLE", "DOUBLE", "DECIMAL"]),
             ("SUM", &["INT", "BIGINT", "DOUBLE", "DECIMAL"]),
             ("LATEST_BY_OFFSET", &["T", "T", "ARRAY<T>", "ARRAY<T>"]),
             ("HISTOGRAM", &["MAP<VARCHAR, BIGINT>"]),

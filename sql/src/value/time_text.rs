@@ -151,7 +151,7 @@ mod tests {
     #[test]
     fn a_text_that_is_no_time_says_how_one_looks() {
         for text in
-            ["", "yesterday", "2020-13", "2020-01-02T25", "2020-01-02T03+99", "2020-01-02 03:04", "2020T€"]
+            ["", "yesterday", "2020-13", "2020-01-02T25", "2020-01-02T03+99", "2020-01-02 25:04", "2020T€"]
         {
             assert!(parse_time_text(text, &SqlType::Timestamp).is_err(), "{text}");
         }

@@ -98,14 +98,16 @@ fn a_query_says_which_row_its_topic_refuses_and_goes_on_without_it_if_it_may() {
     const ROWS: &str = "(ID INT KEY, T BIGINT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON'";
     let cluster = Cluster::start();
     let server = cluster.server("a");
+    // The topic exists before the query, so it keeps the broker's limit on future timestamps.
     server.execute(&format!(
         "CREATE STREAM S {ROWS}, PARTITIONS=1); CREATE STREAM TIMED {ROWS}, TIMESTAMP='T');
+         CREATE STREAM COPY (T BIGINT) WITH (KAFKA_TOPIC='COPY', VALUE_FORMAT='JSON', PARTITIONS=1); DROP STREAM COPY;
          CREATE STREAM COPY AS SELECT * FROM TIMED;"
     ));
     // Microseconds, taken for milliseconds, are in the far future.
     server.execute("INSERT INTO S VALUES (1, 1767225600000000);");
     let reason = "COPY-0 refused a batch with INVALID_TIMESTAMP";
-    server.wait_for("EXPLAIN CSAS_COPY_2;", |answer| {
+    server.wait_for("EXPLAIN CSAS_COPY_4;", |answer| {
         let query = &answer[0]["queryDescription"];
         let error = &query["queryErrors"][0];
         let is_said = error["errorMessage"].as_str().is_some_and(|message| message.contains(reason));
@@ -117,7 +119,7 @@ fn a_query_says_which_row_its_topic_refuses_and_goes_on_without_it_if_it_may() {
     );
     eventually("the processing log has it", || {
         let rows = server.rows(&log);
-        rows.iter().any(|row| row[0] == "processing.CSAS_COPY_2" && row[1].to_string().contains(reason))
+        rows.iter().any(|row| row[0] == "processing.CSAS_COPY_4" && row[1].to_string().contains(reason))
     });
     server.stop();
 

@@ -5,11 +5,12 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use datafusion::arrow::datatypes::DataType;
+use datafusion::common::DFSchema;
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryPool};
 use datafusion::logical_expr::simplify::{ExprSimplifyResult, SimplifyContext};
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    ColumnarValue, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use parking_lot::Mutex;
 
@@ -22,6 +23,8 @@ use crate::value::{MAX_ROW_BYTES, Value};
 
 /// The most nodes of a fused template, which is compiled again for each part that joins it.
 const MAX_FUSED_NODES: usize = 64;
+/// The most levels of nested templates in a plan. DataFusion's planning time is cubic in the depth of nested calls.
+const MAX_DEPTH: usize = 32;
 
 /// The resources of the query that a function runs in.
 #[derive(Debug, Clone)]
@@ -104,6 +107,41 @@ impl TemplateFunction {
     }
 }
 
+/// Returns the template that an expression calls, with its arguments, if it can be fused with others.
+fn fusable(expression: &Expr) -> Option<(&TemplateFunction, &[Expr])> {
+    let Expr::ScalarFunction(call) = expression else { return None };
+    let function = call.func.inner().downcast_ref::<TemplateFunction>()?;
+    (function.mode != Mode::Strict).then_some((function, &call.args))
+}
+
+fn depth(expression: &Expr) -> usize {
+    fusable(expression).map_or(0, |(_, arguments)| 1 + arguments.iter().map(depth).max().unwrap_or(0))
+}
+
+/// Returns nested templates as one, and appends its arguments to `leaves`.
+fn inlined(expression: &Expr, schema: &DFSchema, leaves: &mut Vec<Expr>) -> Result<Expression> {
+    let Some((function, arguments)) = fusable(expression) else {
+        leaves.push(expression.clone());
+        return Ok(placeholder(leaves.len() - 1));
+    };
+    let types = arguments.iter().map(|argument| argument.get_type(schema)).collect::<Result<Vec<_>>>()?;
+    let parts =
+        arguments.iter().map(|argument| inlined(argument, schema, leaves)).collect::<Result<Vec<_>>>()?;
+    Ok(substituted(&function.typed(&types)?.expression, |position| parts.get(position).cloned()))
+}
+
+/// Fuses a call during planning if its templates are nested deeper than [`MAX_DEPTH`].
+pub(super) fn shallow(call: Expr, schema: &DFSchema, surroundings: &Surroundings) -> Result<Expr> {
+    if depth(&call) <= MAX_DEPTH {
+        return Ok(call);
+    }
+    let mut leaves = Vec::new();
+    let template = inlined(&call, schema, &mut leaves)?;
+    let fused = TemplateFunction::call(template, Mode::Fused, leaves, surroundings);
+    let returned = call.get_type(schema)?;
+    Ok(if fused.get_type(schema).is_ok_and(|kind| kind == returned) { fused } else { call })
+}
+
 fn types_of(arguments: &[Expr], context: &SimplifyContext) -> Result<Vec<DataType>> {
     arguments.iter().map(|argument| context.get_data_type(argument)).collect()
 }
@@ -128,13 +166,10 @@ impl ScalarUDFImpl for TemplateFunction {
         let (mut fused, mut parts, mut is_changed) = (Vec::new(), Vec::new(), false);
         for argument in &arguments {
             let first = fused.len();
-            if let Expr::ScalarFunction(call) = argument
-                && let Some(inner) = call.func.inner().downcast_ref::<Self>()
-                && inner.mode != Mode::Strict
-            {
-                let inner = inner.typed(&types_of(&call.args, context)?)?;
+            if let Some((inner, nested)) = fusable(argument) {
+                let inner = inner.typed(&types_of(nested, context)?)?;
                 parts.push(substituted(&inner.expression, |position| Some(placeholder(first + position))));
-                fused.extend(call.args.iter().cloned());
+                fused.extend(nested.iter().cloned());
                 is_changed = true;
             } else {
                 parts.push(placeholder(first));

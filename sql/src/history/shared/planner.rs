@@ -14,7 +14,7 @@ use datafusion::scalar::ScalarValue;
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::CARRIER;
-use super::function::{Mode, Surroundings, TemplateFunction};
+use super::function::{Mode, Surroundings, TemplateFunction, shallow};
 use super::template::{expression, placeholder, substituted, typed};
 use crate::analyzer::admit_expression;
 use crate::ast::{Expression, ExpressionKind};
@@ -105,7 +105,11 @@ impl Planner {
         let narrows = matches!(template.kind, ExpressionKind::Cast { target: SqlType::Integer, .. })
             && types == [DataType::Int64];
         let accepted = if narrows { Err(String::new()) } else { typed(&template, &types, false).map(drop) };
-        Ok(accepted.map(|()| TemplateFunction::call(template, mode, variables, &self.surroundings)))
+        if let Err(refusal) = accepted {
+            return Ok(Err(refusal));
+        }
+        let call = TemplateFunction::call(template, mode, variables, &self.surroundings);
+        shallow(call, schema, &self.surroundings).map(Ok)
     }
 
     fn carried(&self, arguments: &[Expr], schema: &DFSchema) -> Result<Expr> {
