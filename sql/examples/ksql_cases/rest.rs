@@ -13,8 +13,8 @@ use crate::cluster::{Cluster, PAUSE};
 use crate::json::Json;
 use crate::run::{TopicRecord, Topics, input};
 
-/// How often a query is asked whose answer is not right yet: what was committed is seen a moment later.
-const QUESTIONS: u32 = 25;
+/// Attempts of a query whose answer is not right yet. `drain` waits for source topics only, so repartitioned rows may arrive later.
+const QUESTIONS: u32 = 250;
 /// The settings that the cases assume.
 const SETTINGS: [(&str, &str); 4] = [
     ("ksql.streams.auto.offset.reset", "earliest"),
