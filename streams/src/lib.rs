@@ -33,14 +33,17 @@
 //! a broker.
 
 mod async_runtime;
+mod drop_reason;
 mod dsl;
 #[doc = include_str!("guide.md")]
 pub mod guide {}
+mod operator;
 mod queries;
 mod record;
 mod runtime;
 pub mod serde;
 mod state;
+mod task_id;
 mod testing;
 mod topology;
 mod windows;
@@ -51,24 +54,28 @@ pub use dsl::{
     RecordMetadata, Repartitioned, SessionWindowedCogroupedKStream, SessionWindowedKStream, StoreBuilder,
     StreamJoined, StreamsBuilder, TimeWindowedCogroupedKStream, TimeWindowedKStream,
 };
+pub use operator::{
+    DroppedRecord, ProcessError, PunctuationId, PunctuationType, RecordFailureHandler, RecordFailureResponse,
+    TaskError, TaskMetrics,
+};
 pub use queries::{
     KeyLocation, QueryError, QueryServer, SharedKeyValueStore, SharedSessionStore, SharedWindowStore,
 };
 pub use record::{Data, Header, Headers, Record};
 pub use runtime::{
-    Application, ApplicationState, CONFIG_KEYS, DeserializationExceptionHandler, DroppedRecord, ProcessError,
-    ProcessingGuarantee, PunctuationId, PunctuationType, RecordFailureHandler, RecordFailureResponse,
-    RestoreProgress, SharedRuntime, StartError, StateHost, StreamsConfig, TaskError, TaskMetrics,
-    ThreadError, ThreadFailureHandler, ThreadFailureResponse,
+    Application, ApplicationState, CONFIG_KEYS, DeserializationExceptionHandler, ProcessingGuarantee,
+    RestoreProgress, SharedRuntime, StartError, StateHost, StreamsConfig, ThreadError, ThreadFailureHandler,
+    ThreadFailureResponse,
 };
 pub use state::{
     CustomChange, CustomStore, Emission, KeyValueStore, ReadOnlyKeyValueStore, ReadOnlySessionStore,
     ReadOnlyVersionedStore, ReadOnlyWindowStore, SessionStore, StateError, StateMemory, StoreEntry,
     StoreScan, VersionedKeyValueStore, WindowStore,
 };
+pub use task_id::TaskId;
 pub use testing::{
     CommitRule, RunSize, TestDriverError, TestDriverOptions, TestInputTopic, TestOutputTopic,
     TopologyTestDriver,
 };
-pub use topology::{Optimization, TaskId, Topology, TopologyError};
+pub use topology::{Optimization, Topology, TopologyError};
 pub use windows::{JoinWindows, SessionWindows, SlidingWindows, TimeWindows, Window, Windowed};

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::operator::OperatorContext;
 use crate::record::{Data, Header, Headers, Origin, Record};
-use crate::runtime::OperatorContext;
 use crate::serde::{Presence, Serde, SerdeError};
 
 const NULL: i32 = -1;

@@ -15,8 +15,8 @@ use super::processor::Processor;
 use super::roles::{named_or_matching_role, source_role};
 use super::source_changelog::source_changelog;
 use super::state_store::StoreBuilder;
+use crate::operator::SourceSerdes;
 use crate::record::{Data, Record};
-use crate::runtime::SourceSerdes;
 use crate::serde::nullable;
 use crate::state::StoreSerdes;
 use crate::topology::{Optimization, TopicName, TopicPattern, Topology, TopologyError, TopologyGraph};
@@ -292,7 +292,7 @@ impl StreamsBuilder {
 /// Lets deletions through, which a table's values do not have.
 fn table_serdes<K: Data, V: Data>(consumed: Consumed<K, V>) -> SourceSerdes<K, Option<V>> {
     let Consumed { key, value, extractor, .. } = consumed;
-    let extractor = extractor.map(|extractor| -> crate::runtime::TimestampExtractor<K, Option<V>> {
+    let extractor = extractor.map(|extractor| -> crate::operator::TimestampExtractor<K, Option<V>> {
         Arc::new(move |record: &Record<K, Option<V>>, partition_time| match &record.value {
             Some(value) => extractor(&record.clone().with_value(value.clone()), partition_time),
             // There is no value to find a time in.

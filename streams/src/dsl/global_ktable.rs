@@ -9,8 +9,8 @@ use super::options::{Consumed, Materialized};
 use super::processor::Processor;
 use super::roles::{forwarding_role, source_role};
 use super::state_store::StoreBuilder;
+use crate::operator::SourceSerdes;
 use crate::record::Data;
-use crate::runtime::SourceSerdes;
 use crate::state::{StoreKind, StoreSerdes, TableStore};
 use crate::topology::{StoreSpec, TopicName, TopologyError, TopologyGraph};
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tidemill_client::Properties;
 
+use crate::operator::TimestampExtractor;
 use crate::record::{Data, Record};
-use crate::runtime::TimestampExtractor;
 use crate::serde::{NoKey, Serde};
 use crate::state::Emission;
 use crate::topology::SourceChangelog;

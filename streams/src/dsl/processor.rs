@@ -4,13 +4,14 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::operator::ProcessError;
+use crate::operator::{OperatorContext, PunctuationId, PunctuationType};
 use crate::record::{Data, Record};
-use crate::runtime::{OperatorContext, ProcessError, PunctuationId, PunctuationType};
 use crate::state::{
     CustomStateStore, CustomStore, KeyValueStore, SeriesStore, SessionStore, StateError, StateStore,
     StoreKind, TableStore, VersionedKeyValueStore, WindowStore,
 };
-use crate::topology::TaskId;
+use crate::task_id::TaskId;
 
 /// A node's own code. Each task has one of its own; its calls come one after the other.
 pub trait Processor<K: Data, V: Data, K2: Data, V2: Data>: Send + 'static {

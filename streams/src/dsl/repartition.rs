@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::operators::Sink;
 use super::roles::{source_role, stateless_role};
+use crate::operator::{SourceSerdes, erased};
 use crate::record::{Data, Record};
-use crate::runtime::{SourceSerdes, erased};
 use crate::serde::Serde;
 use crate::topology::{NodeRole, TopicName, TopologyError, TopologyGraph};
 

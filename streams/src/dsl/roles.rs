@@ -4,8 +4,9 @@ use std::any::TypeId;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext, SourceSerdes, TypedQueue, erased};
 use crate::record::{Data, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError, SourceSerdes, TypedQueue, erased};
 use crate::topology::{NodeRole, NodeSetup, TopicName, TopicPattern};
 
 /// Makes the role of a source that names its topics.
@@ -18,7 +19,7 @@ pub(super) fn named_or_matching_role<K: Data, V: Data>(
     (topics, pattern): (Vec<TopicName>, Option<TopicPattern>),
     serdes: SourceSerdes<K, V>,
 ) -> NodeRole {
-    let queue = Arc::new(move || -> Box<dyn crate::runtime::PartitionQueue> {
+    let queue = Arc::new(move || -> Box<dyn crate::operator::PartitionQueue> {
         Box::new(TypedQueue::new(serdes.clone()))
     });
     NodeRole::Source { topics, pattern, queue, types: TypeId::of::<(K, V)>() }

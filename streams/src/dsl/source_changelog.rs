@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
+use crate::operator::{QueueError, SourceRecord, SourceSerdes};
 use crate::record::{Data, Record};
-use crate::runtime::{QueueError, SourceRecord, SourceSerdes};
 use crate::serde::{Presence, Serde, SerdeError};
 use crate::state::StoreSerdes;
 use crate::topology::{SourceChangelog, SourceRow};

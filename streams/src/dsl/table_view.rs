@@ -9,8 +9,8 @@ use std::sync::{Arc, OnceLock};
 
 use super::builder::GraphHandle;
 use super::options::Materialized;
+use crate::operator::TaskStores;
 use crate::record::Data;
-use crate::runtime::TaskStores;
 use crate::state::{OldValues, StateError, StoreKind, StoreSerdes, TableStore};
 use crate::topology::{StoreSpec, TopologyError};
 

@@ -7,7 +7,8 @@ use tidemill_client::murmur2_partition;
 
 use crate::runtime::{GroupView, StateHost, TopicPlan};
 use crate::state::{StateError, StoreKind};
-use crate::topology::{TaskId, Topology};
+use crate::task_id::TaskId;
+use crate::topology::Topology;
 
 /// Where the state of a key, or of a whole partition, is.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -16,25 +16,26 @@ use super::TopicPlan;
 use super::alignment::AlignmentPlan;
 use super::assignor::{GroupView, StandbyRules};
 use super::config::StreamsConfig;
-use super::error::{StartError, ThreadError};
-use super::figures::Figures;
-use super::global_tables::GlobalTables;
-use super::global_thread::GlobalThread;
-use super::internal_topics;
-use super::metrics::TaskMetrics;
-use super::node_counts::AllNodeCounts;
-use super::restore_progress::RestoreProgress;
-use super::source_topics::SourceTopics;
+use super::errors::kinds::{StartError, ThreadError};
+use super::errors::undecodable::Undecodable;
+use super::metrics::collector::Figures;
+use super::metrics::node_counts::AllNodeCounts;
+use super::restore::progress::RestoreProgress;
 use super::status::{ApplicationState, Status};
-use super::surroundings::TaskSurroundings;
-use super::threads::{RunningThread, StreamThreads};
-use super::topic_checks;
-use super::undecodable::Undecodable;
+use super::task::global_tables::GlobalTables;
+use super::thread::global_thread::GlobalThread;
+use super::thread::pool::{RunningThread, StreamThreads};
+use super::thread::shared_context::TaskSurroundings;
+use super::topics::internal;
+use super::topics::sources::SourceTopics;
+use super::topics::validation;
+use crate::operator::task_metrics::TaskMetrics;
 use crate::queries::{Finder, Locations};
 use crate::state::{
     PublishedState, RocksDbBackend, StateBackend, StateDirectory, StateError, StateMemory, StoreLayout,
 };
-use crate::topology::{TaskId, Topology};
+use crate::task_id::TaskId;
+use crate::topology::Topology;
 
 /// A running topology. Dropping it closes it.
 ///
@@ -366,8 +367,8 @@ fn prepare_topics(
     settings: &Settings<'_>,
 ) -> Result<(Arc<SourceTopics>, TopicPlan), StartError> {
     let (sources, plan) = SourceTopics::look_up(topology, &config.application_id, admin)?;
-    internal_topics::ensure(admin, &plan.internal, config.replication_factor, settings)?;
-    topic_checks::check_source_changelogs(admin, topology)?;
+    internal::ensure(admin, &plan.internal, config.replication_factor, settings)?;
+    validation::check_source_changelogs(admin, topology)?;
     Ok((Arc::new(sources), plan))
 }
 

@@ -13,10 +13,10 @@ use tidemill_client::{
 };
 use tidemill_config::{Catalog, Settings, Status, Warning};
 
-use super::failure_handlers::{FailureHandlers, RecordFailureHandler, RecordFailureResponse};
-use super::overlay_memory::OverlayMemory;
+use super::errors::uncaught::ThreadFailureHandler;
 use super::shared_runtime::SharedRuntime;
-use super::uncaught::ThreadFailureHandler;
+use super::thread::overlay_memory::OverlayMemory;
+use crate::operator::failure_handlers::{FailureHandlers, RecordFailureHandler, RecordFailureResponse};
 use crate::state::{Emission, StateMemory};
 
 /// The declarations of the keys of an application, including those of its clients.

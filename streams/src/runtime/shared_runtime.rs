@@ -9,8 +9,8 @@ use std::time::Duration;
 use tidemill_client::SharedConnections;
 
 use super::config::StreamsConfig;
-use super::overlay_memory::OverlayMemory;
-use super::shared_threads::SharedThreads;
+use super::thread::overlay_memory::OverlayMemory;
+use super::thread::shared_threads::SharedThreads;
 use crate::state::StateMemory;
 
 /// How long a thread may be kept by one application before another thread is there for the others.

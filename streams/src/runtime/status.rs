@@ -9,9 +9,9 @@ use parking_lot::{Condvar, Mutex};
 use tidemill_client::Consumer;
 use tokio::sync::Notify;
 
-use super::error::ThreadError;
-use super::metrics::TaskMetrics;
-use super::restore_progress::RestoreProgress;
+use super::errors::kinds::ThreadError;
+use super::restore::progress::RestoreProgress;
+use crate::operator::task_metrics::TaskMetrics;
 
 /// How long the cluster may be unreachable before an application no longer counts as running.
 const MIN_OUTAGE: Duration = Duration::from_secs(10);
@@ -41,7 +41,7 @@ pub(super) enum ThreadPhase {
 }
 
 /// Shared by an application and its threads.
-pub(super) struct Status {
+pub(crate) struct Status {
     stopping: AtomicBool,
     paused: AtomicBool,
     threads: Mutex<Threads>,
@@ -336,7 +336,7 @@ mod tests {
     use tidemill_client::park_until;
 
     use super::*;
-    use crate::topology::TaskId;
+    use crate::task_id::TaskId;
 
     #[test]
     fn an_application_runs_when_all_its_threads_do_and_fails_when_one_does() {

@@ -21,7 +21,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 
 use super::StateError;
-use crate::topology::TaskId;
+use crate::task_id::TaskId;
 
 const FORMAT_NAME: &str = "tidemill-streams-state";
 const FORMAT_VERSION: u32 = 1;

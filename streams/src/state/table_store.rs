@@ -5,8 +5,8 @@ use super::changes::Changes;
 use super::key_value_store::KeyValueStore;
 use super::store::{StateStore, StoreKind, StoreSerdes, StoreSetup, StoreTimes, Update};
 use super::versioned_store::{Put, VersionedStore};
+use crate::drop_reason::DropReason;
 use crate::record::{Change, Data, Record};
-use crate::runtime::DropReason;
 
 /// See the module.
 pub(crate) enum TableStore<K, V> {

@@ -14,17 +14,19 @@ use tidemill_client::TopicPartition;
 use tidemill_environment::{Clock, ManualClock, Now, Random, SeededRandom};
 
 use super::topics::{TestInputTopic, TestOutputTopic};
-use crate::record::Data;
-use crate::runtime::{
-    FailureHandlers, GlobalTables, OutgoingRecord, Placement, RecordFailureHandler, SourceRecord,
-    StateLocation, Task, TaskError, TaskMetrics, TaskOptions, TaskState, Undecodable,
+use crate::operator::TaskError;
+use crate::operator::{
+    FailureHandlers, OutgoingRecord, Placement, RecordFailureHandler, SourceRecord, TaskMetrics,
 };
+use crate::record::Data;
+use crate::runtime::{GlobalTables, StateLocation, Task, TaskOptions, TaskState, Undecodable};
 use crate::serde::{Serde, SerdeError};
 use crate::state::{
     Emission, MemoryBackend, PublishedState, ReadOnlyKeyValueStore, ReadOnlySessionStore,
     ReadOnlyVersionedStore, ReadOnlyWindowStore, StateBackend, StateError,
 };
-use crate::topology::{TaskId, Topology, TopologyError};
+use crate::task_id::TaskId;
+use crate::topology::{Topology, TopologyError};
 
 /// The largest run that is taken unless the options say otherwise.
 const MAX_RUN_RECORDS: usize = 1_000;

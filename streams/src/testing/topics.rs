@@ -7,8 +7,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::driver::{Driven, TestDriverError};
+use crate::operator::{OutgoingRecord, Placement};
 use crate::record::{Data, Record};
-use crate::runtime::{OutgoingRecord, Placement};
 use crate::serde::{Presence, Serde, SerdeError};
 
 /// Where a test puts records into a topic.

@@ -14,13 +14,11 @@ mod node;
 mod optimization;
 mod plan;
 mod sub_topology;
-mod task_id;
 mod topic_pattern;
 
 pub use error::TopologyError;
 pub use optimization::Optimization;
 pub use plan::Topology;
-pub use task_id::TaskId;
 
 pub(crate) use graph::TopologyGraph;
 pub(crate) use node::{NodeRole, NodeSetup, SourceChangelog, SourceRow, StoreFactory, StoreSpec, TopicName};

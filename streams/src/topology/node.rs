@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::TopicPattern;
-use crate::runtime::{PartitionQueue, QueueError, RunProcessor, SourceRecord};
+use crate::operator::{PartitionQueue, QueueError, RunProcessor, SourceRecord};
 use crate::state::{Emission, OldValues, StateStore, StoreKind, StoreSerdes, StoreSetup};
 
 /// A topic, by the name it has before the application's id is known.

@@ -8,8 +8,8 @@ use super::describe::describe;
 use super::mermaid::mermaid;
 use super::node::{Node, StoreSpec};
 use super::sub_topology::SubTopology;
+use crate::operator::{DropListener, DroppedRecord, NodeGraph};
 use crate::record::Data;
-use crate::runtime::{DropListener, DroppedRecord};
 use crate::state::{
     PublishedState, ReadOnlyKeyValueStore, ReadOnlySessionStore, ReadOnlyVersionedStore, ReadOnlyWindowStore,
     StateError, StoreKind, StoreReader, StoreSerdes,
@@ -30,6 +30,16 @@ pub(super) struct Plan {
     pub(super) sub_topologies: Vec<SubTopology>,
     pub(super) copartitioned: Vec<BTreeSet<usize>>,
     pub(super) generated_names: Vec<String>,
+}
+
+impl NodeGraph for Topology {
+    fn node_name(&self, node: usize) -> &str {
+        &self.nodes()[node].name
+    }
+
+    fn child_position(&self, node: usize, name: &str) -> Option<usize> {
+        self.nodes()[node].children.iter().position(|child| self.node_name(*child) == name)
+    }
 }
 
 impl Topology {

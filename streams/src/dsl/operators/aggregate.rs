@@ -3,13 +3,15 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::drop_reason::DropReason;
 use crate::dsl::fold::Fold;
 use crate::dsl::grouped::{AggregationNames, skip_number_of_count};
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{TableState, TableStorage, TableView};
 use crate::dsl::{KGroupedStream, KTable, Materialized};
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext};
 use crate::record::{Data, Record};
-use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde;
 use crate::state::{Row, StoreSerdes, TableStore};
 

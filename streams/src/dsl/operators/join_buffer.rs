@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use crate::dsl::buffered::{Buffered, BufferedSerde};
 use crate::dsl::kstream::KnownSerdes;
+use crate::operator::OperatorContext;
+use crate::operator::ProcessError;
 use crate::record::{Data, Origin, Record};
-use crate::runtime::{OperatorContext, ProcessError};
 use crate::serde::Serde;
 use crate::state::{DueRow, SeriesStore, StoreKind, StoreSerdes};
 use crate::topology::{StoreSpec, TopologyError, TopologyGraph};

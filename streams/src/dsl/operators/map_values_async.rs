@@ -16,8 +16,9 @@ use tokio::task::{Id, JoinError, JoinSet};
 use crate::async_runtime::async_runtime;
 use crate::dsl::KStream;
 use crate::dsl::roles::operator_role;
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext, PunctuationId, PunctuationType};
 use crate::record::{Data, Origin, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError, PunctuationId, PunctuationType};
 
 /// Why a call failed.
 type CallError = Box<dyn std::error::Error + Send + Sync>;

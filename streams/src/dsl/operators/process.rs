@@ -7,8 +7,9 @@ use std::sync::Arc;
 use crate::dsl::KStream;
 use crate::dsl::processor::{ConnectedStore, Processor, ProcessorContext};
 use crate::dsl::roles::operator_role;
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext, PunctuationId};
 use crate::record::{Data, MapTypes, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError, PunctuationId};
 use crate::topology::{NodeRole, TopologyError, TopologyGraph};
 
 impl<K: Data, V: Data> KStream<K, V> {

@@ -6,9 +6,11 @@ use std::sync::Arc;
 
 use super::join_names::Names;
 use super::stream_join::{JoinSerdes, Joiner, StoreOptions, add_window_store};
+use crate::drop_reason::DropReason;
 use crate::dsl::roles::{forwarding_role, operator_role};
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext};
 use crate::record::{Data, Record};
-use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::Serde;
 use crate::state::{SeriesStore, StoreSerdes};
 use crate::topology::TopologyGraph;

@@ -5,14 +5,16 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::drop_reason::DropReason;
 use crate::dsl::fold::Fold;
 use crate::dsl::grouped::{AggregationNames, skip_number_of_count};
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::TableView;
 use crate::dsl::window_storage::{WindowStorage, WindowStoreSetup};
 use crate::dsl::{EmitStrategy, KTable, Materialized, SessionWindowedKStream};
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext};
 use crate::record::{Change, Data, Headers, Origin, Record};
-use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::{self, Serde, session_windowed};
 use crate::state::{SeriesStore, StoreKind, Update, WindowUpdates};
 use crate::topology::NodeRole;

@@ -10,10 +10,12 @@
 //! `[0, d]`. What a new window holds already is found in the aggregates of the windows around it.
 
 use super::windowed_aggregate::{take_closed, window_at};
+use crate::drop_reason::DropReason;
 use crate::dsl::fold::Fold;
 use crate::dsl::roles::operator_role;
+use crate::operator::ProcessError;
+use crate::operator::{DropLog, Operator, OperatorContext, TaskMetrics};
 use crate::record::{Change, Data, Origin, Record};
-use crate::runtime::{DropLog, DropReason, Operator, OperatorContext, ProcessError, TaskMetrics};
 use crate::state::{OldValues, SeriesStore, Update, WindowUpdates};
 use crate::topology::NodeRole;
 use crate::windows::{SlidingWindows, Windowed};

@@ -3,10 +3,12 @@
 use std::marker::PhantomData;
 use std::sync::{Arc, OnceLock};
 
+use crate::drop_reason::DropReason;
 use crate::dsl::KStream;
 use crate::dsl::roles::{forwarding_role, operator_role};
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext};
 use crate::record::{Data, Record};
-use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 
 type Predicate<K, V> = Box<dyn Fn(&K, &V) -> bool + Send + Sync>;
 

@@ -8,11 +8,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::join_buffer::JoinBuffer;
+use crate::drop_reason::DropReason;
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{Lookup, TableValues};
 use crate::dsl::{GlobalKTable, Joined, KStream, KTable};
+use crate::operator::{Operator, OperatorContext};
+use crate::operator::{ProcessError, TaskStores};
 use crate::record::{Data, Record};
-use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError, TaskStores};
 use crate::serde::Serde;
 use crate::state::{StateError, TableStore};
 use crate::topology::TopologyError;

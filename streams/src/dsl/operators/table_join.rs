@@ -5,11 +5,13 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::drop_reason::DropReason;
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{Lookup, TableState, TableStorage, TableValues, TableView};
 use crate::dsl::{KTable, Materialized};
+use crate::operator::{Operator, OperatorContext};
+use crate::operator::{ProcessError, TaskStores};
 use crate::record::{Change, Data, Record};
-use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError, TaskStores};
 use crate::state::{OldValues, StateError, StoreSerdes, TableStore};
 use crate::topology::NodeRole;
 

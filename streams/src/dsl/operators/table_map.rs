@@ -8,8 +8,9 @@ use std::sync::Arc;
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{Lookup, TableState, TableStorage, TableValues, TableView};
 use crate::dsl::{KTable, Materialized};
+use crate::operator::{Operator, OperatorContext};
+use crate::operator::{ProcessError, TaskStores};
 use crate::record::{Change, Data, Record};
-use crate::runtime::{Operator, OperatorContext, ProcessError, TaskStores};
 use crate::serde::Serde;
 use crate::state::{OldValues, StateError, StoreSerdes, TableStore};
 

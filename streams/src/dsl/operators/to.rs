@@ -6,8 +6,9 @@ use bytes::Bytes;
 
 use crate::dsl::options::Partitioner;
 use crate::dsl::{KStream, Produced};
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext, OutgoingRecord, Placement, erased};
 use crate::record::{Data, Record};
-use crate::runtime::{Operator, OperatorContext, OutgoingRecord, Placement, ProcessError, erased};
 use crate::serde::{Presence, Serde};
 use crate::topology::{NodeRole, NodeSetup, TopicName, TopologyError};
 

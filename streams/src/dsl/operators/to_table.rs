@@ -5,14 +5,16 @@ use std::marker::PhantomData;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use crate::drop_reason::DropReason;
 use crate::dsl::builder::GraphHandle;
 use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::repartition::Repartition;
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{TableState, TableStorage, TableView};
 use crate::dsl::{KStream, KTable, Materialized};
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext};
 use crate::record::{Change, Data, Record};
-use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::{Serde, nullable};
 use crate::state::{StoreSerdes, TableStore};
 

@@ -8,14 +8,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::sliding_aggregate::sliding_role;
+use crate::drop_reason::DropReason;
 use crate::dsl::fold::Fold;
 use crate::dsl::grouped::{AggregationNames, TimeOrSliding, skip_number_of_count};
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::TableView;
 use crate::dsl::window_storage::{WindowStorage, WindowStoreSetup};
 use crate::dsl::{EmitStrategy, KTable, Materialized, TimeWindowedKStream};
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext};
 use crate::record::{Change, Data, Origin, Record};
-use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::{self, Serde, time_windowed};
 use crate::state::{OldValues, SeriesStore, StateError, StoreKind, Update, WindowUpdates};
 use crate::topology::NodeRole;

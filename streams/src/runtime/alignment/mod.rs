@@ -25,11 +25,12 @@ use tidemill_environment::Now;
 use self::peers::Peers;
 use self::stage::{Input, Stage, inputs_of};
 use super::config::StreamsConfig;
-use super::error::ThreadError;
-use super::internal_topics::TopicPlan;
-use super::output::OutgoingRecord;
-use super::task::Task;
-use crate::topology::{TaskId, Topology};
+use super::errors::kinds::ThreadError;
+use super::task::stream_task::Task;
+use super::topics::internal::TopicPlan;
+use crate::operator::output::OutgoingRecord;
+use crate::task_id::TaskId;
+use crate::topology::Topology;
 
 /// The frontier of a partition without a backlog.
 const CAUGHT_UP: i64 = i64::MAX;

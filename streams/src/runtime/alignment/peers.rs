@@ -7,9 +7,10 @@ use tidemill_environment::Now;
 
 use super::stage::{Input, task_inputs};
 use super::{CAUGHT_UP, Tasks, is_live};
-use crate::runtime::error::ThreadError;
-use crate::runtime::{Task, partition_time};
-use crate::topology::TaskId;
+use crate::runtime::Task;
+use crate::runtime::errors::kinds::ThreadError;
+use crate::runtime::task::partition_time;
+use crate::task_id::TaskId;
 
 /// How far a task may run ahead of a peer: to the end of the peer's step, and `ahead_ms` further.
 #[derive(Debug, Clone, Copy, Default)]

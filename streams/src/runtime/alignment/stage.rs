@@ -8,8 +8,10 @@ use tidemill_environment::Now;
 
 use super::peers::Peers;
 use super::{CAUGHT_UP, IDLE_TIMEOUT, Tasks, is_live};
-use crate::runtime::{PartitionQueue, Task, TopicPlan};
-use crate::topology::{NodeRole, TaskId, Topology};
+use crate::operator::PartitionQueue;
+use crate::runtime::{Task, TopicPlan};
+use crate::task_id::TaskId;
+use crate::topology::{NodeRole, Topology};
 
 /// See the module.
 #[derive(Clone, Default)]

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::StreamsConfig;
-use crate::topology::TaskId;
+use crate::task_id::TaskId;
 
 /// How many copies of state there are, and when one is good enough.
 #[derive(Debug, Clone, Copy)]

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes};
 
-use crate::topology::TaskId;
+use crate::task_id::TaskId;
 
 const VERSION: u8 = 2;
 const STOPS_ALL: u8 = 1;

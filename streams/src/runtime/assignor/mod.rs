@@ -22,11 +22,11 @@ use tidemill_client::{
 pub(crate) use distribution::StandbyRules;
 pub use messages::StateHost;
 
-use super::changelogs::Changelogs;
-use super::error::ThreadError;
-use super::source_topics::SourceTopics;
+use super::errors::kinds::ThreadError;
+use super::restore::changelogs::Changelogs;
+use super::topics::sources::SourceTopics;
 use crate::state::StateDirectory;
-use crate::topology::TaskId;
+use crate::task_id::TaskId;
 use distribution::{Member, distribute};
 use messages::{Notice, Report};
 

@@ -5,8 +5,8 @@
 
 use bytes::Bytes;
 
+use crate::operator::ProcessError;
 use crate::record::{Header, Headers};
-use crate::runtime::ProcessError;
 use crate::serde::{Presence, Serde};
 
 const NAME: &str = "__tidemill.foreign.key";

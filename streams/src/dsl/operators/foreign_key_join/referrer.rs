@@ -5,9 +5,11 @@ use std::sync::Arc;
 use super::key_header::{key_bytes, take_foreign_key};
 use super::messages::{Instruction, Response, Subscription, ValueHash, hash_of};
 use super::{Extractor, Joiner};
+use crate::drop_reason::DropReason;
 use crate::dsl::table_view::Lookup;
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext};
 use crate::record::{Change, Data, Record};
-use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::{Presence, Serde};
 
 /// Sends subscriptions for the updates of the left table.

@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use super::key_header::{key_bytes, with_foreign_key};
 use super::messages::{CombinedKeySerde, Instruction, Response, Subscription};
+use crate::drop_reason::DropReason;
 use crate::dsl::table_view::Lookup;
+use crate::operator::ProcessError;
+use crate::operator::{Operator, OperatorContext};
 use crate::record::{Change, Data, Origin, Record};
-use crate::runtime::{DropReason, Operator, OperatorContext, ProcessError};
 use crate::serde::Serde;
 use crate::state::KeyValueStore;
 

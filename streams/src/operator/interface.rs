@@ -1,0 +1,250 @@
+//! What a node does in a task: takes runs, forwards runs.
+//!
+//! Operators implement the typed [`Operator`]; [`erased`] puts it behind the untyped [`RunProcessor`] that tasks drive.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::TaskStores;
+use super::drop_log::DropLog;
+use super::error::message_of;
+use super::failed_records::FailedRecords;
+use super::output::OutgoingRecord;
+use super::punctuation::{PunctuationId, PunctuationType, Punctuations};
+use super::run::ErasedRun;
+use super::stream_time::Progress;
+use super::task_metrics::TaskMetrics;
+use super::{ProcessError, TaskError};
+use crate::drop_reason::DropReason;
+use crate::record::{Data, Record};
+use crate::task_id::TaskId;
+
+/// What time it is for a task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct TaskTime {
+    /// The greatest timestamp of the records processed so far, milliseconds; -1 before the first.
+    pub(crate) stream_ms: i64,
+    /// The machine's clock, milliseconds since the Unix epoch.
+    pub(crate) wall_ms: i64,
+}
+
+/// The names and edges of the nodes around an operator. Nodes are identified by their index in the topology.
+pub(crate) trait NodeGraph {
+    fn node_name(&self, node: usize) -> &str;
+    /// Returns the position of the child called `name` among the children of `node`.
+    fn child_position(&self, node: usize, name: &str) -> Option<usize>;
+}
+
+/// What an operator may touch while it processes a run.
+pub(crate) struct OperatorContext<'a> {
+    /// The task's stores.
+    pub(crate) stores: &'a mut TaskStores,
+    /// Records for topics.
+    pub(crate) output: &'a mut Vec<OutgoingRecord>,
+    /// The task's counts.
+    pub(crate) metrics: &'a mut TaskMetrics,
+    /// Counts and logs dropped records.
+    pub(crate) drops: &'a mut DropLog,
+    /// The task.
+    pub(crate) task: TaskId,
+    /// What time it is.
+    pub(crate) time: TaskTime,
+    /// The topic that the records come from; nothing for what no record causes.
+    pub(crate) topic: Option<&'a Arc<str>>,
+    /// Whether user code asked for a commit.
+    pub(crate) commit_requested: &'a mut bool,
+    pub(crate) progress: &'a Progress,
+    pub(crate) punctuations: &'a mut Punctuations,
+    pub(crate) graph: &'a dyn NodeGraph,
+    pub(crate) node: usize,
+    pub(crate) failed_records: &'a mut FailedRecords,
+    /// Runs for the node's children, in order.
+    pub(crate) forwarded: Vec<Forwarded>,
+}
+
+/// A run on its way to all children of a node, or to one by its position among them.
+pub(crate) struct Forwarded {
+    pub(crate) run: ErasedRun,
+    pub(crate) child: Option<usize>,
+}
+
+impl OperatorContext<'_> {
+    /// Returns the stream time when the source record with this offset was processed; that of now for -1.
+    pub(crate) fn stream_time_at(&self, offset: i64) -> i64 {
+        if offset < 0 { self.time.stream_ms } else { self.progress.at(offset) }
+    }
+
+    /// Drops the records of `run` that `is_dropped` selects.
+    pub(crate) fn drop_records<K, V>(
+        &mut self,
+        run: &mut Vec<Record<K, V>>,
+        reason: &DropReason,
+        is_dropped: impl Fn(&Record<K, V>) -> bool,
+    ) {
+        for record in run.extract_if(.., |record| is_dropped(record)) {
+            self.drops.add(self.metrics, reason.clone(), record.offset());
+        }
+    }
+
+    /// Counts and logs the records that a store rejected, given by offset.
+    pub(crate) fn report_drops(&mut self, dropped: Vec<(i64, DropReason)>) {
+        dropped.into_iter().for_each(|(offset, reason)| self.drops.add(self.metrics, reason, offset));
+    }
+
+    /// Forwards a run to every child.
+    pub(crate) fn forward<K: Data, V: Data>(&mut self, run: Vec<Record<K, V>>) {
+        if !run.is_empty() {
+            self.forwarded.push(Forwarded { run: ErasedRun::new(run), child: None });
+        }
+    }
+
+    /// Forwards a run to one child, by its position in the order in which the children were added.
+    pub(crate) fn forward_to<K: Data, V: Data>(&mut self, child: usize, run: Vec<Record<K, V>>) {
+        if !run.is_empty() {
+            self.forwarded.push(Forwarded { run: ErasedRun::new(run), child: Some(child) });
+        }
+    }
+
+    /// Returns the position of the child with this name.
+    pub(crate) fn child(&self, name: &str) -> Option<usize> {
+        self.graph.child_position(self.node, name)
+    }
+
+    /// Goes on without a source record that the operator holds and cannot process.
+    ///
+    /// # Errors
+    /// The error, if the application is to end, or if records are not processed one by one: then that is done first.
+    pub(crate) fn leave_out(&mut self, offset: i64, error: ProcessError) -> Result<(), ProcessError> {
+        let node = self.graph.node_name(self.node).to_owned();
+        let error = TaskError::Process { task: self.task, node, source: error };
+        self.failed_records.leave_out(self.topic, offset, error).map_err(|error| match error {
+            TaskError::Process { source, .. } => source,
+            other => ProcessError::user(other),
+        })
+    }
+
+    /// Processes one of several records that the operator has in hand. Returns nothing if it fails and the application goes on
+    /// without it: the others are not lost then.
+    ///
+    /// # Errors
+    /// As [`leave_out`](Self::leave_out).
+    pub(crate) fn attempt<T>(
+        &mut self,
+        offset: i64,
+        process: impl FnOnce(&mut Self) -> Result<Option<T>, ProcessError>,
+    ) -> Result<Option<T>, ProcessError> {
+        if !self.failed_records.are_alone() {
+            return process(self);
+        }
+        let error = match catch_unwind(AssertUnwindSafe(|| process(self))) {
+            Ok(Ok(result)) => return Ok(result),
+            Ok(Err(error)) => error,
+            Err(panic) => ProcessError::user(format!("user code panicked: {}", message_of(panic.as_ref()))),
+        };
+        self.leave_out(offset, error).map(|()| None)
+    }
+
+    /// Has the node called at intervals.
+    pub(crate) fn schedule(&mut self, interval: Duration, kind: PunctuationType) -> PunctuationId {
+        self.punctuations.schedule(self.node, interval, kind, self.time.wall_ms)
+    }
+
+    /// Ends such calls.
+    pub(crate) fn cancel(&mut self, punctuation: PunctuationId) {
+        self.punctuations.cancel(punctuation);
+    }
+}
+
+/// A processor with its input types. Its effects on a run must equal those on its records one by one.
+pub(crate) trait Operator: Send + 'static {
+    /// The keys it takes.
+    type InKey: Data;
+    /// The values it takes.
+    type InValue: Data;
+
+    /// Called once, before everything else, when the task's state is restored.
+    fn init(&mut self, _context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
+        Ok(())
+    }
+
+    /// Processes a run that is not empty.
+    fn process(
+        &mut self,
+        run: Vec<Record<Self::InKey, Self::InValue>>,
+        context: &mut OperatorContext<'_>,
+    ) -> Result<(), ProcessError>;
+
+    /// Forwards what was held back; called before every commit, parents first.
+    fn flush(&mut self, _context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
+        Ok(())
+    }
+
+    /// Does what was scheduled for `timestamp`, in milliseconds of the time that was asked for.
+    fn punctuate(
+        &mut self,
+        _punctuation: PunctuationId,
+        _timestamp: i64,
+        _context: &mut OperatorContext<'_>,
+    ) -> Result<(), ProcessError> {
+        Ok(())
+    }
+
+    /// Called once, after everything else, unless the task failed.
+    fn close(&mut self) {}
+}
+
+/// A processor as tasks see it.
+pub(crate) trait RunProcessor: Send {
+    /// See [`Operator::init`].
+    fn init(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError>;
+    /// See [`Operator::process`].
+    fn process(&mut self, run: ErasedRun, context: &mut OperatorContext<'_>) -> Result<(), ProcessError>;
+    /// See [`Operator::flush`].
+    fn flush(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError>;
+    /// See [`Operator::punctuate`].
+    fn punctuate(
+        &mut self,
+        punctuation: PunctuationId,
+        timestamp: i64,
+        context: &mut OperatorContext<'_>,
+    ) -> Result<(), ProcessError>;
+    /// See [`Operator::close`].
+    fn close(&mut self);
+}
+
+struct Erased<O> {
+    operator: O,
+}
+
+impl<O: Operator> RunProcessor for Erased<O> {
+    fn init(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
+        self.operator.init(context)
+    }
+
+    fn process(&mut self, run: ErasedRun, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
+        self.operator.process(run.downcast(), context)
+    }
+
+    fn flush(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
+        self.operator.flush(context)
+    }
+
+    fn punctuate(
+        &mut self,
+        punctuation: PunctuationId,
+        timestamp: i64,
+        context: &mut OperatorContext<'_>,
+    ) -> Result<(), ProcessError> {
+        self.operator.punctuate(punctuation, timestamp, context)
+    }
+
+    fn close(&mut self) {
+        self.operator.close();
+    }
+}
+
+/// Hides the types of an operator.
+pub(crate) fn erased<O: Operator>(operator: O) -> Box<dyn RunProcessor> {
+    Box::new(Erased { operator })
+}

@@ -1,0 +1,302 @@
+//! Records of one source partition that wait to be processed, decoded on arrival.
+//!
+//! The queue is first in, first out; which queue is served next is the task's choice. The offset to commit is that of the
+//! head, or, when the queue is empty, the end of what was pushed: dropped records and gaps advance it too.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use super::run::ErasedRun;
+use super::stream_time::Progress;
+use crate::drop_reason::DropReason;
+use crate::record::{Data, Headers, Origin, Record};
+use crate::serde::{Serde, SerdeError};
+
+/// A fetched record, borrowed from its batch.
+pub(crate) struct SourceRecord<'a> {
+    /// The offset.
+    pub(crate) offset: i64,
+    /// The timestamp the batch gives it, milliseconds; -1 if none.
+    pub(crate) timestamp: i64,
+    /// The key.
+    pub(crate) key: Option<&'a [u8]>,
+    /// The value.
+    pub(crate) value: Option<&'a [u8]>,
+    /// The headers.
+    pub(crate) headers: Headers,
+}
+
+/// Why a record could not be queued.
+#[derive(Debug)]
+pub(crate) enum QueueError {
+    /// It cannot be decoded.
+    Deserialize {
+        /// The record.
+        offset: i64,
+        /// What the serde said.
+        source: SerdeError,
+    },
+    /// It has no event time.
+    InvalidTimestamp {
+        /// The record.
+        offset: i64,
+        /// What it has instead.
+        timestamp: i64,
+    },
+}
+
+/// Where a run ends at the latest.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RunLimit {
+    /// The most records.
+    pub(crate) max_records: usize,
+    /// The first record with a greater timestamp belongs to another run: another queue comes first.
+    pub(crate) last_timestamp: i64,
+    /// The first record that reaches this timestamp is the last: something is due then.
+    pub(crate) until_ms: Option<i64>,
+    /// The stream time before.
+    pub(crate) stream_time_ms: i64,
+}
+
+/// A run that was taken from a queue.
+pub(crate) struct TakenRun {
+    /// The records.
+    pub(crate) run: ErasedRun,
+    /// How they move the stream time.
+    pub(crate) progress: Progress,
+}
+
+/// A queue as tasks see it.
+pub(crate) trait PartitionQueue: Send {
+    /// Decodes and appends records; `end_offset` is the offset after the last fetched one. `dropped` is told the offset of each dropped record.
+    fn push(
+        &mut self,
+        records: &[SourceRecord<'_>],
+        end_offset: i64,
+        dropped: &mut dyn FnMut(DropReason, i64),
+    ) -> Result<(), QueueError>;
+
+    /// Returns how many records wait.
+    fn len(&self) -> usize;
+
+    /// Returns the event time of the next record, milliseconds.
+    fn head_timestamp(&self) -> Option<i64>;
+
+    /// Returns the greatest event time among the next `count` records.
+    fn reach_ms(&self, count: usize) -> Option<i64>;
+
+    /// Takes the longest run that the limit allows.
+    fn take_run(&mut self, limit: RunLimit) -> TakenRun;
+
+    /// Returns the offset to commit; nothing before the first push.
+    fn next_offset(&self) -> Option<i64>;
+
+    /// Returns the greatest event time of the records before that offset, milliseconds; -1 if there was none.
+    fn taken_time_ms(&self) -> i64;
+
+    /// Says how far time had come when the partition was read before.
+    fn resume(&mut self, time_ms: i64);
+}
+
+/// Chooses a record's event time from the record and the greatest event time of its partition so far; a negative
+/// result drops the record.
+pub(crate) type TimestampExtractor<K, V> = Arc<dyn Fn(&Record<K, V>, i64) -> i64 + Send + Sync>;
+
+/// How a source reads its topic.
+pub(crate) struct SourceSerdes<K, V> {
+    /// Of the keys.
+    pub(crate) key: Arc<dyn Serde<K>>,
+    /// Of the values.
+    pub(crate) value: Arc<dyn Serde<V>>,
+    /// The user's choice of event time; without one the record's timestamp must be valid.
+    pub(crate) extractor: Option<TimestampExtractor<K, V>>,
+}
+
+impl<K, V> Clone for SourceSerdes<K, V> {
+    fn clone(&self) -> Self {
+        Self { key: Arc::clone(&self.key), value: Arc::clone(&self.value), extractor: self.extractor.clone() }
+    }
+}
+
+/// The queue of a source with these types.
+pub(crate) struct TypedQueue<K, V> {
+    serdes: SourceSerdes<K, V>,
+    records: VecDeque<Record<K, V>>,
+    end_offset: Option<i64>,
+    partition_time: i64,
+    taken_time_ms: i64,
+}
+
+impl<K: Data, V: Data> TypedQueue<K, V> {
+    /// Makes an empty queue.
+    pub(crate) fn new(serdes: SourceSerdes<K, V>) -> Self {
+        Self { serdes, records: VecDeque::new(), end_offset: None, partition_time: -1, taken_time_ms: -1 }
+    }
+}
+
+impl<K: Data, V: Data> SourceSerdes<K, V> {
+    /// Returns the decoded record, or why it is dropped; `partition_time` is the greatest event time before it.
+    pub(crate) fn decode(
+        &self,
+        record: &SourceRecord<'_>,
+        partition_time: i64,
+    ) -> Result<Result<Record<K, V>, DropReason>, QueueError> {
+        let offset = record.offset;
+        let parts =
+            self.key.deserialize(record.key).and_then(|key| Ok((key, self.value.deserialize(record.value)?)));
+        let (key, value) = match parts {
+            Ok(parts) => parts,
+            Err(SerdeError::Null { .. }) => {
+                let has_key = self.key.deserialize(record.key).is_ok();
+                return Ok(Err(if has_key {
+                    DropReason::SourceWithoutValue
+                } else {
+                    DropReason::SourceWithoutKey
+                }));
+            }
+            Err(source) => return Err(QueueError::Deserialize { offset, source }),
+        };
+        let origin = Origin { headers: record.headers.clone(), offset, timestamp: record.timestamp };
+        let mut decoded = Record::caused_by(origin, key, value, record.timestamp);
+        match &self.extractor {
+            Some(extractor) => decoded.timestamp = extractor(&decoded, partition_time),
+            None if decoded.timestamp < 0 => {
+                return Err(QueueError::InvalidTimestamp { offset, timestamp: decoded.timestamp });
+            }
+            None => {}
+        }
+        Ok(if decoded.timestamp >= 0 { Ok(decoded) } else { Err(DropReason::NegativeTimestamp) })
+    }
+}
+
+impl<K: Data, V: Data> PartitionQueue for TypedQueue<K, V> {
+    fn push(
+        &mut self,
+        records: &[SourceRecord<'_>],
+        end_offset: i64,
+        dropped: &mut dyn FnMut(DropReason, i64),
+    ) -> Result<(), QueueError> {
+        for record in records {
+            match self.serdes.decode(record, self.partition_time)? {
+                Ok(decoded) => {
+                    self.partition_time = self.partition_time.max(decoded.timestamp);
+                    self.records.push_back(decoded);
+                }
+                Err(reason) => dropped(reason, record.offset),
+            }
+        }
+        self.end_offset = Some(end_offset);
+        Ok(())
+    }
+
+    fn len(&self) -> usize {
+        self.records.len()
+    }
+
+    fn head_timestamp(&self) -> Option<i64> {
+        self.records.front().map(|record| record.timestamp)
+    }
+
+    fn reach_ms(&self, count: usize) -> Option<i64> {
+        self.records.iter().take(count).map(|record| record.timestamp).max()
+    }
+
+    fn take_run(&mut self, limit: RunLimit) -> TakenRun {
+        let mut length = 0;
+        let mut progress = Progress::since(limit.stream_time_ms);
+        for record in self.records.iter().take(limit.max_records) {
+            let is_due = |until_ms: i64| length > 0 && progress.last_ms() >= until_ms;
+            if record.timestamp > limit.last_timestamp || limit.until_ms.is_some_and(is_due) {
+                break;
+            }
+            progress.note(record.offset(), record.timestamp);
+            self.taken_time_ms = self.taken_time_ms.max(record.timestamp);
+            length += 1;
+        }
+        TakenRun { run: ErasedRun::new(self.records.drain(..length).collect()), progress }
+    }
+
+    fn next_offset(&self) -> Option<i64> {
+        self.records.front().map(Record::offset).or(self.end_offset)
+    }
+
+    fn taken_time_ms(&self) -> i64 {
+        self.taken_time_ms
+    }
+
+    fn resume(&mut self, time_ms: i64) {
+        self.partition_time = self.partition_time.max(time_ms);
+        self.taken_time_ms = self.taken_time_ms.max(time_ms);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::serde::{i64, nullable, string};
+
+    fn queue() -> TypedQueue<Option<String>, i64> {
+        TypedQueue::new(SourceSerdes {
+            key: Arc::new(nullable(string())),
+            value: Arc::new(i64()),
+            extractor: None,
+        })
+    }
+
+    fn record(offset: i64, timestamp: i64, value: Option<&[u8]>) -> SourceRecord<'_> {
+        SourceRecord { offset, timestamp, key: None, value, headers: Headers::default() }
+    }
+
+    fn at_most(last_timestamp: i64, until_ms: Option<i64>) -> RunLimit {
+        RunLimit { max_records: 10, last_timestamp, until_ms, stream_time_ms: -1 }
+    }
+
+    const ONE: Option<&[u8]> = Some(&[0, 0, 0, 0, 0, 0, 0, 1]);
+
+    #[test]
+    fn a_run_ends_where_another_queue_would_be_served() {
+        let mut queue = queue();
+        let records = [record(0, 5, ONE), record(1, 9, ONE), record(2, 7, ONE)];
+        queue.push(&records, 3, &mut |_, _| ()).unwrap();
+        assert_eq!(queue.take_run(at_most(8, None)).run.len(), 1);
+        assert_eq!((queue.head_timestamp(), queue.next_offset()), (Some(9), Some(1)));
+        assert_eq!(queue.take_run(at_most(9, None)).run.len(), 2);
+        assert_eq!(queue.next_offset(), Some(3));
+    }
+
+    #[test]
+    fn a_run_ends_with_the_record_that_makes_something_due() {
+        let mut queue = queue();
+        let records = [record(0, 5, ONE), record(1, 9, ONE), record(2, 3, ONE)];
+        queue.push(&records, 3, &mut |_, _| ()).unwrap();
+        let taken = queue.take_run(at_most(i64::MAX, Some(8)));
+        assert_eq!((taken.run.len(), taken.progress.last_ms()), (2, 9));
+    }
+
+    #[test]
+    fn dropped_records_are_counted_and_advance_the_offset() {
+        let (mut queue, mut dropped) = (queue(), Vec::new());
+        queue.push(&[record(4, 5, None)], 9, &mut |_, offset| dropped.push(offset)).unwrap();
+        assert_eq!((queue.records.len(), queue.next_offset(), dropped), (0, Some(9), vec![4]));
+    }
+
+    #[test]
+    fn a_record_without_event_time_is_refused_unless_an_extractor_finds_one() {
+        let refused = queue().push(&[record(4, -1, ONE)], 5, &mut |_, _| ());
+        assert!(matches!(refused, Err(QueueError::InvalidTimestamp { offset: 4, timestamp: -1 })));
+        let mut queue = queue();
+        queue.serdes.extractor = Some(Arc::new(|_, partition_time| partition_time + 10));
+        queue.push(&[record(4, -1, ONE), record(5, -1, ONE)], 6, &mut |_, _| ()).unwrap();
+        assert_eq!(queue.head_timestamp(), Some(9));
+        assert_eq!(
+            queue.take_run(at_most(i64::MAX, None)).run.downcast::<Option<String>, i64>()[1].timestamp,
+            19
+        );
+    }
+
+    #[test]
+    fn bytes_that_are_no_value_name_their_offset() {
+        let refused = queue().push(&[record(4, 0, Some(b"x"))], 5, &mut |_, _| ());
+        assert!(matches!(refused, Err(QueueError::Deserialize { offset: 4, .. })));
+    }
+}

@@ -1,0 +1,114 @@
+//! Calls that a processor asked for at intervals: when each is due.
+//!
+//! As in Kafka Streams, an interval of stream time begins at zero, so that the first record causes the first call; one of
+//! wall-clock time begins now. However many intervals have passed, there is one call, and the next one is due at the next
+//! whole interval.
+
+use std::time::Duration;
+
+use crate::windows::saturating_ms;
+
+/// Which time a punctuation follows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum PunctuationType {
+    /// The greatest timestamp of the records that the task has processed: stands still without records.
+    StreamTime,
+    /// The clock of the machine.
+    WallClockTime,
+}
+
+/// A punctuation that was scheduled; the same for all its calls.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct PunctuationId(u64);
+
+/// The punctuations of one task.
+#[derive(Debug, Default)]
+pub(crate) struct Punctuations {
+    schedules: Vec<Schedule>,
+    next_id: u64,
+}
+
+#[derive(Debug)]
+struct Schedule {
+    id: PunctuationId,
+    node: usize,
+    kind: PunctuationType,
+    interval_ms: i64,
+    due_ms: i64,
+}
+
+impl Punctuations {
+    /// Has `node` called every `interval` of `kind`; `wall_ms` is the time now.
+    pub(super) fn schedule(
+        &mut self,
+        node: usize,
+        interval: Duration,
+        kind: PunctuationType,
+        wall_ms: i64,
+    ) -> PunctuationId {
+        let id = PunctuationId(self.next_id);
+        self.next_id += 1;
+        let interval_ms = saturating_ms(interval).max(1);
+        let due_ms = match kind {
+            PunctuationType::StreamTime => 0,
+            PunctuationType::WallClockTime => wall_ms.saturating_add(interval_ms),
+        };
+        self.schedules.push(Schedule { id, node, kind, interval_ms, due_ms });
+        id
+    }
+
+    /// Ends a punctuation; one that has ended already stays so.
+    pub(super) fn cancel(&mut self, id: PunctuationId) {
+        self.schedules.retain(|schedule| schedule.id != id);
+    }
+
+    /// Returns when the next punctuation of `kind` is due, in milliseconds.
+    pub(crate) fn next_due_ms(&self, kind: PunctuationType) -> Option<i64> {
+        self.schedules.iter().filter(|schedule| schedule.kind == kind).map(|schedule| schedule.due_ms).min()
+    }
+
+    /// Returns the node and the punctuation that is due longest at `now_ms`, and plans its next call.
+    pub(crate) fn take_due(&mut self, kind: PunctuationType, now_ms: i64) -> Option<(usize, PunctuationId)> {
+        let schedules = self.schedules.iter().enumerate();
+        let due = schedules.filter(|(_, schedule)| schedule.kind == kind && schedule.due_ms <= now_ms);
+        let (position, _) = due.min_by_key(|(_, schedule)| schedule.due_ms)?;
+        // Of two that are due together, that one comes first which was planned first.
+        let mut schedule = self.schedules.remove(position);
+        let passed = (now_ms - schedule.due_ms) / schedule.interval_ms;
+        schedule.due_ms = schedule.due_ms.saturating_add((passed + 1).saturating_mul(schedule.interval_ms));
+        let called = (schedule.node, schedule.id);
+        self.schedules.push(schedule);
+        Some(called)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEN: Duration = Duration::from_millis(10);
+
+    #[test]
+    fn stream_time_begins_at_zero_and_missed_intervals_are_one_call() {
+        let mut punctuations = Punctuations::default();
+        let id = punctuations.schedule(3, TEN, PunctuationType::StreamTime, 1_000);
+        let mut due = |now_ms| punctuations.take_due(PunctuationType::StreamTime, now_ms);
+        assert_eq!(due(5), Some((3, id)));
+        assert_eq!(due(9), None);
+        assert_eq!(due(47), Some((3, id)));
+        assert_eq!(due(49), None);
+        assert_eq!(due(50), Some((3, id)));
+    }
+
+    #[test]
+    fn wall_clock_time_begins_now_and_a_cancelled_one_ends() {
+        let mut punctuations = Punctuations::default();
+        let id = punctuations.schedule(3, TEN, PunctuationType::WallClockTime, 1_000);
+        assert_eq!(punctuations.take_due(PunctuationType::WallClockTime, 1_009), None);
+        assert_eq!(punctuations.take_due(PunctuationType::StreamTime, 2_000), None);
+        assert_eq!(punctuations.take_due(PunctuationType::WallClockTime, 1_010), Some((3, id)));
+        assert_eq!(punctuations.next_due_ms(PunctuationType::WallClockTime), Some(1_020));
+        punctuations.cancel(id);
+        assert_eq!(punctuations.next_due_ms(PunctuationType::WallClockTime), None);
+    }
+}

@@ -1,0 +1,117 @@
+//! The figures of an application for Prometheus, under the names of Kafka Streams' metrics.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use prometheus_client::encoding::{EncodeLabelSet, text};
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+
+use super::node_counts::AllNodeCounts;
+use crate::runtime::status::Status;
+use crate::state::PublishedState;
+use crate::topology::Topology;
+
+/// See the module.
+pub(crate) struct Figures {
+    pub(crate) application_id: String,
+    pub(crate) topology: Topology,
+    pub(crate) node_counts: Arc<AllNodeCounts>,
+    pub(crate) status: Arc<Status>,
+    pub(crate) published: Arc<PublishedState>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ThreadLabels {
+    application_id: String,
+    /// Counted from 1, as in the names of the threads.
+    thread_id: u64,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct NodeLabels {
+    application_id: String,
+    task_id: String,
+    processor_node_id: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct StoreLabels {
+    application_id: String,
+    store: String,
+    partition: i32,
+}
+
+impl Figures {
+    /// Returns all figures as they are now.
+    ///
+    /// # Errors
+    /// None: a string takes all that is written.
+    pub(crate) fn render(&self) -> Result<String, fmt::Error> {
+        let mut registry = Registry::with_prefix("kafka_streams");
+        self.threads(&mut registry);
+        self.nodes(&mut registry);
+        self.stores(&mut registry);
+        let mut text = String::new();
+        text::encode(&mut text, &registry)?;
+        Ok(text)
+    }
+
+    fn threads(&self, registry: &mut Registry) {
+        let counter = Family::<ThreadLabels, Counter>::default;
+        let (processed, dropped, restored) = (counter(), counter(), counter());
+        let (committed, punctuated) = (counter(), counter());
+        let remaining = Family::<ThreadLabels, Gauge>::default();
+        for (number, (metrics, restoring)) in (1..).zip(self.status.figures()) {
+            let labels = ThreadLabels { application_id: self.application_id.clone(), thread_id: number };
+            processed.get_or_create(&labels).inc_by(metrics.processed_records);
+            dropped.get_or_create(&labels).inc_by(metrics.dropped_records);
+            committed.get_or_create(&labels).inc_by(metrics.commits);
+            punctuated.get_or_create(&labels).inc_by(metrics.punctuations);
+            restored.get_or_create(&labels).inc_by(restoring.restored_records);
+            let left = i64::try_from(restoring.remaining_records).unwrap_or(i64::MAX);
+            remaining.get_or_create(&labels).set(left);
+        }
+        registry.register("thread_process", "Records taken from source topics", processed);
+        registry.register(
+            "task_commit",
+            "Commits, one for each task that had something to commit",
+            committed,
+        );
+        registry.register("task_punctuate", "Punctuations", punctuated);
+        registry.register("task_dropped_records", "Records dropped by Kafka Streams' rules", dropped);
+        registry.register("task_restore", "Records restored for tasks that wait for their state", restored);
+        registry.register("task_restore_remaining_records", "Records left to restore for them", remaining);
+    }
+
+    fn nodes(&self, registry: &mut Registry) {
+        let processed = Family::<NodeLabels, Counter>::default();
+        for (task, node, count) in self.node_counts.all() {
+            let labels = NodeLabels {
+                application_id: self.application_id.clone(),
+                task_id: task.to_string(),
+                processor_node_id: self.topology.nodes()[node].name.clone(),
+            };
+            processed.get_or_create(&labels).inc_by(count);
+        }
+        registry.register("processor_node_process", "Records that a node of a task was given", processed);
+    }
+
+    fn stores(&self, registry: &mut Registry) {
+        let mut gauges: BTreeMap<&str, Family<StoreLabels, Gauge>> = BTreeMap::new();
+        for (store, partition, properties) in self.published.properties() {
+            let labels = StoreLabels { application_id: self.application_id.clone(), store, partition };
+            for (name, value) in properties {
+                let gauge = gauges.entry(name).or_default().get_or_create(&labels).clone();
+                gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
+            }
+        }
+        for (name, gauge) in gauges {
+            let metric = format!("state_{}", name.replace('-', "_"));
+            registry.register(metric, format!("RocksDB's {name} of a store"), gauge);
+        }
+    }
+}

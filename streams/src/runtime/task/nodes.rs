@@ -1,0 +1,309 @@
+//! The nodes of a task: drives runs through their processors, depth first.
+//!
+//! A run goes through a node as a whole unless one record reaches a store or a topic twice below it: then record by
+//! record, so that the outcome is that of one record after the other. `failed_records` says when it is so everywhere.
+
+use std::any::Any;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::thread;
+
+use crate::operator::TaskStores;
+use crate::operator::drop_log::DropLog;
+use crate::operator::error::message_of;
+use crate::operator::failed_records::FailedRecords;
+use crate::operator::interface::{Forwarded, OperatorContext, RunProcessor, TaskTime};
+use crate::operator::output::OutgoingRecord;
+use crate::operator::partition_queue::TakenRun;
+use crate::operator::punctuation::{PunctuationType, Punctuations};
+use crate::operator::run::ErasedRun;
+use crate::operator::stream_time::Progress;
+use crate::operator::task_metrics::TaskMetrics;
+use crate::operator::{ProcessError, TaskError};
+use crate::runtime::metrics::node_counts::NodeCounts;
+use crate::task_id::TaskId;
+use crate::topology::{NodeRole, NodeSetup, SubTopology, Topology};
+
+/// See the module.
+pub(super) struct Nodes {
+    id: TaskId,
+    topology: Topology,
+    /// By position in the topology's list of nodes; only this sub-topology's are there.
+    processors: Vec<Option<Box<dyn RunProcessor>>>,
+    pub(crate) stores: TaskStores,
+    pub(crate) output: Vec<OutgoingRecord>,
+    pub(crate) metrics: TaskMetrics,
+    pub(crate) drops: DropLog,
+    pub(crate) counts: Arc<NodeCounts>,
+    pub(crate) failed_records: FailedRecords,
+    punctuations: Punctuations,
+    pub(crate) commit_requested: bool,
+    time: TaskTime,
+    /// How the current run moved the stream time.
+    progress: Progress,
+    /// The node whose code runs, for errors.
+    current_node: usize,
+    /// The topic that the current run comes from.
+    topic: Option<Arc<str>>,
+}
+
+impl Nodes {
+    /// Makes the processors of a task.
+    pub(crate) fn new(topology: &Topology, id: TaskId, setup: &NodeSetup<'_>, stores: TaskStores) -> Self {
+        let mut processors: Vec<Option<Box<dyn RunProcessor>>> =
+            topology.nodes().iter().map(|_| None).collect();
+        for position in &topology.sub_topologies()[id.sub_topology].nodes {
+            processors[*position] = match &topology.nodes()[*position].role {
+                NodeRole::Source { .. } => None,
+                NodeRole::Processor { processor, .. } | NodeRole::Sink { processor, .. } => {
+                    Some(processor(setup))
+                }
+            };
+        }
+        Self {
+            id,
+            processors,
+            stores,
+            output: Vec::new(),
+            metrics: TaskMetrics::default(),
+            drops: DropLog::new(id.partition, topology.drop_listener().cloned()),
+            counts: Arc::new(NodeCounts::new(topology.nodes().len())),
+            failed_records: FailedRecords::default(),
+            punctuations: Punctuations::default(),
+            commit_requested: false,
+            time: TaskTime { stream_ms: -1, wall_ms: 0 },
+            progress: Progress::since(-1),
+            current_node: 0,
+            topic: None,
+            topology: topology.clone(),
+        }
+    }
+
+    /// Says what the machine's clock shows.
+    pub(super) fn set_wall_clock(&mut self, wall_ms: i64) {
+        self.time.wall_ms = wall_ms;
+        self.drops.wall_ms = wall_ms;
+    }
+
+    /// Says how far stream time had come when the task ran before.
+    pub(crate) fn resume(&mut self, stream_time_ms: i64) {
+        self.time.stream_ms = self.time.stream_ms.max(stream_time_ms);
+    }
+
+    /// Returns the greatest timestamp that was processed.
+    pub(crate) fn stream_time_ms(&self) -> i64 {
+        self.time.stream_ms
+    }
+
+    /// Returns the stream time at which a run must end, because a punctuation is due.
+    pub(super) fn next_punctuation_ms(&self) -> Option<i64> {
+        self.punctuations.next_due_ms(PunctuationType::StreamTime)
+    }
+
+    /// Returns when the clock of the machine makes a punctuation due, in milliseconds.
+    pub(crate) fn next_wall_clock_ms(&self) -> Option<i64> {
+        self.punctuations.next_due_ms(PunctuationType::WallClockTime)
+    }
+
+    /// Calls [`Operator::init`](crate::operator::interface::Operator::init) of every node.
+    ///
+    /// # Errors
+    /// [`TaskError`] if a node fails or panics.
+    pub(crate) fn init(&mut self) -> Result<(), TaskError> {
+        self.guarded(|nodes| nodes.each(|processor, context| processor.init(context)))
+    }
+
+    /// Processes a run that `source` read from `topic`.
+    ///
+    /// # Errors
+    /// [`TaskError`] if a node fails or panics.
+    pub(crate) fn process(
+        &mut self,
+        source: usize,
+        topic: &Arc<str>,
+        taken: TakenRun,
+    ) -> Result<(), TaskError> {
+        self.time.stream_ms = taken.progress.last_ms();
+        self.progress = taken.progress;
+        self.topic = Some(Arc::clone(topic));
+        self.drops.topic.clone_from(&self.topic);
+        self.counts.add(source, taken.run.len());
+        self.guarded(|nodes| nodes.forward(source, taken.run))?;
+        (self.topic, self.drops.topic) = (None, None);
+        Ok(())
+    }
+
+    /// Forwards what was held back.
+    ///
+    /// # Errors
+    /// [`TaskError`] if a node fails or panics.
+    pub(crate) fn flush(&mut self) -> Result<(), TaskError> {
+        self.guarded(|nodes| nodes.each(|processor, context| processor.flush(context)))
+    }
+
+    /// Does the punctuations of `kind` that are due, and says whether there were any.
+    ///
+    /// # Errors
+    /// [`TaskError`] if a node fails or panics.
+    pub(crate) fn punctuate(&mut self, kind: PunctuationType) -> Result<bool, TaskError> {
+        let now_ms = match kind {
+            // Before the first record there is no stream time.
+            PunctuationType::StreamTime if self.time.stream_ms < 0 => return Ok(false),
+            PunctuationType::StreamTime => self.time.stream_ms,
+            PunctuationType::WallClockTime => self.time.wall_ms,
+        };
+        let mut any = false;
+        while let Some((node, id)) = self.punctuations.take_due(kind, now_ms) {
+            any = true;
+            self.metrics.punctuations += 1;
+            self.guarded(|nodes| {
+                let is_alone = nodes.failed_records.are_alone();
+                nodes.call((node, is_alone), |processor, context| processor.punctuate(id, now_ms, context))
+            })?;
+        }
+        Ok(any)
+    }
+
+    /// Calls [`Operator::close`](crate::operator::interface::Operator::close) of every node; what panics there is logged.
+    pub(crate) fn close(&mut self) {
+        for processor in self.processors.iter_mut().flatten() {
+            if catch_unwind(AssertUnwindSafe(|| processor.close())).is_err() {
+                tracing::error!(task = %self.id, "a processor panicked while it was closed");
+            }
+        }
+    }
+
+    fn sub_topology(&self) -> &SubTopology {
+        &self.topology.sub_topologies()[self.id.sub_topology]
+    }
+
+    fn each<C>(&mut self, call: C) -> Result<(), TaskError>
+    where
+        C: Fn(&mut dyn RunProcessor, &mut OperatorContext<'_>) -> Result<(), ProcessError>,
+    {
+        let topology = self.topology.clone();
+        let nodes = &topology.sub_topologies()[self.id.sub_topology].nodes;
+        nodes.iter().try_for_each(|node| {
+            // What a node makes now has nothing to do with what the one before it held back.
+            self.failed_records.forget_source();
+            self.call((*node, false), &call)
+        })
+    }
+
+    fn drive(&mut self, node: usize, run: ErasedRun) -> Result<(), TaskError> {
+        let is_alone = self.failed_records.are_alone();
+        if run.len() > 1 && (is_alone || self.sub_topology().one_by_one.contains(&node)) {
+            return run.split().into_iter().try_for_each(|record| self.drive(node, record));
+        }
+        if is_alone {
+            self.failed_records.note_source(run.offset());
+        }
+        self.counts.add(node, run.len());
+        self.call((node, is_alone), |processor, context| processor.process(run, context))
+    }
+
+    /// Calls a node's processor and drives what it forwards. The application may go on without what fails and `is_alone`.
+    fn call<C>(&mut self, (node, is_alone): (usize, bool), call: C) -> Result<(), TaskError>
+    where
+        C: FnOnce(&mut dyn RunProcessor, &mut OperatorContext<'_>) -> Result<(), ProcessError>,
+    {
+        let Some(processor) = self.processors[node].as_deref_mut() else {
+            return Ok(());
+        };
+        self.current_node = node;
+        let mut context = OperatorContext {
+            stores: &mut self.stores,
+            output: &mut self.output,
+            metrics: &mut self.metrics,
+            drops: &mut self.drops,
+            task: self.id,
+            time: self.time,
+            topic: self.topic.as_ref(),
+            commit_requested: &mut self.commit_requested,
+            progress: &self.progress,
+            punctuations: &mut self.punctuations,
+            graph: &self.topology,
+            node,
+            failed_records: &mut self.failed_records,
+            forwarded: Vec::new(),
+        };
+        let called = if is_alone {
+            catch_unwind(AssertUnwindSafe(|| call(processor, &mut context)))
+        } else {
+            Ok(call(processor, &mut context))
+        };
+        if let Err(error) = outcome_of(called, self.id, &self.topology.nodes()[node].name) {
+            let topic = self.topic.as_ref();
+            return if is_alone { self.failed_records.leave_out_current(topic, error) } else { Err(error) };
+        }
+        for Forwarded { run, child } in context.forwarded {
+            match child {
+                None => self.forward(node, run)?,
+                Some(child) => {
+                    let child = self.topology.nodes()[node].children[child];
+                    self.drive(child, run)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn forward(&mut self, node: usize, run: ErasedRun) -> Result<(), TaskError> {
+        if run.len() > 1 && self.sub_topology().one_by_one.contains(&node) {
+            return run.split().into_iter().try_for_each(|record| self.forward(node, record));
+        }
+        let topology = self.topology.clone();
+        let Some((last, others)) = topology.nodes()[node].children.split_last() else {
+            return Ok(());
+        };
+        for child in others {
+            self.drive(*child, run.copy())?;
+        }
+        self.drive(*last, run)
+    }
+
+    fn guarded<F>(&mut self, call: F) -> Result<(), TaskError>
+    where
+        F: FnOnce(&mut Self) -> Result<(), TaskError>,
+    {
+        self.failed_records.forget_source();
+        // Nothing of the task is used after a panic but its name.
+        match catch_unwind(AssertUnwindSafe(|| call(self))) {
+            Ok(outcome) => outcome,
+            Err(panic) => Err(self.panicked(self.current_node, panic.as_ref())),
+        }
+    }
+
+    /// Makes the error of user code that panicked in `node`.
+    pub(crate) fn panicked(&self, node: usize, panic: &(dyn Any + Send)) -> TaskError {
+        let node = self.topology.nodes()[node].name.clone();
+        TaskError::Panicked { task: self.id, node, message: message_of(panic) }
+    }
+
+    /// Takes note of the end of a run; see [`FailedRecords`].
+    pub(super) fn end_run(&mut self, length: usize) {
+        if self.failed_records.are_alone() {
+            self.commit_requested |= self.failed_records.note_processed(length);
+        }
+    }
+
+    /// See [`FailedRecords::report`].
+    pub(super) fn report_failed_records(&mut self) {
+        self.failed_records.report(self.id, &mut self.drops, &mut self.metrics, &mut self.output);
+    }
+}
+
+/// Returns what went wrong in the code of a node, if anything did.
+fn outcome_of(
+    called: thread::Result<Result<(), ProcessError>>,
+    task: TaskId,
+    node: &str,
+) -> Result<(), TaskError> {
+    match called {
+        Ok(Ok(())) => Ok(()),
+        Ok(Err(source)) => Err(TaskError::Process { task, node: node.to_owned(), source }),
+        Err(panic) => {
+            Err(TaskError::Panicked { task, node: node.to_owned(), message: message_of(panic.as_ref()) })
+        }
+    }
+}

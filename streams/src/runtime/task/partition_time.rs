@@ -1,0 +1,75 @@
+//! How far the time of a source partition had come, in the metadata of its committed offset, as Kafka Streams keeps it.
+//!
+//! ```text
+//! base64 of: u8 version = 2 | i64 big-endian, ms | metadata of processors
+//! ```
+//!
+//! The processor metadata is absent, or has one entry: the frontier of an aligned task.
+
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use tidemill_client::{BlockingConsumer, TopicPartition};
+
+use crate::runtime::errors::kinds::ThreadError;
+
+const VERSION: u8 = 2;
+
+/// One entry, the length of its key, and the key; the value follows.
+const FRONTIER_ENTRY: &[u8] = b"\0\0\0\x01\0\0\0\x11tidemill.frontier";
+
+/// Writes a time in milliseconds, and the event time of the next record if tasks are aligned.
+pub(crate) fn encode(time_ms: i64, frontier: Option<i64>) -> String {
+    let mut bytes = vec![VERSION];
+    bytes.extend_from_slice(&time_ms.to_be_bytes());
+    if let Some(frontier) = frontier {
+        bytes.extend_from_slice(FRONTIER_ENTRY);
+        bytes.extend_from_slice(&frontier.to_be_bytes());
+    }
+    STANDARD.encode(bytes)
+}
+
+/// Reads the frontier, if there is one.
+pub(crate) fn decode_frontier(metadata: &str) -> Option<i64> {
+    let bytes = STANDARD.decode(metadata).ok()?;
+    let value = bytes.get(1 + size_of::<i64>()..)?.strip_prefix(FRONTIER_ENTRY)?;
+    Some(i64::from_be_bytes(*value.first_chunk()?))
+}
+
+/// Returns the times that were committed for partitions, of all at once.
+///
+/// # Errors
+/// [`ThreadError`] if the group's coordinator does not answer.
+pub(crate) fn committed(
+    consumer: &BlockingConsumer,
+    partitions: &[TopicPartition],
+) -> Result<BTreeMap<TopicPartition, i64>, ThreadError> {
+    if partitions.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let committed = consumer.committed(partitions).map_err(ThreadError::of_offsets)?;
+    Ok(committed.into_iter().map(|(partition, next)| (partition, decode(&next.metadata))).collect())
+}
+
+/// Reads a time; -1 if there is none.
+pub(crate) fn decode(metadata: &str) -> i64 {
+    let bytes = STANDARD.decode(metadata).unwrap_or_default();
+    let time = bytes.split_first().and_then(|(_version, time)| time.first_chunk());
+    time.map_or(-1, |time| i64::from_be_bytes(*time))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_reads_back_and_other_metadata_is_none() {
+        assert_eq!(encode(258, None), "AgAAAAAAAAEC");
+        assert_eq!(decode(&encode(258, Some(7))), 258);
+        assert_eq!([None, Some(7)].map(|frontier| decode_frontier(&encode(258, frontier))), [None, Some(7)]);
+        // With the metadata of a processor behind it.
+        assert_eq!(decode("AgAAAAAAAAECAAAAAA=="), 258);
+        assert_eq!([decode(""), decode("a note")], [-1, -1]);
+    }
+}

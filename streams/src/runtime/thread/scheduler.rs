@@ -1,0 +1,136 @@
+//! Chooses which of a thread's tasks process next, and how many records: in turn, or in aligned rounds.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidemill_client::{BlockingConsumer, TopicPartition};
+
+use super::record_sender::RecordSender;
+use super::run_size::Pace;
+use super::shared_context::TaskSurroundings;
+use crate::operator::output::OutgoingRecord;
+use crate::runtime::alignment::{Alignment, merge};
+use crate::runtime::errors::kinds::ThreadError;
+use crate::runtime::task::stream_task::Task;
+use crate::task_id::TaskId;
+
+type Tasks = BTreeMap<TaskId, Task>;
+
+/// See the module.
+pub(super) struct Scheduler {
+    surroundings: Arc<TaskSurroundings>,
+    pub(crate) alignment: Alignment,
+    /// One per sub-topology: a record of one may take a thousand times as long as a record of another.
+    paces: BTreeMap<usize, Pace>,
+    last_served: Option<TaskId>,
+}
+
+/// The result of one turn.
+#[derive(Default)]
+struct Served {
+    records: usize,
+    output: Vec<OutgoingRecord>,
+}
+
+impl Scheduler {
+    pub(crate) fn new(surroundings: Arc<TaskSurroundings>, alignment: Alignment) -> Self {
+        Self { surroundings, alignment, paces: BTreeMap::new(), last_served: None }
+    }
+
+    /// Gives each task or aligned sub-topology a turn, sends the output, and says whether any record was processed. Stops after
+    /// the turn during which `time_left` ends; the next call begins with the following one.
+    ///
+    /// # Errors
+    /// [`ThreadError`] if a task fails or a record cannot be sent.
+    pub(crate) fn process(
+        &mut self,
+        tasks: &mut Tasks,
+        sender: &mut RecordSender,
+        consumer: &BlockingConsumer,
+        time_left: Duration,
+    ) -> Result<bool, ThreadError> {
+        let began = self.surroundings.clock.now().monotonic;
+        let (mut any, mut now) = (false, began);
+        let aligned = self.alignment.aligned();
+        let is_aligned = |id: &TaskId| aligned.contains(&id.sub_topology);
+        let mut turns: Vec<TaskId> = tasks.keys().copied().filter(|id| !is_aligned(id)).collect();
+        turns.extend(aligned.iter().map(|number| TaskId { sub_topology: *number, partition: 0 }));
+        turns.sort_unstable();
+        let first = turns.partition_point(|id| self.last_served.is_some_and(|last| *id <= last));
+        turns.rotate_left(first);
+        for id in turns {
+            self.last_served = Some(id);
+            let pace = self.paces.entry(id.sub_topology).or_default();
+            let portion =
+                pace.records_within(self.surroundings.commit_interval, self.surroundings.max_run_records);
+            let served = if is_aligned(&id) {
+                self.serve_round(id.sub_topology, tasks, consumer, portion)?
+            } else {
+                self.serve_task(id, tasks, consumer, portion)?
+            };
+            sender.send_all(served.output)?;
+            if served.records > 0 {
+                any = true;
+                self.alignment.note_processed(id.sub_topology);
+            }
+            let before = std::mem::replace(&mut now, self.surroundings.clock.now().monotonic);
+            self.paces.entry(id.sub_topology).or_default().note(served.records, now.saturating_sub(before));
+            if now.saturating_sub(began) >= time_left {
+                break;
+            }
+        }
+        Ok(any)
+    }
+
+    fn serve_task(
+        &self,
+        id: TaskId,
+        tasks: &mut Tasks,
+        consumer: &BlockingConsumer,
+        portion: usize,
+    ) -> Result<Served, ThreadError> {
+        let (max_idle, now) = (self.surroundings.max_task_idle, self.surroundings.clock.now().monotonic);
+        let lag = |topic: &str| consumer.lag(&TopicPartition::new(topic, id.partition));
+        let Some(task) = tasks.get_mut(&id) else { return Ok(Served::default()) };
+        if max_idle.is_some_and(|max_idle| !task.knows_next(now, max_idle, lag)) {
+            return Ok(Served::default());
+        }
+        // Runs are short where the records of several queues take turns.
+        let mut records = 0;
+        while records < portion {
+            let processed = task.process(portion - records).map_err(ThreadError::Task)?;
+            records += processed;
+            if processed == 0 || (max_idle.is_some() && task.has_empty_queue()) {
+                break;
+            }
+        }
+        Ok(Served { records, output: task.take_output() })
+    }
+
+    fn serve_round(
+        &mut self,
+        sub_topology: usize,
+        tasks: &mut Tasks,
+        consumer: &BlockingConsumer,
+        portion: usize,
+    ) -> Result<Served, ThreadError> {
+        let now = self.surroundings.clock.now();
+        let Some(horizon) = self.alignment.horizon(sub_topology, (tasks, consumer), portion, now) else {
+            return Ok(Served::default());
+        };
+        let (mut records, mut outputs) = (0, Vec::new());
+        for (_, task) in tasks.iter_mut().filter(|(id, _)| id.sub_topology == sub_topology) {
+            // Only equal or out-of-order timestamps put more than a portion of each queue below the horizon.
+            let limit = records + portion * task.queues().count();
+            while records < limit {
+                match task.process_until(portion.min(limit - records), horizon).map_err(ThreadError::Task)? {
+                    0 => break,
+                    processed => records += processed,
+                }
+            }
+            outputs.push(task.take_output());
+        }
+        Ok(Served { records, output: merge(outputs) })
+    }
+}

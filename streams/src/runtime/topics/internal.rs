@@ -1,0 +1,415 @@
+//! The topics an application makes for itself: their names, partitions and configurations, those of Kafka Streams.
+//!
+//! A repartition topic has as many partitions as the widest topic read by the sub-topology that writes it, or as the topics
+//! whose records it is joined with; a changelog as many as its sub-topology has tasks. Topics that exist must fit: nothing of theirs is changed.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
+
+use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, NewTopic, Properties};
+use tidemill_config::Settings;
+
+use super::validation;
+use crate::runtime::errors::kinds::StartError;
+use crate::state::StoreKind;
+use crate::topology::{NodeRole, SubTopology, TopicName, Topology};
+
+/// How much longer than its store a window changelog keeps records: Kafka Streams'
+/// `windowstore.changelog.additional.retention.ms`, one day.
+pub(super) const ADDITIONAL_RETENTION_MS: i64 = 24 * 60 * 60 * 1_000;
+/// How often, and how long apart, it is looked whether the brokers know new topics.
+const MAX_LOOKS: u32 = 100;
+/// The same for topics that the user may have created just now, or forgotten.
+const MAX_LOOKS_AT_SOURCES: u32 = 20;
+const TIME_BETWEEN_LOOKS: Duration = Duration::from_millis(50);
+const REPARTITION_SEGMENT_BYTES: &str = "52428800";
+
+/// A topic of the application's own.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct InternalTopic {
+    /// Its name on the cluster.
+    pub(crate) name: String,
+    /// Its partitions.
+    pub(crate) partitions: i32,
+    /// Its configuration.
+    pub(crate) configs: Vec<(&'static str, String)>,
+    /// The settings that the topology gives for this topic, which take precedence.
+    pub(crate) overrides: Properties,
+}
+
+impl InternalTopic {
+    /// Returns the settings to create it with: the defaults, then `topic.*`, then the topology's overrides.
+    pub(super) fn creation_configs(&self, settings: &Settings<'_>) -> Properties {
+        let mut configs: Properties =
+            self.configs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
+        configs.extend(self.user_configs(settings));
+        for key in self.window_keys().filter(|key| !self.overrides.contains_key(*key)) {
+            let default_ms: i64 = self.config(key).and_then(|value| value.parse().ok()).unwrap_or(i64::MAX);
+            let additional_ms = settings.integer("windowstore.changelog.additional.retention.ms");
+            configs.insert(
+                key.to_owned(),
+                (default_ms - ADDITIONAL_RETENTION_MS).saturating_add(additional_ms).to_string(),
+            );
+        }
+        configs
+    }
+
+    /// Returns the settings that the user chose for it.
+    pub(super) fn user_configs(&self, settings: &Settings<'_>) -> Properties {
+        let prefixed =
+            settings.values().iter().filter_map(|(key, value)| Some((key.strip_prefix("topic.")?, value)));
+        let prefixed = prefixed.filter(|(key, _)| self.window_keys().all(|derived| derived != *key));
+        prefixed.map(|(key, value)| (key.to_owned(), value.clone())).chain(self.overrides.clone()).collect()
+    }
+
+    /// Returns the keys whose values are derived from the retention of a store.
+    fn window_keys(&self) -> impl Iterator<Item = &'static str> {
+        let keys = ["retention.ms", "min.compaction.lag.ms"].into_iter();
+        keys.filter(|key| self.config(key).is_some_and(|value| value != "-1"))
+    }
+
+    /// Returns the value that a key of its configuration is to have.
+    pub(crate) fn config(&self, key: &str) -> Option<&str> {
+        self.configs.iter().find(|(other, _)| *other == key).map(|(_, value)| value.as_str())
+    }
+}
+
+/// What an application knows of the topics it uses.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct TopicPlan {
+    /// The partitions of every topic that is read, by its name on the cluster.
+    pub(crate) source_partitions: BTreeMap<String, i32>,
+    /// The sub-topology that reads each of them.
+    pub(crate) readers: BTreeMap<String, usize>,
+    /// The topics to create.
+    pub(crate) internal: Vec<InternalTopic>,
+}
+
+/// Returns the user's topics that `topology` reads.
+pub(crate) fn external_sources(topology: &Topology) -> Vec<String> {
+    let topics = topology.nodes().iter().flat_map(|node| node.role.topics());
+    topics.filter(|topic| matches!(topic, TopicName::External(_))).map(ToString::to_string).collect()
+}
+
+/// Plans the topics of `topology`, given the partitions of the user's topics.
+///
+/// # Errors
+/// [`StartError::MissingTopics`] if one of the user's topics is not among them.
+pub(crate) fn plan(
+    topology: &Topology,
+    application_id: &str,
+    existing: &HashMap<String, i32>,
+) -> Result<TopicPlan, StartError> {
+    let missing: Vec<String> =
+        external_sources(topology).into_iter().filter(|topic| !existing.contains_key(topic)).collect();
+    if !missing.is_empty() {
+        return Err(StartError::MissingTopics { topics: missing });
+    }
+    let mut planned =
+        TopicPlan { source_partitions: BTreeMap::new(), readers: BTreeMap::new(), internal: Vec::new() };
+    for (number, sub_topology) in tasks_of(topology) {
+        for topic in sub_topology.sources.iter().flat_map(|source| topics_of(topology, *source)) {
+            let name = topic.resolve(application_id);
+            if let (TopicName::External(_), Some(partitions)) = (topic, existing.get(&name)) {
+                planned.source_partitions.insert(name.clone(), *partitions);
+            }
+            planned.readers.insert(name, number);
+        }
+    }
+    plan_repartition_topics(topology, application_id, &mut planned);
+    check_copartitioning(topology, application_id, &mut planned)?;
+    for (number, sub_topology) in tasks_of(topology) {
+        let partitions = planned.tasks_of(number);
+        for store in
+            sub_topology.stores.iter().map(|store| &topology.stores()[*store]).filter(|store| store.logged)
+        {
+            let name = store.changelog_topic(application_id);
+            planned.internal.push(InternalTopic {
+                name,
+                partitions,
+                configs: changelog_configs(store.kind),
+                overrides: store.changelog_configs.clone(),
+            });
+        }
+    }
+    Ok(planned)
+}
+
+/// Returns the sub-topologies that have tasks, with their numbers.
+fn tasks_of(topology: &Topology) -> impl Iterator<Item = (usize, &SubTopology)> {
+    topology.sub_topologies().iter().enumerate().filter(|(_, sub_topology)| !sub_topology.is_global)
+}
+
+fn topics_of(topology: &Topology, source: usize) -> &[TopicName] {
+    topology.nodes()[source].role.topics()
+}
+
+/// Chains of repartition topics resolve one link a round, so there are at most as many rounds as sub-topologies.
+fn plan_repartition_topics(topology: &Topology, application_id: &str, planned: &mut TopicPlan) {
+    for _ in topology.sub_topologies() {
+        for (number, sub_topology) in tasks_of(topology) {
+            let tasks = planned.tasks_of(number);
+            for node in &sub_topology.nodes {
+                let NodeRole::Sink { topic: Some(topic @ TopicName::Repartition { partitions, .. }), .. } =
+                    &topology.nodes()[*node].role
+                else {
+                    continue;
+                };
+                let (name, partitions) = (topic.resolve(application_id), partitions.unwrap_or(tasks));
+                if partitions > 0 && !planned.source_partitions.contains_key(&name) {
+                    planned.source_partitions.insert(name.clone(), partitions);
+                    planned.internal.push(InternalTopic {
+                        name,
+                        partitions,
+                        configs: repartition_configs(),
+                        overrides: Properties::new(),
+                    });
+                }
+            }
+        }
+    }
+}
+
+/// Topics whose records are joined must have the same number of partitions. Those of the user decide; repartition topics
+/// follow, unless the user chose their partitions.
+fn check_copartitioning(
+    topology: &Topology,
+    application_id: &str,
+    planned: &mut TopicPlan,
+) -> Result<(), StartError> {
+    for sources in topology.copartitioned() {
+        let topics: Vec<&TopicName> =
+            sources.iter().flat_map(|source| topics_of(topology, *source)).collect();
+        let partitions_of = |planned: &TopicPlan, topic: &TopicName| {
+            planned.source_partitions.get(&topic.resolve(application_id)).copied().unwrap_or(0)
+        };
+        let is_fixed =
+            |topic: &&&TopicName| !matches!(topic, TopicName::Repartition { partitions: None, .. });
+        let fixed: Vec<(String, i32)> = topics
+            .iter()
+            .filter(is_fixed)
+            .map(|topic| (topic.resolve(application_id), partitions_of(planned, topic)))
+            .collect();
+        let widest = topics.iter().map(|topic| partitions_of(planned, topic)).max().unwrap_or(0);
+        let wanted = fixed.first().map_or(widest, |(_, partitions)| *partitions);
+        if fixed.iter().any(|(_, partitions)| *partitions != wanted) {
+            return Err(StartError::NotCopartitioned { topics: fixed });
+        }
+        for topic in topics.iter().filter(|topic| !is_fixed(topic)) {
+            let name = topic.resolve(application_id);
+            if let Some(internal) = planned.internal.iter_mut().find(|internal| internal.name == name) {
+                internal.partitions = wanted;
+            }
+            planned.source_partitions.insert(name, wanted);
+        }
+    }
+    Ok(())
+}
+
+impl TopicPlan {
+    /// Returns the topics that the application both writes and reads.
+    pub(crate) fn repartition_topics(&self) -> BTreeSet<String> {
+        let names = self.internal.iter().map(|topic| &topic.name);
+        names.filter(|name| self.readers.contains_key(*name)).cloned().collect()
+    }
+
+    /// Returns the number of tasks of a sub-topology: the partitions of the widest topic it reads.
+    pub(crate) fn tasks_of(&self, sub_topology: usize) -> i32 {
+        let topics = self.readers.iter().filter(|(_, reader)| **reader == sub_topology);
+        topics.filter_map(|(topic, _)| self.source_partitions.get(topic)).copied().max().unwrap_or(0)
+    }
+}
+
+fn repartition_configs() -> Vec<(&'static str, String)> {
+    vec![
+        ("cleanup.policy", "delete".to_owned()),
+        ("retention.ms", "-1".to_owned()),
+        ("segment.bytes", REPARTITION_SEGMENT_BYTES.to_owned()),
+        ("message.timestamp.type", "CreateTime".to_owned()),
+    ]
+}
+
+fn changelog_configs(kind: StoreKind) -> Vec<(&'static str, String)> {
+    let mut configs = vec![("message.timestamp.type", "CreateTime".to_owned())];
+    match kind {
+        StoreKind::KeyValue | StoreKind::Buffer => configs.push(("cleanup.policy", "compact".to_owned())),
+        StoreKind::Versioned { history_ms } => {
+            configs.push(("cleanup.policy", "compact".to_owned()));
+            let lag_ms = history_ms.saturating_add(ADDITIONAL_RETENTION_MS);
+            configs.push(("min.compaction.lag.ms", lag_ms.to_string()));
+        }
+        StoreKind::JoinWindow { retention_ms } => {
+            // Several records of a key are kept: compaction would lose all but one.
+            configs.push(("cleanup.policy", "delete".to_owned()));
+            configs.push(("retention.ms", retention_ms.saturating_add(ADDITIONAL_RETENTION_MS).to_string()));
+        }
+        StoreKind::Window { retention_ms } | StoreKind::Session { retention_ms } => {
+            configs.push(("cleanup.policy", "compact,delete".to_owned()));
+            configs.push(("retention.ms", retention_ms.saturating_add(ADDITIONAL_RETENTION_MS).to_string()));
+        }
+    }
+    configs
+}
+
+/// Returns the partitions of those of the topology's source topics that exist.
+///
+/// # Errors
+/// [`StartError::Admin`] if the cluster does not answer.
+pub(crate) fn partitions_of_sources(
+    admin: &BlockingAdmin,
+    topics: &[String],
+) -> Result<HashMap<String, i32>, StartError> {
+    wait_until_known(admin, topics, MAX_LOOKS_AT_SOURCES)
+}
+
+/// Returns the partitions of those of `topics` that exist.
+///
+/// # Errors
+/// [`StartError::Admin`] if the cluster does not answer.
+fn partitions_of(admin: &BlockingAdmin, topics: &[String]) -> Result<HashMap<String, i32>, StartError> {
+    let names: Vec<&str> = topics.iter().map(String::as_str).collect();
+    let mut partitions = HashMap::new();
+    if names.is_empty() {
+        return Ok(partitions);
+    }
+    for (name, described) in admin.describe_topics(&names).map_err(StartError::admin("describe topics"))? {
+        match described {
+            Ok(topic) => {
+                partitions.insert(name, i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX));
+            }
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
+            Err(source) => {
+                return Err(StartError::admin("describe topics")(source));
+            }
+        }
+    }
+    Ok(partitions)
+}
+
+/// Creates topics that accept any future timestamp: the event time of one input record must not stop its task. Brokers before
+/// Kafka 3.6 do not know the key, and have no such limit by default.
+fn create(admin: &BlockingAdmin, topics: &[NewTopic]) -> Result<Vec<Result<(), AdminError>>, AdminError> {
+    let unlimited = |topic: &NewTopic| {
+        let mut topic = topic.clone();
+        topic
+            .configs
+            .entry("message.timestamp.after.max.ms".to_owned())
+            .or_insert_with(|| i64::MAX.to_string());
+        topic
+    };
+    let mut created = admin.create_topics(topics.iter().map(unlimited).collect())?;
+    if created
+        .iter()
+        .any(|(_, result)| result.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::InvalidConfig)))
+    {
+        created = admin.create_topics(topics.to_vec())?;
+    }
+    Ok(created.into_iter().map(|(_, result)| result.map(drop)).collect())
+}
+
+/// Creates the planned topics that do not exist and checks those that do.
+///
+/// # Errors
+/// [`StartError::InternalTopic`] or [`StartError::ShortRetention`] if an existing topic does not fit, [`StartError::Admin`] if
+/// the cluster refuses.
+pub(crate) fn ensure(
+    admin: &BlockingAdmin,
+    topics: &[InternalTopic],
+    replication_factor: i16,
+    settings: &Settings<'_>,
+) -> Result<(), StartError> {
+    let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
+    let mut existing = partitions_of(admin, &names)?;
+    let missing = topics.iter().filter(|topic| !existing.contains_key(&topic.name));
+    let new_topic = |topic: &InternalTopic| NewTopic {
+        replication_factor,
+        configs: topic.creation_configs(settings),
+        ..NewTopic::new(topic.name.clone(), topic.partitions)
+    };
+    let new_topics: Vec<NewTopic> = missing.map(new_topic).collect();
+    if !new_topics.is_empty() {
+        let created = create(admin, &new_topics).map_err(StartError::admin("create internal topics"))?;
+        for result in created {
+            match result {
+                // Another instance was faster.
+                Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {}
+                Err(source) => {
+                    return Err(StartError::admin("create internal topics")(source));
+                }
+                Ok(()) => {}
+            }
+        }
+        existing = wait_until_known(admin, &names, MAX_LOOKS)?;
+    }
+    for topic in topics {
+        if let Some(found) = existing.get(&topic.name)
+            && *found != topic.partitions
+        {
+            let mismatch = format!("it has {found} partitions, {} are needed", topic.partitions);
+            return Err(StartError::InternalTopic { topic: topic.name.clone(), mismatch });
+        }
+    }
+    validation::check(admin, topics, settings)
+}
+
+/// Returns the partitions of topics that were created a moment ago: the controller knows them before the brokers do.
+fn wait_until_known(
+    admin: &BlockingAdmin,
+    names: &[String],
+    max_looks: u32,
+) -> Result<HashMap<String, i32>, StartError> {
+    for _ in 0..max_looks {
+        let known = partitions_of(admin, names)?;
+        if known.len() == names.len() {
+            return Ok(known);
+        }
+        std::thread::sleep(TIME_BETWEEN_LOOKS);
+    }
+    partitions_of(admin, names)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::serde::string;
+    use crate::{Consumed, Grouped, Materialized, StreamsBuilder, TimeWindows};
+
+    fn topology() -> Topology {
+        let builder = StreamsBuilder::new();
+        builder
+            .stream("clicks", Consumed::with(string(), string()))
+            .group_by(|_, page| page.clone(), Grouped::with(string(), string()).named("by-page"))
+            .windowed_by(TimeWindows::of_size(Duration::from_secs(60)))
+            .count(Materialized::named("a-minute"));
+        builder.build().unwrap()
+    }
+
+    #[test]
+    fn internal_topics_have_kafka_streams_names_partitions_and_configs() {
+        let existing = HashMap::from([("clicks".to_owned(), 3)]);
+        let planned = plan(&topology(), "app", &existing).unwrap();
+        let [repartition, changelog] = &planned.internal[..] else { panic!("{planned:?}") };
+        assert_eq!((repartition.name.as_str(), repartition.partitions), ("app-by-page-repartition", 3));
+        assert_eq!((changelog.name.as_str(), changelog.partitions), ("app-a-minute-changelog", 3));
+        assert!(changelog.configs.contains(&("cleanup.policy", "compact,delete".to_owned())));
+        assert!(changelog.configs.contains(&("retention.ms", "86460000".to_owned())));
+        assert!(repartition.configs.contains(&("retention.ms", "-1".to_owned())));
+        assert_eq!((planned.tasks_of(0), planned.tasks_of(1)), (3, 3));
+    }
+
+    #[test]
+    fn user_settings_reach_internal_topics_but_do_not_shorten_window_retention() {
+        let given = [("topic.retention.ms", "5"), ("windowstore.changelog.additional.retention.ms", "1000")];
+        let given = given.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+        let settings = crate::CONFIG_KEYS.read(&given).unwrap();
+        let planned = plan(&topology(), "app", &HashMap::from([("clicks".to_owned(), 3)])).unwrap();
+        let retention = |topic: &InternalTopic| topic.creation_configs(&settings)["retention.ms"].clone();
+        assert_eq!(planned.internal.iter().map(retention).collect::<Vec<_>>(), ["5", "61000"]);
+    }
+
+    #[test]
+    fn a_missing_source_topic_is_named() {
+        let error = plan(&topology(), "app", &HashMap::new()).unwrap_err();
+        assert_eq!(error.to_string(), "source topics do not exist: clicks; create them first");
+    }
+}

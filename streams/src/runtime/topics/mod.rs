@@ -1,0 +1,9 @@
+//! The topics of an application.
+//!
+//! `sources` resolves the source topics and patterns. `internal` creates the changelog and repartition topics,
+//! `validation` checks existing ones, and `purge` deletes processed records from repartition topics.
+
+pub(super) mod internal;
+pub(super) mod purge;
+pub(super) mod sources;
+pub(super) mod validation;

@@ -1,0 +1,171 @@
+//! The topics that an application reads: those that its sources name, and those that match a pattern.
+//!
+//! The latter come and go while it runs. Whoever leads the group looks for them with every rebalance; members take what they
+//! are given. The application's own topics stay as they were planned at the start, and so does the number of tasks that use them.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+use tidemill_client::{
+    BlockingAdmin, BlockingConsumer, Metadata, RebalanceListener, SubscribeError, TopicMetadata,
+    TopicPartition,
+};
+
+use super::internal::{self, TopicPlan};
+use crate::runtime::errors::kinds::{StartError, ThreadError};
+use crate::task_id::TaskId;
+use crate::topology::{NodeRole, SubTopology, TopicName, Topology};
+
+/// See the module.
+pub(crate) struct SourceTopics {
+    topology: Topology,
+    application_id: String,
+    /// The partitions of the user's topics that sources name, when the application started.
+    named: HashMap<String, i32>,
+    /// The number of tasks of each sub-topology, where something depends on it.
+    fixed_tasks: BTreeMap<usize, i32>,
+}
+
+/// Who reads a partition.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Reader {
+    pub(crate) task: TaskId,
+    /// The source, as a position in the topology's list of nodes.
+    pub(crate) source: usize,
+}
+
+impl SourceTopics {
+    /// Looks for the topics of `topology` and plans the application's own by them.
+    ///
+    /// # Errors
+    /// [`StartError`] if topics are missing or do not fit together.
+    pub(crate) fn look_up(
+        topology: &Topology,
+        application_id: &str,
+        admin: &BlockingAdmin,
+    ) -> Result<(Self, TopicPlan), StartError> {
+        let names = internal::external_sources(topology);
+        let mut found = Self {
+            topology: topology.clone(),
+            application_id: application_id.to_owned(),
+            named: internal::partitions_of_sources(admin, &names)?,
+            fixed_tasks: BTreeMap::new(),
+        };
+        let all = if found.has_patterns() {
+            admin.list_topics().map_err(StartError::admin("list topics"))?
+        } else {
+            Vec::new()
+        };
+        let plan = found.plan(all.iter())?;
+        found.fixed_tasks = fixed_tasks(topology, &plan);
+        // Internal topics need a number of partitions.
+        let idle = found.fixed_tasks.iter().filter(|(_, tasks)| **tasks == 0);
+        let sources = idle.flat_map(|(number, _)| &topology.sub_topologies()[*number].sources);
+        let patterns = sources.filter_map(|source| topology.nodes()[*source].role.pattern());
+        let unmatched: Vec<String> = patterns.map(ToString::to_string).collect();
+        if unmatched.is_empty() {
+            Ok((found, plan))
+        } else {
+            Err(StartError::MissingTopics { topics: unmatched })
+        }
+    }
+
+    /// Plans for the topics as they are now that the application runs.
+    ///
+    /// # Errors
+    /// [`ThreadError::Sources`] if they do not fit together any more, [`ThreadError::NewPartition`] if something depends on the
+    /// number of tasks and there are to be more.
+    pub(crate) fn plan_again(&self, metadata: &Metadata) -> Result<TopicPlan, ThreadError> {
+        let plan = self.plan(metadata.topics.values()).map_err(refused)?;
+        // Their partitions follow from those of the others.
+        let own = plan.repartition_topics();
+        for (topic, partitions) in plan.source_partitions.iter().filter(|(topic, _)| !own.contains(*topic)) {
+            let tasks = plan.readers.get(topic).and_then(|reader| self.fixed_tasks.get(reader));
+            if let Some(tasks) = tasks
+                && partitions > tasks
+            {
+                return Err(ThreadError::NewPartition(TopicPartition::new(topic.as_str(), *tasks)));
+            }
+        }
+        Ok(plan)
+    }
+
+    fn plan<'a>(&self, topics: impl Iterator<Item = &'a TopicMetadata>) -> Result<TopicPlan, StartError> {
+        let mut existing = self.named.clone();
+        let is_usable = |topic: &&TopicMetadata| {
+            topic.error.is_none() && !topic.is_internal && !topic.partitions.is_empty()
+        };
+        for topic in topics.filter(is_usable) {
+            let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+            existing.insert(topic.name.to_string(), partitions);
+        }
+        let names = existing.keys().map(String::as_str);
+        let matched = self.topology.with_topics(&self.application_id, names).map_err(StartError::Topology)?;
+        internal::plan(&matched, &self.application_id, &existing)
+    }
+
+    /// Returns the partitions that a topic had when the application started; 0 if no source names it.
+    pub(crate) fn partitions_of(&self, topic: &str) -> i32 {
+        self.named.get(topic).copied().unwrap_or(0)
+    }
+
+    /// Says whether topics may come and go.
+    pub(crate) fn has_patterns(&self) -> bool {
+        self.topology.patterns().next().is_some()
+    }
+
+    /// Subscribes a member of the application's group to all topics, those to come included.
+    ///
+    /// # Errors
+    /// What the consumer says.
+    pub(crate) fn subscribe(
+        &self,
+        consumer: &BlockingConsumer,
+        listener: Arc<dyn RebalanceListener>,
+    ) -> Result<(), SubscribeError> {
+        let parts = self.topology.sub_topologies().iter().filter(|part| !part.is_global);
+        let sources = parts.flat_map(|part| &part.sources);
+        let topics = sources.flat_map(|source| self.topology.nodes()[*source].role.topics());
+        let names: Vec<String> = topics.map(|topic| topic.resolve(&self.application_id)).collect();
+        if self.has_patterns() {
+            let patterns = self.topology.patterns().map(|pattern| format!("(?:{pattern})"));
+            let all: Vec<String> = names.iter().map(|name| regex::escape(name)).chain(patterns).collect();
+            return consumer.subscribe_pattern_with(&all.join("|"), listener);
+        }
+        consumer.subscribe_with(&names.iter().map(String::as_str).collect::<Vec<_>>(), listener)
+    }
+
+    /// Returns who reads a partition; nothing if no source does.
+    ///
+    /// # Errors
+    /// [`ThreadError::Sources`] if two would.
+    pub(crate) fn reader_of(&self, partition: &TopicPartition) -> Result<Option<Reader>, ThreadError> {
+        let source = self.topology.source_of(&self.application_id, &partition.topic);
+        let Some(source) = source.map_err(|error| refused(StartError::Topology(error)))? else {
+            return Ok(None);
+        };
+        let sub_topology =
+            self.topology.sub_topologies().iter().position(|part| part.sources.contains(&source));
+        let reader =
+            |sub_topology| Reader { task: TaskId { sub_topology, partition: partition.partition }, source };
+        Ok(sub_topology.map(reader))
+    }
+}
+
+fn refused(error: StartError) -> ThreadError {
+    ThreadError::Sources(Box::new(error))
+}
+
+/// Returns the number of tasks of each sub-topology that has stores or writes for others: changelogs and repartition topics have
+/// as many partitions.
+fn fixed_tasks(topology: &Topology, plan: &TopicPlan) -> BTreeMap<usize, i32> {
+    let writes_as_many = |node: &usize| {
+        let role = &topology.nodes()[*node].role;
+        matches!(role, NodeRole::Sink { topic: Some(TopicName::Repartition { partitions: None, .. }), .. })
+    };
+    let is_fixed = |part: &SubTopology| {
+        !part.is_global && (!part.stores.is_empty() || part.nodes.iter().any(writes_as_many))
+    };
+    let parts = topology.sub_topologies().iter().enumerate();
+    parts.filter(|(_, part)| is_fixed(part)).map(|(number, _)| (number, plan.tasks_of(number))).collect()
+}

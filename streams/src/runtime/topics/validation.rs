@@ -1,0 +1,151 @@
+//! Whether topics that exist already are configured as stores need them, as Kafka Streams' `InternalTopicManager` checks it.
+
+use tidemill_client::{AdminError, BlockingAdmin, ConfigDescription, ConfigResource, ErrorCode};
+use tidemill_config::Settings;
+
+use super::internal::{ADDITIONAL_RETENTION_MS, InternalTopic};
+use crate::runtime::errors::kinds::StartError;
+use crate::topology::Topology;
+
+const CLEANUP_POLICY: &str = "cleanup.policy";
+const RETENTION_MS: &str = "retention.ms";
+
+/// Checks the configurations of internal topics, whoever created them.
+///
+/// # Errors
+/// [`StartError::InternalTopic`] or [`StartError::ShortRetention`] names the first topic that does not fit.
+pub(super) fn check(
+    admin: &BlockingAdmin,
+    topics: &[InternalTopic],
+    settings: &Settings<'_>,
+) -> Result<(), StartError> {
+    let names = topics.iter().map(|topic| topic.name.clone());
+    for (name, found) in describe(admin, names)? {
+        if let Some(topic) = topics.iter().find(|topic| topic.name == name) {
+            check_cleanup_policy(topic, found.value(CLEANUP_POLICY))?;
+            check_retention(topic, found.value(RETENTION_MS))?;
+            for (key, wanted) in topic.user_configs(settings) {
+                if found.entries.iter().all(|entry| entry.name != key) {
+                    let known = found.entries.iter().map(|entry| &entry.name);
+                    tidemill_environment::warn(&format_args!(
+                        "topic {name}: {}",
+                        tidemill_config::Warning::unknown(&key, known)
+                    ));
+                } else if let Some(found) = found.value(&key).filter(|found| *found != wanted) {
+                    tidemill_environment::warn(&format_args!(
+                        "topic {name} exists with {key}={found}; {key}={wanted} applies only when a topic is created"
+                    ));
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Warns of tables that are restored from their source topics, if those forget rows.
+///
+/// # Errors
+/// [`StartError::Admin`] if the cluster does not answer.
+pub(crate) fn check_source_changelogs(admin: &BlockingAdmin, topology: &Topology) -> Result<(), StartError> {
+    let sources = topology.stores().iter().filter_map(|store| store.source.as_ref());
+    for (topic, found) in describe(admin, sources.map(|source| source.topic.to_string()))? {
+        let policy = found.value(CLEANUP_POLICY).unwrap_or_default();
+        if policy != "compact" {
+            tracing::warn!(
+                topic,
+                policy,
+                "a table is restored from a topic that forgets rows: set its cleanup.policy to compact, or build the \
+                 topology without reuse.ktable.source.topics"
+            );
+        }
+    }
+    Ok(())
+}
+
+fn describe(
+    admin: &BlockingAdmin,
+    topics: impl Iterator<Item = String>,
+) -> Result<Vec<(String, ConfigDescription)>, StartError> {
+    let resources: Vec<ConfigResource> = topics.map(ConfigResource::topic).collect();
+    if resources.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut described = Vec::new();
+    for (resource, description) in
+        admin.describe_configs(&resources).map_err(StartError::admin("describe topics"))?
+    {
+        let description: Result<_, AdminError> = description;
+        match description {
+            // Created a moment ago, by the same plan.
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
+            Err(source) => return Err(StartError::admin("describe topics")(source)),
+            Ok(description) => described.push((resource.name, description)),
+        }
+    }
+    Ok(described)
+}
+
+fn check_cleanup_policy(topic: &InternalTopic, found: Option<&str>) -> Result<(), StartError> {
+    let wanted = topic.overrides.get(CLEANUP_POLICY).map(String::as_str).or(topic.config(CLEANUP_POLICY));
+    if sorted_policies(wanted) == sorted_policies(found) {
+        return Ok(());
+    }
+    let (found, wanted) = (found.unwrap_or("unset"), wanted.unwrap_or("unset"));
+    let mismatch = format!("its cleanup.policy is {found}, {wanted} is needed");
+    Err(StartError::InternalTopic { topic: topic.name.clone(), mismatch })
+}
+
+fn sorted_policies(list: Option<&str>) -> Vec<&str> {
+    let mut policies: Vec<&str> = list.unwrap_or_default().split(',').map(str::trim).collect();
+    policies.sort_unstable();
+    policies
+}
+
+/// A changelog of windows is made to keep them a day longer than their store; as long is enough.
+fn check_retention(topic: &InternalTopic, found: Option<&str>) -> Result<(), StartError> {
+    let milliseconds = |text: Option<&str>| text.and_then(|text| text.parse::<i64>().ok());
+    let needed_ms =
+        milliseconds(topic.config(RETENTION_MS)).map(|wanted_ms| wanted_ms - ADDITIONAL_RETENTION_MS);
+    match (milliseconds(found), needed_ms) {
+        // -1 is for ever.
+        (Some(found_ms), Some(needed_ms)) if (0..needed_ms).contains(&found_ms) => {
+            Err(StartError::ShortRetention { topic: topic.name.clone(), found_ms, needed_ms })
+        }
+        _ => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_changelog_may_keep_windows_as_long_as_their_store_longer_or_for_ever() {
+        let retention_ms = (60_000 + ADDITIONAL_RETENTION_MS).to_string();
+        let configs = vec![(RETENTION_MS, retention_ms)];
+        let topic = InternalTopic {
+            name: "app-counts-changelog".to_owned(),
+            partitions: 1,
+            configs,
+            overrides: [].into(),
+        };
+        let fits = |found| check_retention(&topic, Some(found)).is_ok();
+        assert_eq!(["59999", "60000", "86460000", "-1"].map(fits), [false, true, true, true]);
+        let repartition = InternalTopic { configs: vec![(RETENTION_MS, "-1".to_owned())], ..topic };
+        assert!(check_retention(&repartition, Some("1000")).is_ok());
+    }
+
+    #[test]
+    fn the_order_of_cleanup_policies_does_not_matter() {
+        let configs = vec![(CLEANUP_POLICY, "compact,delete".to_owned())];
+        let topic = InternalTopic {
+            name: "app-counts-changelog".to_owned(),
+            partitions: 1,
+            configs,
+            overrides: [].into(),
+        };
+        assert!(check_cleanup_policy(&topic, Some("delete, compact")).is_ok());
+        let refused = check_cleanup_policy(&topic, Some("delete")).unwrap_err().to_string();
+        assert!(refused.contains("its cleanup.policy is delete, compact,delete is needed"), "{refused}");
+    }
+}
