@@ -2,9 +2,9 @@
 
 mod change_event;
 mod datagen;
+mod elasticsearch;
 mod file;
 mod postgres;
-mod search;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use std::sync::Arc;
 use tidemill_connect_api::Connector;
 
 pub use datagen::Datagen;
+pub use elasticsearch::{SearchSink, SearchSource};
 pub use file::{FileSink, FileSource};
 pub use postgres::{PostgresSink, PostgresSource};
-pub use search::{SearchSink, SearchSource};
 
 /// Returns all connectors; those for files only with a folder that they may use.
 #[must_use]

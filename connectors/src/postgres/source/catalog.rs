@@ -6,15 +6,15 @@ use std::time::Duration;
 use sqlx::postgres::PgConnection;
 use tidemill_connect_api::{ConnectorError, Placeholder};
 
-use super::column_type::{ColumnTypes, PostgresType, TypeKind};
-use super::options::Options;
-use super::pgoutput::{Relation, RelationColumn};
-use super::publication;
-use super::ranges::{StoredTable, TableFile};
-use super::selection::TableName;
+use super::column_types::mapping::{ColumnTypes, PostgresType, TypeKind};
+use super::config::options::Options;
+use super::config::selection::TableName;
+use super::events::table::{ColumnDefinition, Table, TableDefinition};
+use super::replication::pgoutput::{Relation, RelationColumn};
+use super::replication::publication;
+use super::snapshot::ranges::{StoredTable, TableFile};
+use super::snapshot::window::SeenTransactions;
 use super::start_plan::Slot;
-use super::table::{ColumnDefinition, Table, TableDefinition};
-use super::window::SeenTransactions;
 use crate::postgres::connection::{failure, quoted};
 
 /// How long a slot is left alone that a session still has.
@@ -50,7 +50,7 @@ impl PublishedTable {
 type Attributes = (String, i64, i32, bool, Option<String>);
 
 impl Catalog {
-    /// Reads over a connection that has the parameters of [`replication`](super::replication).
+    /// Reads over a connection that has the parameters of [`replication`](super::replication::connection).
     pub(super) async fn new(mut connection: PgConnection, options: &Options) -> Result<Self, ConnectorError> {
         // How many digits money has behind the point depends on the country that the server is set to.
         // Only Postgres 17 and later know transaction_timeout, so it cannot be a startup parameter.

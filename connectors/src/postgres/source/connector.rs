@@ -2,11 +2,11 @@
 
 use tidemill_connect_api::{BoxFuture, Config, ConfigKey, ConfigProblem, Connector, Settings, Task};
 
-use super::advice;
-use super::keys::{KEYS, ignored};
-use super::options::Options;
-use super::preflight;
-use super::preview::Preview;
+use super::config::keys::{KEYS, ignored};
+use super::config::options::Options;
+use super::preflight::advice;
+use super::preflight::preview::Preview;
+use super::preflight::server_checks;
 use super::task::DatabaseReader;
 
 /// See the module.
@@ -37,7 +37,7 @@ impl Connector for PostgresSource {
     fn validate<'a>(&'a self, settings: &'a Settings) -> BoxFuture<'a, Vec<ConfigProblem>> {
         Box::pin(async {
             match Options::read(settings) {
-                Ok(options) => preflight::problems(&options).await,
+                Ok(options) => server_checks::problems(&options).await,
                 Err(problems) => problems,
             }
         })

@@ -2,12 +2,12 @@
 
 use tidemill_connect_api::{Config, Settings};
 
-use super::column_type::{ColumnTypes, PostgresType, Representation, TimeMode, TypeKind};
-use super::conversion::{Amount, Binary};
-use super::keys::KEYS;
-use super::options::Options;
-use super::selection::TableName;
-use super::table::{ColumnDefinition, Table, TableDefinition};
+use super::column_types::conversion::{Amount, Binary};
+use super::column_types::mapping::{ColumnTypes, PostgresType, Representation, TimeMode, TypeKind};
+use super::config::keys::KEYS;
+use super::config::options::Options;
+use super::config::selection::TableName;
+use super::events::table::{ColumnDefinition, Table, TableDefinition};
 
 /// The number of an enum with the labels `sad` and `happy`.
 pub(super) const MOOD: u32 = 20_000;

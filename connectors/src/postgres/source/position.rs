@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 use serde_json::{Value as Json, json};
 use tidemill_connect_api::OffsetMap;
 
-use super::selection::TableName;
+use super::config::selection::TableName;
 
 /// See the module.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

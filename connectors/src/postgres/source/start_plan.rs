@@ -1,8 +1,8 @@
 //! Where a task begins, worked out from what is stored, what the server has, and what is asked for.
 
-use super::missed_changes::MissedChanges;
+use super::config::snapshot_mode::SnapshotMode;
 use super::position::{Position, SnapshotPosition};
-use super::snapshot_mode::SnapshotMode;
+use super::replication::missed_changes::MissedChanges;
 
 /// The slot as the server has it.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -19,16 +19,16 @@ use tidemill_environment::{Clock, SystemClock};
 use tokio::task::JoinHandle;
 
 use super::catalog::Catalog;
-use super::changes::Changes;
-use super::incremental::Incremental;
-use super::options::Options;
+use super::config::options::Options;
 use super::position::{Position, SnapshotPosition};
-use super::publication;
-use super::replica_identity;
-use super::replication::{ChangeStream, PARAMETERS, export_snapshot};
-use super::rows::RowReader;
-use super::slot_guard::{SlotGuard, Use};
-use super::snapshot::Snapshot;
+use super::replication::changes::Changes;
+use super::replication::connection::{ChangeStream, PARAMETERS, export_snapshot};
+use super::replication::publication;
+use super::replication::replica_identity;
+use super::replication::slot_guard::{SlotGuard, Use};
+use super::snapshot::incremental::Incremental;
+use super::snapshot::reader::Snapshot;
+use super::snapshot::rows::RowReader;
 use super::start_plan::{Plan, plan};
 use crate::postgres::connection::failure;
 

@@ -1,0 +1,120 @@
+//! The answer to a bulk request: what became of each operation.
+
+use serde_json::Value as Json;
+
+use super::document::Operation;
+use crate::elasticsearch::client::{is_temporary, reason_of};
+
+/// Asks for no more of the answer than is looked at.
+pub(super) const PATH: &str = "/_bulk?filter_path=items.*.status,items.*.error.type,items.*.error.reason";
+
+/// What became of an operation.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// The index is as the operation wants it.
+    Done,
+    /// It may succeed later.
+    Again(String),
+    /// The server will never take this document.
+    Malformed(String),
+    /// The server takes no such operation; somebody has to do something about it.
+    Refused(String),
+}
+
+/// Returns a verdict for each operation; nothing if the answer has not as many.
+pub(super) fn verdicts(operations: &[&Operation], answer: &Json) -> Option<Vec<Verdict>> {
+    let items = answer["items"].as_array().filter(|items| items.len() == operations.len())?;
+    operations.iter().zip(items).map(|(operation, item)| verdict(operation, item)).collect()
+}
+
+/// Says whether the reason for a status of 400 lies in the state of the server, so that no document is to blame.
+pub(super) fn is_about_the_server(reason: &str) -> bool {
+    const OF_DOCUMENTS: [&str; 5] =
+        ["pars", "mapp", "illegal_argument", "action_request_validation", "document"];
+    const OF_SETUP: [&str; 4] =
+        ["no write index", "pipeline with id", "only write ops", "explicit index in bulk"];
+    let kind = reason.split(':').next().unwrap_or_default();
+    OF_SETUP.iter().any(|text| reason.contains(text)) || !OF_DOCUMENTS.iter().any(|part| kind.contains(part))
+}
+
+fn verdict(operation: &Operation, item: &Json) -> Option<Verdict> {
+    let result = item.as_object()?.values().next()?;
+    let status = u16::try_from(result["status"].as_u64()?).ok()?;
+    let error = &result["error"];
+    let reason = || reason_of(error);
+    Some(match status {
+        200..=299 => Verdict::Done,
+        // A document that is not there need not be deleted.
+        404 if error.is_null() => Verdict::Done,
+        409 if operation.is_repeatable => Verdict::Done,
+        // The index is gone, which a new start mends, or the server has no room for the moment.
+        404 | 409 => Verdict::Again(reason()),
+        403 if error["type"] == "cluster_block_exception" => Verdict::Again(reason()),
+        400 if is_about_the_server(&reason()) => Verdict::Again(reason()),
+        400 | 413 => Verdict::Malformed(reason()),
+        _ if is_temporary(status) => Verdict::Again(reason()),
+        _ => Verdict::Refused(reason()),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use tidemill_connect_api::{Origin, TopicPartition};
+
+    use super::*;
+
+    #[test]
+    fn the_status_of_an_item_decides_what_becomes_of_it() {
+        let partition = TopicPartition { topic: "a".into(), partition: 0 };
+        let operation = |is_repeatable| Operation {
+            lines: Vec::new(),
+            document: 1,
+            is_repeatable,
+            origin: Origin { partition: partition.clone(), offset: 0 },
+        };
+        let error = |kind: &str| json!({ "type": kind, "reason": "why" });
+        let again = |kind: &str| Verdict::Again(format!("{kind}: why"));
+        let (versioned, update) = (operation(true), operation(false));
+        let cases = [
+            (&versioned, 201, Json::Null, Verdict::Done),
+            (&versioned, 404, Json::Null, Verdict::Done),
+            (&versioned, 409, error("version_conflict_engine_exception"), Verdict::Done),
+            (&update, 409, error("conflict"), again("conflict")),
+            (
+                &versioned,
+                429,
+                error("es_rejected_execution_exception"),
+                again("es_rejected_execution_exception"),
+            ),
+            (&versioned, 503, error("unavailable"), again("unavailable")),
+            (&versioned, 403, error("cluster_block_exception"), again("cluster_block_exception")),
+            (
+                &versioned,
+                400,
+                error("document_parsing_exception"),
+                Verdict::Malformed("document_parsing_exception: why".to_owned()),
+            ),
+            (
+                &versioned,
+                403,
+                error("security_exception"),
+                Verdict::Refused("security_exception: why".to_owned()),
+            ),
+        ];
+        for (operation, status, error, expected) in cases {
+            let answer = json!({ "items": [{ "index": { "status": status, "error": error } }] });
+            assert_eq!(verdicts(&[operation], &answer), Some(vec![expected]), "{status}");
+        }
+    }
+
+    #[test]
+    fn an_answer_that_does_not_fit_the_request_has_no_verdicts() {
+        let partition = TopicPartition { topic: "a".into(), partition: 0 };
+        let origin = Origin { partition, offset: 0 };
+        let operation = Operation { lines: Vec::new(), document: 1, is_repeatable: true, origin };
+        for answer in [json!({}), json!({ "items": [] }), json!({ "items": [{ "index": {} }] }), json!([])] {
+            assert_eq!(verdicts(&[&operation], &answer), None, "{answer}");
+        }
+    }
+}

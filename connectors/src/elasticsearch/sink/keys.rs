@@ -1,0 +1,271 @@
+//! The keys that the sinks for Elasticsearch and OpenSearch have in common.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings};
+
+use super::config::{
+    BulkConfig, DocumentConfig, IdWithoutKey, OnBadRecord, OnNull, SinkConfig, Target, Topics, WriteMethod,
+};
+use crate::change_event::PLACEHOLDER;
+use crate::elasticsearch::connection::{self, ConnectionConfig, Credentials, ProxyConfig, Tls};
+
+const CONNECTION: &str = "Connection";
+const BATCHES: &str = "Batches";
+const DOCUMENTS: &str = "Documents";
+
+const fn key(
+    group: &'static str,
+    name: &'static str,
+    kind: ConfigType,
+    documentation: &'static str,
+) -> ConfigKey {
+    ConfigKey::new(name, kind, documentation).group(group)
+}
+
+/// See the module.
+pub(super) const KEYS: &[ConfigKey] = &[
+    PLACEHOLDER,
+    key(
+        CONNECTION,
+        "connection.url",
+        ConfigType::List,
+        "The addresses of the server's nodes: http://host:9200.",
+    ),
+    key(CONNECTION, "connection.username", ConfigType::String, "The user.").optional(),
+    key(CONNECTION, "connection.password", ConfigType::Password, "The user's password.").optional(),
+    key(CONNECTION, "connection.api.key", ConfigType::Password, "An API key in base64, instead of a user.")
+        .optional(),
+    key(CONNECTION, "connection.bearer.token", ConfigType::Password, "A bearer token, instead of a user.")
+        .optional(),
+    key(CONNECTION, "connection.compression", ConfigType::Boolean, "Whether requests are compressed.")
+        .or("false"),
+    key(CONNECTION, "connection.timeout.ms", ConfigType::Int, "How long a connection may take.")
+        .or("1000")
+        .at_least(1),
+    key(CONNECTION, "read.timeout.ms", ConfigType::Int, "How long nothing may come of an answer.")
+        .or("3000")
+        .at_least(1),
+    key(CONNECTION, "max.connection.idle.time.ms", ConfigType::Int, "How long an unused connection is kept.")
+        .or("60000")
+        .at_least(1),
+    key(CONNECTION, "proxy.host", ConfigType::String, "A proxy to connect through.").or(""),
+    key(CONNECTION, "proxy.port", ConfigType::Int, "The port of the proxy.").or("8080").at_least(1),
+    key(CONNECTION, "proxy.username", ConfigType::String, "The user of the proxy.").or(""),
+    key(CONNECTION, "proxy.password", ConfigType::Password, "The password of that user.").optional(),
+    key(BATCHES, "batch.size", ConfigType::Int, "How many records a request has at most.")
+        .or("2000")
+        .at_least(1),
+    key(BATCHES, "bulk.size.bytes", ConfigType::Long, "How many bytes a request has at most; -1 for any.")
+        .or("5242880")
+        .at_least(-1),
+    key(BATCHES, "max.in.flight.requests", ConfigType::Int, "How many requests a task has on their way.")
+        .or("5")
+        .at_least(1),
+    key(BATCHES, "max.buffered.records", ConfigType::Int, "How many records a task keeps at most.")
+        .or("20000")
+        .at_least(1),
+    key(BATCHES, "linger.ms", ConfigType::Long, "How long a request waits for more records.")
+        .or("1")
+        .at_least(0),
+    key(BATCHES, "flush.timeout.ms", ConfigType::Long, "How long writing everything that is kept may take.")
+        .or("180000")
+        .at_least(1),
+    key(BATCHES, "max.retries", ConfigType::Int, "How often a request is repeated that brings nothing.")
+        .or("5")
+        .at_least(0),
+    key(BATCHES, "retry.backoff.ms", ConfigType::Long, "The longest first pause; later ones double.")
+        .or("100")
+        .at_least(0),
+    key(
+        DOCUMENTS,
+        "key.ignore",
+        ConfigType::Boolean,
+        "Whether ids are TOPIC+PARTITION+OFFSET, not the keys.",
+    )
+    .or("false"),
+    key(
+        DOCUMENTS,
+        "topic.index.map",
+        ConfigType::List,
+        "Indexes that are not named after their topics: topic:index.",
+    )
+    .or(""),
+    key(DOCUMENTS, "topic.key.ignore", ConfigType::List, "Topics for which key.ignore holds.").or(""),
+    key(
+        DOCUMENTS,
+        "schema.ignore",
+        ConfigType::Boolean,
+        "Whether the server finds the types of fields itself.",
+    )
+    .or("false"),
+    key(DOCUMENTS, "topic.schema.ignore", ConfigType::List, "Topics for which schema.ignore holds.").or(""),
+    key(
+        DOCUMENTS,
+        "compact.map.entries",
+        ConfigType::Boolean,
+        "Whether maps are objects, not lists of key and value.",
+    )
+    .or("true"),
+    key(
+        DOCUMENTS,
+        "drop.invalid.message",
+        ConfigType::Boolean,
+        "Whether a record that is no document is skipped.",
+    )
+    .or("false"),
+    key(
+        DOCUMENTS,
+        "external.version.header",
+        ConfigType::String,
+        "The header with a document's version, instead of the offset.",
+    )
+    .or(""),
+];
+
+/// What each connector has keys of its own for.
+pub(super) struct Choices {
+    pub(super) tls: Tls,
+    pub(super) target: Target,
+    /// Whether the target takes new documents only.
+    pub(super) is_stream: bool,
+    pub(super) time_fields: Vec<String>,
+    pub(super) method: WriteMethod,
+    pub(super) id_without_key: IdWithoutKey,
+    pub(super) on_null: OnNull,
+    pub(super) on_malformed: OnBadRecord,
+}
+
+/// Reads the rest of the configuration.
+pub(super) fn config(settings: &Settings, choices: Choices) -> Result<SinkConfig, ConfigProblem> {
+    let Choices { is_stream, method, on_null, .. } = choices;
+    if is_stream && (method == WriteMethod::Upsert || on_null == OnNull::Delete) {
+        let message = "a data stream takes new documents only: neither upsert nor delete";
+        return Err(ConfigProblem::new("behavior.on.null.values", message));
+    }
+    let mut key_ignored = topics(settings, "key.ignore", "topic.key.ignore");
+    // Of a data stream every record is a document, whatever its key.
+    key_ignored.all |= is_stream;
+    let header = settings.text("external.version.header").trim();
+    let index_names = existing(settings, "topic.index.map")?.unwrap_or_default();
+    if !index_names.is_empty() && choices.target != Target::Index {
+        let message =
+            "topic.index.map cannot be combined with data streams or a mapping to existing resources";
+        return Err(ConfigProblem::new("topic.index.map", message));
+    }
+    let drops_invalid = settings.is_set("drop.invalid.message");
+    Ok(SinkConfig {
+        connection: connection(settings, choices.tls)?,
+        bulk: bulk(settings),
+        documents: DocumentConfig {
+            method,
+            key_ignored,
+            id_without_key: choices.id_without_key,
+            on_null,
+            version_header: (!header.is_empty()).then(|| header.to_owned()),
+            placeholder: Placeholder::new(settings.text(PLACEHOLDER.name)),
+            has_compact_maps: settings.is_set("compact.map.entries"),
+            time_fields: is_stream.then_some(choices.time_fields),
+        },
+        target: choices.target,
+        index_names,
+        schema_ignored: topics(settings, "schema.ignore", "topic.schema.ignore"),
+        on_invalid: if drops_invalid { OnBadRecord::Ignore } else { OnBadRecord::Report },
+        on_malformed: choices.on_malformed,
+    })
+}
+
+/// Reads how the server is reached.
+fn connection(settings: &Settings, tls: Tls) -> Result<ConnectionConfig, ConfigProblem> {
+    let proxy = |host: &str| ProxyConfig {
+        url: format!("http://{host}:{}", settings.count("proxy.port")),
+        user: settings.text("proxy.username").to_owned(),
+        password: settings.text("proxy.password").to_owned(),
+    };
+    let proxy_host = settings.text("proxy.host").trim();
+    Ok(ConnectionConfig {
+        nodes: connection::nodes("connection.url", settings.list("connection.url"))?,
+        credentials: credentials(settings)?,
+        tls,
+        proxy: (!proxy_host.is_empty()).then(|| proxy(proxy_host)),
+        connect_timeout: settings.milliseconds("connection.timeout.ms"),
+        read_timeout: settings.milliseconds("read.timeout.ms"),
+        max_idle: settings.milliseconds("max.connection.idle.time.ms"),
+        compresses: settings.is_set("connection.compression"),
+    })
+}
+
+fn credentials(settings: &Settings) -> Result<Option<Credentials>, ConfigProblem> {
+    let given = |key: &str| Some(settings.text(key).to_owned()).filter(|text| !text.is_empty());
+    let (user, password) = (given("connection.username"), given("connection.password"));
+    let ways = (given("connection.api.key"), given("connection.bearer.token"), user, password);
+    match ways {
+        (None, None, None, None) => Ok(None),
+        (Some(key), None, None, None) => Ok(Some(Credentials::ApiKey(key))),
+        (None, Some(token), None, None) => Ok(Some(Credentials::Bearer(token))),
+        (None, None, Some(user), Some(password)) => Ok(Some(Credentials::Basic { user, password })),
+        _ => {
+            let message = "give connection.username and connection.password, or connection.api.key, or \
+                           connection.bearer.token";
+            Err(ConfigProblem::new("connection.username", message))
+        }
+    }
+}
+
+/// Reads how documents are sent.
+fn bulk(settings: &Settings) -> BulkConfig {
+    let number = |key| u32::try_from(settings.count(key)).unwrap_or(u32::MAX);
+    BulkConfig {
+        max_operations: settings.count("batch.size"),
+        max_bytes: usize::try_from(settings.integer("bulk.size.bytes")).unwrap_or(usize::MAX),
+        max_in_flight: settings.count("max.in.flight.requests"),
+        max_buffered: number("max.buffered.records"),
+        linger: settings.milliseconds("linger.ms"),
+        flush_timeout: settings.milliseconds("flush.timeout.ms").max(Duration::from_secs(1)),
+        max_retries: number("max.retries"),
+        retry_backoff: settings.milliseconds("retry.backoff.ms"),
+    }
+}
+
+/// Reads the topics for which something holds: all, or those of a list.
+fn topics(settings: &Settings, all: &str, names: &str) -> Topics {
+    Topics { all: settings.is_set(all), names: settings.list(names).to_vec() }
+}
+
+/// Reads `TOPIC:NAME` pairs; nothing if there are none.
+pub(super) fn existing(
+    settings: &Settings,
+    key: &str,
+) -> Result<Option<BTreeMap<String, String>>, ConfigProblem> {
+    let pair = |text: &String| {
+        let (topic, name) = text.split_once(':').unwrap_or_default();
+        let (topic, name) = (topic.trim(), name.trim());
+        let is_pair = !topic.is_empty() && !name.is_empty();
+        let problem = || ConfigProblem::new(key, format!("{text} is not like topic:name"));
+        is_pair.then(|| (topic.to_owned(), name.to_owned())).ok_or_else(problem)
+    };
+    let pairs = settings.list(key).iter().map(pair).collect::<Result<BTreeMap<_, _>, _>>()?;
+    Ok(Some(pairs).filter(|pairs| !pairs.is_empty()))
+}
+
+/// Says whether a text is this one, whatever its case.
+pub(super) fn is(settings: &Settings, key: &str, value: &str) -> bool {
+    settings.text(key).trim().eq_ignore_ascii_case(value)
+}
+
+/// Reads what a record without a value means.
+pub(super) fn on_null(settings: &Settings) -> OnNull {
+    const KEY: &str = "behavior.on.null.values";
+    match () {
+        () if is(settings, KEY, "delete") => OnNull::Delete,
+        () if is(settings, KEY, "ignore") => OnNull::Ignore,
+        () => OnNull::Fail,
+    }
+}
+
+/// Refuses keys that would have to be honoured, and are not.
+pub(super) fn refuse(settings: &Settings, keys: &[&str], advice: &str) -> Result<(), ConfigProblem> {
+    let set = keys.iter().find(|key| !settings.text(key).trim().is_empty());
+    set.map_or(Ok(()), |key| Err(ConfigProblem::new(key, format!("{key} is not supported: {advice}"))))
+}

@@ -1,0 +1,117 @@
+//! The keys of Aiven's `OpenSearchSinkConnector`.
+
+use std::sync::LazyLock;
+
+use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Settings};
+
+use super::config::{IdWithoutKey, OnBadRecord, SinkConfig, Target, WriteMethod};
+use super::connector::Vocabulary;
+use super::keys::{self, Choices};
+use crate::elasticsearch::connection::{PemFile, Tls};
+
+const TRUSTSTORE: &str = "connection.ssl.truststore.location";
+const KEYSTORE: &str = "connection.ssl.keystore.location";
+const HOST_CHECK: &str = "connection.ssl.endpoint.identification.algorithm";
+const TRUST_ALL: &str = "connection.trust.all.certificates";
+const STRATEGY: &str = "key.ignore.id.strategy";
+const MALFORMED: &str = "behavior.on.malformed.documents";
+const RESOURCE_TYPE: &str = "existing.resource.type";
+const RESOURCES: &str = "topic.to.existing.resource.mapping";
+
+const fn key(name: &'static str, kind: ConfigType, documentation: &'static str) -> ConfigKey {
+    ConfigKey::new(name, kind, documentation).group("OpenSearch")
+}
+
+const OWN_KEYS: &[ConfigKey] = &[
+    key(TRUSTSTORE, ConfigType::String, "A PEM file with the certificates to trust.").optional(),
+    key(KEYSTORE, ConfigType::String, "A PEM file with a certificate of our own and its key.").optional(),
+    key(HOST_CHECK, ConfigType::String, "Empty if certificates may be for other hosts.").or("https"),
+    key(TRUST_ALL, ConfigType::Boolean, "Whether any certificate will do, for tests.").or("false"),
+    key("aws.region", ConfigType::String, "Not supported.").optional(),
+    key("aws.access_key_id", ConfigType::String, "Not supported.").optional(),
+    key("aws.sts.role.arn", ConfigType::String, "Not supported.").optional(),
+    key("routing.type", ConfigType::String, "Whether documents choose their shard; none is supported.")
+        .or("none")
+        .one_of(&["none"]),
+    key(
+        "index.write.method",
+        ConfigType::String,
+        "Whether a record replaces a document or changes its fields.",
+    )
+    .or("insert")
+    .one_of(&["insert", "upsert"]),
+    key(STRATEGY, ConfigType::String, "What ids are made of if keys are ignored.")
+        .or("topic.partition.offset")
+        .one_of(&["none", "record.key", "topic.partition.offset"]),
+    key("behavior.on.null.values", ConfigType::String, "What a record without a value means.")
+        .or("ignore")
+        .one_of(&["ignore", "delete", "fail"]),
+    key(MALFORMED, ConfigType::String, "What becomes of documents that the server refuses.")
+        .or("fail")
+        .one_of(&["ignore", "warn", "report", "fail"]),
+    key("data.stream.enabled", ConfigType::Boolean, "Whether documents go to data streams.").or("false"),
+    key("data.stream.prefix", ConfigType::String, "What stands before the topic in their names.").or(""),
+    key(
+        "data.stream.timestamp.field",
+        ConfigType::String,
+        "The field with the time; else it is the record's.",
+    )
+    .or("@timestamp"),
+    key(RESOURCE_TYPE, ConfigType::String, "What kind of thing documents go to that is there already.")
+        .or("none")
+        .one_of(&["index", "data_stream", "index_alias", "data_stream_alias", "none"]),
+    key(RESOURCES, ConfigType::List, "Where the documents of topics go: topic:name.").or(""),
+];
+
+/// See the module.
+pub(super) static VOCABULARY: Vocabulary = Vocabulary {
+    class: "io.aiven.kafka.connect.opensearch.OpenSearchSinkConnector",
+    aliases: &[],
+    keys: LazyLock::new(|| [keys::KEYS, OWN_KEYS].concat()),
+    read,
+};
+
+fn read(settings: &Settings) -> Result<SinkConfig, ConfigProblem> {
+    let is = |key: &str, value: &str| keys::is(settings, key, value);
+    let aws = ["aws.region", "aws.access_key_id", "aws.sts.role.arn"];
+    keys::refuse(settings, &aws, "requests are not signed for AWS; use connection.username")?;
+    let existing = keys::existing(settings, RESOURCES)?;
+    if existing.is_some() == is(RESOURCE_TYPE, "none") {
+        let message = format!("{RESOURCE_TYPE} and {RESOURCES} go together: set both or none");
+        return Err(ConfigProblem::new(RESOURCE_TYPE, message));
+    }
+    let to_existing_stream = ["data_stream", "data_stream_alias"].iter().any(|kind| is(RESOURCE_TYPE, kind));
+    let has_streams = settings.is_set("data.stream.enabled");
+    let choices = Choices {
+        tls: Tls {
+            trusted: PemFile::named(TRUSTSTORE, settings.text(TRUSTSTORE)),
+            identity: PemFile::named(KEYSTORE, settings.text(KEYSTORE)),
+            checks_host: !settings.text(HOST_CHECK).trim().is_empty(),
+            checks_certificate: !settings.is_set(TRUST_ALL),
+        },
+        target: match existing {
+            Some(names) => Target::Existing(names),
+            None if has_streams => Target::DataStream {
+                prefix: settings.text("data.stream.prefix").trim().to_owned(),
+                namespace: "${topic}".to_owned(),
+            },
+            None => Target::Index,
+        },
+        is_stream: to_existing_stream || has_streams,
+        time_fields: vec![settings.text("data.stream.timestamp.field").trim().to_owned()],
+        method: if is("index.write.method", "upsert") { WriteMethod::Upsert } else { WriteMethod::Insert },
+        id_without_key: if is(STRATEGY, "none") { IdWithoutKey::Generated } else { IdWithoutKey::Position },
+        on_null: keys::on_null(settings),
+        on_malformed: match () {
+            () if is(MALFORMED, "warn") => OnBadRecord::Warn,
+            () if is(MALFORMED, "fail") => OnBadRecord::Report,
+            () => OnBadRecord::Ignore,
+        },
+    };
+    let is_stream = choices.is_stream;
+    let mut config = keys::config(settings, choices)?;
+    if is(STRATEGY, "record.key") && !is_stream {
+        config.documents.key_ignored = super::config::Topics::default();
+    }
+    Ok(config)
+}

@@ -1,0 +1,220 @@
+//! Sends operations to the server: several requests at a time, each document's operations in order.
+//!
+//! ```text
+//! write -> room for max.buffered.records -> lane, by document -> one request at a time each -> settled: room again
+//! ```
+//!
+//! When all the room is free, everything is written.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use reqwest::Method;
+use tidemill_connect_api::ConnectorError;
+use tidemill_environment::SeededRandom;
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::task::{JoinError, JoinSet};
+
+use super::backoff::Backoff;
+use super::bulk;
+use super::config::{BulkConfig, OnBadRecord};
+use super::document::Operation;
+use super::lane::{Lane, Progress};
+use super::refusals::Refusals;
+use crate::elasticsearch::client::{RequestError, SearchClient, root_cause};
+
+/// A larger operation takes the room of several.
+const PLACE_BYTES: usize = 16 * 1024;
+
+/// See the module. Dropping it ends all requests.
+pub(super) struct BulkWriter {
+    lanes: Vec<(mpsc::Sender<Operation>, Arc<Notify>)>,
+    sending: JoinSet<Result<(), ConnectorError>>,
+    room: Room,
+    flush_timeout: Duration,
+    has_failed: bool,
+}
+
+/// How much may wait or be on its way.
+#[derive(Clone)]
+struct Room {
+    free: Arc<Semaphore>,
+    size: u32,
+}
+
+impl Room {
+    /// Returns how many places an operation takes.
+    fn places(&self, operation: &Operation) -> u32 {
+        u32::try_from(1 + operation.lines.len() / PLACE_BYTES).unwrap_or(u32::MAX).min(self.size)
+    }
+
+    /// Gives the places of settled operations back. Those of a lane that ends otherwise stay taken.
+    fn free<'a>(&self, settled: impl IntoIterator<Item = &'a Operation>) {
+        let places: u32 = settled.into_iter().map(|operation| self.places(operation)).sum();
+        self.free.add_permits(places as usize);
+    }
+}
+
+impl BulkWriter {
+    /// Starts the lanes.
+    pub(super) fn start(
+        client: &Arc<SearchClient>,
+        config: &BulkConfig,
+        on_malformed: OnBadRecord,
+        refusals: &Refusals,
+    ) -> Self {
+        let size = config.max_buffered;
+        let room = Room { free: Arc::new(Semaphore::new(size as usize)), size };
+        let mut sending = JoinSet::new();
+        let lanes = (0..config.max_in_flight).map(|_| {
+            let (sender, inbox) = mpsc::channel(size as usize);
+            let hurry = Arc::new(Notify::new());
+            let sending_lane = SendingLane {
+                inbox,
+                hurry: Arc::clone(&hurry),
+                lane: Lane::new(config.max_operations, config.max_bytes),
+                linger: config.linger,
+                backoff: Backoff::new(config.retry_backoff, config.max_retries),
+                random: SeededRandom::new(rand::random()),
+                client: Arc::clone(client),
+                room: room.clone(),
+                on_malformed,
+                refusals: refusals.clone(),
+            };
+            sending.spawn(sending_lane.run());
+            (sender, hurry)
+        });
+        let lanes = lanes.collect();
+        Self { lanes, sending, room, flush_timeout: config.flush_timeout, has_failed: false }
+    }
+
+    /// Takes an operation; waits while there is no room.
+    pub(super) async fn write(&mut self, operation: Operation) -> Result<(), ConnectorError> {
+        self.take(self.room.places(&operation)).await?.forget();
+        let lane = usize::try_from(operation.document % self.lanes.len() as u64).unwrap_or_default();
+        // A lane that takes nothing has ended, and the next call says why.
+        let _ = self.lanes[lane].0.try_send(operation);
+        Ok(())
+    }
+
+    /// Waits until everything is written.
+    pub(super) async fn flush(&mut self) -> Result<(), ConnectorError> {
+        self.lanes.iter().for_each(|(_, hurry)| hurry.notify_one());
+        self.take(self.room.size).await.map(drop)
+    }
+
+    async fn take(&mut self, places: u32) -> Result<OwnedSemaphorePermit, ConnectorError> {
+        if self.has_failed {
+            return Err(ConnectorError::failed("write any more", "an earlier error ended it"));
+        }
+        let free = Arc::clone(&self.room.free).acquire_many_owned(places);
+        let error = tokio::select! {
+            biased;
+            Some(ended) = self.sending.join_next() => ended_lane(ended),
+            taken = tokio::time::timeout(self.flush_timeout, free) => match taken {
+                Ok(Ok(permit)) => return Ok(permit),
+                _ => ConnectorError::retriable(
+                    "write all documents in time",
+                    format!("the server took longer than {:?} (flush.timeout.ms)", self.flush_timeout),
+                ),
+            },
+        };
+        self.has_failed = true;
+        Err(error)
+    }
+}
+
+fn ended_lane(ended: Result<Result<(), ConnectorError>, JoinError>) -> ConnectorError {
+    match ended {
+        Ok(Err(error)) => error,
+        Ok(Ok(())) => ConnectorError::retriable("write documents", "a lane ended before its time"),
+        Err(panic) => ConnectorError::failed("write documents", panic),
+    }
+}
+
+struct SendingLane {
+    inbox: mpsc::Receiver<Operation>,
+    /// Somebody waits for what is here.
+    hurry: Arc<Notify>,
+    lane: Lane,
+    linger: Duration,
+    backoff: Backoff,
+    random: SeededRandom,
+    client: Arc<SearchClient>,
+    room: Room,
+    on_malformed: OnBadRecord,
+    refusals: Refusals,
+}
+
+impl SendingLane {
+    async fn run(mut self) -> Result<(), ConnectorError> {
+        while self.fill().await {
+            let Progress { done, malformed, again, refused } = self.send().await?;
+            if !done.is_empty() || !malformed.is_empty() {
+                self.backoff.reset();
+            }
+            self.room.free(&done);
+            for (operation, reason) in malformed {
+                self.refusals.report(self.on_malformed, &operation.origin, reason).await?;
+                self.room.free([&operation]);
+            }
+            if let Some((operation, reason)) = refused {
+                return Err(ConnectorError::failed(
+                    format!("write the record of {}", operation.origin),
+                    reason,
+                ));
+            }
+            if let Some(reason) = again {
+                let Some(pause) = self.backoff.next(&mut self.random) else {
+                    return Err(ConnectorError::retriable(
+                        "write documents, after max.retries attempts",
+                        reason,
+                    ));
+                };
+                tracing::debug!(?pause, "documents are sent again: {reason}");
+                tokio::time::sleep(pause).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until there is something to send; there never will be if it returns false.
+    async fn fill(&mut self) -> bool {
+        if self.lane.is_empty() {
+            let Some(operation) = self.inbox.recv().await else { return false };
+            self.lane.push(operation);
+            let mut end = std::pin::pin!(tokio::time::sleep(self.linger));
+            while !self.lane.is_full() {
+                tokio::select! {
+                    Some(operation) = self.inbox.recv() => self.lane.push(operation),
+                    () = self.hurry.notified() => break,
+                    () = &mut end => break,
+                }
+            }
+        }
+        while let Ok(operation) = self.inbox.try_recv() {
+            self.lane.push(operation);
+        }
+        true
+    }
+
+    async fn send(&mut self) -> Result<Progress, ConnectorError> {
+        let body = self.lane.request();
+        let again = |reason: String| Progress { again: Some(reason), ..Progress::default() };
+        match self.client.call(Method::POST, bulk::PATH, Some(body)).await {
+            Ok(answer) => Ok(match bulk::verdicts(&self.lane.sent(), &answer) {
+                Some(verdicts) => self.lane.settle(verdicts),
+                None => again("the answer does not fit the request".to_owned()),
+            }),
+            Err(RequestError::Refused { status: 400, reason, .. }) if bulk::is_about_the_server(&reason) => {
+                Ok(again(reason))
+            }
+            Err(RequestError::Refused { status: 400 | 413, reason, .. }) => Ok(self.lane.halve(reason)),
+            Err(error) if error.is_temporary() => {
+                self.lane.narrow();
+                Ok(again(root_cause(&error)))
+            }
+            Err(error) => Err(error.during("write documents")),
+        }
+    }
+}

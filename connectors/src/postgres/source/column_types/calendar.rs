@@ -1,0 +1,242 @@
+//! Days, and the texts of dates and times: Postgres' (`DateStyle` ISO) are read, those of ISO 8601 written as Java does.
+//!
+//! ```text
+//! 2016-11-04 13:51:30.5       21016-11-04 00:00:00       0044-03-15 12:00:00 BC       13:51:30+02
+//! 2016-11-04T13:51:30.5Z      +21016-11-04T00:00:00Z     -0043-03-15T12:00:00Z        11:51:30Z
+//! ```
+
+use std::fmt::Write as _;
+use std::sync::Arc;
+
+pub(super) const MICROS_PER_SECOND: i64 = 1_000_000;
+pub(super) const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
+
+/// A text of Postgres for a date or a time, or for both.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Reading {
+    /// Since 1970.
+    pub(crate) days: i64,
+    /// Since midnight; a whole day for `24:00:00`.
+    pub(super) micros: i64,
+    /// East of Greenwich; 0 if the text has no zone.
+    pub(super) offset_seconds: i64,
+}
+
+/// How many digits a second has behind the point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fraction {
+    /// As many as it takes.
+    Needed,
+    /// So many, at most 6.
+    Fixed(u32),
+}
+
+impl Reading {
+    /// Reads `YEAR-MM-DD`, perhaps with ` BC` behind.
+    pub(crate) fn date(text: &str) -> Option<Self> {
+        let (text, is_before_christ) = without_era(text);
+        Some(Self { days: days_of(text, is_before_christ)?, ..Self::default() })
+    }
+
+    /// Reads `HH:MM:SS`, perhaps with a fraction and a zone.
+    pub(crate) fn time(text: &str) -> Option<Self> {
+        let zone = text.find(['+', '-']).unwrap_or(text.len());
+        let (time, zone) = text.split_at(zone);
+        let mut parts = time.split(':');
+        let mut next = || parts.next();
+        let (hours, minutes, seconds): (i64, i64, &str) =
+            (next()?.parse().ok()?, next()?.parse().ok()?, next()?);
+        let (whole, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
+        let mut micros = 0;
+        for place in 0..6 {
+            let digit = fraction.as_bytes().get(place).copied().unwrap_or(b'0');
+            micros = micros * 10 + i64::from(char::from(digit).to_digit(10)?);
+        }
+        let seconds = (hours * 60 + minutes) * 60 + whole.parse::<i64>().ok()?;
+        let micros = seconds * MICROS_PER_SECOND + micros;
+        Some(Self { micros, offset_seconds: offset(zone)?, ..Self::default() })
+    }
+
+    /// Reads a date and a time.
+    pub(crate) fn moment(text: &str) -> Option<Self> {
+        let (text, is_before_christ) = without_era(text);
+        let (date, time) = text.split_once(' ')?;
+        Some(Self { days: days_of(date, is_before_christ)?, ..Self::time(time)? })
+    }
+
+    /// Returns the microseconds since 1970, at Greenwich.
+    pub(super) fn epoch_micros(self) -> Option<i64> {
+        let micros = self.micros - self.offset_seconds * MICROS_PER_SECOND;
+        self.days.checked_mul(MICROS_PER_DAY)?.checked_add(micros)
+    }
+
+    /// Returns the microseconds since midnight at Greenwich.
+    pub(super) fn micros_at_greenwich(self) -> i64 {
+        (self.micros - self.offset_seconds * MICROS_PER_SECOND).rem_euclid(MICROS_PER_DAY)
+    }
+}
+
+fn without_era(text: &str) -> (&str, bool) {
+    text.strip_suffix(" BC").map_or((text, false), |text| (text, true))
+}
+
+fn days_of(date: &str, is_before_christ: bool) -> Option<i64> {
+    let mut parts = date.split('-');
+    let mut next = || parts.next()?.parse::<i64>().ok();
+    let (year, month, day) = (next()?, next()?, next()?);
+    let is_date = (1..=12).contains(&month) && (1..=31).contains(&day) && year <= 6_000_000;
+    // There is no year 0: 1 BC stands before 1 AD.
+    is_date.then(|| days_since_epoch(if is_before_christ { 1 - year } else { year }, month, day))
+}
+
+/// Reads `+HH`, `+HH:MM` or `+HH:MM:SS`, or nothing.
+fn offset(zone: &str) -> Option<i64> {
+    if zone.is_empty() {
+        return Some(0);
+    }
+    let (sign, parts) = zone.split_at(1);
+    let mut seconds = 0;
+    for (part, unit) in parts.split(':').zip([3600, 60, 1]) {
+        seconds += part.parse::<i64>().ok()? * unit;
+    }
+    Some(if sign == "-" { -seconds } else { seconds })
+}
+
+/// Counts the days from 1970-01-01 to a date of the Gregorian calendar, which is taken to hold for all times.
+///
+/// A year is counted from March on, so that the leap day is its last; 400 years have 146,097 days.
+pub(super) fn days_since_epoch(year: i64, month: i64, day: i64) -> i64 {
+    let year = if month <= 2 { year - 1 } else { year };
+    let (era, year_of_era) = (year.div_euclid(400), year.rem_euclid(400));
+    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
+    era * 146_097 + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - 719_468
+}
+
+/// Returns year, month and day: the way back from [`days_since_epoch`].
+pub(super) fn date_of(days: i64) -> (i64, i64, i64) {
+    let days = days + 719_468;
+    let (era, day_of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
+    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+    let shifted_month = (5 * day_of_year + 2) / 153;
+    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
+    let year = era * 400 + year_of_era + i64::from(month <= 2);
+    (year, month, day_of_year - (153 * shifted_month + 2) / 5 + 1)
+}
+
+/// Writes a date.
+pub(super) fn write_date(text: &mut String, days: i64) {
+    let (year, month, day) = date_of(days);
+    let written = match year {
+        10_000.. => write!(text, "+{year}-{month:02}-{day:02}"),
+        0.. => write!(text, "{year:04}-{month:02}-{day:02}"),
+        _ => write!(text, "-{:04}-{month:02}-{day:02}", -year),
+    };
+    written.expect("a text in memory takes more");
+}
+
+/// Writes a time.
+pub(super) fn write_time(text: &mut String, micros: i64, fraction: Fraction) {
+    let (seconds, micros) = (micros / MICROS_PER_SECOND, micros % MICROS_PER_SECOND);
+    let (hours, minutes, seconds) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
+    write!(text, "{hours:02}:{minutes:02}:{seconds:02}").expect("a text in memory takes more");
+    let digits = format!("{micros:06}");
+    let digits = match fraction {
+        Fraction::Needed => digits.trim_end_matches('0'),
+        Fraction::Fixed(count) => &digits[..digits.len().min(count as usize)],
+    };
+    if !digits.is_empty() {
+        text.push('.');
+        text.push_str(digits);
+    }
+}
+
+/// Returns the text of a moment at Greenwich.
+pub(super) fn moment_text(epoch_micros: i64, fraction: Fraction) -> String {
+    let mut text = String::with_capacity(27);
+    write_date(&mut text, epoch_micros.div_euclid(MICROS_PER_DAY));
+    text.push('T');
+    write_time(&mut text, epoch_micros.rem_euclid(MICROS_PER_DAY), fraction);
+    text.push('Z');
+    text
+}
+
+/// Writes anew what the server says of a moment at Greenwich, which has all parts in their order; seconds get so many digits behind
+/// the point, at most 6. Nothing if the text has another form.
+pub(super) fn greenwich_text(text: &str, digits: u32) -> Option<Arc<str>> {
+    const WHOLE: usize = "0000-00-00T00:00:00".len();
+    let mut written = *b"0000-00-00T00:00:00.000000Z";
+    let moment = text.strip_suffix("+00").filter(|text| (WHOLE..written.len()).contains(&text.len()))?;
+    for (place, byte) in written.iter_mut().zip(moment.bytes()) {
+        let expected = if *place == b'T' { b' ' } else { *place };
+        if *place == b'0' && byte.is_ascii_digit() {
+            *place = byte;
+        } else if byte != expected {
+            return None;
+        }
+    }
+    let end = if digits == 0 { WHOLE } else { WHOLE + 1 + digits.min(6) as usize };
+    written[end] = b'Z';
+    std::str::from_utf8(&written[..=end]).ok().map(Arc::from)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dates_are_counted_and_found_again_in_all_centuries() {
+        assert_eq!(days_since_epoch(1970, 1, 1), 0);
+        assert_eq!(days_since_epoch(2000, 3, 1), 11_017);
+        for days in (-4_000_000..4_000_000).step_by(97) {
+            let (year, month, day) = date_of(days);
+            assert_eq!(days_since_epoch(year, month, day), days, "{year}-{month}-{day}");
+        }
+    }
+
+    #[test]
+    fn moments_are_written_as_java_writes_them() {
+        let text = |moment, fraction| {
+            moment_text(Reading::moment(moment).unwrap().epoch_micros().unwrap(), fraction)
+        };
+        let fixed = Fraction::Fixed(6);
+        assert_eq!(text("2016-11-04 13:51:30.1234+02", fixed), "2016-11-04T11:51:30.123400Z");
+        assert_eq!(text("2016-11-04 13:51:30.1234", Fraction::Needed), "2016-11-04T13:51:30.1234Z");
+        assert_eq!(text("2016-11-04 13:51:30", Fraction::Needed), "2016-11-04T13:51:30Z");
+        assert_eq!(text("21016-11-04 06:51:30+00", fixed), "+21016-11-04T06:51:30.000000Z");
+        assert_eq!(text("4714-12-31 23:59:59.999999+00 BC", fixed), "-4713-12-31T23:59:59.999999Z");
+        assert_eq!(text("2016-11-04 13:51:30.25-00:19:32", Fraction::Fixed(2)), "2016-11-04T14:11:02.25Z");
+    }
+
+    #[test]
+    fn a_moment_at_greenwich_has_the_same_text_without_being_counted() {
+        for text in ["2016-11-04 13:51:30+00", "2016-11-04 13:51:30.1234+00", "0001-01-01 00:00:00.0001+00"] {
+            let micros = Reading::moment(text).unwrap().epoch_micros().unwrap();
+            for digits in 0..=6 {
+                let expected = moment_text(micros, Fraction::Fixed(digits));
+                assert_eq!(greenwich_text(text, digits).as_deref(), Some(&*expected));
+            }
+        }
+        for text in ["2016-11-04 13:51:30+02", "21016-11-04 13:51:30+00", "0044-03-15 12:00:00+00 BC"] {
+            assert_eq!(greenwich_text(text, 6), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_time_with_a_zone_wraps_around_midnight() {
+        let greenwich = |text| Reading::time(text).unwrap().micros_at_greenwich() / MICROS_PER_SECOND;
+        assert_eq!(greenwich("01:00:00+02"), 23 * 3600);
+        assert_eq!(greenwich("23:00:00-05:30"), 4 * 3600 + 1800);
+        assert_eq!(Reading::time("24:00:00").unwrap().micros, MICROS_PER_DAY);
+    }
+
+    #[test]
+    fn texts_that_are_no_dates_are_refused() {
+        for text in ["", "2016", "2016-13-01", "x-01-01", "99999999999999999999-01-01", "infinity"] {
+            assert_eq!(Reading::date(text), None, "{text}");
+        }
+        for text in ["", "1:2", "1:2:x", "1:2:3.x", "1:2:3+x"] {
+            assert_eq!(Reading::time(text), None, "{text}");
+        }
+    }
+}

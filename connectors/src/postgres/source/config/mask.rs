@@ -1,0 +1,157 @@
+//! Texts that do not leave the database as they are: `column.mask.with.N.chars`, `column.mask.hash.ALGORITHM.with.salt.SALT`,
+//! `column.mask.hash.v2.…` and `column.truncate.to.N.chars`.
+
+use regex::RegexSet;
+use sha2::{Digest, Sha256, Sha512};
+use tidemill_connect_api::{ConfigProblem, Schema, SchemaKind, Value};
+
+use super::selection::patterns;
+
+/// What is done to the texts of some columns.
+#[derive(Debug, Clone)]
+pub(crate) struct MaskRule {
+    pub(crate) key: String,
+    pub(crate) columns: RegexSet,
+    mask: Mask,
+}
+
+/// What is done to a text.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Mask {
+    /// It becomes so many asterisks, even where there is none.
+    Asterisks(usize),
+    /// It keeps so many letters.
+    Truncate(usize),
+    /// It becomes a hash in hexadecimal digits, so many at most.
+    Hash { is_sha512: bool, salt: String, is_serialized: bool, max_length: usize },
+}
+
+impl MaskRule {
+    /// Reads a rule from its key and the patterns of its columns.
+    pub(crate) fn new(key: &str, columns: &str) -> Result<Self, ConfigProblem> {
+        let columns: Vec<&str> = columns.split(',').collect();
+        let mask = mask(key).ok_or_else(|| {
+            let known = "column.mask.with.N.chars, column.truncate.to.N.chars, column.mask.hash.SHA-256.with.salt.SALT \
+                         (also SHA-512, also column.mask.hash.v2)";
+            ConfigProblem::new(key, format!("{key} is none of {known}"))
+        })?;
+        Ok(Self { key: key.to_owned(), columns: patterns(key, &columns)?, mask })
+    }
+
+    /// Returns what is done to the texts of a column, named with its table.
+    pub(crate) fn mask_of<'a>(rules: &'a [Self], column: &str) -> Option<&'a Mask> {
+        rules.iter().find(|rule| rule.columns.is_match(column)).map(|rule| &rule.mask)
+    }
+}
+
+fn mask(key: &str) -> Option<Mask> {
+    let count = |key: &str| key.strip_suffix(".chars")?.parse().ok();
+    if let Some(rest) = key.strip_prefix("column.truncate.to.") {
+        return count(rest).map(Mask::Truncate);
+    }
+    let rest = key.strip_prefix("column.mask.")?;
+    if let Some(rest) = rest.strip_prefix("with.") {
+        return count(rest).map(Mask::Asterisks);
+    }
+    let rest = rest.strip_prefix("hash.")?;
+    let (rest, is_serialized) = rest.strip_prefix("v2.").map_or((rest, true), |rest| (rest, false));
+    let (algorithm, salt) = rest.split_once(".with.salt.")?;
+    let is_sha512 = match algorithm.to_ascii_uppercase().as_str() {
+        "SHA-256" => false,
+        "SHA-512" => true,
+        _ => return None,
+    };
+    Some(Mask::Hash { is_sha512, salt: salt.to_owned(), is_serialized, max_length: usize::MAX })
+}
+
+impl Mask {
+    /// Returns what is done to the texts of a column with so many letters: a hash has no more.
+    pub(crate) fn within(mut self, letters: i32) -> Self {
+        if let Self::Hash { max_length, .. } = &mut self {
+            *max_length = usize::try_from(letters).unwrap_or(usize::MAX);
+        }
+        self
+    }
+
+    /// Says in the schema of a column what is done to it.
+    pub(crate) fn mark(&self, schema: Schema) -> Schema {
+        match self {
+            Self::Truncate(length) => schema.parameter("truncateLength", length),
+            Self::Asterisks(_) | Self::Hash { .. } => schema.parameter("masked", "true"),
+        }
+    }
+
+    /// Masks a value of a column with this schema; only texts are.
+    pub(crate) fn apply(&self, value: Value, schema: &SchemaKind) -> Value {
+        match (self, value) {
+            (Self::Asterisks(count), _) if *schema == SchemaKind::String => Value::from("*".repeat(*count)),
+            (Self::Truncate(length), Value::String(text)) => match text.char_indices().nth(*length) {
+                Some((end, _)) => Value::from(&text[..end]),
+                None => Value::String(text),
+            },
+            (Self::Hash { is_sha512, salt, is_serialized, max_length }, Value::String(text)) => {
+                let text = if *is_serialized { serialized(&text) } else { text.as_bytes().to_vec() };
+                let salted = [salt.as_bytes(), &text].concat();
+                let hash = if *is_sha512 {
+                    Sha512::digest(&salted).to_vec()
+                } else {
+                    Sha256::digest(&salted).to_vec()
+                };
+                let mut digits: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+                digits.truncate(*max_length);
+                Value::from(digits)
+            }
+            (_, value) => value,
+        }
+    }
+}
+
+/// Returns the bytes that Java's `ObjectOutputStream` writes for a text: hashes of the first version are made of them.
+fn serialized(text: &str) -> Vec<u8> {
+    let mut bytes = vec![0xac, 0xed, 0, 5];
+    match u16::try_from(text.len()) {
+        Ok(length) => {
+            bytes.push(0x74);
+            bytes.extend(length.to_be_bytes());
+        }
+        Err(_) => {
+            bytes.push(0x7c);
+            bytes.extend((text.len() as u64).to_be_bytes());
+        }
+    }
+    bytes.extend(text.as_bytes());
+    bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn masked(key: &str, text: &str) -> String {
+        let rules = [MaskRule::new(key, "public.people.name, .*mail").unwrap()];
+        let mask = MaskRule::mask_of(&rules, "public.people.name").unwrap();
+        match mask.apply(Value::from(text), &SchemaKind::String) {
+            Value::String(text) => text.to_string(),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn texts_are_masked_shortened_and_hashed() {
+        assert_eq!(masked("column.mask.with.3.chars", "Žofie"), "***");
+        assert_eq!(masked("column.truncate.to.2.chars", "Žofie"), "Žo");
+        let hash = masked("column.mask.hash.v2.SHA-256.with.salt.pepper", "abc");
+        assert_eq!(hash.len(), 64);
+        assert_ne!(hash, masked("column.mask.hash.SHA-256.with.salt.pepper", "abc"));
+        let short = mask("column.mask.hash.v2.SHA-256.with.salt.pepper").unwrap().within(40);
+        let short = short.apply(Value::from("abc"), &SchemaKind::String);
+        assert_eq!(short, Value::from(&hash[..40]));
+    }
+
+    #[test]
+    fn a_rule_that_is_not_known_is_refused() {
+        for key in ["column.mask.with.x.chars", "column.mask.hash.CRC.with.salt.x", "column.truncate.to.9"] {
+            assert_eq!(MaskRule::new(key, ".*").unwrap_err().key, key);
+        }
+    }
+}

@@ -1,0 +1,378 @@
+//! The configuration of the source, read once into typed values.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use regex::RegexSet;
+use sqlx::postgres::PgSslMode;
+use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
+
+use super::mask::MaskRule;
+use super::selection::{Selection, TableName, patterns};
+use super::snapshot_mode::SnapshotMode;
+use crate::postgres::connection::{Server, TlsFiles};
+use crate::postgres::source::column_types::conversion::{Amount, Binary};
+use crate::postgres::source::column_types::mapping::{Representation, TimeMode};
+use crate::postgres::source::column_types::source_type::Described;
+use crate::postgres::source::replication::replica_identity::IdentityRule;
+use crate::postgres::source::replication::reselect::Reselection;
+
+/// See the module.
+#[derive(Clone)]
+pub(crate) struct Options {
+    pub(crate) server: Server,
+    /// `topic.prefix`.
+    pub(crate) prefix: String,
+    pub(crate) slot: String,
+    pub(crate) drops_slot: bool,
+    /// `slot.failover`: whether the server copies the slot to its standbys.
+    pub(crate) is_for_standbys: bool,
+    pub(crate) slot_lag: SlotLag,
+    pub(crate) publication: Publication,
+    pub(crate) selection: Selection,
+    pub(crate) key_rules: Vec<KeyRule>,
+    pub(crate) identity_rules: Vec<IdentityRule>,
+    pub(crate) reselection: Reselection,
+    pub(crate) masks: Vec<MaskRule>,
+    pub(crate) described: Described,
+    pub(crate) representation: Representation,
+    pub(crate) placeholder: String,
+    /// `event.converting.failure.handling.mode`: whether a null stands for a value that its type in records has not.
+    pub(crate) has_null_for_unreadable: bool,
+    /// Whether names have only the letters that Avro has.
+    pub(crate) has_avro_schemas: bool,
+    pub(crate) has_avro_fields: bool,
+    pub(crate) snapshot: SnapshotOptions,
+    pub(crate) records: RecordOptions,
+    pub(crate) max_batch: usize,
+    pub(crate) max_queue: usize,
+    pub(crate) status_interval: Duration,
+}
+
+/// How much of its log the server may keep for the slot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SlotLag {
+    /// Nothing stands for any amount.
+    pub(crate) max_bytes: Option<u64>,
+    pub(crate) ends_task: bool,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Publication {
+    pub(crate) name: String,
+    pub(crate) creation: Creation,
+    pub(crate) is_via_root: bool,
+}
+
+/// `publication.autocreate.mode`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Creation {
+    AllTables,
+    Filtered,
+    NoTables,
+    Disabled,
+}
+
+/// Columns that are the key of some tables.
+#[derive(Debug, Clone)]
+pub(crate) struct KeyRule {
+    pub(crate) tables: RegexSet,
+    pub(crate) columns: Vec<String>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct SnapshotOptions {
+    pub(crate) mode: SnapshotMode,
+    /// Nothing stands for all tables.
+    pub(crate) tables: Option<RegexSet>,
+    pub(crate) max_rows: usize,
+    /// How many connections read at the same time.
+    pub(crate) readers: usize,
+    /// What stands for the rows of some tables, by their names.
+    pub(crate) statements: BTreeMap<String, String>,
+    /// How many rows are read at a time between changes.
+    pub(crate) chunk_size: usize,
+}
+
+/// What records there are beside one for each change.
+#[derive(Debug, Clone)]
+pub(crate) struct RecordOptions {
+    pub(crate) delimiter: String,
+    pub(crate) transaction_topic: String,
+    pub(crate) heartbeat_topic: String,
+    pub(crate) has_tombstones: bool,
+    /// The letters of operations that are left out.
+    pub(crate) skipped: Vec<String>,
+    pub(crate) skips_unchanged: bool,
+    pub(crate) has_transactions: bool,
+    /// Patterns of prefixes, and whether those that match are read.
+    pub(crate) messages: Option<(RegexSet, bool)>,
+    pub(crate) heartbeat_interval: Option<Duration>,
+    pub(crate) heartbeat_query: String,
+    pub(crate) skips_failures: bool,
+}
+
+impl Options {
+    /// Reads settings whose values are valid one by one.
+    pub(crate) fn read(settings: &Settings) -> Result<Self, Vec<ConfigProblem>> {
+        let mut problems = Vec::new();
+        let selection = Selection::new(settings).map_err(|more| problems.extend(more)).ok();
+        let key_rules = collected(key_rules(settings), &mut problems);
+        let identity_rules = collected(IdentityRule::read(settings), &mut problems).unwrap_or_default();
+        let reselection = collected(Reselection::read(settings), &mut problems).unwrap_or_default();
+        let masks = collected(masks(settings), &mut problems);
+        let described = collected(Described::new(settings), &mut problems);
+        let records = collected(RecordOptions::read(settings), &mut problems);
+        let snapshot = collected(SnapshotOptions::read(settings), &mut problems);
+        problems.extend(name_problems(settings));
+        let (
+            Some(selection),
+            Some(key_rules),
+            Some(masks),
+            Some(described),
+            Some(records),
+            Some(snapshot),
+            true,
+        ) = (selection, key_rules, masks, described, records, snapshot, problems.is_empty())
+        else {
+            return Err(problems);
+        };
+        Ok(Self {
+            server: server(settings),
+            prefix: settings.text("topic.prefix").to_owned(),
+            slot: settings.text("slot.name").to_owned(),
+            drops_slot: settings.is_set("slot.drop.on.stop"),
+            is_for_standbys: settings.is_set("slot.failover"),
+            slot_lag: SlotLag {
+                max_bytes: Some(settings.count("slot.lag.max.bytes") as u64).filter(|max| *max > 0),
+                ends_task: choice(settings, "slot.lag.action") == "fail",
+            },
+            publication: Publication {
+                name: settings.text("publication.name").to_owned(),
+                creation: match choice(settings, "publication.autocreate.mode").as_str() {
+                    "filtered" => Creation::Filtered,
+                    "no_tables" => Creation::NoTables,
+                    "disabled" => Creation::Disabled,
+                    _ => Creation::AllTables,
+                },
+                is_via_root: settings.is_set("publish.via.partition.root"),
+            },
+            selection,
+            key_rules,
+            identity_rules,
+            reselection,
+            masks,
+            described,
+            representation: representation(settings),
+            placeholder: settings.text("unavailable.value.placeholder").to_owned(),
+            has_null_for_unreadable: choice(settings, "event.converting.failure.handling.mode") != "fail",
+            has_avro_schemas: choice(settings, "schema.name.adjustment.mode") == "avro",
+            has_avro_fields: choice(settings, "field.name.adjustment.mode") == "avro",
+            snapshot,
+            records,
+            max_batch: settings.count("max.batch.size"),
+            max_queue: settings.count("max.queue.size"),
+            status_interval: settings.milliseconds("status.update.interval.ms"),
+        })
+    }
+}
+
+impl Options {
+    /// Reads the settings of a task.
+    pub(crate) fn of_task(settings: &Settings) -> Result<Arc<Self>, ConnectorError> {
+        Self::read(settings).map(Arc::new).map_err(|problems| {
+            let problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
+            ConnectorError::failed("use the configuration", problems.join("; "))
+        })
+    }
+
+    /// Returns by which name the server shows our sessions.
+    pub(crate) fn application_name(&self) -> String {
+        // The server cuts it off after 63 bytes; the prefix is ASCII.
+        format!("tidemill {:.54}", self.prefix)
+    }
+
+    /// Returns the columns that `message.key.columns` makes the key of a table.
+    pub(crate) fn custom_key(&self, table: &TableName) -> Option<&[String]> {
+        let rule = self.key_rules.iter().find(|rule| rule.tables.is_match(&table.to_string()));
+        rule.map(|rule| rule.columns.as_slice())
+    }
+
+    /// Says whether the source reads a column of a table whose own key is `key`.
+    pub(crate) fn reads_column(&self, table: &TableName, column: &String, key: &[String]) -> bool {
+        self.selection.has_column(table, column)
+            || key.contains(column)
+            || self.custom_key(table).is_some_and(|key| key.contains(column))
+    }
+
+    /// Returns the topic of a table; what a topic's name cannot have becomes `_`.
+    pub(crate) fn topic(&self, table: &TableName) -> String {
+        const MAX_LENGTH: usize = 249;
+        let (prefix, delimiter) = (&self.prefix, &self.records.delimiter);
+        let name = format!("{prefix}{delimiter}{}{delimiter}{}", table.schema, table.table);
+        let is_allowed = |letter: &char| letter.is_ascii_alphanumeric() || "._-".contains(*letter);
+        name.chars().map(|letter| if is_allowed(&letter) { letter } else { '_' }).take(MAX_LENGTH).collect()
+    }
+}
+
+fn collected<T>(read: Result<T, ConfigProblem>, problems: &mut Vec<ConfigProblem>) -> Option<T> {
+    read.map_err(|problem| problems.push(problem)).ok()
+}
+
+/// Returns a text that is one of a few, in lower case.
+pub(super) fn choice(settings: &Settings, key: &str) -> String {
+    settings.text(key).trim().to_ascii_lowercase()
+}
+
+fn name_problems(settings: &Settings) -> Vec<ConfigProblem> {
+    let is_of = |text: &str, more: &[char]| {
+        !text.is_empty()
+            && text.chars().all(|letter| letter.is_ascii_alphanumeric() || more.contains(&letter))
+    };
+    let mut problems = Vec::new();
+    let slot = settings.text("slot.name");
+    if !is_of(slot, &['_']) || slot.len() > 63 || slot.contains(|letter: char| letter.is_ascii_uppercase()) {
+        let message =
+            format!("{slot} is no name of a slot: use lower-case letters, digits and _, at most 63");
+        problems.push(ConfigProblem::new("slot.name", message));
+    }
+    if settings.text("publication.name").len() > 63 {
+        problems.push(ConfigProblem::new(
+            "publication.name",
+            "Postgres cuts off a name of more than 63 bytes: choose a shorter one",
+        ));
+    }
+    let prefix = settings.text("topic.prefix");
+    if !is_of(prefix, &['.', '_', '-']) {
+        let message = format!("{prefix} cannot begin the name of a topic: use letters, digits, ., _ and -");
+        problems.push(ConfigProblem::new("topic.prefix", message));
+    }
+    if !settings.list("converters").is_empty() {
+        let message = "Converters in Java cannot run here: use transforms, or column.exclude.list".to_owned();
+        problems.push(ConfigProblem::new("converters", message));
+    }
+    problems
+}
+
+fn server(settings: &Settings) -> Server {
+    let text = |key| settings.text(key).to_owned();
+    let file = |key| Some(PathBuf::from(settings.text(key))).filter(|path| !path.as_os_str().is_empty());
+    Server {
+        host: text("database.hostname"),
+        port: u16::try_from(settings.integer("database.port")).unwrap_or_default(),
+        user: text("database.user"),
+        password: text("database.password"),
+        database: text("database.dbname"),
+        ssl_mode: choice(settings, "database.sslmode").parse().unwrap_or(PgSslMode::Prefer),
+        tls_files: TlsFiles {
+            roots: file("database.sslrootcert"),
+            certificate: file("database.sslcert"),
+            key: file("database.sslkey"),
+        },
+    }
+}
+
+fn representation(settings: &Settings) -> Representation {
+    Representation {
+        decimals: match choice(settings, "decimal.handling.mode").as_str() {
+            "double" => Amount::Double,
+            "string" => Amount::Text,
+            _ => Amount::Precise,
+        },
+        times: match choice(settings, "time.precision.mode").as_str() {
+            "adaptive_time_microseconds" => TimeMode::AdaptiveTimeMicroseconds,
+            "connect" => TimeMode::Connect,
+            "isostring" => TimeMode::IsoString,
+            "microseconds" => TimeMode::Microseconds,
+            "nanoseconds" => TimeMode::Nanoseconds,
+            "structured" => TimeMode::Structured,
+            _ => TimeMode::Adaptive,
+        },
+        binary: match choice(settings, "binary.handling.mode").as_str() {
+            "base64" => Binary::Base64,
+            "base64-url-safe" => Binary::Base64UrlSafe,
+            "hex" => Binary::Hexadecimal,
+            _ => Binary::Bytes,
+        },
+        has_maps: choice(settings, "hstore.handling.mode") == "map",
+        has_interval_texts: choice(settings, "interval.handling.mode") == "string",
+        money_scale: u32::try_from(settings.integer("money.fraction.digits")).unwrap_or_default().min(18),
+        includes_unknown: settings.is_set("include.unknown.datatypes"),
+    }
+}
+
+fn key_rules(settings: &Settings) -> Result<Vec<KeyRule>, ConfigProblem> {
+    const KEY: &str = "message.key.columns";
+    let rules = settings.text(KEY).split(';').map(str::trim).filter(|rule| !rule.is_empty());
+    let rule = |rule: &str| {
+        let message = || format!("{rule} is not PATTERN:COLUMN,COLUMN");
+        let (tables, columns) = rule.rsplit_once(':').ok_or_else(|| ConfigProblem::new(KEY, message()))?;
+        let columns = columns.split(',').map(|column| column.trim().to_owned()).collect();
+        Ok(KeyRule { tables: patterns(KEY, &[tables])?, columns })
+    };
+    rules.map(rule).collect()
+}
+
+fn masks(settings: &Settings) -> Result<Vec<MaskRule>, ConfigProblem> {
+    let keys = ["column.mask.*", "column.truncate.*"].into_iter().flat_map(|keys| settings.several(keys));
+    keys.map(|(key, columns)| MaskRule::new(key, columns)).collect()
+}
+
+impl SnapshotOptions {
+    fn read(settings: &Settings) -> Result<Self, ConfigProblem> {
+        const STATEMENTS: &str = "snapshot.select.statement.overrides";
+        let given = settings.several("snapshot.select.statement.overrides.*");
+        let statement = |table: &String| {
+            let key = format!("{STATEMENTS}.{table}");
+            let missing = || ConfigProblem::new(&key, format!("{table} has no SELECT statement: give {key}"));
+            let statement = given.get(&key).ok_or_else(missing)?;
+            Ok((table.clone(), statement.trim_end_matches([';', ' ', '\n']).to_owned()))
+        };
+        let key = "snapshot.include.collection.list";
+        let tables = settings.list(key);
+        Ok(Self {
+            mode: SnapshotMode::read(settings)?,
+            tables: if tables.is_empty() { None } else { Some(patterns(key, tables)?) },
+            max_rows: settings.count("snapshot.fetch.size"),
+            readers: settings.count("snapshot.max.threads"),
+            statements: settings
+                .list(STATEMENTS)
+                .iter()
+                .map(statement)
+                .collect::<Result<_, ConfigProblem>>()?,
+            chunk_size: settings.count("incremental.snapshot.chunk.size"),
+        })
+    }
+}
+
+impl RecordOptions {
+    fn read(settings: &Settings) -> Result<Self, ConfigProblem> {
+        let (include, exclude) = ("message.prefix.include.list", "message.prefix.exclude.list");
+        let messages = match (settings.list(include), settings.list(exclude)) {
+            ([], []) => None,
+            (only, []) => Some((patterns(include, only)?, true)),
+            ([], except) => Some((patterns(exclude, except)?, false)),
+            _ => {
+                let message = format!("Give either {include} or {exclude}, not both");
+                return Err(ConfigProblem::new(include, message));
+            }
+        };
+        let (prefix, delimiter) = (settings.text("topic.prefix"), settings.text("topic.delimiter"));
+        let heartbeat_interval = settings.milliseconds("heartbeat.interval.ms");
+        Ok(Self {
+            delimiter: delimiter.to_owned(),
+            transaction_topic: format!("{prefix}{delimiter}{}", settings.text("topic.transaction")),
+            heartbeat_topic: format!("{}{delimiter}{prefix}", settings.text("topic.heartbeat.prefix")),
+            has_tombstones: settings.is_set("tombstones.on.delete"),
+            skipped: settings.list("skipped.operations").to_vec(),
+            skips_unchanged: settings.is_set("skip.messages.without.change"),
+            has_transactions: settings.is_set("provide.transaction.metadata"),
+            messages,
+            heartbeat_interval: Some(heartbeat_interval).filter(|interval| !interval.is_zero()),
+            heartbeat_query: settings.text("heartbeat.action.query").to_owned(),
+            skips_failures: choice(settings, "event.processing.failure.handling.mode") != "fail",
+        })
+    }
+}

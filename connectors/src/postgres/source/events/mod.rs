@@ -1,0 +1,9 @@
+//! Builds change events in Debezium's format.
+//!
+//! `table` holds the key and row schemas of a table, `records` builds the events, `envelope` their schemas, and
+//! `source_block` their `source` field.
+
+pub(super) mod envelope;
+pub(super) mod records;
+pub(super) mod source_block;
+pub(super) mod table;

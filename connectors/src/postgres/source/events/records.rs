@@ -1,0 +1,258 @@
+//! The records of changes, in the form of Debezium's connector.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tidemill_connect_api::{Datum, Header, Record, Schema, Value};
+
+use super::envelope;
+use super::source_block::{LastText, Origin, SourceBlocks};
+use super::table::{Row, Table};
+use crate::postgres::source::column_types::conversion::Binary;
+use crate::postgres::source::column_types::mapping::binary_schema;
+use crate::postgres::source::config::options::{Options, RecordOptions};
+
+/// A change of a table.
+#[derive(Debug)]
+pub(crate) enum Change {
+    /// A row that was there before: one of a snapshot.
+    Read(Row),
+    Create(Row),
+    Update {
+        old: Option<Row>,
+        new: Row,
+    },
+    Delete(Row),
+    Truncate,
+}
+
+/// What one record says.
+struct Event {
+    operation: &'static str,
+    before: Option<Row>,
+    after: Option<Row>,
+    header: Option<Header>,
+}
+
+/// Makes records and keeps them until they are taken.
+pub(crate) struct Records {
+    options: RecordOptions,
+    sources: SourceBlocks,
+    operation: LastText<&'static str>,
+    prefix: Arc<str>,
+    binary: Binary,
+    message_schema: Arc<Schema>,
+    message_topic: Arc<str>,
+    transaction_topic: Arc<str>,
+    /// What the records of the transaction that is read are counted by; nothing before its first message.
+    counts: Option<Counts>,
+    /// Milliseconds since 1970.
+    pub(crate) now_ms: i64,
+    made: Vec<Record>,
+}
+
+#[derive(Default)]
+struct Counts {
+    total: i64,
+    collections: BTreeMap<String, i64>,
+}
+
+impl Records {
+    pub(crate) fn new(options: &Options) -> Self {
+        let binary = options.representation.binary;
+        Self {
+            options: options.records.clone(),
+            sources: SourceBlocks::new(options),
+            operation: LastText::default(),
+            prefix: options.prefix.as_str().into(),
+            binary,
+            message_schema: envelope::message(binary_schema(binary)),
+            message_topic: format!("{}.message", options.prefix).into(),
+            transaction_topic: options.records.transaction_topic.as_str().into(),
+            counts: None,
+            now_ms: 0,
+            made: Vec::new(),
+        }
+    }
+
+    /// Makes room for so many more.
+    pub(crate) fn reserve(&mut self, count: usize) {
+        self.made.reserve(count);
+    }
+
+    /// Returns how many records were made and not taken.
+    pub(crate) fn count(&self) -> usize {
+        self.made.len()
+    }
+
+    /// Takes the records.
+    pub(crate) fn take(&mut self) -> Vec<Record> {
+        std::mem::take(&mut self.made)
+    }
+
+    /// Makes the records of a change: one, or several if a row goes or gets another key.
+    pub(crate) fn change(&mut self, table: &Table, origin: &Origin, change: Change) {
+        let event = |operation| Event { operation, before: None, after: None, header: None };
+        match change {
+            Change::Read(row) => self.push(table, origin, Event { after: Some(row), ..event("r") }),
+            Change::Create(row) => self.push(table, origin, Event { after: Some(row), ..event("c") }),
+            Change::Delete(row) => self.push(table, origin, Event { before: Some(row), ..event("d") }),
+            Change::Truncate => self.push(table, origin, event("t")),
+            Change::Update { old: Some(old), new } if old.key != new.key => {
+                let [old_key, new_key] =
+                    [("oldkey", &old), ("newkey", &new)].map(|(name, row)| key_header(table, name, row));
+                self.push(table, origin, Event { before: Some(old), header: Some(new_key), ..event("d") });
+                self.push(table, origin, Event { after: Some(new), header: Some(old_key), ..event("c") });
+            }
+            Change::Update { old: Some(old), new }
+                if self.options.skips_unchanged && old.fields == new.fields => {}
+            Change::Update { old: before, new } => {
+                self.push(table, origin, Event { before, after: Some(new), ..event("u") });
+            }
+        }
+    }
+
+    fn push(&mut self, table: &Table, origin: &Origin, event: Event) {
+        let Event { operation, before, after, header } = event;
+        if self.options.skipped.iter().any(|skipped| skipped.eq_ignore_ascii_case(operation)) {
+            return;
+        }
+        let parts = |row: Option<Row>| {
+            row.map_or((None, Value::Null), |row| (Some(row.key), Value::Struct(row.fields)))
+        };
+        let ((old_key, before), (new_key, after)) = (parts(before), parts(after));
+        let key = new_key.or(old_key).zip(table.key_schema.as_ref());
+        let key = key.map_or(Datum::NULL, |(key, schema)| Datum::new(Arc::clone(schema), Value::Struct(key)));
+        let value = Value::Struct(vec![
+            before,
+            after,
+            self.sources.block(&table.name_texts, origin),
+            self.transaction(|| table.name.to_string(), origin),
+            self.operation.get(operation, |operation| (*operation).into()),
+            Value::Int64(self.now_ms),
+            Value::Int64(self.now_ms * 1000),
+            Value::Int64(self.now_ms * 1_000_000),
+        ]);
+        let value = Datum::new(Arc::clone(&table.envelope), value);
+        let headers = header.into_iter().collect();
+        let record = Record { key, headers, ..Record::new(Arc::clone(&table.topic), value) };
+        let has_tombstone = operation == "d" && self.options.has_tombstones;
+        let tombstone = has_tombstone.then(|| Record { value: Datum::NULL, ..record.clone() });
+        self.made.push(record);
+        self.made.extend(tombstone);
+    }
+
+    /// Makes the record of a logical message.
+    pub(crate) fn message(&mut self, origin: &Origin, prefix: &str, content: Bytes) {
+        let is_wanted =
+            |(patterns, are_wanted): &(regex::RegexSet, bool)| patterns.is_match(prefix) == *are_wanted;
+        if !self.options.messages.as_ref().is_none_or(is_wanted) {
+            return;
+        }
+        let no_table = <[Arc<str>; 2]>::default();
+        let text = |text: &str| Value::from(text);
+        let value = Value::Struct(vec![
+            text("m"),
+            Value::Int64(self.now_ms),
+            self.sources.block(&no_table, origin),
+            self.transaction(|| "LOGICAL_DECODING_MESSAGE".to_owned(), origin),
+            Value::Struct(vec![text(prefix), self.binary.value(content)]),
+        ]);
+        let value = Datum::new(Arc::clone(&self.message_schema), value);
+        let key = Datum::new(Arc::clone(&envelope::MESSAGE_KEY), Value::Struct(vec![text(prefix)]));
+        self.made.push(Record { key, ..Record::new(Arc::clone(&self.message_topic), value) });
+    }
+
+    /// Makes a heartbeat.
+    pub(crate) fn heartbeat(&mut self) {
+        let key = Value::Struct(vec![Value::String(Arc::clone(&self.prefix))]);
+        let value = Value::Struct(vec![Value::Int64(self.now_ms)]);
+        let record = Record::new(
+            self.options.heartbeat_topic.as_str().into(),
+            Datum::new(Arc::clone(&envelope::HEARTBEAT), value),
+        );
+        let key = Datum::new(Arc::clone(&envelope::HEARTBEAT_KEY), key);
+        self.made.push(Record { key, partition: Some(0), ..record });
+    }
+
+    /// Told that a message of a transaction has come: the first is preceded by a record of the transaction's own.
+    pub(crate) fn begin_transaction(&mut self, origin: &Origin) {
+        let (true, None, Some(id)) = (self.options.has_transactions, &self.counts, origin.transaction) else {
+            return;
+        };
+        self.counts = Some(Counts::default());
+        self.push_transaction("BEGIN", &format!("{id}:{}", origin.lsn), origin, [Value::Null, Value::Null]);
+    }
+
+    /// Counts a record of a transaction and says which it is.
+    fn transaction(&mut self, collection: impl FnOnce() -> String, origin: &Origin) -> Value {
+        let Some((counts, id)) = self.counts.as_mut().zip(origin.transaction) else { return Value::Null };
+        counts.total += 1;
+        let of_collection = counts.collections.entry(collection()).or_default();
+        *of_collection += 1;
+        let id = Value::from(format!("{id}:{}", origin.lsn));
+        Value::Struct(vec![id, Value::Int64(counts.total), Value::Int64(*of_collection)])
+    }
+
+    /// Told that a transaction has ended.
+    pub(crate) fn end_transaction(&mut self, origin: &Origin) {
+        let Some((Counts { total, collections }, id)) = self.counts.take().zip(origin.transaction) else {
+            return;
+        };
+        let count = |(name, count): (String, _)| Value::Struct(vec![Value::from(name), Value::Int64(count)]);
+        let counts = Value::Array(collections.into_iter().map(count).collect());
+        self.push_transaction("END", &format!("{id}:{}", origin.lsn), origin, [Value::Int64(total), counts]);
+    }
+
+    fn push_transaction(&mut self, status: &str, id: &str, origin: &Origin, [total, counts]: [Value; 2]) {
+        let text = |text: &str| Value::from(text);
+        let time = Value::Int64(origin.timestamp_us.div_euclid(1000));
+        let value = Value::Struct(vec![text(status), text(id), total, counts, time]);
+        let value = Datum::new(Arc::clone(&envelope::TRANSACTION_VALUE), value);
+        let key = Datum::new(Arc::clone(&envelope::TRANSACTION_KEY), Value::Struct(vec![text(id)]));
+        self.made.push(Record { key, ..Record::new(Arc::clone(&self.transaction_topic), value) });
+    }
+}
+
+/// Returns the header by which a row that got another key is found under the other.
+fn key_header(table: &Table, name: &str, row: &Row) -> Header {
+    let schema = table.key_schema.clone();
+    let datum = schema.map_or(Datum::NULL, |schema| Datum::new(schema, Value::Struct(row.key.clone())));
+    Header { key: format!("__debezium.{name}"), datum }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::postgres::source::fixtures::{settings, table};
+
+    fn topics(records: &mut Records) -> Vec<(String, bool)> {
+        let shape = |record: &Record| (record.topic.to_string(), record.value.value.is_null());
+        records.take().iter().map(shape).collect()
+    }
+
+    #[test]
+    fn a_delete_has_a_tombstone_also_in_a_table_without_a_key() {
+        let options = Options::read(&settings(&[])).unwrap();
+        let (table, mut records) = (table(&[("name", 25)], false, &options), Records::new(&options));
+        records.change(&table, &Origin::default(), Change::Delete(Row { key: vec![], fields: vec![] }));
+        let topic = || "x.public.people".to_owned();
+        assert_eq!(topics(&mut records), [(topic(), false), (topic(), true)]);
+    }
+
+    #[test]
+    fn a_transaction_has_its_records_also_if_none_of_its_changes_are_read() {
+        let options = Options::read(&settings(&[("provide.transaction.metadata", "true")])).unwrap();
+        let mut records = Records::new(&options);
+        let origin = Origin { transaction: Some(7), lsn: 9, ..Origin::default() };
+        records.begin_transaction(&origin);
+        records.begin_transaction(&origin);
+        records.end_transaction(&origin);
+        records.end_transaction(&origin);
+        assert_eq!(
+            topics(&mut records),
+            [("x.transaction".to_owned(), false), ("x.transaction".to_owned(), false)]
+        );
+    }
+}

@@ -1,0 +1,124 @@
+//! Where changes come from, and the block `source` that says so in each record.
+//!
+//! The block is longer than many rows, and most of its texts are the same in all of them: records share these.
+
+use std::sync::Arc;
+
+use tidemill_connect_api::Value;
+
+use crate::postgres::source::config::options::Options;
+
+/// Where a change comes from.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Origin {
+    /// When it was committed, in microseconds since 1970.
+    pub(crate) timestamp_us: i64,
+    /// Whether it is a row of a snapshot, and which; `false` if not.
+    pub(crate) snapshot: &'static str,
+    /// The place in the write-ahead log.
+    pub(crate) lsn: u64,
+    /// The place where the transaction before ended.
+    pub(crate) last_commit_lsn: Option<u64>,
+    pub(crate) transaction: Option<u32>,
+    /// The server where the transaction was made, if it is another, and its place there.
+    pub(crate) server: Option<(String, u64)>,
+}
+
+/// Makes the blocks, in the form of `envelope::SOURCE`.
+pub(super) struct SourceBlocks {
+    version: Arc<str>,
+    connector: Arc<str>,
+    prefix: Arc<str>,
+    database: Arc<str>,
+    snapshot: LastText<&'static str>,
+    sequence: LastText<(Option<u64>, u64)>,
+}
+
+impl SourceBlocks {
+    pub(crate) fn new(options: &Options) -> Self {
+        Self {
+            version: env!("CARGO_PKG_VERSION").into(),
+            connector: "postgresql".into(),
+            prefix: options.prefix.as_str().into(),
+            database: options.server.database.as_str().into(),
+            snapshot: LastText::default(),
+            sequence: LastText::default(),
+        }
+    }
+
+    /// Makes the block of a change of `table` in `schema`.
+    pub(crate) fn block(&mut self, [schema, table]: &[Arc<str>; 2], origin: &Origin) -> Value {
+        let text = |text: &Arc<str>| Value::String(Arc::clone(text));
+        let lsn = |lsn: u64| Value::Int64(lsn.cast_signed());
+        let (server, server_lsn) = match &origin.server {
+            Some((name, place)) => (Value::from(name.as_str()), lsn(*place)),
+            None => (Value::Null, Value::Null),
+        };
+        Value::Struct(vec![
+            text(&self.version),
+            text(&self.connector),
+            text(&self.prefix),
+            Value::Int64(origin.timestamp_us.div_euclid(1000)),
+            self.snapshot.get(origin.snapshot, |snapshot| (*snapshot).into()),
+            text(&self.database),
+            self.sequence.get((origin.last_commit_lsn, origin.lsn), sequence),
+            Value::Int64(origin.timestamp_us),
+            Value::Int64(origin.timestamp_us.saturating_mul(1000)),
+            text(schema),
+            text(table),
+            origin.transaction.map_or(Value::Null, |id| Value::Int64(id.into())),
+            lsn(origin.lsn),
+            Value::Null,
+            server,
+            server_lsn,
+        ])
+    }
+}
+
+fn sequence((last_commit, lsn): &(Option<u64>, u64)) -> Arc<str> {
+    match last_commit {
+        Some(last_commit) => format!("[\"{last_commit}\",\"{lsn}\"]").into(),
+        None => format!("[null,\"{lsn}\"]").into(),
+    }
+}
+
+/// A text that records have in common until something else is to be said.
+#[derive(Default)]
+pub(super) struct LastText<T>(Option<(T, Arc<str>)>);
+
+impl<T: PartialEq> LastText<T> {
+    /// Returns the text for something; it is written anew only if it was another one before.
+    pub(crate) fn get(&mut self, wanted: T, write: impl FnOnce(&T) -> Arc<str>) -> Value {
+        Value::String(match &self.0 {
+            Some((last, text)) if *last == wanted => Arc::clone(text),
+            _ => {
+                let text = write(&wanted);
+                self.0 = Some((wanted, Arc::clone(&text)));
+                text
+            }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::postgres::source::fixtures::settings;
+
+    #[test]
+    fn records_share_a_text_until_another_one_is_right() {
+        let mut blocks = SourceBlocks::new(&Options::read(&settings(&[])).unwrap());
+        let table: [Arc<str>; 2] = ["public", "people"].map(Arc::from);
+        let sequence = |(last_commit_lsn, lsn)| {
+            let origin = Origin { last_commit_lsn, lsn, ..Origin::default() };
+            let Value::Struct(fields) = blocks.block(&table, &origin) else { panic!("it is a struct") };
+            match &fields[6] {
+                Value::String(text) => Arc::clone(text),
+                other => panic!("{other:?}"),
+            }
+        };
+        let [first, same, next] = [(None, 7), (None, 7), (Some(7), 7)].map(sequence);
+        assert!(Arc::ptr_eq(&first, &same));
+        assert_eq!([&*first, &*next], [r#"[null,"7"]"#, r#"["7","7"]"#]);
+    }
+}

@@ -1,0 +1,99 @@
+//! Warnings about a valid configuration: where Debezium's documented defaults lose data, and the setting that prevents it.
+
+use tidemill_connect_api::{Config, ConnectorError};
+
+use super::pattern_check;
+use super::table_checks::{Tables, warning};
+use crate::postgres::connection::failure;
+use crate::postgres::source::catalog::Catalog;
+use crate::postgres::source::config::options::Options;
+use crate::postgres::source::config::selection::TableName;
+use crate::postgres::source::replication::connection::PARAMETERS;
+
+/// A type that the default of a key represents with a loss: the type, the key and the warning.
+const LOSSY_TYPES: [[&str; 3]; 2] = [
+    [
+        "interval",
+        "interval.handling.mode",
+        "intervals become microseconds, with a month of average length. To keep months and days, set interval.handling.mode=string",
+    ],
+    [
+        "numeric",
+        "decimal.handling.mode",
+        "NaN and Infinity become NULL. If they can occur, set decimal.handling.mode=string",
+    ],
+];
+
+/// Returns the warnings. A key that the configuration sets to its default is a decision, and gets none.
+pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<String>, ConnectorError> {
+    let failed = |error| failure("check the tables", error);
+    let mut connection =
+        options.server.connect(&options.application_name(), &PARAMETERS).await.map_err(failed)?;
+    let version = sqlx::query_scalar("SELECT current_setting('server_version_num')::int / 10000");
+    let version = version.fetch_one(&mut connection).await.map_err(failed)?;
+    let setting = config.get("value.converter.replace.null.with.default");
+    let replaces_nulls = setting.is_none() || !config.contains_key("value.converter");
+    let mut warnings =
+        Tables::read(&mut connection, options, version).await.map_err(failed)?.warnings(replaces_nulls);
+    warnings.extend(pattern_check::warnings(
+        options,
+        &pattern_check::tables(&mut connection).await.map_err(failed)?,
+    ));
+    let is_partial = sqlx::query_scalar(
+        "SELECT NOT (pubinsert AND pubupdate AND pubdelete) FROM pg_publication WHERE pubname = $1",
+    );
+    if is_partial.bind(&options.publication.name).fetch_optional(&mut connection).await.map_err(failed)?
+        == Some(true)
+    {
+        warnings.push(format!(
+            "the publication omits inserts, updates or deletes. To capture all, run ALTER PUBLICATION {} SET (publish = 'insert, \
+             update, delete, truncate');",
+            crate::postgres::connection::quoted(&options.publication.name)
+        ));
+    }
+    warnings.extend(of_types(&mut Catalog::new(connection, options).await?, options, config).await?);
+    if !config.contains_key("skipped.operations") && options.snapshot.mode.has_changes {
+        warnings.push(
+            "TRUNCATE is not captured, so copies keep the rows. Set skipped.operations=none, and truncate.enabled=true on a Postgres sink".to_owned(),
+        );
+    }
+    if let Some(plugin) = config.get("plugin.name").filter(|plugin| plugin.trim() != "pgoutput") {
+        warnings.push(format!("plugin.name={plugin} has no effect: the connector uses pgoutput"));
+    }
+    Ok(warnings)
+}
+
+async fn of_types(
+    catalog: &mut Catalog,
+    options: &Options,
+    config: &Config,
+) -> Result<Vec<String>, ConnectorError> {
+    const SQL: &str = "SELECT n.nspname::text, c.relname::text, a.attname::text, a.atttypid::int8 FROM pg_attribute a \
+         JOIN pg_class c ON c.oid = a.attrelid JOIN pg_namespace n ON n.oid = c.relnamespace \
+         WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND NOT c.relispartition AND a.attnum > 0 AND NOT a.attisdropped \
+         ORDER BY 1, 2, a.attnum";
+    let rows =
+        sqlx::query_as::<_, (String, String, String, i64)>(SQL).fetch_all(&mut catalog.connection).await;
+    let captured = |(schema, table, column, type_id): (String, String, String, i64)| {
+        let table = TableName { schema, table };
+        let is_captured =
+            options.selection.has_table(&table) && options.selection.has_column(&table, &column);
+        is_captured.then_some((format!("{table}.{column}"), u32::try_from(type_id).ok()?))
+    };
+    let rows = rows.map_err(|error| failure("read the types of columns", error))?;
+    let (columns, ids): (Vec<String>, Vec<u32>) = rows.into_iter().filter_map(captured).unzip();
+    let types = catalog.type_names(ids).await?;
+    let about = |wanted: Option<&str>, consequence: &str| {
+        let found = columns.iter().zip(&types).filter(|(_, name)| name.as_deref() == wanted);
+        warning(&found.map(|(column, _)| column.clone()).collect::<Vec<_>>(), consequence)
+    };
+    let defaults = LOSSY_TYPES.iter().filter(|[_, key, _]| !config.contains_key(*key));
+    let mut warnings: Vec<String> =
+        defaults.filter_map(|[name, _, consequence]| about(Some(name), consequence)).collect();
+    warnings.extend(about(None, "records have no type for these columns and omit them. Set include.unknown.datatypes=true, or exclude them"));
+    warnings.extend(about(
+        Some("varbit"),
+        "records omit the leading zeros of a varbit value. If they matter, store the bits as text",
+    ));
+    Ok(warnings)
+}

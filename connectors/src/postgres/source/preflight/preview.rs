@@ -1,0 +1,127 @@
+//! Shows the first rows of each table as records, and leaves nothing behind: one transaction makes the publication that is missing,
+//! reads what it would publish, and is rolled back. There is no slot.
+
+use std::sync::Arc;
+
+use tidemill_connect_api::{
+    BoxFuture, ConnectorError, Record, SourceBatch, SourceTask, StoredOffsets, TaskContext,
+};
+use tidemill_environment::{Clock, SystemClock};
+
+use crate::postgres::connection::{execute, failure, quoted};
+use crate::postgres::source::catalog::{Catalog, PublishedTable};
+use crate::postgres::source::config::options::Options;
+use crate::postgres::source::events::records::{Change, Records};
+use crate::postgres::source::events::source_block::Origin;
+use crate::postgres::source::replication::connection::PARAMETERS;
+use crate::postgres::source::replication::publication;
+use crate::postgres::source::snapshot::copy_text::copy;
+use crate::postgres::source::snapshot::reader::row;
+use crate::postgres::source::task::PATIENCE;
+
+/// How many bytes of rows are kept of each table.
+const MAX_BYTES: usize = 16 * 1024 * 1024;
+
+/// See the module.
+pub(crate) struct Preview {
+    /// Of each table.
+    max_rows: usize,
+    /// There from the start on.
+    reading: Option<Reading>,
+}
+
+struct Reading {
+    options: Arc<Options>,
+    catalog: Catalog,
+    /// Those that remain.
+    tables: std::vec::IntoIter<PublishedTable>,
+    records: Records,
+}
+
+impl Preview {
+    /// Shows so many rows of each table at most.
+    pub(crate) fn new(max_rows: usize) -> Self {
+        Self { max_rows, reading: None }
+    }
+}
+
+impl SourceTask for Preview {
+    fn start(
+        &mut self,
+        context: TaskContext,
+        _offsets: Arc<dyn StoredOffsets>,
+    ) -> BoxFuture<'_, Result<(), ConnectorError>> {
+        Box::pin(async move {
+            self.reading = Some(Reading::start(&context).await?);
+            Ok(())
+        })
+    }
+
+    fn poll(&mut self) -> BoxFuture<'_, Result<SourceBatch, ConnectorError>> {
+        Box::pin(async {
+            let Some(reading) = &mut self.reading else { return Ok(SourceBatch::default()) };
+            while let Some(table) = reading.tables.next() {
+                let records = reading.read(&table, self.max_rows).await?;
+                if !records.is_empty() {
+                    return Ok(SourceBatch { records, offsets: Vec::new() });
+                }
+            }
+            tokio::time::sleep(PATIENCE).await;
+            Ok(SourceBatch::default())
+        })
+    }
+
+    fn stop(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            if let Some(mut reading) = self.reading.take()
+                && let Err(error) = execute(&mut reading.catalog.connection, "ROLLBACK".to_owned()).await
+            {
+                // Without its connection the transaction ends as well.
+                tracing::debug!("a preview was not rolled back: {error}");
+            }
+        })
+    }
+}
+
+impl Reading {
+    async fn start(context: &TaskContext) -> Result<Self, ConnectorError> {
+        let options = Options::of_task(&context.settings)?;
+        let failed = |error| failure("prepare a preview", error);
+        let connection = options.server.connect(&options.application_name(), &PARAMETERS).await;
+        let mut catalog = Catalog::new(connection.map_err(failed)?, &options).await?;
+        let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ; SAVEPOINT unpublished".to_owned();
+        execute(&mut catalog.connection, begin).await.map_err(failed)?;
+        publication::prepare(&mut catalog.connection, &options).await?;
+        let tables = catalog.published_tables(&options).await?;
+        // Nobody has to wait for the locks of the publication while rows are read.
+        let undo = "ROLLBACK TO unpublished".to_owned();
+        execute(&mut catalog.connection, undo).await.map_err(failed)?;
+        let mut records = Records::new(&options);
+        records.now_ms = SystemClock::new().now().wall_ms;
+        Ok(Self { options, catalog, tables: tables.into_iter(), records })
+    }
+
+    /// Reads the first rows of a table.
+    async fn read(
+        &mut self,
+        published: &PublishedTable,
+        max_rows: usize,
+    ) -> Result<Vec<Record>, ConnectorError> {
+        let (table, columns) = self.catalog.table_as_it_is(published, &self.options, true).await?;
+        let columns: Vec<String> = columns.iter().map(|column| quoted(column)).collect();
+        let statement = self.options.snapshot.statements.get(&published.name.to_string());
+        let rows = statement.map_or_else(|| published.rows(), |statement| format!("({statement}) AS rows"));
+        let restriction =
+            publication::restriction(&mut self.catalog.connection, &self.options, &published.name).await?;
+        let filter = restriction.filter.as_deref().unwrap_or("true");
+        let query = format!("SELECT {} FROM {rows} WHERE {filter} LIMIT {max_rows}", columns.join(", "));
+        let timestamp_us = self.records.now_ms * 1000;
+        let origin = Origin { snapshot: "true", timestamp_us, ..Origin::default() };
+        for line in copy(&mut self.catalog.connection, &query, MAX_BYTES).await?.lines {
+            if let Some(row) = row(&table, &line, self.options.records.skips_failures)? {
+                self.records.change(&table, &origin, Change::Read(row));
+            }
+        }
+        Ok(self.records.take())
+    }
+}

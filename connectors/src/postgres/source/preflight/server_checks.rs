@@ -1,0 +1,169 @@
+//! Looks at the server before the connector runs, and says all that is wrong at once, with the SQL that mends it.
+
+use sqlx::postgres::PgConnection;
+use tidemill_connect_api::ConfigProblem;
+
+use super::pattern_check::{self, TableColumns};
+use super::table_checks::Tables;
+use crate::postgres::connection::{ConnectionKeys, Refusal, no_connection, quoted};
+use crate::postgres::source::config::options::{Creation, Options};
+use crate::postgres::source::config::selection::TableName;
+use crate::postgres::source::replication::connection::PARAMETERS;
+use crate::postgres::source::replication::publication::find;
+
+/// Logical messages and reading parts of tables need this version.
+const MIN_VERSION: i32 = 14;
+
+/// What the server says about itself and the user.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Facts {
+    version: i32,
+    wal_level: String,
+    is_superuser: bool,
+    may_replicate: bool,
+    may_create: bool,
+    free_slots: i64,
+    /// Whether it keeps any amount of changes for slots.
+    keeps_all: bool,
+    /// The plugin of the slot, if it exists, and which session has it, if one has.
+    slot: Option<(String, Option<String>)>,
+    /// Whether the publication is one for all tables; nothing if it does not exist.
+    publication: Option<bool>,
+    selected: Vec<TableName>,
+    table_problems: Vec<ConfigProblem>,
+    /// Partitions, too.
+    columns: Vec<TableColumns>,
+}
+
+/// Returns all that is wrong.
+pub(crate) async fn problems(options: &Options) -> Vec<ConfigProblem> {
+    const KEYS: ConnectionKeys = ConnectionKeys {
+        server: "database.hostname",
+        user: "database.user",
+        password: "database.password",
+        database: "database.dbname",
+        tls: "database.sslmode",
+    };
+    let mut connection = match options.server.connect(&options.application_name(), &PARAMETERS).await {
+        Ok(connection) => connection,
+        Err(error) => return vec![no_connection(&options.server.options(), &KEYS, error)],
+    };
+    match look(&mut connection, options).await {
+        Ok(facts) => {
+            if facts.keeps_all {
+                tracing::warn!(
+                    "without max_slot_wal_keep_size, the server retains WAL while the connector is stopped, until \
+                     its disk is full"
+                );
+            }
+            let mut problems = server_problems(options, &facts);
+            problems.extend(slot_problem(options, &facts));
+            problems.extend(publication_problem(options, &facts));
+            problems.extend(pattern_check::problems(options, &facts.columns));
+            problems.extend(facts.table_problems);
+            problems
+        }
+        Err(error) => {
+            let message = format!("Cannot look at the database: {}", Refusal(error));
+            vec![ConfigProblem::new("database.dbname", message)]
+        }
+    }
+}
+
+async fn look(connection: &mut PgConnection, options: &Options) -> Result<Facts, sqlx::Error> {
+    // The services of clouds have roles of their own that may replicate.
+    const SERVER: &str = "SELECT current_setting('server_version_num')::int / 10000, \
+         current_setting('wal_level'), r.rolsuper OR EXISTS (SELECT FROM pg_roles g WHERE g.rolname = 'rds_superuser' \
+           AND pg_has_role(g.oid, 'member')), r.rolreplication OR EXISTS (SELECT FROM pg_roles g \
+           WHERE g.rolname IN ('rds_replication', 'cloudsqlsuperuser', 'azure_pg_admin') \
+           AND pg_has_role(g.oid, 'member')), has_database_privilege(current_database(), 'CREATE'), \
+         current_setting('max_replication_slots')::int8 - (SELECT count(*) FROM pg_replication_slots), \
+         current_setting('max_slot_wal_keep_size') = '-1' FROM pg_roles r WHERE r.rolname = current_user";
+    const SLOT: &str = "SELECT CASE WHEN s.plugin IS NULL THEN 'physical replication' \
+           WHEN s.database <> current_database() THEN 'database ' || s.database ELSE s.plugin::text END, \
+         a.application_name FROM pg_replication_slots s \
+         LEFT JOIN pg_stat_activity a ON a.pid = s.active_pid WHERE s.slot_name = $1";
+    type Server = (i32, String, bool, bool, bool, i64, bool);
+    let server: Server = sqlx::query_as(SERVER).fetch_one(&mut *connection).await?;
+    let (version, wal_level, is_superuser, may_replicate, may_create, free_slots, keeps_all) = server;
+    let slot = sqlx::query_as(SLOT).bind(&options.slot).fetch_optional(&mut *connection).await?;
+    let publication = find(connection, &options.publication.name).await?;
+    let columns = pattern_check::tables(connection).await?;
+    let tables = Tables::read(connection, options, version).await?;
+    Ok(Facts {
+        version,
+        wal_level,
+        is_superuser,
+        may_replicate,
+        may_create,
+        free_slots,
+        keeps_all,
+        slot,
+        publication,
+        selected: tables.selected(),
+        table_problems: tables.problems(),
+        columns,
+    })
+}
+
+fn server_problems(options: &Options, facts: &Facts) -> Vec<ConfigProblem> {
+    let mut problems = Vec::new();
+    let mut wrong = |key: &str, message: String| problems.push(ConfigProblem::new(key, message));
+    let Facts { version, wal_level, .. } = facts;
+    if *version < MIN_VERSION {
+        let message = format!("The server is Postgres {version}: at least {MIN_VERSION} is needed");
+        wrong("database.hostname", message);
+    }
+    if wal_level != "logical" {
+        let remedy = "run ALTER SYSTEM SET wal_level = logical; and restart it";
+        wrong("database.hostname", format!("The server has wal_level={wal_level}: {remedy}"));
+    }
+    if !facts.is_superuser && !facts.may_replicate {
+        let user = quoted(&options.server.user);
+        wrong("database.user", format!("The user may not replicate: run ALTER ROLE {user} REPLICATION;"));
+    }
+    problems
+}
+
+fn slot_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem> {
+    let slot = &options.slot;
+    let message = match &facts.slot {
+        Some((plugin, _)) if plugin != "pgoutput" => format!(
+            "The slot {slot} is one for {plugin}: choose another, or run SELECT pg_drop_replication_slot('{slot}');"
+        ),
+        // Our own session has the slot while the connector runs.
+        Some((_, Some(holder))) if *holder != options.application_name() => {
+            format!("The slot {slot} is in use by {holder}: choose another")
+        }
+        None if facts.free_slots < 1 => {
+            let remedy = "drop one, or raise max_replication_slots and restart it";
+            format!("The server has no replication slot left: {remedy}")
+        }
+        _ => return None,
+    };
+    Some(ConfigProblem::new("slot.name", message))
+}
+
+fn publication_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem> {
+    let name = quoted(&options.publication.name);
+    let names: Vec<String> = facts.selected.iter().map(TableName::quoted).collect();
+    let create = match names.as_slice() {
+        [] => format!("CREATE PUBLICATION {name} FOR ALL TABLES;"),
+        names => format!("CREATE PUBLICATION {name} FOR TABLE {};", names.join(", ")),
+    };
+    let message = match (facts.publication, options.publication.creation) {
+        (Some(_), _) => return None,
+        (None, Creation::Disabled) => format!("There is no publication {name}: run {create}"),
+        (None, Creation::AllTables) if !facts.is_superuser => {
+            let remedy = format!("set publication.autocreate.mode=filtered, or run {create}");
+            format!("Only a superuser can make a publication for all tables: {remedy}")
+        }
+        (None, _) if !facts.may_create && !facts.is_superuser => {
+            let (database, user) = (quoted(&options.server.database), quoted(&options.server.user));
+            let grant = format!("GRANT CREATE ON DATABASE {database} TO {user};");
+            format!("The user may not make a publication: run {grant} or {create}")
+        }
+        _ => return None,
+    };
+    Some(ConfigProblem::new("publication.name", message))
+}

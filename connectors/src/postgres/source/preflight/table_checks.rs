@@ -1,0 +1,329 @@
+//! Preflight of the tables: set-ups that would lose changes or block the application's writes, each with its remedy.
+
+use std::collections::BTreeMap;
+
+use sqlx::Row as _;
+use sqlx::postgres::{PgConnection, PgRow};
+use tidemill_connect_api::ConfigProblem;
+
+use crate::postgres::connection::quoted;
+use crate::postgres::source::config::options::{Creation, Options};
+use crate::postgres::source::config::selection::{TableName, given};
+use crate::postgres::source::replication::replica_identity::{self, IdentityRule};
+
+/// `$1` is the publication.
+const TABLES: &str = "
+    WITH published AS MATERIALIZED (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1)
+    SELECT n.nspname::text AS schema, c.relname::text AS name, rn.nspname::text AS root_schema, r.relname::text AS root_name,
+        c.relkind = 'p' AS is_partitioned, c.relreplident::text AS identity,
+        row_security_active(c.oid) AS has_policies,
+        ARRAY(SELECT a.attname::text FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+            AND NOT has_column_privilege(c.oid, a.attnum, 'SELECT')) AS unreadable_columns,
+        ARRAY(SELECT a.attname::text FROM pg_index i JOIN pg_attribute a ON a.attrelid = c.oid
+            AND a.attnum = ANY ((i.indkey::int2[])[:i.indnkeyatts - 1]) WHERE i.indrelid = c.oid
+            AND CASE c.relreplident WHEN 'i' THEN i.indisreplident ELSE i.indisprimary END) AS identity_columns,
+        ARRAY(SELECT a.attname::text FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped
+            AND a.attstorage <> 'p' AND a.atttypid <> 'numeric'::regtype AND a.atttypmod NOT BETWEEN 0 AND 500
+            AND c.reltoastrelid <> 0) AS long_columns,
+        ARRAY(SELECT a.attname::text FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attgenerated <> ''
+            AND NOT a.attisdropped) AS generated_columns,
+        EXISTS (SELECT FROM pg_partition_tree(c.oid) p JOIN pg_foreign_table f ON f.ftrelid = p.relid) AS has_foreign_partitions,
+        (n.nspname, c.relname) IN (SELECT * FROM published) AS is_published,
+        pg_stat_get_tuples_updated(c.oid) + pg_stat_get_tuples_deleted(c.oid) > 0 AS was_changed,
+        EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND i.indimmediate) AS has_usable_key,
+        EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND i.indisreplident) AS has_identity_index,
+        EXISTS (SELECT FROM pg_index p JOIN pg_index i ON i.indrelid = p.indrelid AND i.indisreplident
+            WHERE p.indrelid = c.oid AND p.indisprimary
+            AND NOT (p.indkey::int2[])[:p.indnkeyatts - 1] <@ (i.indkey::int2[])[:i.indnkeyatts - 1]) AS index_lacks_key,
+        EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = c.oid AND a.attgenerated = 's' AND NOT a.attisdropped) AS has_generated,
+        EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = c.oid AND a.atthasdef AND NOT a.attnotnull
+            AND a.attgenerated = '') AS has_nullable_default
+    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+    JOIN pg_class r ON r.oid = coalesce(pg_partition_root(c.oid), c.oid) JOIN pg_namespace rn ON rn.oid = r.relnamespace
+    WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'
+    ORDER BY 1, 2";
+
+/// The tables of a database, and the publication.
+pub(crate) struct Tables<'a> {
+    options: &'a Options,
+    rows: Vec<PgRow>,
+    /// `publish_via_partition_root` of the publication, if that exists.
+    via_root: Option<bool>,
+    version: i32,
+}
+
+/// One row of [`TABLES`].
+#[derive(Clone, Copy)]
+struct KnownTable<'a>(&'a PgRow);
+
+impl KnownTable<'_> {
+    fn name(self) -> TableName {
+        TableName { schema: self.0.get("schema"), table: self.0.get("name") }
+    }
+
+    /// Returns the table that it is a partition of, or itself.
+    fn root(self) -> TableName {
+        TableName { schema: self.0.get("root_schema"), table: self.0.get("root_name") }
+    }
+
+    fn columns(self, list: &str) -> Vec<String> {
+        self.0.get(list)
+    }
+
+    fn flag(self, column: &str) -> bool {
+        self.0.get(column)
+    }
+}
+
+impl<'a> Tables<'a> {
+    /// Reads the catalog of a server with this major version.
+    pub(crate) async fn read(
+        connection: &mut PgConnection,
+        options: &'a Options,
+        version: i32,
+    ) -> Result<Self, sqlx::Error> {
+        let name = &options.publication.name;
+        let via_root =
+            sqlx::query_scalar("SELECT pubviaroot FROM pg_publication WHERE pubname = $1").bind(name);
+        let via_root = via_root.fetch_optional(&mut *connection).await?;
+        Ok(Self {
+            options,
+            rows: sqlx::query(TABLES).bind(name).fetch_all(connection).await?,
+            via_root,
+            version,
+        })
+    }
+
+    fn all(&self) -> impl Iterator<Item = KnownTable<'_>> {
+        self.rows.iter().map(KnownTable)
+    }
+
+    fn is_selected(&self, table: KnownTable<'_>) -> bool {
+        [table.name(), table.root()].iter().any(|name| self.options.selection.has_table(name))
+    }
+
+    /// Says whether records come under the table's own name; those of a partition may come under its root's.
+    fn has_own_topic(&self, table: KnownTable<'_>) -> bool {
+        let is_via_root = self.via_root.unwrap_or(self.options.publication.is_via_root);
+        self.options.selection.has_table(&table.name()) && (table.name() == table.root() || !is_via_root)
+    }
+
+    /// Returns the selected tables that are no partitions.
+    pub(crate) fn selected(&self) -> Vec<TableName> {
+        let roots = self.all().filter(|table| table.name() == table.root() && self.is_selected(*table));
+        roots.map(KnownTable::name).collect()
+    }
+
+    /// Returns the replica identity that a table has once the task has started.
+    fn identity(&self, table: KnownTable<'_>) -> String {
+        let rule = IdentityRule::of(self.options, &table.root());
+        rule.map_or_else(|| table.0.get("identity"), |rule| rule.code.to_owned())
+    }
+
+    /// Returns why Postgres will reject updates and deletes of a table once the connector has published it.
+    fn blocked_writes(&self, table: KnownTable<'_>) -> Option<String> {
+        let will_be_published = match (self.via_root, self.options.publication.creation) {
+            (None, Creation::AllTables) => true,
+            (_, Creation::Filtered) => {
+                self.options.selection.has_table(&table.root()) && !table.flag("is_published")
+            }
+            _ => false,
+        };
+        let (name, sql_name) = (table.name(), table.name().quoted());
+        let (cause, identity) = match self.identity(table).as_str() {
+            _ if !will_be_published || table.flag("is_partitioned") => return None,
+            "f" if self.version >= 18 && table.flag("has_generated") => {
+                ("has REPLICA IDENTITY FULL and a stored generated column", "DEFAULT")
+            }
+            "f" => return None,
+            "d" if table.flag("has_usable_key") => return None,
+            "i" if table.flag("has_identity_index") || IdentityRule::of(self.options, &name).is_some() => {
+                return None;
+            }
+            _ => ("has no primary key that replication can use", "FULL"),
+        };
+        Some(format!(
+            "{name} {cause}, and publishing it would forbid updates and deletes: run ALTER TABLE {sql_name} REPLICA IDENTITY \
+             {identity}; or publish other tables only, with publication.autocreate.mode=filtered"
+        ))
+    }
+
+    /// Says whether a table may be an append-only log that the user wants captured; then blocked updates are only a warning.
+    fn may_be_a_log(&self, table: KnownTable<'_>) -> bool {
+        self.is_selected(table) && !table.flag("was_changed") && self.identity(table) != "f"
+    }
+
+    /// Returns the set-ups that the connector refuses.
+    pub(crate) fn problems(&self) -> Vec<ConfigProblem> {
+        let mut messages = Vec::new();
+        let mut topics = BTreeMap::new();
+        for table in self.all() {
+            messages.extend(self.blocked_writes(table).filter(|_| !self.may_be_a_log(table)));
+            if !self.is_selected(table) {
+                continue;
+            }
+            messages.extend(self.lost_rows(table));
+            messages.extend(self.lost_changes(table));
+            let (name, topic) = (table.name(), self.options.topic(&table.name()));
+            if self.has_own_topic(table)
+                && let Some(other) = topics.insert(topic.clone(), name.clone())
+            {
+                messages.push(format!(
+                    "{other} and {name} would share the topic {topic}: capture them with separate connectors"
+                ));
+            }
+        }
+        messages.dedup();
+        messages.into_iter().map(|message| ConfigProblem::new("table.include.list", message)).collect()
+    }
+
+    /// Returns why a snapshot cannot read every row of a table.
+    fn lost_rows(&self, table: KnownTable<'_>) -> Option<String> {
+        let (name, user) = (table.name(), quoted(&self.options.server.user));
+        if !self.has_own_topic(table) {
+            return None;
+        }
+        let key = table.columns("identity_columns");
+        if table
+            .columns("unreadable_columns")
+            .iter()
+            .any(|column| self.options.reads_column(&name, column, &key))
+        {
+            return Some(format!(
+                "The user may not read {name}: run GRANT SELECT ON {} TO {user};",
+                name.quoted()
+            ));
+        }
+        let reads_rows = self.options.snapshot.mode.at_first;
+        (reads_rows && table.flag("has_policies"))
+            .then(|| format!("Row-level security would hide rows of {name} from the snapshot: run ALTER ROLE {user} BYPASSRLS;"))
+    }
+
+    /// Returns why changes of a table would not arrive, or not with their keys.
+    fn lost_changes(&self, table: KnownTable<'_>) -> Option<String> {
+        let (name, root, publication) = (table.name(), table.root(), quoted(&self.options.publication.name));
+        if !self.options.snapshot.mode.has_changes || table.flag("is_partitioned") {
+            return None;
+        }
+        if self.identity(table) == "i" && table.flag("index_lacks_key") {
+            return Some(format!(
+                "The replica identity of {name} is an index without the primary key, so deletes would lack their key: run ALTER TABLE \
+                 {} REPLICA IDENTITY DEFAULT;",
+                name.quoted()
+            ));
+        }
+        if !self.options.selection.has_table(&name)
+            && !self.via_root.unwrap_or(self.options.publication.is_via_root)
+        {
+            let remedy = match self.via_root {
+                Some(_) => {
+                    format!("run ALTER PUBLICATION {publication} SET (publish_via_partition_root = true);")
+                }
+                None => "set publish.via.partition.root=true".to_owned(),
+            };
+            return Some(format!(
+                "Changes of {root} would come under the names of its partitions, which are not captured: {remedy}"
+            ));
+        }
+        self.unpublished(table).filter(|_| self.is_named(&root))
+    }
+
+    fn unpublished(&self, table: KnownTable<'_>) -> Option<String> {
+        let root = table.root();
+        let is_maintained = self.options.publication.creation == Creation::Filtered;
+        let is_published = table.flag("is_published")
+            || (root != table.name()
+                && self.all().any(|other| other.root() == root && other.flag("is_published")));
+        (self.via_root.is_some() && !is_maintained && !is_published).then(|| {
+            let publication = quoted(&self.options.publication.name);
+            format!(
+                "The publication lacks {root}: run ALTER PUBLICATION {publication} ADD TABLE {};",
+                root.quoted()
+            )
+        })
+    }
+
+    /// Says whether `table.include.list` names a table itself, not by a wider pattern.
+    fn is_named(&self, table: &TableName) -> bool {
+        let patterns = self.options.selection.wanted_tables().map_or(&[][..], regex::RegexSet::patterns);
+        patterns
+            .iter()
+            .any(|pattern| given(pattern).replace('\\', "").eq_ignore_ascii_case(&table.to_string()))
+    }
+
+    /// Returns the set-ups that work as Debezium documents them but may lose data, each with its remedy.
+    pub(crate) fn warnings(&self, replaces_nulls: bool) -> Vec<String> {
+        let (options, selection) = (self.options, &self.options.selection);
+        let selected = || self.all().filter(|table| self.is_selected(*table));
+        let blocked =
+            selected().filter_map(|table| self.blocked_writes(table).filter(|_| self.may_be_a_log(table)));
+        let mut warnings: Vec<String> = blocked.collect();
+        let mut about = |holds: &dyn Fn(KnownTable<'_>) -> bool, consequence: &str| {
+            let names: Vec<String> =
+                selected().filter(|table| holds(*table)).map(|table| table.name().to_string()).collect();
+            warnings.extend(warning(&names, consequence));
+        };
+        let lacks_old_rows =
+            |table: KnownTable<'_>| !table.flag("is_partitioned") && self.identity(table) != "f";
+        let may_be_missing = |name: &TableName, column: &String| {
+            selection.has_column(name, column) && !options.reselection.covers(name, column)
+        };
+        about(
+            &|table| {
+                lacks_old_rows(table)
+                    && table
+                        .columns("long_columns")
+                        .iter()
+                        .any(|column| may_be_missing(&table.root(), column))
+            },
+            &format!(
+                "an update does not carry a value of over 2 kB that it leaves unchanged. Tidemill's sinks and SQL tables keep the old \
+                 value; other consumers see a placeholder. To send whole rows, set {}=.*:FULL",
+                replica_identity::KEY
+            ),
+        );
+        about(
+            &|table| {
+                let (sent, key) = (table.columns("identity_columns"), options.custom_key(&table.root()));
+                lacks_old_rows(table) && key.unwrap_or_default().iter().any(|column| !sent.contains(column))
+            },
+            "the replica identity lacks a column of message.key.columns, so a delete has no key: it has NULL there, or fails the task. Use REPLICA IDENTITY FULL",
+        );
+        about(
+            &|table| replaces_nulls && table.flag("has_nullable_default"),
+            "JsonConverter writes a column's default in place of NULL. To keep NULL, set value.converter and \
+             value.converter.replace.null.with.default=false on this connector and on its sinks",
+        );
+        about(
+            &|table| {
+                table
+                    .columns("generated_columns")
+                    .iter()
+                    .any(|column| selection.has_column(&table.name(), column))
+            },
+            "changes do not carry generated columns, so their snapshot values go stale. List them in column.exclude.list, or on \
+             Postgres 18 create the publication with publish_generated_columns = stored",
+        );
+        about(
+            &|table| table.flag("has_foreign_partitions"),
+            "partitions that are foreign tables send no changes. Capture them on their own server",
+        );
+        about(
+            &|table| {
+                !table.flag("is_partitioned")
+                    && self.unpublished(table).is_some()
+                    && !self.is_named(&table.root())
+            },
+            "not in the publication, and therefore not captured. Use ALTER PUBLICATION .. ADD TABLE, or exclude them",
+        );
+        warnings
+    }
+}
+
+/// Returns a warning about some tables or columns, unless there are none.
+pub(crate) fn warning(names: &[String], consequence: &str) -> Option<String> {
+    const SHOWN: usize = 5;
+    let more = if names.len() > SHOWN { format!(" and {} more", names.len() - SHOWN) } else { String::new() };
+    (!names.is_empty())
+        .then(|| format!("{}{more}: {consequence}", names[..names.len().min(SHOWN)].join(", ")))
+}

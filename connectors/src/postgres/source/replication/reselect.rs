@@ -1,0 +1,185 @@
+//! Column reselection: queries the unchanged TOAST values that an update does not carry.
+//!
+//! The query sees the row as it is now, which may be newer than the change; the later changes then follow with the same values. An
+//! update that changes the key is always reselected, because no consumer has an old row under the new key.
+
+use regex::RegexSet;
+use sqlx::postgres::PgConnection;
+use sqlx::{AssertSqlSafe, Row};
+use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
+
+use super::pgoutput::{Cell, RelationColumn, Tuple};
+use crate::postgres::connection::{failure, quoted};
+use crate::postgres::source::config::selection::{TableName, patterns};
+use crate::postgres::source::events::table::Table;
+use crate::postgres::source::snapshot::chunks::literals;
+
+const KEY: &str = "post.processors";
+const CLASS: &str = "io.debezium.processors.reselect.ReselectColumnsPostProcessor";
+
+/// The settings of Debezium's `ReselectColumnsPostProcessor`.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Reselection {
+    /// Whether every update is reselected, not only those that change the key.
+    pub(super) is_enabled: bool,
+    included: Option<RegexSet>,
+    excluded: Option<RegexSet>,
+    ends_task_on_failure: bool,
+}
+
+/// A value that was reselected, by the position of its column.
+pub(super) type Reselected = (usize, Cell<'static>);
+
+/// The query for the missing values of one update.
+pub(crate) struct Request {
+    table: TableName,
+    /// The position and the quoted name of each column.
+    columns: Vec<(usize, String)>,
+    /// The `FROM` and `WHERE` clauses.
+    row: String,
+}
+
+impl Reselection {
+    /// Reads `post.processors`. Debezium 3 has `post.processors.NAME.KEY` where Debezium 2 has `NAME.KEY`.
+    pub(crate) fn read(settings: &Settings) -> Result<Self, ConfigProblem> {
+        let name = match settings.list(KEY) {
+            [] => return Ok(Self::default()),
+            [name] => name,
+            _ => {
+                return Err(ConfigProblem::new(
+                    KEY,
+                    format!("Name one post processor: only {CLASS} is supported"),
+                ));
+            }
+        };
+        let value = |key: &str| {
+            let new = settings.several("post.processors.*").get(&format!("{KEY}.{name}.{key}"));
+            let old = settings.several("reselector.*").get(&format!("{name}.{key}"));
+            new.or(old).map(|value| value.trim()).filter(|value| !value.is_empty())
+        };
+        if let Some(class) = value("type").filter(|class| *class != CLASS) {
+            return Err(ConfigProblem::new(
+                KEY,
+                format!("There is no post processor {class}: only {CLASS} is supported"),
+            ));
+        }
+        let list =
+            |key| value(key).map(|list| patterns(KEY, &list.split(',').collect::<Vec<_>>())).transpose();
+        let is = |key, expected| value(key).is_some_and(|value| value.eq_ignore_ascii_case(expected));
+        Ok(Self {
+            is_enabled: !is("reselect.unavailable.values", "false"),
+            included: list("reselect.columns.include.list")?,
+            excluded: list("reselect.columns.exclude.list")?,
+            ends_task_on_failure: is("reselect.error.handling.mode", "fail"),
+        })
+    }
+
+    /// Says whether the values of a column are reselected in every update.
+    pub(crate) fn covers(&self, table: &TableName, column: &str) -> bool {
+        let name = format!("{table}:{column}");
+        self.is_enabled
+            && self.included.as_ref().is_none_or(|patterns| patterns.is_match(&name))
+            && !self.excluded.as_ref().is_some_and(|patterns| patterns.is_match(&name))
+    }
+
+    /// Returns the query for an update, if it lacks values that are to be reselected. `old` is the old replica identity, if sent.
+    pub(crate) fn request(
+        &self,
+        table: &Table,
+        columns: &[RelationColumn],
+        old: Option<Tuple<'_>>,
+        new: Tuple<'_>,
+    ) -> Option<Request> {
+        let new: Vec<Cell<'_>> = new.cells().collect::<Result<_, _>>().ok()?;
+        let old: Vec<Cell<'_>> = old.iter().flat_map(|old| old.cells()).collect::<Result<_, _>>().ok()?;
+        let (mut names, mut values, mut changes_key) = (Vec::new(), Vec::new(), false);
+        for (position, column) in columns.iter().enumerate().filter(|(_, column)| column.is_identity) {
+            let (old, new) = (old.get(position), new.get(position)?);
+            let Cell::Text(value) = (if *new == Cell::Unchanged { old? } else { new }) else { return None };
+            changes_key |= *new != Cell::Unchanged && old.is_some_and(|old| old != new);
+            names.push(quoted(&column.name));
+            values.push(value.to_string());
+        }
+        let is_wanted = |(position, (column, cell)): &(usize, (&RelationColumn, &Cell<'_>))| {
+            **cell == Cell::Unchanged
+                && table.is_field(*position)
+                && (changes_key || self.covers(&table.name, &column.name))
+        };
+        let wanted = columns.iter().zip(&new).enumerate().filter(is_wanted);
+        let columns: Vec<_> =
+            wanted.map(|(position, (column, _))| (position, quoted(&column.name))).collect();
+        (!columns.is_empty() && !names.is_empty()).then(|| {
+            let row = format!(
+                "FROM {} WHERE ({}) = ({})",
+                table.name.quoted(),
+                names.join(", "),
+                literals(&values)
+            );
+            Request { table: table.name.clone(), columns, row }
+        })
+    }
+
+    /// Runs a query. Returns no value for a column that has been dropped, and none at all if the row or the table is gone.
+    pub(crate) async fn run(
+        &self,
+        connection: &mut PgConnection,
+        request: &Request,
+    ) -> Result<Vec<Reselected>, ConnectorError> {
+        let mut outcomes = vec![select(connection, &request.columns, &request.row).await?];
+        if request.columns.len() > 1 && matches!(outcomes[0], Err(Missing::Refused(_))) {
+            outcomes.clear();
+            for column in request.columns.chunks(1) {
+                outcomes.push(select(connection, column, &request.row).await?);
+            }
+        }
+        if let Some(reason) = outcomes.iter().find_map(|outcome| outcome.as_ref().err()) {
+            if self.ends_task_on_failure {
+                return Err(ConnectorError::failed(
+                    format!("reselect columns of {}", request.table),
+                    reason.to_string(),
+                ));
+            }
+            tracing::warn!(table = %request.table, "cannot reselect columns, so the record has placeholders: {reason}");
+        }
+        Ok(outcomes.into_iter().flatten().flatten().collect())
+    }
+}
+
+/// Why values cannot be reselected.
+#[derive(Debug, thiserror::Error)]
+enum Missing {
+    #[error("the row no longer exists under its key")]
+    Row,
+    #[error("{0}")]
+    Refused(String),
+}
+
+/// Reads columns as text. It does not use `COPY`, whose failure leaves the driver's connection unusable.
+async fn select(
+    connection: &mut PgConnection,
+    columns: &[(usize, String)],
+    row: &str,
+) -> Result<Result<Vec<Reselected>, Missing>, ConnectorError> {
+    let names: Vec<&str> = columns.iter().map(|(_, name)| name.as_str()).collect();
+    let sql = AssertSqlSafe(format!("SELECT {} {row}", names.join(", ")));
+    let rows = match sqlx::raw_sql(sql)
+        .fetch_all(connection)
+        .await
+        .map_err(|error| failure("reselect columns", error))
+    {
+        Ok(rows) => rows,
+        Err(error @ ConnectorError::Retriable { .. }) => return Err(error),
+        Err(error) => {
+            return Ok(Err(Missing::Refused(
+                std::error::Error::source(&error).map(ToString::to_string).unwrap_or_default(),
+            )));
+        }
+    };
+    let [found] = &rows[..] else { return Ok(Err(Missing::Row)) };
+    let cell = |(index, (position, _)): (usize, &(usize, String))| {
+        let text: Option<String> =
+            found.try_get_unchecked(index).map_err(|error| failure("read reselected columns", error))?;
+        Ok((*position, text.map_or(Cell::Null, |text| Cell::Text(text.into()))))
+    };
+    columns.iter().enumerate().map(cell).collect::<Result<_, _>>().map(Ok)
+}

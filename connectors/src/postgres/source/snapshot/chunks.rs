@@ -1,0 +1,235 @@
+//! Reads rows of a table between its changes, some at a time, in the order of its primary key.
+//!
+//! Each chunk is one transaction that only reads, and tells which transactions it has seen. A mark in the log behind it lets the
+//! server send changes up to there at once, also if nobody writes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use sqlx::AssertSqlSafe;
+use tidemill_connect_api::ConnectorError;
+
+use super::copy_text::{Copied, cells, copy};
+use super::reader::row;
+use super::window::{SeenTransactions, Window};
+use crate::postgres::connection::{execute, failure, quoted};
+use crate::postgres::source::catalog::{Catalog, PublishedTable};
+use crate::postgres::source::config::options::Options;
+use crate::postgres::source::events::table::Table;
+use crate::postgres::source::position::{AskedTable, KeyRange};
+use crate::postgres::source::replication::connection::PARAMETERS;
+use crate::postgres::source::replication::pgoutput::Cell;
+use crate::postgres::source::replication::publication;
+
+/// The prefix of the logical messages that are marks, of whichever connector.
+pub(crate) const MARK: &str = "tidemill.mark";
+/// How many bytes of rows are kept; those behind are read again with the next chunk.
+const MAX_BYTES: usize = 16 * 1024 * 1024;
+/// How long to wait for transactions whose changes are known already, but which have not quite ended.
+const PAUSE: Duration = Duration::from_millis(5);
+
+/// Rows that follow each other by their keys.
+pub(crate) struct Chunk {
+    pub(crate) table: Arc<Table>,
+    pub(crate) window: Window,
+    /// What remains of the table; nothing behind its end.
+    pub(crate) next: Option<KeyRange>,
+}
+
+/// What is to be read.
+pub(super) struct ChunkRequest {
+    pub(crate) table: PublishedTable,
+    pub(super) asked: AskedTable,
+    /// Nothing at the beginning of the table.
+    pub(crate) keys: Option<KeyRange>,
+    /// The transactions whose changes were read last: the chunk has to see them.
+    pub(crate) known: Vec<u32>,
+}
+
+/// See the module.
+pub(super) struct ChunkReader {
+    catalog: Catalog,
+    options: Arc<Options>,
+}
+
+impl ChunkReader {
+    /// Connects.
+    pub(crate) async fn connect(options: &Arc<Options>) -> Result<Self, ConnectorError> {
+        // The mark has to be on the server's disk, no matter what standbys have.
+        let parameters = [PARAMETERS.as_slice(), &[("synchronous_commit", "local")]].concat();
+        let connected = options.server.connect(&options.application_name(), &parameters).await;
+        let connection = connected.map_err(|error| failure("connect to read rows between changes", error))?;
+        Ok(Self { catalog: Catalog::new(connection, options).await?, options: Arc::clone(options) })
+    }
+
+    /// Reads a chunk.
+    pub(crate) async fn read(&mut self, request: &ChunkRequest) -> Result<Chunk, ConnectorError> {
+        let (seen, end_lsn) = self.begin(&request.known).await?;
+        let (table, columns) = self.catalog.table_as_it_is(&request.table, &self.options, false).await?;
+        let key = self.catalog.primary_key(&request.table).await?;
+        let places = places(&columns, &key);
+        if places.is_empty() || places.len() < key.len() {
+            let action = format!("read the rows of {} between changes", request.table.name);
+            return Err(ConnectorError::failed(action, "it has no primary key that is sent with changes"));
+        }
+        let restriction =
+            publication::restriction(&mut self.catalog.connection, &self.options, &request.table.name);
+        let query = Query::new(request, &columns, &key, restriction.await?.filter.as_deref());
+        let end = match &request.keys {
+            Some(keys) => Some(keys.end.clone()),
+            None => {
+                self.check_condition(&query).await?;
+                let last =
+                    copy(&mut self.catalog.connection, &query.last_key(), MAX_BYTES).await?.lines.pop();
+                last.map(|line| texts(&line, 0..key.len())).transpose()?
+            }
+        };
+        let last = request.keys.as_ref().and_then(|keys| keys.last.as_deref());
+        let chunk_size = self.options.snapshot.chunk_size;
+        let Copied { lines, count } = match &end {
+            Some(end) => {
+                let rows = query.rows(last, end, chunk_size);
+                copy(&mut self.catalog.connection, &rows, MAX_BYTES).await?
+            }
+            None => Copied::default(),
+        };
+        let mark = format!("COMMIT; SELECT pg_logical_emit_message(true, '{MARK}', '')");
+        let marked = execute(&mut self.catalog.connection, mark).await;
+        marked.map_err(|error| failure("write a mark into the log", error))?;
+        let is_last = count < chunk_size && lines.len() == count;
+        let (mut rows, mut last) = (Vec::with_capacity(lines.len()), None);
+        for line in lines {
+            let key = texts(&line, places.iter().copied())?;
+            last = Some(key.clone());
+            rows.extend(row(&table, &line, self.options.records.skips_failures)?.map(|row| (key, row)));
+        }
+        Ok(Chunk {
+            table: Arc::new(table),
+            window: Window::new(request.table.id, key, seen, end_lsn, rows),
+            next: end.filter(|_| !is_last).map(|end| KeyRange { last, end }),
+        })
+    }
+
+    /// Begins a transaction that sees those that are known. Returns what it sees, and a place in the log behind all of that.
+    async fn begin(&mut self, known: &[u32]) -> Result<(SeenTransactions, u64), ConnectorError> {
+        const SQL: &str =
+            "SELECT pg_current_snapshot()::text, (pg_current_wal_insert_lsn() - '0/0'::pg_lsn)::int8";
+        let failed = |error| failure("begin to read rows between changes", error);
+        loop {
+            let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY".to_owned();
+            execute(&mut self.catalog.connection, begin).await.map_err(failed)?;
+            let query = sqlx::query_as::<_, (String, i64)>(SQL).fetch_one(&mut self.catalog.connection);
+            let (seen, end_lsn) = query.await.map_err(failed)?;
+            let unreadable =
+                || ConnectorError::failed("read rows between changes", format!("what is {seen}?"));
+            let seen = SeenTransactions::read(&seen).ok_or_else(unreadable)?;
+            if known.iter().all(|transaction| seen.has(*transaction)) {
+                return Ok((seen, end_lsn.cast_unsigned()));
+            }
+            execute(&mut self.catalog.connection, "ROLLBACK".to_owned()).await.map_err(failed)?;
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    /// Has the server read the condition as a part of a single statement: elsewhere it could be more than that.
+    async fn check_condition(&mut self, query: &Query) -> Result<(), ConnectorError> {
+        let sql = AssertSqlSafe(format!("SELECT 1 FROM {} WHERE {} LIMIT 0", query.table, query.condition));
+        let checked = sqlx::query(sql).fetch_optional(&mut self.catalog.connection).await;
+        checked.map(drop).map_err(|error| failure(format!("use the condition {}", query.condition), error))
+    }
+}
+
+/// The parts of the SQL for a table.
+struct Query {
+    table: String,
+    columns: String,
+    /// The key as a row, and its columns in falling order.
+    key: String,
+    falling_key: String,
+    condition: String,
+}
+
+impl Query {
+    fn new(request: &ChunkRequest, columns: &[String], key: &[String], row_filter: Option<&str>) -> Self {
+        let names = |names: &[String], after: &str| {
+            let names: Vec<String> = names.iter().map(|name| format!("{}{after}", quoted(name))).collect();
+            names.join(", ")
+        };
+        Self {
+            table: request.table.rows(),
+            columns: names(columns, ""),
+            key: names(key, ""),
+            falling_key: names(key, " DESC"),
+            // What it says may end with a comment.
+            condition: format!(
+                "({}\n) AND {}",
+                request.asked.condition.as_deref().unwrap_or("true"),
+                row_filter.unwrap_or("true")
+            ),
+        }
+    }
+
+    fn last_key(&self) -> String {
+        let Self { table, key, falling_key, .. } = self;
+        format!("SELECT {key} FROM {table} ORDER BY {falling_key} LIMIT 1")
+    }
+
+    fn rows(&self, last: Option<&[String]>, end: &[String], count: usize) -> String {
+        let Self { table, columns, key, condition, .. } = self;
+        let after = last.map(|last| format!("({key}) > ({}) AND ", literals(last))).unwrap_or_default();
+        let end = literals(end);
+        format!(
+            "SELECT {columns} FROM {table} WHERE {after}({key}) <= ({end}) AND {condition} ORDER BY {key} LIMIT {count}"
+        )
+    }
+}
+
+/// Returns texts as a list of SQL literals.
+pub(crate) fn literals(texts: &[String]) -> String {
+    let literal = |text: &String| format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"));
+    texts.iter().map(literal).collect::<Vec<String>>().join(", ")
+}
+
+/// Returns where the columns of the key are among all.
+fn places(columns: &[String], key: &[String]) -> Vec<usize> {
+    key.iter().filter_map(|key| columns.iter().position(|column| column == key)).collect()
+}
+
+/// Returns some cells of a line.
+fn texts(line: &[u8], places: impl IntoIterator<Item = usize>) -> Result<Vec<String>, ConnectorError> {
+    let cells: Result<Vec<Cell<'_>>, _> = cells(line).collect();
+    let cells = cells.map_err(|error| ConnectorError::failed("read the key of a row", error))?;
+    let text = |place: usize| match cells.get(place) {
+        Some(Cell::Text(text)) => text.clone().into_owned(),
+        _ => String::new(),
+    };
+    Ok(places.into_iter().map(text).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::postgres::source::config::selection::TableName;
+
+    #[test]
+    fn a_chunk_is_asked_for_by_its_keys_whatever_is_in_them() {
+        let name = TableName { schema: "public".to_owned(), table: "a".to_owned() };
+        let request = ChunkRequest {
+            table: PublishedTable { name, id: 7, is_partitioned: false },
+            asked: AskedTable { name: "public.a".to_owned(), condition: Some("x > 1 -- all".to_owned()) },
+            keys: None,
+            known: Vec::new(),
+        };
+        let texts = |texts: [&str; 2]| texts.map(str::to_owned);
+        let query = Query::new(&request, &texts(["id", "x"]), &texts(["x", "id"]), None);
+        assert_eq!(
+            query.rows(Some(&texts(["it's", "a\\b"])), &texts(["9", "9"]), 10),
+            "SELECT \"id\", \"x\" FROM ONLY \"public\".\"a\" WHERE (\"x\", \"id\") > (E'it''s', E'a\\\\b') AND \
+             (\"x\", \"id\") <= (E'9', E'9') AND (x > 1 -- all\n) AND true ORDER BY \"x\", \"id\" LIMIT 10"
+        );
+        assert_eq!(
+            query.last_key(),
+            "SELECT \"x\", \"id\" FROM ONLY \"public\".\"a\" ORDER BY \"x\" DESC, \"id\" DESC LIMIT 1"
+        );
+    }
+}

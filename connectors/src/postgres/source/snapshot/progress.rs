@@ -1,0 +1,88 @@
+//! How far a snapshot has come, for whoever waits for it.
+
+use std::fmt;
+use std::time::Duration;
+
+/// How often it is said.
+const INTERVAL: Duration = Duration::from_secs(10);
+
+/// See the module. Times are those of a clock that never goes back.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Progress {
+    pub(crate) tables: usize,
+    pub(crate) remaining_tables: usize,
+    pub(crate) rows: usize,
+    blocks: u64,
+    done_blocks: u64,
+    began: Duration,
+    told: Duration,
+}
+
+impl Progress {
+    /// Begins with so many tables and blocks to read.
+    pub(crate) fn new(tables: usize, blocks: u64, now: Duration) -> Self {
+        Self { tables, remaining_tables: tables, rows: 0, blocks, done_blocks: 0, began: now, told: now }
+    }
+
+    /// Told that blocks were read.
+    pub(super) fn add_blocks(&mut self, blocks: u64) {
+        self.done_blocks += blocks;
+    }
+
+    /// Returns for how long it has been going on.
+    pub(crate) fn duration(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.began)
+    }
+
+    /// Says whether it is time to tell.
+    pub(crate) fn is_due(&mut self, now: Duration) -> bool {
+        let is_due = now.saturating_sub(self.told) >= INTERVAL;
+        if is_due {
+            self.told = now;
+        }
+        is_due
+    }
+
+    /// Returns what there is to tell.
+    pub(crate) fn report(&self, now: Duration) -> Report<'_> {
+        Report { progress: self, duration: self.duration(now) }
+    }
+}
+
+/// A line for the log.
+pub(crate) struct Report<'a> {
+    progress: &'a Progress,
+    duration: Duration,
+}
+
+impl fmt::Display for Report<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Progress { tables, remaining_tables, rows, blocks, done_blocks, .. } = self.progress;
+        let seconds = self.duration.as_secs_f64().max(0.001);
+        let rate = *rows as f64 / seconds;
+        write!(formatter, "{} of {tables} tables, {rows} rows, {rate:.0} rows/s", tables - remaining_tables)?;
+        if (1..*blocks).contains(done_blocks) {
+            let done = *done_blocks as f64 / *blocks as f64;
+            let left = seconds / done - seconds;
+            write!(formatter, ", {:.0} %, about {left:.0} s left", done * 100.0)?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn progress_is_told_now_and_then_with_the_time_that_is_left() {
+        let second = Duration::from_secs;
+        let mut progress = Progress::new(3, 1000, second(5));
+        assert_eq!(progress.report(second(6)).to_string(), "0 of 3 tables, 0 rows, 0 rows/s");
+        progress.add_blocks(250);
+        (progress.rows, progress.remaining_tables) = (4000, 2);
+        assert!(!progress.is_due(second(14)) && progress.is_due(second(15)) && !progress.is_due(second(16)));
+        let expected = "1 of 3 tables, 4000 rows, 400 rows/s, 25 %, about 30 s left";
+        assert_eq!(progress.report(second(15)).to_string(), expected);
+    }
+}

@@ -1,0 +1,243 @@
+//! Divides tables into ranges of their blocks, in the order in which they lie on the disk: what is read at a time, and places to
+//! go on from.
+//!
+//! ```text
+//! interrupted here:      | done | done | next | …
+//! goes on, later, with:  what has moved into the done blocks since | next | …
+//! ```
+//!
+//! Whatever became of a row in between is among the changes, but a long value that did not change is not sent with them.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use crate::postgres::connection::quoted;
+use crate::postgres::source::catalog::PublishedTable;
+use crate::postgres::source::config::selection::TableName;
+use crate::postgres::source::position::{NextRows, SnapshotPosition};
+
+/// How many blocks of 8 KiB there are in a range.
+const BLOCKS: u64 = 512;
+
+/// A table with the files that have its rows: its own, and those of its partitions and of tables that inherit from it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct StoredTable {
+    pub(crate) published: PublishedTable,
+    pub(crate) files: Vec<TableFile>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct TableFile {
+    /// The table that it belongs to, and its number in the catalog.
+    pub(crate) name: TableName,
+    pub(crate) relation: u32,
+    /// The number of the file: `pg_relation_filenode`.
+    pub(crate) id: i64,
+    pub(crate) blocks: u64,
+    /// Whether it may have values that are not sent when they do not change.
+    pub(crate) has_long_values: bool,
+}
+
+/// Rows that are read together.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Range {
+    /// The number of its table.
+    pub(crate) table: usize,
+    /// What SQL has behind `FROM`.
+    pub(crate) rows: String,
+    /// The table or partition whose file is read; nothing if a statement stands for it.
+    pub(crate) relation: Option<u32>,
+    pub(crate) blocks: u64,
+    /// Where to go on behind it; nothing behind the last.
+    pub(crate) next: Option<NextRows>,
+    pub(super) is_last_of_table: bool,
+}
+
+/// The ranges that remain, in order.
+pub(super) struct Ranges {
+    tables: Vec<StoredTable>,
+    statements: BTreeMap<String, String>,
+    moved: VecDeque<Range>,
+    table: usize,
+    file: usize,
+    block: u64,
+}
+
+impl Ranges {
+    /// Begins where a snapshot was interrupted. Statements stand for the rows of some tables.
+    pub(crate) fn new(
+        tables: Vec<StoredTable>,
+        statements: BTreeMap<String, String>,
+        from: &SnapshotPosition,
+    ) -> Self {
+        // With another file, rows lie elsewhere: the table is read anew.
+        let place = from.next.as_ref().and_then(|next| {
+            let table = tables.first().filter(|table| table.published.name == next.table)?;
+            Some((table.files.iter().position(|file| file.id == next.file)?, next))
+        });
+        let moved = match (place, from.since) {
+            (Some((file, next)), Some(since)) => moved_rows(&tables[0], file, next, since),
+            _ => VecDeque::new(),
+        };
+        let (file, block) = place.map_or((0, 0), |(file, next)| (file, next.block));
+        Self { tables, statements, moved, table: 0, file, block }
+    }
+
+    /// Returns the tables, by their numbers.
+    pub(crate) fn tables(&self) -> &[StoredTable] {
+        &self.tables
+    }
+
+    /// Returns how many blocks there are to read.
+    pub(crate) fn blocks(&self) -> u64 {
+        let files = self.tables.iter().flat_map(|table| &table.files);
+        files.map(|file| file.blocks).sum::<u64>().saturating_sub(self.block)
+    }
+
+    fn next_table(&self) -> Option<NextRows> {
+        let next = self.tables.get(self.table + 1)?;
+        Some(NextRows { table: next.published.name.clone(), block: 0, file: 0 })
+    }
+}
+
+impl Iterator for Ranges {
+    type Item = Range;
+
+    fn next(&mut self) -> Option<Range> {
+        if let Some(moved) = self.moved.pop_front() {
+            return Some(moved);
+        }
+        let StoredTable { published, files } = self.tables.get(self.table)?;
+        let statement = self.statements.get(&published.name.to_string());
+        let (file, end) = (&files[self.file], self.block + BLOCKS);
+        let is_whole_file = end >= file.blocks;
+        let next_file = files.get(self.file + 1).filter(|_| statement.is_none());
+        let at =
+            |block, file: &TableFile| Some(NextRows { table: published.name.clone(), block, file: file.id });
+        let range = Range {
+            table: self.table,
+            rows: match statement {
+                Some(statement) => format!("({statement}) AS rows"),
+                None => rows(file, self.block, (!is_whole_file).then_some(end)),
+            },
+            relation: statement.is_none().then_some(file.relation),
+            blocks: match statement {
+                Some(_) => files.iter().map(|file| file.blocks).sum(),
+                None => BLOCKS.min(file.blocks.saturating_sub(self.block)),
+            },
+            next: match next_file {
+                _ if statement.is_none() && !is_whole_file => at(end, file),
+                Some(next) => at(0, next),
+                None => self.next_table(),
+            },
+            is_last_of_table: statement.is_some() || is_whole_file && next_file.is_none(),
+        };
+        (self.table, self.file, self.block) = match (range.is_last_of_table, is_whole_file) {
+            (true, _) => (self.table + 1, 0, 0),
+            (false, true) => (self.table, self.file + 1, 0),
+            (false, false) => (self.table, self.file, end),
+        };
+        Some(range)
+    }
+}
+
+/// Returns the SQL for the rows in some blocks; without `end`, in all from `start` on.
+fn rows(file: &TableFile, start: u64, end: Option<u64>) -> String {
+    let mut conditions = Vec::new();
+    if start > 0 {
+        conditions.push(format!("ctid >= '({start},0)'"));
+    }
+    conditions.extend(end.map(|end| format!("ctid < '({end},0)'")));
+    rows_where(file, &conditions)
+}
+
+/// Each file is read by itself.
+fn rows_where(file: &TableFile, conditions: &[String]) -> String {
+    let name = format!("ONLY {}.{}", quoted(&file.name.schema), quoted(&file.name.table));
+    if conditions.is_empty() { name } else { format!("{name} WHERE {}", conditions.join(" AND ")) }
+}
+
+/// Returns ranges of the rows that were written since a transaction into blocks that are done.
+fn moved_rows(table: &StoredTable, file: usize, next: &NextRows, since: u64) -> VecDeque<Range> {
+    let done = table.files.iter().take(file + 1).enumerate();
+    let done = done.filter(|(index, done)| done.has_long_values && (*index < file || next.block > 0));
+    let range = |(index, done): (usize, &TableFile)| {
+        // Rows know the lower half of the number alone; an age is a difference of two.
+        let mut conditions = vec![format!("age(xmin) <= age('{}'::xid)", since & u64::from(u32::MAX))];
+        if index == file {
+            conditions.push(format!("ctid < '({},0)'", next.block));
+        }
+        Range {
+            table: 0,
+            rows: rows_where(done, &conditions),
+            relation: Some(done.relation),
+            blocks: 0,
+            next: Some(next.clone()),
+            is_last_of_table: false,
+        }
+    };
+    done.map(range).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn file(table: &str, id: i64, blocks: u64) -> TableFile {
+        let name = TableName { schema: "public".to_owned(), table: table.to_owned() };
+        TableFile { name, relation: 7, id, blocks, has_long_values: true }
+    }
+
+    fn table(name: &str, files: Vec<TableFile>) -> StoredTable {
+        let name = TableName { schema: "public".to_owned(), table: name.to_owned() };
+        StoredTable { published: PublishedTable { name, id: 7, is_partitioned: files.len() > 1 }, files }
+    }
+
+    fn tables() -> Vec<StoredTable> {
+        let parts = vec![file("low", 1, 600), file("high", 2, 0)];
+        vec![table("parts", parts), table("small", vec![file("small", 3, 1)])]
+    }
+
+    fn shown(ranges: Ranges) -> Vec<String> {
+        let place = |next: NextRows| format!("{} {}/{}", next.table, next.file, next.block);
+        let range = |range: Range| {
+            let next = range.next.map_or_else(|| "the end".to_owned(), place);
+            format!("{} -> {next}", range.rows.replace("\"public\".", ""))
+        };
+        ranges.map(range).collect()
+    }
+
+    #[test]
+    fn tables_and_their_partitions_are_read_in_parts_with_places_to_go_on_from() {
+        let ranges = Ranges::new(tables(), BTreeMap::new(), &SnapshotPosition::default());
+        assert_eq!(ranges.blocks(), 601);
+        let expected = [
+            "ONLY \"low\" WHERE ctid < '(512,0)' -> public.parts 1/512",
+            "ONLY \"low\" WHERE ctid >= '(512,0)' -> public.parts 2/0",
+            "ONLY \"high\" -> public.small 0/0",
+            "ONLY \"small\" -> the end",
+        ];
+        assert_eq!(shown(ranges), expected);
+    }
+
+    #[test]
+    fn an_interrupted_snapshot_begins_with_the_rows_that_have_moved() {
+        let place = |file| {
+            let table = TableName { schema: "public".to_owned(), table: "parts".to_owned() };
+            let next = Some(NextRows { table, block: 512, file });
+            SnapshotPosition { tables: None, next, since: Some((1 << 32) + 742) }
+        };
+        let ranges = shown(Ranges::new(tables(), BTreeMap::new(), &place(1)));
+        let moved =
+            "ONLY \"low\" WHERE age(xmin) <= age('742'::xid) AND ctid < '(512,0)' -> public.parts 1/512";
+        assert_eq!((ranges.len(), ranges[0].as_str()), (4, moved));
+        let rewritten = shown(Ranges::new(tables(), BTreeMap::new(), &place(9)));
+        assert_eq!(rewritten[0], "ONLY \"low\" WHERE ctid < '(512,0)' -> public.parts 1/512");
+    }
+
+    #[test]
+    fn a_statement_stands_for_a_whole_table() {
+        let statements = BTreeMap::from([("public.parts".to_owned(), "SELECT 1".to_owned())]);
+        let ranges = shown(Ranges::new(tables(), statements, &SnapshotPosition::default()));
+        assert_eq!(ranges, ["(SELECT 1) AS rows -> public.small 0/0", "ONLY \"small\" -> the end"]);
+    }
+}

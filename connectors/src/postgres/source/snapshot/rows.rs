@@ -1,0 +1,74 @@
+//! Makes records of the rows of a snapshot.
+
+use std::time::Duration;
+
+use tidemill_connect_api::ConnectorError;
+
+use super::progress::Progress;
+use super::reader::{Portion, Snapshot};
+use crate::postgres::source::events::records::{Change, Records};
+use crate::postgres::source::events::source_block::Origin;
+use crate::postgres::source::position::NextRows;
+
+/// See the module.
+pub(crate) struct RowReader {
+    snapshot: Snapshot,
+    origin: Origin,
+    is_begun: bool,
+    /// Of the table that is read.
+    rows: usize,
+    pub(crate) progress: Progress,
+}
+
+impl RowReader {
+    /// Begins at `now_ms`, which becomes the time of all its records; `now` is that of a clock that never goes back.
+    pub(crate) fn new(snapshot: Snapshot, now_ms: i64, now: Duration) -> Self {
+        let origin = Origin { timestamp_us: now_ms * 1000, lsn: snapshot.lsn, ..Origin::default() };
+        let progress = Progress::new(snapshot.tables, snapshot.blocks, now);
+        Self { snapshot, origin, is_begun: false, rows: 0, progress }
+    }
+
+    /// Returns the place at which changes go on behind the rows.
+    pub(crate) fn lsn(&self) -> u64 {
+        self.snapshot.lsn
+    }
+
+    /// Returns how many rows of the current table were read.
+    pub(crate) fn count(&self) -> usize {
+        self.rows
+    }
+
+    /// Makes records of the next rows. Returns where to go on behind them, if that is a place; nothing at all at the end.
+    pub(crate) async fn read(
+        &mut self,
+        records: &mut Records,
+    ) -> Result<Option<Option<NextRows>>, ConnectorError> {
+        let Some(portion) = self.snapshot.next().await? else { return Ok(None) };
+        let Portion { table, rows, next, is_first_of_table, is_last_of_table, blocks, remaining_tables } =
+            portion;
+        let count = rows.len();
+        records.reserve(count);
+        for (index, row) in rows.into_iter().enumerate() {
+            let is_first = is_first_of_table && index == 0;
+            let is_last = is_last_of_table && index + 1 == count;
+            self.origin.snapshot = match (is_first, is_last) {
+                (_, true) if remaining_tables == 1 => "last",
+                (true, _) if !self.is_begun => "first",
+                (_, true) => "last_in_data_collection",
+                (true, _) => "first_in_data_collection",
+                _ => "true",
+            };
+            self.is_begun = true;
+            records.change(&table, &self.origin, Change::Read(row));
+        }
+        self.rows = if is_first_of_table { count } else { self.rows + count };
+        self.progress.rows += count;
+        self.progress.add_blocks(blocks);
+        self.progress.remaining_tables = remaining_tables - usize::from(is_last_of_table);
+        if is_last_of_table {
+            let remaining = self.progress.remaining_tables;
+            tracing::info!(table = %table.name, rows = self.rows, remaining, "has read a table");
+        }
+        Ok(Some(next))
+    }
+}

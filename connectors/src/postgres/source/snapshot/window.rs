@@ -1,0 +1,191 @@
+//! The rows of a chunk wait for their place among the changes.
+//!
+//! ```text
+//! log        T1 (seen)  T2 (not seen, changes row 5)  T3 (seen)  | end | T4
+//! records    T1         row 5, T2                     T3         the other rows   T4
+//! ```
+//!
+//! A snapshot sees most transactions that were committed before `end` and none behind it. Those that it does not see were ending
+//! just then; nobody who was seen has changed their rows after them. So each row stands behind the changes that it has, and before
+//! those that it has not.
+
+use std::collections::HashMap;
+
+use crate::postgres::source::events::table::Row;
+use crate::postgres::source::replication::pgoutput::{Cell, RelationColumn, Tuple};
+
+/// The transactions that a snapshot has seen.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SeenTransactions {
+    /// None from there on.
+    end: u32,
+    /// Nor these, which had not ended.
+    running: Vec<u32>,
+}
+
+impl SeenTransactions {
+    /// Reads what `pg_current_snapshot()` says: `FIRST:END:RUNNING,RUNNING`.
+    pub(crate) fn read(text: &str) -> Option<Self> {
+        // Changes have the lower half of the numbers alone.
+        let number = |text: &str| u32::try_from(text.parse::<u64>().ok()? & u64::from(u32::MAX)).ok();
+        let mut parts = text.split(':').skip(1);
+        let end = number(parts.next()?)?;
+        let running = parts.next()?.split(',').filter(|number| !number.is_empty()).map(number);
+        Some(Self { end, running: running.collect::<Option<_>>()? })
+    }
+
+    /// Says whether a transaction was seen. Numbers begin anew after the last.
+    pub(crate) fn has(&self, transaction: u32) -> bool {
+        transaction.wrapping_sub(self.end).cast_signed() < 0 && !self.running.contains(&transaction)
+    }
+}
+
+/// See the module.
+pub(crate) struct Window {
+    /// The number of the table in the catalog.
+    relation: u32,
+    /// The columns of its primary key.
+    key: Vec<String>,
+    seen: SeenTransactions,
+    /// No transaction that was seen was committed behind this place.
+    end_lsn: u64,
+    rows: Vec<Option<Row>>,
+    /// The places of the rows, by their keys.
+    places: HashMap<Vec<String>, usize>,
+    is_begun: bool,
+}
+
+impl Window {
+    /// Makes a window of what a snapshot has seen of a table; rows come with their keys.
+    pub(crate) fn new(
+        relation: u32,
+        key: Vec<String>,
+        seen: SeenTransactions,
+        end_lsn: u64,
+        rows: Vec<(Vec<String>, Row)>,
+    ) -> Self {
+        let mut places = HashMap::with_capacity(rows.len());
+        let keep = |(place, (key, row))| {
+            places.insert(key, place);
+            Some(row)
+        };
+        let rows = rows.into_iter().enumerate().map(keep).collect();
+        Self { relation, key, seen, end_lsn, rows, places, is_begun: false }
+    }
+
+    /// Returns how many rows there were.
+    pub(crate) fn count(&self) -> usize {
+        self.rows.len()
+    }
+
+    /// Says whether all changes are done that the snapshot has seen, if those before `lsn` are.
+    pub(crate) fn is_over(&self, lsn: u64) -> bool {
+        lsn >= self.end_lsn
+    }
+
+    /// Says whether some rows, but not all, have their place.
+    pub(crate) fn is_begun(&self) -> bool {
+        self.is_begun
+    }
+
+    /// Takes the rows that come before a change by a transaction: the one that is changed, found by its old values. If these do not
+    /// say which it is, it may be any.
+    pub(crate) fn rows_before(
+        &mut self,
+        transaction: Option<u32>,
+        relation: u32,
+        old: Option<(&[RelationColumn], Tuple<'_>)>,
+    ) -> Vec<Row> {
+        if relation != self.relation || transaction.is_some_and(|transaction| self.seen.has(transaction)) {
+            return Vec::new();
+        }
+        let rows: Vec<Row> = match old.and_then(|(columns, row)| self.key_of(columns, row)) {
+            Some(key) => {
+                let place = self.places.get(&key);
+                place.and_then(|place| self.rows[*place].take()).into_iter().collect()
+            }
+            None => self.take_rows(),
+        };
+        self.is_begun |= !rows.is_empty();
+        rows
+    }
+
+    /// Takes the rows that remain.
+    pub(crate) fn take_rows(&mut self) -> Vec<Row> {
+        self.rows.iter_mut().filter_map(Option::take).collect()
+    }
+
+    fn key_of(&self, columns: &[RelationColumn], row: Tuple<'_>) -> Option<Vec<String>> {
+        let mut cells: Vec<Option<String>> = vec![None; self.key.len()];
+        for (column, cell) in columns.iter().zip(row.cells()) {
+            if let Some(place) = self.key.iter().position(|name| *name == column.name)
+                && let (true, Ok(Cell::Text(text))) = (column.is_identity, cell)
+            {
+                cells[place] = Some(text.into_owned());
+            }
+        }
+        cells.into_iter().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tidemill_connect_api::Value;
+
+    use super::*;
+    use crate::postgres::source::replication::pgoutput::{Message, decode};
+
+    fn window(rows: &[&str]) -> Window {
+        let row = |id: &&str| {
+            let row = Row { key: Vec::new(), fields: vec![Value::from(*id)] };
+            (vec![(*id).to_owned()], row)
+        };
+        let seen = SeenTransactions::read("10:20:12,15").unwrap();
+        let rows = rows.iter().map(row).collect();
+        Window::new(7, vec!["id".to_owned()], seen, 1000, rows)
+    }
+
+    fn columns(is_identity: bool) -> [RelationColumn; 1] {
+        [RelationColumn { name: "id".to_owned(), type_id: 25, type_modifier: -1, is_identity }]
+    }
+
+    /// Returns the rows that come before a change of row `id`.
+    fn before(window: &mut Window, transaction: u32, id: u8, is_identity: bool) -> Vec<String> {
+        let message = [b"D\0\0\0\x07K\0\x01t\0\0\0\x01".as_slice(), &[id]].concat();
+        let Ok(Message::Delete { relation, old }) = decode(&message) else { panic!("{message:?}") };
+        let rows =
+            window.rows_before(Some(transaction), relation, Some((columns(is_identity).as_slice(), old.row)));
+        let text = |row: Row| match &row.fields[0] {
+            Value::String(text) => text.to_string(),
+            other => panic!("{other:?}"),
+        };
+        rows.into_iter().map(text).collect()
+    }
+
+    #[test]
+    fn a_snapshot_has_seen_what_had_ended_before_it() {
+        let seen = SeenTransactions::read("10:20:12,15").unwrap();
+        assert!(seen.has(9) && seen.has(13) && !seen.has(12) && !seen.has(20) && !seen.has(21));
+        let next_round = SeenTransactions::read("4294967290:4294967297:").unwrap();
+        assert!(next_round.has(u32::MAX) && next_round.has(0) && !next_round.has(1));
+        assert_eq!(SeenTransactions::read("10"), None);
+    }
+
+    #[test]
+    fn a_row_comes_before_the_changes_that_it_has_not() {
+        let mut window = window(&["1", "2", "3"]);
+        assert_eq!(before(&mut window, 13, b'2', true), [""; 0], "the row has this change");
+        assert!(!window.is_begun());
+        assert_eq!(before(&mut window, 12, b'2', true), ["2"]);
+        assert_eq!(before(&mut window, 12, b'2', true), [""; 0], "it comes once");
+        assert!(window.is_begun() && !window.is_over(999) && window.is_over(1000));
+        assert_eq!(window.take_rows().len(), 2);
+    }
+
+    #[test]
+    fn all_rows_come_before_a_change_that_may_be_one_of_any() {
+        assert_eq!(before(&mut window(&["1", "2"]), 15, b'9', false), ["1", "2"]);
+        assert_eq!(window(&["1", "2"]).rows_before(Some(15), 7, None).len(), 2);
+        assert_eq!(window(&["1", "2"]).rows_before(Some(15), 8, None).len(), 0);
+    }
+}
