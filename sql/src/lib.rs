@@ -12,12 +12,12 @@
 mod aggregates;
 mod analyzer;
 mod ast;
+mod batch;
 mod catalog;
 mod engine;
 mod expressions;
 mod formats;
 mod functions;
-mod history;
 mod parser;
 mod plan;
 mod reference;

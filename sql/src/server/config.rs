@@ -9,7 +9,7 @@ use tidemill_config::{Warning, resolve_references};
 use tidemill_http::{RequestGuard, listen_address};
 
 use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query};
-use crate::history::HistoryLimits;
+use crate::batch::HistoryLimits;
 
 /// The configuration of a server. `docs/configuration.md` describes the keys.
 #[derive(Debug, Clone)]

@@ -20,8 +20,8 @@ use super::request::{Request, RequestError};
 use super::running_query::ends;
 use crate::analyzer::{TransientQuery, has_aggregate, has_table_function, transient_query};
 use crate::ast::{Query, SelectItem, Statement};
+use crate::batch::{Dialect, Offsets, Ranges, SourceReader, StandardQuery, Unread};
 use crate::engine::{AnswerRow, Session, TopicScan};
-use crate::history::{Dialect, Offsets, Ranges, SourceReader, StandardQuery, Unread};
 use crate::parser::substitute;
 
 /// Says whether a query has a clause of standard SQL that pull queries have not.

@@ -24,9 +24,9 @@ use super::queries::OpenQuery;
 use super::rebuilds::CHANGE_OVER;
 use super::request::{Request, RequestError};
 use super::running_query::{Host, RunningQuery, Shared};
+use crate::batch::History;
 use crate::catalog::Source;
 use crate::engine::{Session, SqlError, StartedQuery};
-use crate::history::History;
 
 /// How long it is waited for the next command before something else is looked at.
 const LOOK: Duration = Duration::from_millis(250);

@@ -149,7 +149,7 @@ pub(super) fn call(name: &str, arguments: impl IntoIterator<Item = Expr>) -> Exp
 
 #[cfg(test)]
 mod tests {
-    use crate::history::StandardQuery;
+    use crate::batch::StandardQuery;
 
     #[test]
     fn what_only_ksqldb_writes_becomes_standard_sql() {

@@ -10,12 +10,12 @@ use datafusion::sql::sqlparser::ast::{
 };
 
 use super::CARRIER;
+use crate::batch::ksql_syntax::call;
 use crate::functions;
-use crate::history::ksql_syntax::call;
 use crate::parser::parse_expression;
 
 /// See the module. It visits the innermost expressions first.
-pub(in crate::history) struct Templates;
+pub(in crate::batch) struct Templates;
 
 impl VisitorMut for Templates {
     type Break = ();

@@ -128,7 +128,7 @@ mod tests {
     use datafusion::sql::sqlparser::ast::VisitMut;
 
     use super::*;
-    use crate::history::StandardQuery;
+    use crate::batch::StandardQuery;
 
     fn rewritten(text: &str) -> String {
         let hidden = ["A", "B"].map(|name| (name.to_owned(), vec!["ROWTIME".to_owned()]));

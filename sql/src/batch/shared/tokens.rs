@@ -13,7 +13,7 @@ use crate::parser::parse_expression;
 ///
 /// # Errors
 /// The syntax error of a lambda or a constructor.
-pub(in crate::history) fn with_templates(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>, String> {
+pub(in crate::batch) fn with_templates(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>, String> {
     let (mut result, mut rest) = (Vec::with_capacity(tokens.len()), tokens);
     while let [first, after @ ..] = rest {
         let Some((length, template, arguments)) = call(rest)? else {

@@ -3,8 +3,8 @@
 use datafusion::arrow::datatypes::DataType;
 
 use crate::ast::{ArithmeticOperator, Expression, ExpressionKind, Span};
+use crate::batch::columns::sql_type;
 use crate::expressions::{Compiled, Scope, compile};
-use crate::history::columns::sql_type;
 use crate::schema::{Column, SqlType};
 
 /// A template that can be evaluated.

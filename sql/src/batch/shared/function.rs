@@ -16,9 +16,9 @@ use parking_lot::Mutex;
 
 use super::template::{Typed, placeholder, substituted, typed};
 use crate::ast::{Expression, ExpressionKind};
+use crate::batch::columns::{array, arrow_type, values_as};
 use crate::engine::{Tally, TallyKind};
 use crate::functions::EvaluationError;
-use crate::history::columns::{array, arrow_type, values_as};
 use crate::value::{MAX_ROW_BYTES, Value};
 
 /// The most nodes of a fused template, which is compiled again for each part that joins it.
@@ -28,9 +28,9 @@ const MAX_DEPTH: usize = 32;
 
 /// The resources of the query that a function runs in.
 #[derive(Debug, Clone)]
-pub(in crate::history) struct Surroundings {
-    pub(in crate::history) pool: Arc<dyn MemoryPool>,
-    pub(in crate::history) tally: Arc<Tally>,
+pub(in crate::batch) struct Surroundings {
+    pub(in crate::batch) pool: Arc<dyn MemoryPool>,
+    pub(in crate::batch) tally: Arc<Tally>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

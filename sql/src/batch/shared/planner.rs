@@ -18,8 +18,8 @@ use super::function::{Mode, Surroundings, TemplateFunction, shallow};
 use super::template::{expression, placeholder, substituted, typed};
 use crate::analyzer::admit_expression;
 use crate::ast::{Expression, ExpressionKind};
-use crate::history::columns::arrow_type;
-use crate::history::ksql_syntax::takes_unit;
+use crate::batch::columns::arrow_type;
+use crate::batch::ksql_syntax::takes_unit;
 use crate::parser::{interval_unit, parse_expression};
 use crate::schema::SqlType;
 use crate::value::Decimal;
@@ -29,7 +29,7 @@ use crate::{expressions, functions};
 ///
 /// # Errors
 /// [`DataFusionError`] if it takes no planners.
-pub(in crate::history) fn register(context: &mut SessionContext, surroundings: Surroundings) -> Result<()> {
+pub(in crate::batch) fn register(context: &mut SessionContext, surroundings: Surroundings) -> Result<()> {
     let unplanned =
         Arc::new(|_: &[_]| Err(DataFusionError::Internal("a template was not planned".to_owned())));
     SessionContext::register_udf(
