@@ -5,7 +5,7 @@ use std::process::Command;
 
 /// The root of the repository.
 pub(crate) fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package lies in the root").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the package is tests/tidy").to_owned()
 }
 
 /// Paths of all tracked or new, not ignored, files that end in `extension`, relative to the root.
