@@ -10,7 +10,7 @@ use tidemill_client::{
     AlterOperation, BlockingAdmin, ConfigAlteration, ConfigEntry, ConfigResource, ConfigSource, ResourceType,
 };
 use tidemill_config::Warning;
-use tidemill_environment::nearest;
+use tidemill_text::nearest;
 
 use crate::arguments::{Output, Pair, pair};
 use crate::connection::Connection;

@@ -10,6 +10,7 @@ use tidemill_client::{Admin, AdminConfig, BlockingAdmin, Properties, keys};
 use tidemill_config::{Catalog, Warning, read_properties, resolve_references};
 
 use crate::arguments::{Pair, pair};
+use crate::hint::Unreachable;
 use crate::output;
 
 /// How long the first connection attempt may take for each address.
@@ -130,14 +131,14 @@ fn reach(servers: &str) -> anyhow::Result<()> {
         let addresses = match server.to_socket_addrs() {
             Ok(addresses) => addresses,
             Err(error) => {
-                last = Some(anyhow!(error).context(format!("{server} is not the address of a broker")));
+                last = Some(anyhow!(error).context(Unreachable::BrokerAddress(server.to_owned())));
                 continue;
             }
         };
         for address in addresses {
             match TcpStream::connect_timeout(&address, REACH_TIMEOUT) {
                 Ok(_) => return Ok(()),
-                Err(error) => last = Some(anyhow!(error).context(format!("no broker answers at {server}"))),
+                Err(error) => last = Some(anyhow!(error).context(Unreachable::Broker(server.to_owned()))),
             }
         }
     }

@@ -16,9 +16,10 @@ use anyhow::Context;
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
+use tidemill_http::path_segment;
 
 use self::definition::{Change, Config, Definition};
-use self::worker::{Worker, path_part};
+use self::worker::Worker;
 use crate::arguments::Output;
 use crate::output::{self, Row};
 
@@ -132,7 +133,7 @@ pub(crate) fn run(arguments: &ConnectorArguments) -> anyhow::Result<ExitCode> {
 fn each(arguments: &Named, method: &str, path: &str, done: &str) -> anyhow::Result<()> {
     let mut failed = Vec::new();
     for name in &arguments.names {
-        match arguments.worker.ask(method, &format!("/connectors/{}{path}", path_part(name)), None) {
+        match arguments.worker.ask(method, &format!("/connectors/{}{path}", path_segment(name)), None) {
             Ok(_) => output::write(&format!("{done} {name}\n"))?,
             Err(error) => failed.push(format!("{name}: {}", output::sentence(&error))),
         }
@@ -142,7 +143,7 @@ fn each(arguments: &Named, method: &str, path: &str, done: &str) -> anyhow::Resu
 
 fn delete(arguments: &Named) -> anyhow::Result<()> {
     for name in &arguments.names {
-        let config = arguments.worker.find(&format!("/connectors/{}/config", path_part(name)))?;
+        let config = arguments.worker.find(&format!("/connectors/{}/config", path_segment(name)))?;
         if let Some(slot) = config.as_ref().and_then(slot_of) {
             eprintln!(
                 "note: the replication slot {slot} of {name} stays, and the database retains WAL for it until its disk is full: run \
@@ -167,7 +168,7 @@ fn ask_about(worker: &Worker, config: &Config, question: &str) -> anyhow::Result
     let class = config.get("connector.class").context("the configuration has no connector.class")?;
     worker.ask(
         "PUT",
-        &format!("/connector-plugins/{}/config/{question}", path_part(class)),
+        &format!("/connector-plugins/{}/config/{question}", path_segment(class)),
         Some(&json!(config)),
     )
 }
@@ -223,7 +224,7 @@ fn apply(arguments: &Files) -> anyhow::Result<()> {
             None => definition.create(&arguments.worker).map(|()| "created")?,
             Some(changes) if changes.is_empty() => "unchanged",
             Some(_) => {
-                let path = format!("/connectors/{}/config", path_part(&definition.name));
+                let path = format!("/connectors/{}/config", path_segment(&definition.name));
                 arguments.worker.ask("PUT", &path, Some(&json!(definition.config)))?;
                 "changed"
             }
@@ -241,7 +242,9 @@ pub(crate) fn create(worker: SocketAddr, files: &[PathBuf]) -> anyhow::Result<()
 
 /// Creates a connector on a worker of this process, or changes it.
 pub(crate) fn put(worker: SocketAddr, name: &str, config: &Json) -> anyhow::Result<()> {
-    Worker::at(worker).ask("PUT", &format!("/connectors/{}/config", path_part(name)), Some(config)).map(drop)
+    Worker::at(worker)
+        .ask("PUT", &format!("/connectors/{}/config", path_segment(name)), Some(config))
+        .map(drop)
 }
 
 fn diff(arguments: &Files) -> anyhow::Result<()> {
@@ -275,7 +278,7 @@ impl Row for OffsetRow {
 }
 
 fn offsets(arguments: &Shown) -> anyhow::Result<()> {
-    let path = format!("/connectors/{}/offsets", path_part(&arguments.name));
+    let path = format!("/connectors/{}/offsets", path_segment(&arguments.name));
     let mut answer = arguments.worker.ask("GET", &path, None)?;
     let offsets = answer["offsets"].as_array_mut().map(std::mem::take).unwrap_or_default().into_iter();
     let row =

@@ -1,75 +1,140 @@
-//! What to try after an error that many people meet.
-//!
-//! Keyed by Kafka's names of errors and by our own words, which stand in the sentence wherever it was made.
+//! Hints that follow common errors, selected by error kind so that rewording a message cannot drop its hint.
 
-/// A part of an error's sentence and the advice.
-const HINTS: [(&str, &str); 17] = [
+use tidemill_client::ErrorCode;
+
+/// A server that a command could not reach, with its address.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Unreachable {
+    #[error("{0} is not the address of a broker")]
+    BrokerAddress(String),
+    #[error("no broker answers at {0}")]
+    Broker(String),
+    #[error("no Connect worker answers at {0}")]
+    ConnectWorker(String),
+    #[error("no SQL server answers at {0}")]
+    SqlServer(String),
+}
+
+/// An error that a SQL server returned for a statement.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub(crate) struct StatementError {
+    kind: Option<StatementErrorKind>,
+    message: String,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum StatementErrorKind {
+    UnknownSource,
+    UnknownColumn,
+    UnknownFunction,
+    IncomparableTypes,
+    AlreadyExists,
+    NotCopartitioned,
+}
+
+impl StatementError {
+    /// Classifies a server's message. ksqlDB's REST API has one error code for all of these, so its message texts, which
+    /// Tidemill's server reproduces, are the only identifier.
+    pub(crate) fn new(message: String) -> Self {
+        let ksqldb_texts = [
+            ("does not exist.\nStatement", StatementErrorKind::UnknownSource),
+            ("cannot be resolved.\nStatement", StatementErrorKind::UnknownColumn),
+            ("Can't find any functions", StatementErrorKind::UnknownFunction),
+            ("Cannot compare", StatementErrorKind::IncomparableTypes),
+            ("with the same name already exists", StatementErrorKind::AlreadyExists),
+            ("the number of partitions don't match", StatementErrorKind::NotCopartitioned),
+        ];
+        let kind = ksqldb_texts.into_iter().find(|(text, _)| message.contains(text)).map(|(_, kind)| kind);
+        Self { kind, message }
+    }
+}
+
+/// Returns the hint for an error, if it has one.
+pub(crate) fn for_error(error: &anyhow::Error) -> Option<&'static str> {
+    if let Some(server) = error.downcast_ref::<Unreachable>() {
+        return Some(for_unreachable(server));
+    }
+    if let Some(StatementError { kind: Some(kind), .. }) = error.downcast_ref() {
+        return Some(for_statement(*kind));
+    }
+    // A Kafka error may arrive through a REST response, where only its protocol name identifies it.
+    let message = format!("{error:#}");
+    KAFKA_HINTS.iter().find(|(code, _)| message.contains(code.name())).map(|(_, hint)| *hint)
+}
+
+fn for_unreachable(server: &Unreachable) -> &'static str {
+    match server {
+        Unreachable::BrokerAddress(_) => "--bootstrap-server takes HOST:PORT, several separated by commas",
+        Unreachable::Broker(_) => {
+            "start one with `tidemill broker`, or specify another with --bootstrap-server HOST:PORT"
+        }
+        Unreachable::ConnectWorker(_) => {
+            "start one with `tidemill connect`, or specify another with --connect-url URL"
+        }
+        Unreachable::SqlServer(_) => {
+            "`tidemill dev` starts one; without --server, `tidemill sql` runs an embedded server"
+        }
+    }
+}
+
+fn for_statement(kind: StatementErrorKind) -> &'static str {
+    match kind {
+        StatementErrorKind::UnknownSource => "`SHOW STREAMS;` and `SHOW TABLES;` list the existing sources",
+        StatementErrorKind::UnknownColumn => "`DESCRIBE name;` shows the columns of a stream or table",
+        StatementErrorKind::UnknownFunction => {
+            "`SHOW FUNCTIONS;` lists the functions, `DESCRIBE FUNCTION name;` shows a signature"
+        }
+        StatementErrorKind::IncomparableTypes => {
+            "`CAST(value AS TYPE)` converts one side to the type of the other"
+        }
+        StatementErrorKind::AlreadyExists => {
+            "CREATE OR REPLACE replaces the existing definition, CREATE .. IF NOT EXISTS keeps it"
+        }
+        StatementErrorKind::NotCopartitioned => {
+            "`CREATE STREAM copy WITH (PARTITIONS=n) AS SELECT * FROM name;` repartitions one side"
+        }
+    }
+}
+
+const STOP_MEMBERS: &str = "stop the members of the group first; `tidemill group describe NAME` lists them";
+const KAFKA_HINTS: [(ErrorCode, &str); 7] = [
     (
-        "no broker answers",
-        "start one with `tidemill broker`, or name another with --bootstrap-server HOST:PORT",
+        ErrorCode::UnknownTopicOrPartition,
+        "`tidemill topic list` shows the topics, `tidemill topic create NAME` creates one",
+    ),
+    (ErrorCode::TopicAlreadyExists, "--if-not-exists makes this succeed"),
+    (ErrorCode::NonEmptyGroup, STOP_MEMBERS),
+    (ErrorCode::UnknownMemberId, STOP_MEMBERS),
+    (ErrorCode::GroupIdNotFound, "`tidemill group list` shows the groups"),
+    (
+        ErrorCode::InvalidReplicationFactor,
+        "the replication factor cannot exceed the number of brokers; servers read it from ksql.internal.topic.replicas, replication.factor or *.storage.replication.factor",
     ),
     (
-        "no Connect worker answers",
-        "start one with `tidemill connect`, or name another with --connect-url URL",
-    ),
-    (
-        "no SQL server answers",
-        "`tidemill dev` starts one; without --server, `tidemill sql` has one of its own",
-    ),
-    ("does not exist.\nStatement", "`SHOW STREAMS;` and `SHOW TABLES;` list what there is"),
-    ("cannot be resolved.\nStatement", "`DESCRIBE name;` shows the columns of a stream or table"),
-    (
-        "Can't find any functions",
-        "`SHOW FUNCTIONS;` lists them, `DESCRIBE FUNCTION name;` shows how one is called",
-    ),
-    ("Cannot compare", "`CAST(value AS TYPE)` gives one side the type of the other"),
-    (
-        "with the same name already exists",
-        "CREATE OR REPLACE changes what is there, CREATE .. IF NOT EXISTS leaves it as it is",
-    ),
-    (
-        "the number of partitions don't match",
-        "`CREATE STREAM copy WITH (PARTITIONS=n) AS SELECT * FROM name;` makes one with as many",
-    ),
-    ("is not the address of a broker", "--bootstrap-server takes HOST:PORT, several separated by commas"),
-    (
-        "UNKNOWN_TOPIC_OR_PARTITION",
-        "`tidemill topic list` shows the topics, `tidemill topic create NAME` makes one",
-    ),
-    ("TOPIC_ALREADY_EXISTS", "--if-not-exists makes this succeed"),
-    ("NON_EMPTY_GROUP", "stop the members of the group first; `tidemill group describe NAME` names them"),
-    ("UNKNOWN_MEMBER_ID", "stop the members of the group first; `tidemill group describe NAME` names them"),
-    ("GROUP_ID_NOT_FOUND", "`tidemill group list` shows the groups"),
-    (
-        "INVALID_REPLICATION_FACTOR",
-        "a topic has at most as many replicas as there are brokers; a server takes the number from ksql.internal.topic.replicas, replication.factor or *.storage.replication.factor",
-    ),
-    (
-        "MESSAGE_TOO_LARGE",
+        ErrorCode::MessageTooLarge,
         "raise max.message.bytes of the topic: `tidemill topic alter NAME --config max.message.bytes=N`",
     ),
 ];
 
-/// The advice for an error, if there is one.
-pub(crate) fn for_error(sentence: &str) -> Option<&'static str> {
-    HINTS.iter().find(|(part, _)| sentence.contains(part)).map(|(_, advice)| *advice)
-}
-
 #[cfg(test)]
 mod tests {
+    use anyhow::anyhow;
+
     use super::*;
 
     #[test]
-    fn every_kafka_error_that_has_a_hint_exists_under_its_name() {
-        let names: Vec<&str> =
-            (0..=150).map(|code| tidemill_client::ErrorCode::from_code(code).name()).collect();
-        let kafka = HINTS.iter().map(|(part, _)| *part).filter(|part| part.contains('_'));
-        kafka.for_each(|part| assert!(names.contains(&part), "{part}"));
+    fn every_kafka_hint_is_found_from_the_displayed_error_code() {
+        for (code, hint) in KAFKA_HINTS {
+            assert_eq!(for_error(&anyhow!("{code}").context("cannot continue")), Some(hint));
+        }
     }
 
     #[test]
-    fn an_error_nobody_expected_gets_no_advice() {
-        assert_eq!(for_error("the moon is full"), None);
-        assert!(for_error("cannot list: no broker answers at x:1").unwrap().contains("tidemill broker"));
+    fn hints_follow_the_error_kind_and_not_its_wording() {
+        assert_eq!(for_error(&anyhow!("the moon is full")), None);
+        assert_eq!(for_error(&anyhow!("no broker answers at x:1")), None);
+        let error = anyhow!("refused").context(Unreachable::Broker("x:1".to_owned())).context("cannot list");
+        assert!(for_error(&error).unwrap().contains("tidemill broker"));
     }
 }

@@ -129,7 +129,7 @@ pub(crate) fn warn(warning: &impl Display) {
 pub(crate) fn tell(error: &anyhow::Error) {
     let sentence = sentence(error);
     eprintln!("error: {sentence}");
-    if let Some(hint) = hint::for_error(&sentence) {
+    if let Some(hint) = hint::for_error(error) {
         eprintln!("hint: {hint}");
     }
 }

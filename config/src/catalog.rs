@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use tidemill_environment::nearest;
+use tidemill_text::nearest;
 
 use crate::{Key, Kind, Properties, Settings, Status, providers};
 

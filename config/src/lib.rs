@@ -13,6 +13,7 @@ mod kind;
 mod providers;
 mod reference;
 mod settings;
+mod warn;
 
 pub use catalog::{Catalog, InvalidSetting, Warning, is_secret_name};
 pub use file::{FileError, InvalidEscape, decode, parse_properties, read_properties, read_text};
@@ -20,6 +21,7 @@ pub use key::{Key, Status};
 pub use kind::{Accepts, Kind, list_elements};
 pub use providers::{ProviderError, Providers, resolve_references};
 pub use settings::Settings;
+pub use warn::warn;
 
 /// Configuration keys and their values as text.
 pub type Properties = std::collections::BTreeMap<String, String>;

@@ -4,8 +4,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use tidemill_access::{Access, Authorizer};
 use tidemill_connect_api::Connector;
-use tidemill_environment::{Access, Authorizer};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 use tokio::sync::oneshot;
@@ -107,7 +107,7 @@ impl WorkerBuilder {
     /// [`StartError`] if the address is taken or the cluster does not answer.
     pub fn start(self) -> Result<Worker, StartError> {
         let Self { config, connectors, log_filter, authorizer } = self;
-        config.warnings.iter().for_each(|warning| tidemill_environment::warn(warning));
+        config.warnings.iter().for_each(|warning| tidemill_config::warn(warning));
         let runtime = Runtime::new().map_err(StartError::Threads)?;
         let (herder, address, ends) = runtime.block_on(async {
             let failed = |source| StartError::Listen { address: config.listen.clone(), source };

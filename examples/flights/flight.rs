@@ -3,10 +3,12 @@
 use std::fmt;
 use std::str::FromStr;
 
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
+
 const DELAY_COLUMN: usize = 5;
 const ORIGIN_COLUMN: usize = 12;
 const HOUR_COLUMN: usize = 18;
-const HOUR_MS: i64 = 3_600_000;
 
 /// A scheduled flight.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,19 +77,8 @@ impl FromStr for Flight {
 
 /// Reads the date and hour of `2013-01-01T10:00:00Z`.
 fn hour_ms(text: &str) -> Option<i64> {
-    let (date, time) = text.strip_suffix(":00:00Z")?.split_once('T')?;
-    let mut parts = date.split('-').map(|part| part.parse::<i64>().ok());
-    let (year, month, day) = (parts.next()??, parts.next()??, parts.next()??);
-    let hour = time.parse::<i64>().ok().filter(|hour| (0..24).contains(hour))?;
-    let valid = (1..=9_999).contains(&year) && (1..=12).contains(&month) && (1..=31).contains(&day);
-    valid.then(|| (days_since_epoch(year, month, day) * 24 + hour) * HOUR_MS)
-}
-
-/// Counts days since 1970-01-01 in the Gregorian calendar; years begin in March, so that leap days come last.
-fn days_since_epoch(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month > 2 { year } else { year - 1 };
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    365 * year + year / 4 - year / 100 + year / 400 + day_of_year - 719_468
+    let hour = DateTime::strptime("%Y-%m-%dT%H:00:00Z", text).ok()?;
+    Some(Offset::UTC.to_timestamp(hour).ok()?.as_millisecond())
 }
 
 #[cfg(test)]
@@ -121,6 +112,9 @@ mod tests {
 
     #[test]
     fn days_are_counted_as_the_calendar_has_them() {
+        let days_since_epoch = |year: i32, month: i32, day: i32| {
+            hour_ms(&format!("{year}-{month:02}-{day:02}T00:00:00Z")).unwrap() / 86_400_000
+        };
         assert_eq!(days_since_epoch(1970, 1, 1), 0);
         assert_eq!(days_since_epoch(2000, 3, 1) - days_since_epoch(2000, 2, 28), 2);
         assert_eq!(days_since_epoch(2013, 12, 31), 16_070);

@@ -32,4 +32,4 @@ pub use engine::{
 };
 pub use reference::{function_reference, sql_reference, statement_help};
 pub use server::{CONFIG_KEYS, SqlServer, SqlServerBuilder, SqlServerConfig, StartError};
-pub use tidemill_environment::{Access, Operation, Resource};
+pub use tidemill_access::{Access, Operation, Resource};

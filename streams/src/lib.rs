@@ -62,6 +62,7 @@ pub use queries::{
     KeyLocation, QueryError, QueryServer, SharedKeyValueStore, SharedSessionStore, SharedWindowStore,
 };
 pub use record::{Data, Header, Headers, Record};
+pub use runtime::THREAD_STACK_BYTES;
 pub use runtime::{
     Application, ApplicationState, CONFIG_KEYS, DeserializationExceptionHandler, ProcessingGuarantee,
     RestoreProgress, SharedRuntime, StartError, StateHost, StreamsConfig, ThreadError, ThreadFailureHandler,

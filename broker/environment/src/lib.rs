@@ -1,27 +1,20 @@
-//! What logic may ask of the world: time, randomness, memory, who may do what, and how an error is recovered from. And what has to be
-//! the same everywhere: how a number with a fraction prints, how much of a text JSON has as it is, and which name was meant.
+//! Clocks, randomness and memory budgets as injectable dependencies.
 //!
-//! State machines take these as parameters and never reach for the world themselves, so that a whole broker
-//! runs in a seeded simulation. Only [`SystemClock`] reads the machine's clocks.
+//! State machines receive these as parameters, so tests can run them deterministically from a seed. Only
+//! [`SystemClock`] reads the operating system's clocks.
 
-mod access;
 mod clock;
-mod json_text;
 mod memory;
-mod nearest;
-mod number_text;
 mod random;
-mod recovery;
-mod stack;
-mod warning;
 
-pub use access::{Access, Authorizer, Operation, Resource};
 pub use clock::{Clock, ManualClock, Now, SystemClock};
-pub use json_text::plain_json_length;
 pub use memory::{MemoryBudget, Reservation};
-pub use nearest::nearest;
-pub use number_text::NumberText;
 pub use random::{Random, SeededRandom};
-pub use recovery::{Recoverable, Recovery};
-pub use stack::THREAD_STACK_BYTES;
-pub use warning::warn;
+
+// Aliases for programs written against release 0.1.
+#[doc(hidden)]
+pub use {
+    tidemill_access::{Access, Authorizer, Operation, Resource},
+    tidemill_recovery::{Recoverable, Recovery},
+    tidemill_text::{NumberText, nearest, plain_json_length},
+};

@@ -1,15 +1,14 @@
 //! Sixteen-byte identifiers of topics, log directories and clients.
 //!
-//! As text they are URL-safe base64 without padding, 22 characters, as Kafka prints them (KIP-516):
-//! 6 bits a character, most significant first, so that the last character carries only 2.
+//! As text they are URL-safe base64 without padding, 22 characters, as Kafka prints them (KIP-516).
 
 use std::fmt;
 use std::str::FromStr;
 
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use base64::{DecodeError, Engine};
+
 const TEXT_LENGTH: usize = 22;
-/// Bits of the text beyond the 128 of the identifier.
-const PADDING_BITS: u32 = 4;
 
 /// A universally unique identifier in network byte order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -57,20 +56,8 @@ impl Uuid {
 
 impl fmt::Display for Uuid {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The first 21 characters hold the upper 126 bits; the last holds the lower 2 and 4 zero bits.
-        let bits = u128::from_be_bytes(self.0);
-        let mut text = String::with_capacity(TEXT_LENGTH);
-        for index in 0..TEXT_LENGTH - 1 {
-            text.push(character(bits >> (122 - 6 * index)));
-        }
-        text.push(character(bits << PADDING_BITS));
-        formatter.pad(&text)
+        formatter.pad(&URL_SAFE_NO_PAD.encode(self.0))
     }
-}
-
-/// The character of the lowest six bits.
-fn character(bits: u128) -> char {
-    char::from(ALPHABET[usize::from(bits.to_le_bytes()[0] & 0x3f)])
 }
 
 impl fmt::Debug for Uuid {
@@ -86,21 +73,14 @@ impl FromStr for Uuid {
         if text.len() != TEXT_LENGTH {
             return Err(ParseUuidError::Length { length: text.len() });
         }
-        let mut bits = 0u128;
-        for (position, byte) in text.bytes().enumerate() {
-            let group = ALPHABET
-                .iter()
-                .position(|&letter| letter == byte)
-                .ok_or(ParseUuidError::Character { byte, position })? as u128;
-            if position < TEXT_LENGTH - 1 {
-                bits = (bits << 6) | group;
-            } else if group & 0b1111 != 0 {
-                return Err(ParseUuidError::Padding);
-            } else {
-                bits = (bits << 2) | (group >> PADDING_BITS);
-            }
+        if let Some(position) = text.find('=') {
+            return Err(ParseUuidError::Character { byte: b'=', position });
         }
-        Ok(Self(bits.to_be_bytes()))
+        let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|error| match error {
+            DecodeError::InvalidByte(position, byte) => ParseUuidError::Character { byte, position },
+            _ => ParseUuidError::Padding,
+        })?;
+        Ok(Self(bytes.try_into().expect("22 base64 characters are 16 bytes")))
     }
 }
 

@@ -1,8 +1,8 @@
 //! What can be wrong with a configuration, and the code Kafka answers for it.
 
 use tidemill_config::InvalidSetting;
-use tidemill_environment::nearest;
 use tidemill_protocol::ErrorCode;
+use tidemill_text::nearest;
 
 use super::registry;
 

@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, ensure};
 use serde_json::{Value as Json, json};
 use tidemill_config::{parse_properties, read_text};
+use tidemill_http::path_segment;
 
 use super::text;
-use super::worker::{Worker, path_part};
+use super::worker::Worker;
 use crate::output::printable;
 
 pub(super) type Config = BTreeMap<String, String>;
@@ -79,7 +80,7 @@ impl Definition {
 
     /// Returns what differs from the connector of this name that runs; nothing if there is none.
     pub(super) fn changes(&self, worker: &Worker) -> anyhow::Result<Option<Vec<Change>>> {
-        let path = format!("/connectors/{}/config", path_part(&self.name));
+        let path = format!("/connectors/{}/config", path_segment(&self.name));
         let current = worker.find(&path)?;
         current.map(|current| Ok(changes(&of_object(&current)?, &self.config))).transpose()
     }

@@ -2,9 +2,10 @@
 
 use serde::Serialize;
 use serde_json::Value as Json;
+use tidemill_http::path_segment;
 
 use super::text;
-use super::worker::{Worker, path_part};
+use super::worker::Worker;
 use crate::arguments::OutputFormat;
 use crate::output::{self, Row};
 
@@ -77,7 +78,7 @@ impl Row for StateRow {
 
 /// Prints a connector and its tasks.
 pub(super) fn show(worker: &Worker, name: &str, format: OutputFormat) -> anyhow::Result<()> {
-    let answer = worker.ask("GET", &format!("/connectors/{}/status", path_part(name)), None)?;
+    let answer = worker.ask("GET", &format!("/connectors/{}/status", path_segment(name)), None)?;
     let row = |entry: &Json| StateRow {
         task: entry["id"].as_u64(),
         state: text(&entry["state"]),

@@ -6,8 +6,9 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use clap::Args;
 use serde_json::Value as Json;
-use ureq::Agent;
-use ureq::http::{Request, StatusCode};
+use tidemill_http::{Client, StatusCode};
+
+use crate::hint::Unreachable;
 
 /// A worker looks at other systems before it answers: as long as Kafka Connect's requests may take.
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -58,32 +59,11 @@ impl Worker {
 
     fn send(&self, method: &str, path: &str, body: Option<&Json>) -> anyhow::Result<(StatusCode, Json)> {
         let url = format!("{}{path}", self.connect_url.trim_end_matches('/'));
-        let agent: Agent =
-            Agent::config_builder().http_status_as_error(false).timeout_global(Some(TIMEOUT)).build().into();
-        let request = Request::builder().method(method).uri(url).header("Content-Type", "application/json");
-        let request = request.body(body.map(ToString::to_string).unwrap_or_default());
-        let unreachable = || format!("no Connect worker answers at {}", self.connect_url);
-        let mut answer = agent.run(request.context("--connect-url is no URL")?).with_context(unreachable)?;
-        let text = answer.body_mut().read_to_string().with_context(unreachable)?;
-        Ok((answer.status(), serde_json::from_str(&text).unwrap_or_default()))
-    }
-}
-
-/// Writes a name as a part of a path.
-pub(super) fn path_part(name: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    name.bytes()
-        .map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
-        .collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_name_with_signs_stays_one_part_of_a_path() {
-        assert_eq!(path_part("a b/ü?"), "a%20b%2F%C3%BC%3F");
-        assert_eq!(path_part("io.debezium.Postgres-1"), "io.debezium.Postgres-1");
+        let request = Client::with_timeout(TIMEOUT).request(method.parse()?, &url);
+        let request = request.body("application/json", body.map(ToString::to_string).unwrap_or_default());
+        let unreachable = || Unreachable::ConnectWorker(self.connect_url.clone());
+        let mut answer = request.send().with_context(unreachable)?;
+        let text = answer.text().with_context(unreachable)?;
+        Ok((answer.status, serde_json::from_str(&text).unwrap_or_default()))
     }
 }

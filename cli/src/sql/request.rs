@@ -5,14 +5,14 @@ use std::io::{BufRead, BufReader};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
-use ureq::http::Response;
-use ureq::{Agent, Body};
+use tidemill_http::{Client, Method, Request, Response, Timeouts};
 
 use super::refusal;
+use crate::hint::{StatementError, Unreachable};
 
 const KSQL_JSON: &str = "application/vnd.ksql.v1+json";
 /// How long a server may take to answer a call.
@@ -69,7 +69,7 @@ pub(super) struct Row {
 #[derive(Debug, Clone)]
 pub(crate) struct Service {
     url: String,
-    agent: Agent,
+    client: Client,
 }
 
 impl Settings {
@@ -85,9 +85,9 @@ impl Service {
     /// Returns how to reach the server at a URL or a `HOST:PORT`.
     pub(crate) fn at(address: &str) -> Self {
         let protocol = if address.contains("://") { "" } else { "http://" };
-        let agent =
-            Agent::config_builder().http_status_as_error(false).timeout_connect(Some(CONNECT_TIMEOUT));
-        Self { url: format!("{protocol}{}", address.trim_end_matches('/')), agent: agent.build().into() }
+        let mut timeouts = Timeouts::default();
+        timeouts.connect = Some(CONNECT_TIMEOUT);
+        Self { url: format!("{protocol}{}", address.trim_end_matches('/')), client: Client::new(timeouts) }
     }
 
     pub(super) fn url(&self) -> &str {
@@ -100,14 +100,14 @@ impl Service {
     /// If nobody answers, or the server refuses one: in its own words.
     pub(crate) fn execute(&self, statements: &str, settings: &Settings) -> anyhow::Result<Vec<Json>> {
         let mut answer = self.post("/ksql", statements, &settings.request(statements))?;
-        let text = answer.body_mut().read_to_string().with_context(|| self.silence())?;
-        serde_json::from_str(&text).with_context(|| self.silence())
+        let text = answer.text().with_context(|| self.unreachable())?;
+        serde_json::from_str(&text).with_context(|| self.unreachable())
     }
 
     /// Submits a `SET` statement for validation, prints the server's warnings, and says whether there were none.
     pub(super) fn check_set(&self, statement: &str, settings: &Settings) -> anyhow::Result<bool> {
         let answer = self.post("/ksql", statement, &settings.request(statement))?;
-        let headers = answer.headers().get_all("warning").iter();
+        let headers = answer.headers.get_all("warning").iter();
         let warnings: Vec<&str> = headers
             .filter_map(|header| header.to_str().ok()?.strip_prefix("299 - \"")?.strip_suffix('"'))
             .collect();
@@ -117,8 +117,8 @@ impl Service {
 
     /// Says whether a server has ever executed a command, such as `stream/ORDERS/create`.
     pub(crate) fn has_executed(&self, command: &str) -> anyhow::Result<bool> {
-        let answer = self.agent.get(format!("{}/status/{command}", self.url)).call();
-        Ok(answer.with_context(|| self.silence())?.status().is_success())
+        let answer = self.client.request(Method::GET, &format!("{}/status/{command}", self.url)).send();
+        Ok(answer.with_context(|| self.unreachable())?.status.is_success())
     }
 
     /// Asks a query, or `PRINT`; the answer comes part by part.
@@ -142,8 +142,7 @@ impl Service {
 
     /// Ends a query. One that has ended already is no matter.
     pub(super) fn close(&self, query_id: &str) {
-        let request = self.agent.post(format!("{}/close-query", self.url)).content_type(KSQL_JSON);
-        drop(request.send(json!({ "queryId": query_id }).to_string()));
+        drop(self.json_request("/close-query", &json!({ "queryId": query_id })).send());
     }
 
     fn read(
@@ -153,14 +152,14 @@ impl Service {
         parts: &SyncSender<anyhow::Result<Part>>,
     ) -> anyhow::Result<()> {
         let answer = self.post("/query", statement, request)?;
-        let mut reader = BufReader::new(answer.into_body().into_reader());
-        let is_json = reader.fill_buf().with_context(|| self.silence())?.starts_with(b"[");
+        let mut reader = BufReader::new(answer);
+        let is_json = reader.fill_buf().with_context(|| self.unreachable())?.starts_with(b"[");
         loop {
             let part = if is_json { next_object(&mut reader) } else { next_line(&mut reader) };
-            let Some(part) = part.with_context(|| self.silence())? else { return Ok(()) };
+            let Some(part) = part.with_context(|| self.unreachable())? else { return Ok(()) };
             if let Some(error) = &part.error_message {
                 let message = error["message"].as_str().unwrap_or("the query failed");
-                return Err(anyhow!(refusal::explain(statement, message)));
+                return Err(StatementError::new(refusal::explain(statement, message)).into());
             }
             if parts.send(Ok(part)).is_err() {
                 return Ok(());
@@ -168,23 +167,26 @@ impl Service {
         }
     }
 
-    fn post(&self, path: &str, statement: &str, request: &Json) -> anyhow::Result<Response<Body>> {
-        let post = self.agent.post(format!("{}{path}", self.url)).content_type(KSQL_JSON);
-        let answer =
-            post.header("Accept", KSQL_JSON).header("Tidemill-Warnings", "inline").send(request.to_string());
-        let mut answer = answer.with_context(|| self.silence())?;
-        if answer.status().is_success() {
+    fn post(&self, path: &str, statement: &str, request: &Json) -> anyhow::Result<Response> {
+        let post = self.json_request(path, request);
+        let answer = post.header("Accept", KSQL_JSON).header("Tidemill-Warnings", "inline").send();
+        let mut answer = answer.with_context(|| self.unreachable())?;
+        if answer.status.is_success() {
             return Ok(answer);
         }
-        let text = answer.body_mut().read_to_string().with_context(|| self.silence())?;
+        let text = answer.text().with_context(|| self.unreachable())?;
         let error: Json = serde_json::from_str(&text).unwrap_or_default();
-        let status = || format!("{} answered {}", self.url, answer.status());
+        let status = || format!("{} answered {}", self.url, answer.status);
         let message = error["message"].as_str().map_or_else(status, str::to_owned);
-        Err(anyhow!(refusal::explain(statement, &message)))
+        Err(StatementError::new(refusal::explain(statement, &message)).into())
     }
 
-    fn silence(&self) -> String {
-        format!("no SQL server answers at {}", self.url)
+    fn json_request(&self, path: &str, body: &Json) -> Request {
+        self.client.request(Method::POST, &format!("{}{path}", self.url)).body(KSQL_JSON, body.to_string())
+    }
+
+    fn unreachable(&self) -> Unreachable {
+        Unreachable::SqlServer(self.url.clone())
     }
 }
 

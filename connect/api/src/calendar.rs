@@ -2,16 +2,18 @@
 //!
 //! `jiff` ends with the year 9999. The Gregorian calendar repeats every 400 years, so other years are shifted into its range.
 
+use jiff::SignedDuration;
 use jiff::civil::Date;
 use jiff::fmt::temporal::Pieces;
-use jiff::{Timestamp, tz::TimeZone};
 
 use crate::TimeUnit;
 
 const SECOND: i128 = 1_000_000_000;
 const DAY: i128 = 86_400 * SECOND;
 const CYCLE_YEARS: i64 = 400;
-const CYCLE: i128 = 146_097 * DAY;
+const CYCLE_DAYS: i64 = 146_097;
+const CYCLE: i128 = CYCLE_DAYS as i128 * DAY;
+const EPOCH: Date = Date::constant(1970, 1, 1);
 /// The days from 1970 to the last date of Postgres. Debezium's infinities lie beyond it.
 const MAX_DAYS: i128 = 2_145_042_905;
 /// Debezium's infinities in milliseconds; in the other units they are the extremes of the type.
@@ -83,7 +85,7 @@ impl Moment {
         let shifted = format!("{shifted_year}{}", rest.strip_suffix('Z').unwrap_or(rest));
         let pieces = Pieces::parse(&shifted).ok().filter(|pieces| pieces.time_zone_annotation().is_none())?;
         let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
-        let nanos = local.duration_since(Date::constant(1970, 1, 1).into()).as_nanos();
+        let nanos = local.duration_since(EPOCH.into()).as_nanos();
         let offset_seconds = pieces.to_numeric_offset().map_or(0, |offset| offset.seconds());
         let cycles = i128::from((year - shifted_year) / CYCLE_YEARS);
         Some(Self::of_nanos(nanos - i128::from(offset_seconds) * SECOND + cycles * CYCLE))
@@ -119,11 +121,8 @@ impl Moment {
             Self::Finite(nanos) => nanos,
             Self::Infinity => return Err("infinity"),
         };
-        let cycles = i64::try_from(nanos.div_euclid(CYCLE)).map_err(|_| "infinity")?;
-        let shifted = Timestamp::from_nanosecond(nanos.rem_euclid(CYCLE)).map_err(|_| "infinity")?;
-        let date = TimeZone::UTC.to_datetime(shifted).date();
-        let year = i64::from(date.year()).saturating_add(cycles.saturating_mul(CYCLE_YEARS));
-        Ok(CalendarTime { year, month: date.month(), day: date.day(), nanos_of_day: nanos.rem_euclid(DAY) })
+        let (year, month, day) = date_of_days(i64::try_from(nanos.div_euclid(DAY)).map_err(|_| "infinity")?);
+        Ok(CalendarTime { year, month, day, nanos_of_day: nanos.rem_euclid(DAY) })
     }
 
     /// Returns it in ISO 8601, with or without the time of day, or as `infinity` or `-infinity`.
@@ -146,6 +145,22 @@ impl CalendarTime {
     pub fn time_text(&self) -> String {
         time_text(self.nanos_of_day)
     }
+}
+
+/// Returns the days from 1970-01-01 to a date in the proleptic Gregorian calendar, or `None` if the date does not exist.
+#[must_use]
+pub fn days_of_date(year: i64, month: i64, day: i64) -> Option<i64> {
+    let shifted_year = i16::try_from(year.rem_euclid(CYCLE_YEARS)).ok()?;
+    let date = Date::new(shifted_year, month.try_into().ok()?, day.try_into().ok()?).ok()?;
+    let days = date.duration_since(EPOCH).as_hours() / 24;
+    year.div_euclid(CYCLE_YEARS).checked_mul(CYCLE_DAYS)?.checked_add(days)
+}
+
+/// Returns the year, month and day that lie `days` after 1970-01-01; the inverse of [`days_of_date`].
+#[must_use]
+pub fn date_of_days(days: i64) -> (i64, i8, i8) {
+    let date = EPOCH.saturating_add(SignedDuration::from_hours(days.rem_euclid(CYCLE_DAYS) * 24));
+    (i64::from(date.year()) + days.div_euclid(CYCLE_DAYS) * CYCLE_YEARS, date.month(), date.day())
 }
 
 pub(crate) fn time_text(nanos: i128) -> String {

@@ -7,7 +7,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::config::{Config, ConfigKey, ConfigProblem, Settings};
 use crate::record::TopicPartition;

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use tidemill_environment::plain_json_length;
+use tidemill_text::plain_json_length;
 
 /// Writes a text. Most have nothing to escape.
 #[inline]

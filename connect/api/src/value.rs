@@ -4,7 +4,7 @@ use std::fmt::{self, Write as _};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tidemill_environment::NumberText;
+use tidemill_text::NumberText;
 
 use crate::schema::{Field, Schema, SchemaKind};
 

@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, Method, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::Value as Json;
-use tidemill_environment::{Access, Operation, Resource};
+use tidemill_access::{Access, Operation, Resource};
 
 use super::answer::ErrorAnswer;
 use super::connectors::name_in;

@@ -8,7 +8,7 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use ureq::Agent;
+use tidemill_http::{Client, HttpError};
 
 use super::answer::{Answer, ErrorAnswer};
 use crate::worker::{Herder, RequestError, explain};
@@ -57,20 +57,15 @@ fn ask(
     url: &str,
     authorization: Option<HeaderValue>,
     body: &Bytes,
-) -> Result<(StatusCode, HeaderMap, String), ureq::Error> {
-    let config = Agent::config_builder().http_status_as_error(false).timeout_global(Some(TIMEOUT));
-    let agent: Agent = config.build().into();
-    let mut request = ureq::http::Request::builder()
-        .method(method)
-        .uri(url)
-        .header(header::CONTENT_TYPE, "application/json")
-        .header(FORWARDED, "true")
-        .body(&body[..])?;
-    request.headers_mut().extend(authorization.map(|value| (header::AUTHORIZATION, value)));
-    let mut answer = agent.run(request)?;
+) -> Result<(StatusCode, HeaderMap, String), HttpError> {
+    let request = Client::with_timeout(TIMEOUT).request(method, url);
+    let mut request = request.header(FORWARDED, "true").body("application/json", body.clone());
+    if let Some(authorization) = authorization {
+        request = request.header("Authorization", authorization);
+    }
+    let mut answer = request.send()?;
     let kept = [header::CONTENT_TYPE, header::LOCATION];
-    let headers =
-        kept.into_iter().filter_map(|name| Some((name.clone(), answer.headers().get(name)?.clone())));
+    let headers = kept.into_iter().filter_map(|name| Some((name.clone(), answer.headers.get(name)?.clone())));
     let headers: HeaderMap = headers.collect();
-    Ok((answer.status(), headers, answer.body_mut().read_to_string()?))
+    Ok((answer.status, headers, answer.text()?))
 }

@@ -7,9 +7,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use tidemill_access::Authorizer;
 use tidemill_client::{Admin, AdminError, ConfigError};
 use tidemill_connect_api::Config;
-use tidemill_environment::{Authorizer, SystemClock};
+use tidemill_environment::SystemClock;
 use tokio::sync::{Mutex, MutexGuard};
 
 use super::division::Division;

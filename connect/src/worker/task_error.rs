@@ -10,7 +10,7 @@ use tidemill_client::{
 };
 use tidemill_config::ProviderError;
 use tidemill_connect_api::{ConfigProblem, ConnectorError, DataError};
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use super::error_policy::Stage;
 use crate::storage::StorageError;

@@ -1,6 +1,6 @@
 //! Names, and the words that are none.
 
-use tidemill_environment::nearest;
+use tidemill_text::nearest;
 
 /// Words of the grammar that are a name only in quotes, sorted.
 const RESERVED: [&str; 88] = [

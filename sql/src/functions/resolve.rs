@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::fmt;
 
-use tidemill_environment::nearest;
+use tidemill_text::nearest;
 
 use super::parameter_kind::Bindings;
 use super::signature::{CallTypes, Function, Overload, Parameter, ParameterKind, Returned};

@@ -6,7 +6,7 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderMap, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use tidemill_environment::{Operation, Resource};
+use tidemill_access::{Operation, Resource};
 
 use crate::server::{Caller, Instance};
 

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use tidemill_environment::NumberText;
+use tidemill_text::NumberText;
 
 use crate::schema::SqlType;
 use crate::value::{Value, simple_text, time_text};

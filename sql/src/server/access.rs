@@ -15,7 +15,7 @@
 //! What the server needs of others of its service it asks for in the name of the same caller, and they ask again. Queries that were
 //! started run as the server itself.
 
-use tidemill_environment::{Access, Operation, Resource};
+use tidemill_access::{Access, Operation, Resource};
 
 use super::instance::Instance;
 use super::request::RequestError;

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use fancy_regex::Regex;
 use serde_json::{Map, Value as Json, json};
+use tidemill_access::{Operation, Resource};
 use tidemill_client::Properties;
-use tidemill_environment::{Clock, Operation, Resource, SystemClock};
+use tidemill_environment::{Clock, SystemClock};
 use tidemill_streams::{StateHost, TaskId};
 
 use super::access::Caller;

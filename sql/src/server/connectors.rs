@@ -7,8 +7,7 @@
 use std::time::Duration;
 
 use serde_json::{Map, Value as Json, json};
-use ureq::Agent;
-use ureq::http::Request as HttpRequest;
+use tidemill_http::{Client, Method, path_segment};
 
 use super::descriptions::{entity, warnings};
 use super::instance::Instance;
@@ -43,43 +42,31 @@ impl Refusal {
 
 impl Worker<'_> {
     /// Sends a request, and returns the answer; null if it is empty.
-    fn ask(&self, method: &str, path: &str, body: Option<&Json>) -> Result<Json, Refusal> {
+    fn ask(&self, method: Method, path: &str, body: Option<&Json>) -> Result<Json, Refusal> {
         let unreachable = |reason: &dyn std::fmt::Display| Refusal {
             status: UNREACHABLE,
             message: format!("no Connect worker answers at {} (ksql.connect.url): {reason}", self.url),
         };
-        let agent: Agent =
-            Agent::config_builder().http_status_as_error(false).timeout_global(Some(TIMEOUT)).build().into();
         let url = format!("{}{path}", self.url.trim_end_matches('/'));
-        let request = HttpRequest::builder().method(method).uri(url);
-        let request = request.header("Content-Type", "application/json");
-        let request = request.body(body.map(ToString::to_string).unwrap_or_default());
-        let mut answer =
-            agent.run(request.map_err(|error| unreachable(&error))?).map_err(|error| unreachable(&error))?;
-        let text = answer.body_mut().read_to_string().map_err(|error| unreachable(&error))?;
+        let request = Client::with_timeout(TIMEOUT).request(method, &url);
+        let request = request.body("application/json", body.map(ToString::to_string).unwrap_or_default());
+        let mut answer = request.send().map_err(|error| unreachable(&error))?;
+        let text = answer.text().map_err(|error| unreachable(&error))?;
         let json: Json = serde_json::from_str(&text).unwrap_or_default();
-        if answer.status().is_success() {
+        if answer.status.is_success() {
             return Ok(json);
         }
         let message = json["message"].as_str().map_or(text, str::to_owned);
-        Err(Refusal { status: answer.status().as_u16(), message })
+        Err(Refusal { status: answer.status.as_u16(), message })
     }
 
     /// Says whether there is a connector of this name, in whatever case.
     fn has(&self, name: &str) -> Result<bool, RequestError> {
         let failed = |refusal: Refusal| refusal.of("Failed to check for existing connector");
-        let names = self.ask("GET", "/connectors", None).map_err(failed)?;
+        let names = self.ask(Method::GET, "/connectors", None).map_err(failed)?;
         let mut names = names.as_array().into_iter().flatten().filter_map(Json::as_str);
         Ok(names.any(|known| known.eq_ignore_ascii_case(name)))
     }
-}
-
-/// Writes a name as a part of a path.
-fn path_part(name: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    name.bytes()
-        .map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
-        .collect()
 }
 
 /// Returns the configuration that a statement gives a connector.
@@ -148,8 +135,8 @@ impl Instance {
         let invalid = |problem: &str| RequestError::BadRequest(format!("Validation error: {problem}"));
         let class = config["connector.class"].as_str().map(str::trim).filter(|class| !class.is_empty());
         let class = class.ok_or_else(|| invalid("Connector config contains no connector type"))?;
-        let path = format!("/connector-plugins/{}/config/validate", path_part(class));
-        let checked = worker.ask("PUT", &path, Some(&config));
+        let path = format!("/connector-plugins/{}/config/validate", path_segment(class));
+        let checked = worker.ask(Method::PUT, &path, Some(&config));
         let checked = checked.map_err(|refusal| refusal.of("Failed to validate connector"))?;
         let values = checked["configs"].as_array().into_iter().flatten().map(|config| &config["value"]);
         let problem = |value: &Json| {
@@ -182,12 +169,12 @@ impl Instance {
                     return warning(&text, format!("Connector {name} already exists"));
                 }
                 let created = json!({ "name": name, "config": config });
-                let info = worker.ask("POST", "/connectors", Some(&created));
+                let info = worker.ask(Method::POST, "/connectors", Some(&created));
                 let info = info.map_err(|refusal| refusal.of("Failed to create connector"))?;
                 Ok(entity("connector_info", &text, json!({ "info": info })))
             }
             Statement::DropConnector { name, if_exists } => {
-                match worker.ask("DELETE", &format!("/connectors/{}", path_part(name)), None) {
+                match worker.ask(Method::DELETE, &format!("/connectors/{}", path_segment(name)), None) {
                     Ok(_) => Ok(entity("drop_connector", text, json!({ "connectorName": name }))),
                     Err(Refusal { status: NOT_FOUND, .. }) if *if_exists => {
                         warning(text, format!("Connector '{name}' does not exist."))
@@ -202,9 +189,9 @@ impl Instance {
 
     fn describe_connector(&self, name: &str, session: &Session, text: &str) -> Result<Json, RequestError> {
         let worker = self.worker();
-        let path = format!("/connectors/{}", path_part(name));
+        let path = format!("/connectors/{}", path_segment(name));
         let ask = |part: &str, what: &str| {
-            let answer = worker.ask("GET", &format!("{path}{part}"), None);
+            let answer = worker.ask(Method::GET, &format!("{path}{part}"), None);
             answer.map_err(|refusal| refusal.of(&format!("Failed to query connector {what}")))
         };
         let (status, info) = (ask("/status", "status")?, ask("", "info")?);
@@ -229,7 +216,7 @@ impl Instance {
     pub(super) fn show_connectors(&self, what: Shown, text: &str) -> Result<Json, RequestError> {
         let worker = self.worker();
         if what == Shown::ConnectorPlugins {
-            let plugins = worker.ask("GET", "/connector-plugins", None);
+            let plugins = worker.ask(Method::GET, "/connector-plugins", None);
             let plugins = plugins.map_err(|refusal| refusal.of("Failed to list connector plugins"))?;
             let plugins = plugins.as_array().into_iter().flatten().map(|plugin| {
                 json!({ "className": plugin["class"], "type": plugin["type"], "version": plugin["version"] })
@@ -237,7 +224,7 @@ impl Instance {
             let listed = json!({ "connectorsPlugins": plugins.collect::<Vec<_>>() });
             return Ok(entity("connector_plugins_list", text, listed));
         }
-        let connectors = worker.ask("GET", "/connectors?expand=info&expand=status", None);
+        let connectors = worker.ask(Method::GET, "/connectors?expand=info&expand=status", None);
         let connectors = connectors.map_err(|refusal| refusal.of("Failed to list connectors"))?;
         let is_meant = |kind: &Json| match what {
             Shown::SourceConnectors => kind == "source",

@@ -5,9 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::time::Duration;
 
 use serde_json::{Map, Value as Json, json};
-use ureq::config::ConfigBuilder;
-use ureq::typestate::{AgentScope, WithBody};
-use ureq::{Agent, RequestBuilder};
+use tidemill_http::{Client, Method, Timeouts};
 
 use super::access::Caller;
 use super::request::Request;
@@ -43,8 +41,8 @@ pub(super) fn asked_partitions(request: &Request, name: &str) -> BTreeSet<i32> {
 }
 
 /// Begins a request to another server, in the name of whoever asked this one.
-fn post(url: String, caller: &Caller, config: ConfigBuilder<AgentScope>) -> RequestBuilder<WithBody> {
-    let request = Agent::from(config.http_status_as_error(false).build()).post(url);
+fn post(client: &Client, url: &str, caller: &Caller, body: &Json) -> tidemill_http::Request {
+    let request = client.request(Method::POST, url).body("application/json", body.to_string());
     match caller {
         Caller::Client(Some(authorization)) => request.header("Authorization", authorization),
         _ => request,
@@ -86,20 +84,20 @@ pub(super) fn rows(
     let host = host.to_owned();
     let failed =
         move |reason: String| format!("{host} has a part of the table and does not answer: {reason}");
-    let config = Agent::config_builder()
-        .timeout_connect(Some(CONNECT_TIMEOUT))
-        .timeout_recv_response(Some(TIMEOUT))
-        .timeout_per_read(Some(ROW_TIMEOUT));
-    let mut answer = post(url, &request.caller, config)
+    let mut timeouts = Timeouts::default();
+    timeouts.connect = Some(CONNECT_TIMEOUT);
+    timeouts.response = Some(TIMEOUT);
+    timeouts.read = Some(ROW_TIMEOUT);
+    let mut answer = post(&Client::new(timeouts), &url, &request.caller, &body)
         .header("Accept", format!("application/{form}"))
-        .send(body.to_string())
+        .send()
         .map_err(|error| failed(error.to_string()))?;
-    if !answer.status().is_success() {
-        let reason = answer.body_mut().read_to_string();
+    if !answer.status.is_success() {
+        let reason = answer.text();
         return Err(failed(reason.unwrap_or_else(|error| error.to_string())));
     }
     // The first line says what the columns are.
-    let mut lines = BufReader::new(answer.into_body().into_reader()).lines().skip(1);
+    let mut lines = BufReader::new(answer).lines().skip(1);
     Ok(Box::new(std::iter::from_fn(move || {
         let read = lines.by_ref().take(PAGE);
         let row = |line: std::io::Result<String>| row(&line.map_err(|error| error.to_string())?, in_messages);
@@ -114,8 +112,8 @@ pub(super) fn rows(
 /// Asks another server whether it is there; it answers with how far its tables are behind.
 pub(super) fn heartbeat(host: &str, own: &str, caller: &Caller, now_ms: i64) -> Option<Json> {
     let body = json!({ "hostInfo": own, "timestamp": now_ms });
-    let config = Agent::config_builder().timeout_global(Some(HEARTBEAT_TIMEOUT));
-    let request = post(format!("http://{host}/heartbeat"), caller, config);
-    let answer = request.send(body.to_string()).ok()?.body_mut().read_to_string().ok()?;
+    let request =
+        post(&Client::with_timeout(HEARTBEAT_TIMEOUT), &format!("http://{host}/heartbeat"), caller, &body);
+    let answer = request.send().ok()?.text().ok()?;
     serde_json::from_str::<Json>(&answer).ok()?.get("hostStoreLags").cloned()
 }

@@ -10,8 +10,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use tidemill_access::Operation;
 use tidemill_client::{Consumer, OffsetSpec, Properties};
-use tidemill_environment::Operation;
 use tokio::sync::mpsc;
 
 use super::instance::Instance;

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
+use tidemill_access::{Operation, Resource};
 use tidemill_client::{Consumer, OffsetSpec, Properties};
-use tidemill_environment::{Operation, Resource};
 
 use super::access::Caller;
 use super::instance::Instance;

@@ -1,7 +1,7 @@
 //! Writes records: those of `INSERT INTO .. VALUES`, and objects in JSON.
 
+use tidemill_access::{Operation, Resource};
 use tidemill_client::{Delivery, ProducerRecord};
-use tidemill_environment::{Operation, Resource};
 
 use super::access::Caller;
 use super::instance::Instance;

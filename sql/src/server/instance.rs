@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex, RwLock};
 use serde_json::Value as Json;
+use tidemill_access::Authorizer;
 use tidemill_client::{Admin, AdminConfig, BlockingAdmin, BlockingProducer, Producer, Properties};
-use tidemill_environment::Authorizer;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use tidemill_environment::Operation;
+use tidemill_access::Operation;
 
 use super::access::sources;
 use super::history::is_beyond_pull;

@@ -49,7 +49,7 @@ fn guess(bytes: Option<&[u8]>) -> (&'static str, String) {
         (None, bytes) => match (<[u8; 4]>::try_from(bytes), <[u8; 8]>::try_from(bytes)) {
             (Ok(number), _) => ("KAFKA_INT", i32::from_be_bytes(number).to_string()),
             (_, Ok(number)) => ("KAFKA_BIGINT", i64::from_be_bytes(number).to_string()),
-            _ => (UNKNOWN, bytes.iter().map(|byte| format!("{byte:02X}")).collect()),
+            _ => (UNKNOWN, hex::encode_upper(bytes)),
         },
     }
 }

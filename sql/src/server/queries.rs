@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemill_access::{Operation, Resource};
 use tidemill_client::{BlockingAdmin, Consumer, Properties, TopicPartition};
-use tidemill_environment::{Operation, Resource};
 use tidemill_streams::{Application, Emission, StreamsConfig, ThreadFailureHandler, ThreadFailureResponse};
 use tokio::sync::{Notify, OwnedSemaphorePermit, mpsc};
 

@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
-use tidemill_environment::{Clock, Recoverable, Recovery, SystemClock};
+use tidemill_environment::{Clock, SystemClock};
+use tidemill_recovery::{Recoverable, Recovery};
 use tidemill_streams::{
     ProcessError, RecordFailureHandler, RecordFailureResponse, StreamsConfig, TaskError, ThreadError,
     ThreadFailureHandler, ThreadFailureResponse,

@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use tidemill_environment::{Access, Authorizer, THREAD_STACK_BYTES};
+use tidemill_access::{Access, Authorizer};
+use tidemill_streams::THREAD_STACK_BYTES;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
@@ -111,7 +112,7 @@ impl SqlServer {
 
     /// See [`start`](Self::start).
     fn open(config: SqlServerConfig, authorizer: Authorizer) -> Result<Self, StartError> {
-        config.warnings().iter().for_each(|warning| tidemill_environment::warn(warning));
+        config.warnings().iter().for_each(|warning| tidemill_config::warn(warning));
         let runtime = runtime_with_threads("sql")?;
         let listen = config.listen.clone();
         let failed = |source| StartError::Listen { address: listen.clone(), source };

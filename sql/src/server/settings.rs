@@ -2,7 +2,7 @@
 
 use tidemill_client::Properties;
 use tidemill_config::Warning;
-use tidemill_environment::nearest;
+use tidemill_text::nearest;
 
 use super::keys::{KEYS, STREAMS, check_streams_values, full_name, is_per_query, is_prohibited};
 use super::request::RequestError;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
-use tidemill_environment::{Operation, Resource};
+use tidemill_access::{Operation, Resource};
 
 use super::access::{Caller, sources};
 use super::command_log::Command;

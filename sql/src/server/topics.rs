@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, NewTopic, TopicMetadata};
-use tidemill_environment::nearest;
+use tidemill_text::nearest;
 
 use super::request::RequestError;
 use crate::ast::{Expression, ExpressionKind, Properties, SourceKind, Span};

@@ -1,6 +1,6 @@
 //! Values as texts, as `CAST(x AS STRING)` makes them.
 
-use tidemill_environment::NumberText;
+use tidemill_text::NumberText;
 
 use super::Value;
 

@@ -14,8 +14,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
-use tidemill_environment::{SeededRandom, THREAD_STACK_BYTES};
+use tidemill_environment::SeededRandom;
 use tidemill_sql::Session;
+use tidemill_streams::THREAD_STACK_BYTES;
 
 const STATEMENTS: &str = include_str!("../statements.sql");
 const COUNT: u64 = 5_000;

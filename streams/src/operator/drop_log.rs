@@ -65,7 +65,7 @@ impl DropLog {
     /// Warns about a dropped record, unless the same reason was logged recently. A negative `offset` is unknown.
     pub(crate) fn warn(&mut self, reason: DropReason, offset: i64) {
         if let Some(message) = self.message(reason, offset) {
-            tidemill_environment::warn(&message);
+            tidemill_config::warn(&message);
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::any::Any;
 
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::serde::SerdeError;
 use crate::state::StateError;

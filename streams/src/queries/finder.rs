@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
-use tidemill_environment::{Recoverable, Recovery};
-use ureq::Agent;
+use tidemill_http::{Client, Method};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use super::location::{KeyLocation, Locations};
 use crate::state::{KeySpan, PublishedState, RowFormat, RowTime, StateError};
@@ -89,15 +89,13 @@ impl FoundEntry {
 pub(crate) struct Finder {
     published: Arc<PublishedState>,
     locations: Locations,
-    agent: Agent,
+    client: Client,
 }
 
 impl Finder {
     /// Makes a finder of the state that is published in this process and of what other processes have.
     pub(crate) fn new(published: Arc<PublishedState>, locations: Locations) -> Self {
-        let config =
-            Agent::config_builder().timeout_global(Some(TIMEOUT)).http_status_as_error(false).build();
-        Self { published, locations, agent: config.into() }
+        Self { published, locations, client: Client::with_timeout(TIMEOUT) }
     }
 
     /// Returns where keys are.
@@ -153,15 +151,16 @@ impl Finder {
     fn ask(&self, host: &str, store: &str, span: &KeySpan<'_>, partition: i32) -> Result<Found, QueryError> {
         let failed =
             |reason: String| QueryError::Remote { host: host.to_owned(), store: store.to_owned(), reason };
-        let key = if span.key.is_empty() { EMPTY_KEY.to_owned() } else { to_hex(span.key) };
+        let key = if span.key.is_empty() { EMPTY_KEY.to_owned() } else { hex::encode(span.key) };
         let KeySpan { min_ms, last_ms, limit, .. } = span;
         let url = format!(
             "http://{host}/stores/{store}/hex/{key}?partition={partition}&from={min_ms}&to={last_ms}&limit={limit}"
         );
-        let mut answer = self.agent.get(url).call().map_err(|error| failed(error.to_string()))?;
-        let text = answer.body_mut().with_config().limit(MAX_ANSWER_BYTES).read_to_string();
+        let mut answer =
+            self.client.request(Method::GET, &url).send().map_err(|error| failed(error.to_string()))?;
+        let text = answer.text_up_to(MAX_ANSWER_BYTES);
         let text = text.map_err(|error| failed(error.to_string()))?;
-        match answer.status().as_u16() {
+        match answer.status.as_u16() {
             200 => read_answer(&text).ok_or_else(|| failed(format!("answered {text}"))),
             NOT_FOUND => Ok(Found { partition, entries: Vec::new() }),
             status => Err(failed(format!("{status} {}", text.trim_end()))),
@@ -172,7 +171,8 @@ impl Finder {
 /// The JSON of an answer.
 pub(super) fn write_answer(found: &Found) -> String {
     let entry = |entry: &FoundEntry| {
-        let mut json = serde_json::json!({ "timestamp": entry.timestamp, "value": to_hex(&entry.value) });
+        let mut json =
+            serde_json::json!({ "timestamp": entry.timestamp, "value": hex::encode(&entry.value) });
         if let Some(Window { start_ms, end_ms }) = entry.window {
             (json["start"], json["end"]) = (start_ms.into(), end_ms.into());
         }
@@ -189,24 +189,13 @@ fn read_answer(text: &str) -> Option<Found> {
         Some(FoundEntry {
             window: window.map(|(start_ms, end_ms)| Window { start_ms, end_ms }),
             timestamp: entry["timestamp"].as_i64()?,
-            value: from_hex(entry["value"].as_str()?)?,
+            value: hex::decode(entry["value"].as_str()?).ok()?,
         })
     };
     Some(Found {
         partition: i32::try_from(answer["partition"].as_i64()?).ok()?,
         entries: answer["entries"].as_array()?.iter().map(entry).collect::<Option<_>>()?,
     })
-}
-
-fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
-/// Reads what [`to_hex`] wrote.
-pub(super) fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digits = text.as_bytes();
-    let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
-    digits.len().is_multiple_of(2).then(|| digits.chunks(2).map(byte).collect())?
 }
 
 #[cfg(test)]
@@ -225,6 +214,8 @@ mod tests {
         assert_eq!(write_answer(&found), expected);
         assert_eq!(read_answer(&write_answer(&found)), Some(found));
         assert_eq!(read_answer("{}"), None);
-        assert_eq!(["0", "0g", "é"].map(from_hex), [None, None, None]);
+        for digits in ["0", "0g", "é"] {
+            assert_eq!(read_answer(&expected.replace("00ff10", digits)), None);
+        }
     }
 }

@@ -9,10 +9,10 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::{StatusCode, header};
 use axum::response::IntoResponse;
 use axum::routing::get;
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 use tokio::sync::oneshot;
 
-use super::finder::{EMPTY_KEY, Finder, QueryError, from_hex, write_answer};
+use super::finder::{EMPTY_KEY, Finder, QueryError, write_answer};
 use crate::async_runtime::async_runtime;
 use crate::runtime::{Application, Figures};
 use crate::state::{KeySpan, StateError};
@@ -114,7 +114,7 @@ async fn value(
     let key = match form.as_str() {
         "text" => Some(key.into_bytes()),
         "hex" if key == EMPTY_KEY => Some(Vec::new()),
-        "hex" => from_hex(&key),
+        "hex" => hex::decode(&key).ok(),
         _ => None,
     };
     let Some(key) = key else {

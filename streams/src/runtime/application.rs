@@ -9,7 +9,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidemill_client::{Admin, BlockingAdmin, Consumer};
 use tidemill_config::Settings;
-use tidemill_environment::{SystemClock, warn};
+use tidemill_config::warn;
+use tidemill_environment::SystemClock;
 use tidemill_http::RequestGuard;
 
 use super::TopicPlan;

@@ -229,7 +229,7 @@ impl StreamsConfig {
         config.client_properties.retain(|key, _| !has_field(key));
         // `warnings` reports the others, which stay in `client_properties`.
         let of_fields = settings.warnings().iter().filter(|warning| has_field(&warning.key));
-        of_fields.for_each(|warning| tidemill_environment::warn(warning));
+        of_fields.for_each(|warning| tidemill_config::warn(warning));
         Ok(config)
     }
 

@@ -28,6 +28,7 @@ pub use errors::uncaught::{ThreadFailureHandler, ThreadFailureResponse};
 pub use restore::progress::RestoreProgress;
 pub use shared_runtime::SharedRuntime;
 pub use status::ApplicationState;
+pub use thread::stack::THREAD_STACK_BYTES;
 
 pub(crate) use assignor::GroupView;
 pub(crate) use errors::undecodable::Undecodable;

@@ -121,7 +121,7 @@ impl StateDirectory {
             }
         }
         for store in unused.keys() {
-            tidemill_environment::warn(&format_args!(
+            tidemill_config::warn(&format_args!(
                 "{} holds the state of store {store}, which the topology no longer has; a renamed store starts empty",
                 self.path.display()
             ));

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::serde::SerdeError;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidemill_environment::{Recoverable, Recovery};
 use tidemill_protocol::ErrorCode;
+use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::connection::CallError;
 

@@ -35,7 +35,7 @@ impl Admin {
     /// [`ConfigError`] if the configuration contradicts itself.
     pub fn connect(config: AdminConfig) -> Result<Self, ConfigError> {
         for warning in &config.warnings {
-            tidemill_environment::warn(warning);
+            tidemill_config::warn(warning);
         }
         let cluster = Cluster::start(config.connection.clone(), false)?;
         Ok(Self { cluster, config })

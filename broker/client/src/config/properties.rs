@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::Path;
 
 use tidemill_config::{InvalidSetting, Settings, Status, Warning, read_properties, resolve_references};
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use super::keys::ANY_CLIENT;
 

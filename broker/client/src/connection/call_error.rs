@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tidemill_environment::{Recoverable, Recovery};
 use tidemill_protocol::{ApiKey, DecodeError, EncodeError};
+use tidemill_recovery::{Recoverable, Recovery};
 
 /// A request got no usable answer. What the broker answered as an error is not in here.
 #[derive(Debug, Clone, thiserror::Error)]

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use tidemill_environment::{Recoverable, Recovery};
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::records::BatchError;
+use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::TopicPartition;
 use crate::connection::CallError;

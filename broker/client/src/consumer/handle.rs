@@ -59,7 +59,7 @@ impl Consumer {
     ) -> Result<Self, ConfigError> {
         config.validate()?;
         for warning in &config.warnings {
-            tidemill_environment::warn(warning);
+            tidemill_config::warn(warning);
         }
         let cluster = Cluster::start(config.connection.clone(), config.allow_auto_create_topics)?;
         let (commits, queue) = mpsc::channel(commits::COMMIT_QUEUE);

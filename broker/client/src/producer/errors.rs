@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_environment::{Recoverable, Recovery};
 use tidemill_protocol::ErrorCode;
+use tidemill_recovery::{Recoverable, Recovery};
 
 use super::TransactionError;
 use crate::TopicPartition;

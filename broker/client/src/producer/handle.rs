@@ -97,7 +97,7 @@ impl Producer {
     ) -> Result<Self, ConfigError> {
         config.validate()?;
         for warning in &config.warnings {
-            tidemill_environment::warn(warning);
+            tidemill_config::warn(warning);
         }
         let cluster = Cluster::start(config.connection.clone(), true)?;
         let memory = BufferMemory::new(usize::try_from(config.buffer_memory).unwrap_or(usize::MAX));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tidemill_client::{ErrorCode, HangingTransaction, TopicPartition, TransactionFilter};
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::cluster::{fresh, read, topic};
 use crate::transactions::{commit_one, committed_only, send, transactional};

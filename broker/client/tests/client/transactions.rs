@@ -7,7 +7,7 @@ use tidemill_client::{
     BlockingConsumer, BlockingProducer, ConsumerGroupMetadata, DeliveryError, ErrorCode, IsolationLevel,
     OffsetAndMetadata, ProducerConfig, ProducerRecord, SendError, TopicPartition, TransactionError,
 };
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::cluster::{
     POLL, Received, bootstrap, consumer, eventually, fresh, numbers, partitions, poll_into, producer, read,

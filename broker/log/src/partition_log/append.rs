@@ -11,11 +11,12 @@ use crate::validation::{Admission, AppendOrigin, MAX_UNCOMPRESSED_BYTES, Validat
 use bytes::Bytes;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::IoSlice;
-use tidemill_environment::{Now, Recoverable, Recovery};
+use tidemill_environment::Now;
 use tidemill_protocol::records::{
     Attributes, BatchBuilder, BatchError, BatchHeader, BatchOptions, CompressionError, EndTransactionMarker,
     HEADER_BYTES, NO_SEQUENCE, NO_TIMESTAMP, ProducerIdentity, RecordBatch, TimestampType,
 };
+use tidemill_recovery::{Recoverable, Recovery};
 
 /// Who appends and in which leader epoch.
 #[derive(Debug, Clone, Copy)]

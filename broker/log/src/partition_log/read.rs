@@ -7,7 +7,7 @@ use crate::storage::{StorageError, StoredFile};
 use bytes::Bytes;
 use std::path::PathBuf;
 use std::sync::Arc;
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 /// Bytes of a segment file. They stay readable while this is held, even if the segment is deleted.
 #[derive(Debug, Clone)]

@@ -1,6 +1,6 @@
 //! Why bytes are no message.
 
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use super::varint::VarintError;
 

@@ -1,6 +1,6 @@
 //! Why a message cannot be put into bytes.
 
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 /// A message that a version cannot express: which field, and why.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -145,7 +145,7 @@ impl Migration {
     /// Returns the MD5 of the text, by which a change of it is found.
     pub(super) fn checksum(&self) -> anyhow::Result<String> {
         let hash = Md5::digest(self.text()?.as_bytes());
-        Ok(hash.iter().map(|byte| format!("{byte:02x}")).collect())
+        Ok(hex::encode(hash))
     }
 }
 

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use serde_json::{Value as Json, json};
-use ureq::Agent;
-use ureq::http::Request;
+use tidemill_http::{Client, Method};
 
 use super::project::Project;
 use crate::arguments::Pair;
+use crate::hint::{StatementError, Unreachable};
 
 const KSQL_JSON: &str = "application/vnd.ksql.v1+json";
 /// A server answers when all statements of a file have been executed.
@@ -20,17 +20,16 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 pub(super) struct Service {
     url: String,
     headers: BTreeMap<String, String>,
-    agent: Agent,
+    client: Client,
 }
 
 impl Service {
     /// Returns how to reach the server of a project.
     pub(super) fn of(project: &Project) -> Self {
-        let agent = Agent::config_builder().http_status_as_error(false).timeout_global(Some(TIMEOUT));
         Self {
             url: project.server_url().trim_end_matches('/').to_owned(),
             headers: project.headers.clone(),
-            agent: agent.build().into(),
+            client: Client::with_timeout(TIMEOUT),
         }
     }
 
@@ -42,7 +41,7 @@ impl Service {
         let variables: BTreeMap<&str, &str> =
             variables.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
         let request = json!({ "ksql": statements, "sessionVariables": variables });
-        self.send("POST", "/ksql", &request.to_string()).map(drop)
+        self.send(Method::POST, "/ksql", &request.to_string()).map(drop)
     }
 
     /// Returns the rows that a query answers with, each an array.
@@ -50,7 +49,7 @@ impl Service {
     /// # Errors
     /// As [`execute`](Self::execute).
     pub(super) fn rows(&self, query: &str) -> anyhow::Result<Vec<Json>> {
-        let answer = self.send("POST", "/query", &json!({ "ksql": query }).to_string())?;
+        let answer = self.send(Method::POST, "/query", &json!({ "ksql": query }).to_string())?;
         let parts = answer.as_array().into_iter().flatten();
         Ok(parts.filter_map(|part| part.pointer("/row/columns").cloned()).collect())
     }
@@ -60,29 +59,31 @@ impl Service {
     /// # Errors
     /// If no SQL server answers.
     pub(super) fn service_id(&self) -> anyhow::Result<String> {
-        let answer = self.send("GET", "/info", "")?;
+        let answer = self.send(Method::GET, "/info", "")?;
         let id = answer.pointer("/KsqlServerInfo/ksqlServiceId").and_then(Json::as_str);
-        id.map(str::to_owned).with_context(|| self.silence())
+        id.map(str::to_owned).with_context(|| self.unreachable())
     }
 
-    fn send(&self, method: &str, path: &str, body: &str) -> anyhow::Result<Json> {
-        let request = Request::builder().method(method).uri(format!("{}{path}", self.url));
-        let mut request = request.header("Content-Type", KSQL_JSON).header("Accept", KSQL_JSON);
+    fn send(&self, method: Method, path: &str, body: &str) -> anyhow::Result<Json> {
+        let request = self.client.request(method, &format!("{}{path}", self.url));
+        let mut request = request.body(KSQL_JSON, body.to_owned()).header("Accept", KSQL_JSON);
         for (name, value) in &self.headers {
             request = request.header(name.as_str(), value.as_str());
         }
-        let request = request.body(body.to_owned()).context("neither a URL nor headers")?;
-        let mut answer = self.agent.run(request).with_context(|| self.silence())?;
-        let text = answer.body_mut().read_to_string().with_context(|| self.silence())?;
+        let mut answer = request.send().with_context(|| self.unreachable())?;
+        let text = answer.text().with_context(|| self.unreachable())?;
         let json: Json = serde_json::from_str(&text).unwrap_or_default();
-        if answer.status().is_success() {
+        if answer.status.is_success() {
             return Ok(json);
         }
         let message = json["message"].as_str().map(str::to_owned);
-        Err(anyhow!(message.unwrap_or_else(|| format!("{} answered {}", self.url, answer.status()))))
+        Err(StatementError::new(
+            message.unwrap_or_else(|| format!("{} answered {}", self.url, answer.status)),
+        )
+        .into())
     }
 
-    fn silence(&self) -> String {
-        format!("no SQL server answers at {}", self.url)
+    fn unreachable(&self) -> Unreachable {
+        Unreachable::SqlServer(self.url.clone())
     }
 }

@@ -3,9 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value as Json;
-use tidemill_connect_api::{DECIMAL, DataError, Schema, SchemaKind, Value, decimal_scale};
-
-use crate::decimal;
+use tidemill_connect_api::{DECIMAL, DataError, Schema, SchemaKind, Value, decimal_from_text, decimal_scale};
 
 /// So many digits a number with 64 bits keeps.
 const EXACT_DIGITS: usize = 15;
@@ -48,7 +46,7 @@ impl Payload {
                 let text = json.to_string();
                 let is_exact =
                     !json.is_f64() || text.chars().filter(char::is_ascii_digit).count() <= EXACT_DIGITS;
-                let decimal = is_exact.then(|| decimal::bytes(&text, decimal_scale(schema))).flatten();
+                let decimal = is_exact.then(|| decimal_from_text(&text, decimal_scale(schema))).flatten();
                 decimal.map(Value::Bytes)
             }
             SchemaKind::Bytes => {

@@ -75,9 +75,5 @@ fn id(keys: &[(&str, View<'_>)]) -> String {
         }
         _ => format!("[{}]", keys.iter().map(json).collect::<Vec<_>>().join(",")),
     };
-    if id.len() > MAX_ID_BYTES {
-        Sha256::digest(id).iter().map(|byte| format!("{byte:02x}")).collect()
-    } else {
-        id
-    }
+    if id.len() > MAX_ID_BYTES { hex::encode(Sha256::digest(id)) } else { id }
 }

@@ -165,10 +165,10 @@ pub(super) fn write_plain(text: &mut Vec<u8>, value: impl fmt::Display) {
 }
 
 fn write_bytes(text: &mut Vec<u8>, bytes: &[u8]) {
-    const DIGITS: &[u8; 16] = b"0123456789abcdef";
-    text.reserve(2 + 2 * bytes.len());
     text.extend_from_slice(b"\\x");
-    text.extend(bytes.iter().flat_map(|byte| [byte >> 4, byte & 15].map(|digit| DIGITS[usize::from(digit)])));
+    let start = text.len();
+    text.resize(start + 2 * bytes.len(), 0);
+    hex::encode_to_slice(bytes, &mut text[start..]).expect("the slice has two digits per byte");
 }
 
 /// Debezium has the lowest byte first and omits leading zeros. They are restored if the type has a fixed length.

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use tidemill_environment::plain_json_length;
+use tidemill_text::plain_json_length;
 
 use super::problem::Problem;
 

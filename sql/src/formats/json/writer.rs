@@ -4,7 +4,7 @@ use std::io::Write;
 
 use base64::Engine;
 use serde::Serialize;
-use tidemill_environment::{NumberText, plain_json_length};
+use tidemill_text::{NumberText, plain_json_length};
 
 use super::node::{Fields, Node};
 use crate::formats::FormatError;

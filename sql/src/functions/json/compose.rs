@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use tidemill_environment::NumberText;
+use tidemill_text::NumberText;
 
 use super::super::overload::mismatch;
 use super::super::signature::{CallTypes, EvaluationError, Made, Outcome};

@@ -1,6 +1,6 @@
 //! Functions that make numbers rounder, and keep their type where it has whole numbers.
 
-use tidemill_environment::NumberText;
+use tidemill_text::NumberText;
 
 use super::super::overload::{mismatch, type_of_first};
 use super::super::signature::{Body, Outcome, Overload, Parameter, ParameterKind, Returned};

@@ -1,7 +1,5 @@
 //! Functions between texts and bytes.
 
-use std::fmt::Write;
-
 use base64::Engine;
 use base64::alphabet::STANDARD;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
@@ -43,7 +41,7 @@ impl Encoding {
     /// Makes a text of bytes.
     fn write(self, bytes: &[u8]) -> String {
         match self {
-            Self::Hex => hex(bytes),
+            Self::Hex => hex::encode(bytes),
             Self::Utf8 => String::from_utf8_lossy(bytes).into_owned(),
             Self::Ascii => bytes
                 .iter()
@@ -57,11 +55,7 @@ impl Encoding {
     fn read(self, text: &str) -> Result<Vec<u8>, EvaluationError> {
         match self {
             Self::Hex => {
-                let digits = text.chars().map(|digit| digit.to_digit(16).map(|digit| digit as u8));
-                let digits: Option<Vec<u8>> = digits.collect();
-                let digits = digits.filter(|digits| digits.len() % 2 == 0);
-                let digits = digits.ok_or_else(|| EvaluationError(format!("'{text}' is not hexadecimal")))?;
-                Ok(digits.chunks(2).map(|pair| pair[0] << 4 | pair[1]).collect())
+                hex::decode(text).map_err(|_| EvaluationError(format!("'{text}' is not hexadecimal")))
             }
             Self::Utf8 => Ok(text.as_bytes().to_vec()),
             Self::Ascii => Ok(text
@@ -73,14 +67,6 @@ impl Encoding {
                 .map_err(|error| EvaluationError(format!("'{text}' is not Base64: {error}"))),
         }
     }
-}
-
-/// Returns lower-case digits, two for each byte.
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
 }
 
 pub(in crate::functions) fn check_encoding(name: &str) -> Result<(), EvaluationError> {
@@ -140,7 +126,7 @@ fn hex_digits(text: &str) -> String {
 
 pub(super) fn md5(values: &[Value]) -> Outcome {
     let [Value::String(text)] = values else { return mismatch(values) };
-    Ok(Value::text(hex(&Md5::digest(text.as_bytes()))))
+    Ok(Value::text(hex::encode(&Md5::digest(text.as_bytes()))))
 }
 
 pub(super) fn uuid(values: &[Value]) -> Outcome {
@@ -153,7 +139,7 @@ pub(super) fn uuid(values: &[Value]) -> Outcome {
         },
         _ => return mismatch(values),
     };
-    let digits = hex(&bytes);
+    let digits = hex::encode(&bytes);
     let groups = [&digits[..8], &digits[8..12], &digits[12..16], &digits[16..20], &digits[20..]];
     Ok(Value::text(groups.join("-")))
 }

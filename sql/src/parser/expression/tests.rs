@@ -102,7 +102,7 @@ fn what_has_no_value_is_an_error() {
 
 #[test]
 fn no_nesting_is_deep_enough_to_overflow_the_stack() {
-    let server_thread = std::thread::Builder::new().stack_size(tidemill_environment::THREAD_STACK_BYTES);
+    let server_thread = std::thread::Builder::new().stack_size(tidemill_streams::THREAD_STACK_BYTES);
     server_thread.spawn(parse_deep_expressions).unwrap().join().unwrap();
 }
 

@@ -7,7 +7,7 @@ use tidemill_client::{
     AdminError, BatchError, CommitError, ConfigError, DeliveryError, OffsetError, PollError, SendError,
     TopicPartition, TransactionError,
 };
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::operator::TaskError;
 use crate::state::StateError;

@@ -19,6 +19,7 @@ pub(super) mod run_size;
 pub(super) mod scheduler;
 pub(super) mod shared_context;
 pub(super) mod shared_threads;
+pub(super) mod stack;
 pub(super) mod stream_thread;
 pub(super) mod tasks;
 pub(super) mod waiting;

@@ -6,8 +6,8 @@ use std::sync::mpsc::Receiver;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use crate::THREAD_STACK_BYTES;
 use tidemill_client::{Admin, AdminError, ConfigError, Consumer, park_until};
-use tidemill_environment::THREAD_STACK_BYTES;
 
 use super::record_sender::RecordSender;
 use super::shared_context::TaskSurroundings;

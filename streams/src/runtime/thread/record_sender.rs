@@ -13,7 +13,7 @@ use tidemill_client::{
     OffsetAndMetadata, Producer, ProducerConfig, RunRecord, TopicPartition, TransactionError,
     murmur2_partition,
 };
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::operator::failure_handlers::RecordFailureHandler;
 use crate::operator::output::{OutgoingRecord, Placement};

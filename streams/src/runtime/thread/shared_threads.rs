@@ -12,8 +12,9 @@ use std::task::{Context, Wake, Waker};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 
+use crate::THREAD_STACK_BYTES;
 use parking_lot::{Condvar, Mutex};
-use tidemill_environment::{Clock, SystemClock, THREAD_STACK_BYTES};
+use tidemill_environment::{Clock, SystemClock};
 
 use super::waiting::caught;
 

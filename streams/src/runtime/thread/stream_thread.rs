@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tidemill_client::{BlockingConsumer, Consumer, Polled, RebalanceListener, TopicPartition};
-use tidemill_environment::{Clock, Recoverable, Recovery};
+use tidemill_environment::Clock;
+use tidemill_recovery::{Recoverable, Recovery};
 
 use super::commit_interval::CommitPace;
 use super::run_size::MAX_PROCESSING;

@@ -13,7 +13,7 @@ use tidemill_client::{
     BlockingAdmin, BlockingConsumer, ConsumedBatch, Delivery, OffsetAndMetadata, TopicPartition,
     TransactionError,
 };
-use tidemill_environment::{Recoverable, Recovery};
+use tidemill_recovery::{Recoverable, Recovery};
 
 use super::assigned_partitions::{AssignedPartitions, note_positions};
 use super::backpressure::FetchFlow;

@@ -27,12 +27,12 @@ pub(super) fn check(
             for (key, wanted) in topic.user_configs(settings) {
                 if found.entries.iter().all(|entry| entry.name != key) {
                     let known = found.entries.iter().map(|entry| &entry.name);
-                    tidemill_environment::warn(&format_args!(
+                    tidemill_config::warn(&format_args!(
                         "topic {name}: {}",
                         tidemill_config::Warning::unknown(&key, known)
                     ));
                 } else if let Some(found) = found.value(&key).filter(|found| *found != wanted) {
-                    tidemill_environment::warn(&format_args!(
+                    tidemill_config::warn(&format_args!(
                         "topic {name} exists with {key}={found}; {key}={wanted} applies only when a topic is created"
                     ));
                 }

@@ -4,8 +4,14 @@ use std::collections::BTreeMap;
 
 use super::tree;
 
-/// The only edges that exist; every package may also depend on `tidemill-environment` and `tidemill-config`.
-const ALLOWED: [(&str, &[&str]); 19] = [
+/// Packages that any other package may depend on.
+const SHARED: [&str; 5] =
+    ["tidemill-environment", "tidemill-config", "tidemill-access", "tidemill-recovery", "tidemill-text"];
+/// All other permitted dependencies.
+const ALLOWED: [(&str, &[&str]); 22] = [
+    ("tidemill-access", &[]),
+    ("tidemill-recovery", &[]),
+    ("tidemill-text", &[]),
     ("tidemill-environment", &[]),
     ("tidemill-config", &[]),
     ("tidemill-http", &[]),
@@ -43,6 +49,7 @@ const ALLOWED: [(&str, &[&str]); 19] = [
             "tidemill-connectors",
             "tidemill-sql",
             "tidemill-examples",
+            "tidemill-http",
         ],
     ),
     ("tidemill-benches", &["tidemill-client", "tidemill-streams"]),
@@ -50,7 +57,7 @@ const ALLOWED: [(&str, &[&str]); 19] = [
     ("tidemill-tidy", &[]),
 ];
 /// External crates that one package alone may use.
-const ONLY_USER: [(&str, &str); 1] = [("rocksdb", "tidemill-streams")];
+const ONLY_USER: [(&str, &str); 2] = [("rocksdb", "tidemill-streams"), ("ureq", "tidemill-benches")];
 
 struct Manifest {
     path: String,
@@ -98,7 +105,7 @@ fn packages_depend_only_on_what_the_design_allows() {
             manifest.sections.get("dependencies").into_iter().flatten().map(|line| dependency_name(line))
         {
             let ours = dependency == "tidemill" || dependency.starts_with("tidemill-");
-            let is_shared = ["tidemill-environment", "tidemill-config"].contains(&dependency);
+            let is_shared = SHARED.contains(&dependency);
             if ours && !is_shared && !allowed.contains(&dependency) {
                 findings.push(format!("{} must not depend on {dependency}", manifest.name));
             }

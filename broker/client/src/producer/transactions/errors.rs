@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_environment::{Recoverable, Recovery};
 use tidemill_protocol::ErrorCode;
+use tidemill_recovery::{Recoverable, Recovery};
 
 /// What went wrong first.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Scenarios of the state machine: what the brokers refuse, and what follows.
 
-use tidemill_environment::{Recoverable, Recovery};
 use tidemill_protocol::ErrorCode;
+use tidemill_recovery::{Recoverable, Recovery};
 
 use super::effects::{Answer, Call, CallEnd, Effect, Operation};
 use super::fixtures::{World, ms, named, offsets, partition};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tidemill_environment::{Recoverable, Recovery};
 use tidemill_protocol::ErrorCode;
+use tidemill_recovery::{Recoverable, Recovery};
 
 use super::effects::{Call, Effect, Operation, Protocol};
 use super::errors::TransactionError;

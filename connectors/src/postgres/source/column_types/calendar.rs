@@ -8,6 +8,8 @@
 use std::fmt::Write as _;
 use std::sync::Arc;
 
+use tidemill_connect_api::{date_of_days, days_of_date};
+
 pub(super) const MICROS_PER_SECOND: i64 = 1_000_000;
 pub(super) const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
 
@@ -84,9 +86,8 @@ fn days_of(date: &str, is_before_christ: bool) -> Option<i64> {
     let mut parts = date.split('-');
     let mut next = || parts.next()?.parse::<i64>().ok();
     let (year, month, day) = (next()?, next()?, next()?);
-    let is_date = (1..=12).contains(&month) && (1..=31).contains(&day) && year <= 6_000_000;
     // There is no year 0: 1 BC stands before 1 AD.
-    is_date.then(|| days_since_epoch(if is_before_christ { 1 - year } else { year }, month, day))
+    days_of_date(if is_before_christ { 1 - year } else { year }, month, day).filter(|_| year <= 6_000_000)
 }
 
 /// Reads `+HH`, `+HH:MM` or `+HH:MM:SS`, or nothing.
@@ -102,31 +103,9 @@ fn offset(zone: &str) -> Option<i64> {
     Some(if sign == "-" { -seconds } else { seconds })
 }
 
-/// Counts the days from 1970-01-01 to a date of the Gregorian calendar, which is taken to hold for all times.
-///
-/// A year is counted from March on, so that the leap day is its last; 400 years have 146,097 days.
-pub(super) fn days_since_epoch(year: i64, month: i64, day: i64) -> i64 {
-    let year = if month <= 2 { year - 1 } else { year };
-    let (era, year_of_era) = (year.div_euclid(400), year.rem_euclid(400));
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    era * 146_097 + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - 719_468
-}
-
-/// Returns year, month and day: the way back from [`days_since_epoch`].
-pub(super) fn date_of(days: i64) -> (i64, i64, i64) {
-    let days = days + 719_468;
-    let (era, day_of_era) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    let year = era * 400 + year_of_era + i64::from(month <= 2);
-    (year, month, day_of_year - (153 * shifted_month + 2) / 5 + 1)
-}
-
 /// Writes a date.
 pub(super) fn write_date(text: &mut String, days: i64) {
-    let (year, month, day) = date_of(days);
+    let (year, month, day) = date_of_days(days);
     let written = match year {
         10_000.. => write!(text, "+{year}-{month:02}-{day:02}"),
         0.. => write!(text, "{year:04}-{month:02}-{day:02}"),
@@ -186,11 +165,11 @@ mod tests {
 
     #[test]
     fn dates_are_counted_and_found_again_in_all_centuries() {
-        assert_eq!(days_since_epoch(1970, 1, 1), 0);
-        assert_eq!(days_since_epoch(2000, 3, 1), 11_017);
+        assert_eq!(days_of_date(1970, 1, 1).unwrap(), 0);
+        assert_eq!(days_of_date(2000, 3, 1).unwrap(), 11_017);
         for days in (-4_000_000..4_000_000).step_by(97) {
-            let (year, month, day) = date_of(days);
-            assert_eq!(days_since_epoch(year, month, day), days, "{year}-{month}-{day}");
+            let (year, month, day) = date_of_days(days);
+            assert_eq!(days_of_date(year, month.into(), day.into()).unwrap(), days, "{year}-{month}-{day}");
         }
     }
 

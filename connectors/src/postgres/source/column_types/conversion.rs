@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use bytes::Bytes;
 use tidemill_connect_api::{Value, decimal_text};
+use tidemill_connect_api::{days_of_date, decimal_from_text, decimal_from_unscaled};
 
 use super::calendar::{self, Fraction, MICROS_PER_DAY, Reading};
 use super::decimal;
@@ -120,10 +121,10 @@ impl Conversion {
             Self::Binary(Binary::Hexadecimal) => Value::from(text.strip_prefix("\\x")?),
             Self::Binary(binary) => binary.value(hexadecimal(text.strip_prefix("\\x")?)?),
             Self::Opaque(binary) => binary.value(Bytes::copy_from_slice(text.as_bytes())),
-            Self::Decimal { scale } => Value::Bytes(decimal::unscaled(text, *scale)?),
+            Self::Decimal { scale } => Value::Bytes(decimal_from_text(text, *scale)?),
             Self::VariableDecimal => {
                 let scale = decimal::shortest_scale(text);
-                Value::Struct(vec![Value::Int32(scale), Value::Bytes(decimal::unscaled(text, scale)?)])
+                Value::Struct(vec![Value::Int32(scale), Value::Bytes(decimal_from_text(text, scale)?)])
             }
             Self::DecimalText { digits } => Value::from(plain_text(text, *digits)),
             Self::Money { server_scale, scale, form } => {
@@ -180,9 +181,7 @@ impl Binary {
             Self::Bytes => Value::Bytes(bytes),
             Self::Base64 => Value::from(STANDARD.encode(bytes)),
             Self::Base64UrlSafe => Value::from(URL_SAFE.encode(bytes)),
-            Self::Hexadecimal => {
-                Value::from(bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>())
-            }
+            Self::Hexadecimal => Value::from(hex::encode(bytes)),
         }
     }
 }
@@ -191,7 +190,7 @@ impl Amount {
     fn value(self, unscaled: i128, scale: u32) -> Option<Value> {
         let text = || Some(decimal_text(&unscaled.to_be_bytes(), scale.try_into().ok()?));
         Some(match self {
-            Self::Precise => Value::Bytes(decimal::shortest(unscaled)),
+            Self::Precise => Value::Bytes(decimal_from_unscaled(unscaled)),
             Self::Double => Value::Float64(text()?.parse().ok()?),
             Self::Text => Value::from(text()?),
         })
@@ -223,8 +222,8 @@ fn is_infinite(text: &str) -> bool {
 
 fn date(text: &str, form: TimeForm) -> Option<Value> {
     let days = match text {
-        "infinity" => calendar::days_since_epoch(5_877_611, 6, 21),
-        "-infinity" => calendar::days_since_epoch(-5_877_611, 6, 22),
+        "infinity" => days_of_date(5_877_611, 6, 21)?,
+        "-infinity" => days_of_date(-5_877_611, 6, 22)?,
         _ => Reading::date(text)?.days,
     };
     if form != TimeForm::IsoText {

@@ -177,12 +177,7 @@ fn wkb(kind: u32, points: &[[f64; 2]]) -> Bytes {
 
 /// Reads hexadecimal digits.
 pub(super) fn hexadecimal(text: &str) -> Option<Bytes> {
-    let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let (pairs, rest) = text.as_bytes().as_chunks::<2>();
-    if !rest.is_empty() {
-        return None;
-    }
-    pairs.iter().map(|[high, low]| Some(digit(*high)? << 4 | digit(*low)?)).collect()
+    hex::decode(text).ok().map(Bytes::from)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use tidemill_connect_api::{Field, Schema, SchemaKind, Value};
 
-use super::calendar::{MICROS_PER_SECOND, Reading, date_of};
+use super::calendar::{MICROS_PER_SECOND, Reading};
 use super::interval::Interval;
 
 /// The types that become structs.
@@ -122,8 +122,8 @@ impl Structured {
 const DAY: i64 = 86_400 * MICROS_PER_SECOND;
 
 fn date(days: i64) -> [(&'static str, i64); 3] {
-    let (year, month, day) = date_of(days);
-    [("year", year), ("month", month), ("day", day)]
+    let (year, month, day) = tidemill_connect_api::date_of_days(days);
+    [("year", year), ("month", month.into()), ("day", day.into())]
 }
 
 fn clock(micros: i64) -> [(&'static str, i64); 4] {

@@ -97,7 +97,7 @@ impl Mask {
                 } else {
                     Sha256::digest(&salted).to_vec()
                 };
-                let mut digits: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
+                let mut digits: String = hex::encode(hash);
                 digits.truncate(*max_length);
                 Value::from(digits)
             }

@@ -15,24 +15,9 @@ pub fn nearest<T>(
     // As many letters as the lengths differ by have to change in any case.
     let is_possible = |known: &T| name(known).chars().count().abs_diff(letters) <= most;
     let known = known.into_iter().filter(|known| letters <= MAX_LETTERS && is_possible(known));
-    let with_distance = known.map(|known| (distance(&given, &name(&known).to_lowercase()), known));
+    let with_distance = known.map(|known| (strsim::levenshtein(&given, &name(&known).to_lowercase()), known));
     let (distance, known) = with_distance.min_by_key(|(distance, _)| *distance)?;
     (distance <= most).then_some(known)
-}
-
-/// Counts the letters to add, to leave out or to change (Levenshtein).
-fn distance(one: &str, other: &str) -> usize {
-    let other: Vec<char> = other.chars().collect();
-    let mut row: Vec<usize> = (0..=other.len()).collect();
-    for (index, letter) in one.chars().enumerate() {
-        let mut diagonal = std::mem::replace(&mut row[0], index + 1);
-        for (place, other) in other.iter().enumerate() {
-            let changed = diagonal + usize::from(letter != *other);
-            diagonal = row[place + 1];
-            row[place + 1] = changed.min(diagonal + 1).min(row[place] + 1);
-        }
-    }
-    row[other.len()]
 }
 
 #[cfg(test)]
@@ -46,6 +31,5 @@ mod tests {
         assert_eq!(nearest("public.Custmers"), Some("public.customers"));
         assert_eq!(nearest("sales.people"), None);
         assert_eq!(nearest(&"public.orders".repeat(100_000)), None);
-        assert_eq!((distance("kitten", "sitting"), distance("", "ab")), (3, 2));
     }
 }

@@ -1,0 +1,9 @@
+//! String routines that must give the same result in SQL, Connect and configuration errors.
+
+mod json_text;
+mod nearest;
+mod number_text;
+
+pub use json_text::plain_json_length;
+pub use nearest::nearest;
+pub use number_text::NumberText;
