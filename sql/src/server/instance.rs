@@ -14,16 +14,16 @@ use tidemill_client::{Admin, AdminConfig, BlockingAdmin, BlockingProducer, Produ
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use super::cluster::{TERMINATE, TERMINATED};
-use super::command_log::{self, Command, CommandLogError, CommandReader, CommandWriter, LoggedCommand};
-use super::command_status::CommandStatus;
+use super::cluster::membership::{TERMINATE, TERMINATED};
+use super::commands::log::{self, Command, CommandLogError, CommandReader, CommandWriter, LoggedCommand};
+use super::commands::status::CommandStatus;
 use super::config::SqlServerConfig;
 use super::keys::full_name;
 use super::processing_log::{self, ProcessingLog};
-use super::queries::OpenQuery;
-use super::rebuilds::CHANGE_OVER;
+use super::transient::executor::OpenQuery;
+use super::persistent::rebuilds::CHANGE_OVER;
 use super::request::{Request, RequestError};
-use super::running_query::{Host, RunningQuery, Shared};
+use super::persistent::running_query::{Host, RunningQuery, Shared};
 use crate::batch::History;
 use crate::catalog::Source;
 use crate::engine::{Session, SqlError, StartedQuery};
@@ -113,7 +113,7 @@ impl Instance {
         address: SocketAddr,
         threads: Handle,
     ) -> Result<(Arc<Self>, CommandReader), CommandLogError> {
-        let (log, mut reader) = command_log::open(&config)?;
+        let (log, mut reader) = log::open(&config)?;
         let failed = |error: &dyn std::fmt::Display| CommandLogError::client(&error.to_string());
         let admin = config.admin().and_then(Admin::connect).map_err(|error| failed(&error))?.blocking();
         let hasty = config.admin().map(|admin| AdminConfig { api_timeout: LITTLE_PATIENCE, ..admin });

@@ -1,62 +1,35 @@
-//! A server: several with one `ksql.service.id` share their statements, and the work of their queries.
+//! The SQL server. Servers with the same `ksql.service.id` share their statements and the work of their queries.
 //!
 //! ```text
-//! statement -> checked on a copy of the session -> command log -> read back by every server -> session -> its queries run
+//! statement -> validated on a copy of the session -> command log -> applied by every server -> persistent queries
 //! ```
 //!
-//! `config` is what a server is told, `service` starts and stops it. `instance` is the server itself: `command_log` has the
-//! statements that count, or `headless` takes them from a file, and `command_status` is what became of them. `running_query` runs what
-//! they started, `topics` makes what is missing, `query_errors` has why that failed, and `processing_log` what went wrong with single
-//! records. `rebuilds` has a query take the place of another once it has caught up.
-//!
-//! `statements` executes what is asked, with the properties that `settings` lets pass; `inserts` writes records, `assertions` waits for
-//! topics. Statements that change nothing are answered by `descriptions`, `listings`, `query_descriptions` and `functions`, with what
-//! `offsets` finds out; those about connectors by a Connect worker (`connectors`). `queries` answers with rows (of tables by `table_rows`,
-//! those of other servers too, by `shared_table` and `forwarding`; in full SQL by `history`; at once by `lookups`), `print` with records as
-//! they lie in a topic; `silence` says why a query has no rows yet. `cluster` is about all servers. Before anything comes of a request,
-//! `access` finds out whether it may.
+//! * `service` starts and stops a server with its `config` and `keys`; `instance` wires the components together.
+//! * `context` holds the Kafka clients, `access` the authorizer and `processing_log` the log of failed records.
+//! * A `request` goes to `statements`, which writes `commands` or calls `describe`, or to the `transient` queries.
+//! * `persistent` runs the queries that commands start, and `pull` reads their tables across the `cluster`.
 
 mod access;
-mod assertions;
 mod cluster;
-mod command_log;
-mod command_status;
+mod commands;
 mod config;
-mod connectors;
-mod descriptions;
-mod forwarding;
-mod functions;
-mod headless;
-mod history;
-mod inference;
-mod inserts;
+mod describe;
 mod instance;
 mod keys;
-mod listings;
-mod lookups;
-mod offsets;
-mod print;
+mod persistent;
 mod processing_log;
-mod queries;
-mod query_descriptions;
-mod query_errors;
-mod rebuilds;
+mod pull;
 mod request;
-mod running_query;
 mod service;
-mod settings;
-mod shared_table;
-mod silence;
 mod statements;
-mod table_rows;
-mod topics;
+mod transient;
 
 pub(crate) use access::Caller;
 pub use config::SqlServerConfig;
-pub(crate) use descriptions::kind_json;
+pub(crate) use describe::describer::kind_json;
 pub(crate) use instance::Instance;
 pub use keys::SERVER_KEYS as CONFIG_KEYS;
-pub(crate) use queries::{Answer, AnswerEnd, Answered};
 pub(crate) use request::{Request, RequestError};
 pub use service::{SqlServer, SqlServerBuilder, StartError};
-pub(crate) use settings::check_name;
+pub(crate) use statements::settings::check_name;
+pub(crate) use transient::executor::{Answer, AnswerEnd, Answered};

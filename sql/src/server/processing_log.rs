@@ -16,7 +16,7 @@ use tidemill_client::{AdminError, BlockingAdmin, BlockingProducer, NewTopic, Pro
 use tidemill_environment::{Clock, SystemClock};
 
 use super::config::SqlServerConfig;
-use super::topics;
+use super::statements::topics;
 use crate::engine::{Problem, ProblemKind, Problems, QueryLog, StartedQuery};
 use crate::plan::{Node, logger};
 

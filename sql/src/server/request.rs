@@ -6,8 +6,8 @@ use serde_json::Value as Json;
 use tidemill_client::Properties;
 
 use super::access::Caller;
-use super::command_log::CommandLogError;
-use super::settings;
+use super::commands::log::CommandLogError;
+use super::statements::settings;
 use crate::ast::Span;
 use crate::engine::{SqlError, Tally};
 use crate::expressions::AnalysisError;
@@ -147,7 +147,7 @@ impl Request {
 
     /// Says whether another server has sent it.
     pub(crate) fn is_forwarded(&self) -> bool {
-        super::forwarding::asked_topic(self).is_some()
+        super::cluster::forwarding::asked_topic(self).is_some()
     }
 
     /// Says whether whoever asked has gone before there was an answer.

@@ -1,0 +1,265 @@
+//! The statements that count, in a topic with one partition: each server executes them in their order, from the first.
+//!
+//! ```text
+//! key    stream/ORDERS/create
+//! value  {"version":2,"statement":"CREATE STREAM ..;","properties":{"ksql.streams.auto.offset.reset":"earliest",..}}
+//! ```
+//!
+//! The version is that of the plans that are made of statements: a server does not execute what a later one has written.
+//!
+//! A server whose statements are in a file has no topic for them, and hands them to itself.
+
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tidemill_client::{
+    Admin, BlockingAdmin, BlockingConsumer, BlockingProducer, Consumer, IsolationLevel, NewTopic, PollError,
+    Producer, ProducerConfig, ProducerRecord, Properties, TopicPartition,
+};
+
+use crate::server::config::SqlServerConfig;
+use crate::server::statements::topics;
+
+/// The version of plans. 2: `CREATE OR REPLACE` may rebuild.
+const VERSION: u32 = 2;
+
+/// Why statements cannot be read or written.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot {action} {topic}, where the statements are: {reason}")]
+pub(crate) struct CommandLogError {
+    action: &'static str,
+    topic: String,
+    reason: String,
+    /// Whether the same may succeed later.
+    pub(crate) may_pass: bool,
+}
+
+impl CommandLogError {
+    /// Says that the cluster cannot be used at all.
+    pub(crate) fn client(reason: &str) -> Self {
+        let topic = "the cluster".to_owned();
+        Self { action: "reach", topic, reason: reason.to_owned(), may_pass: false }
+    }
+}
+
+/// A statement that counts.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Command {
+    version: u32,
+    pub(crate) statement: String,
+    /// Those of ksqlDB and of Kafka Streams that it was written with.
+    pub(crate) properties: Properties,
+}
+
+impl Command {
+    pub(crate) fn new(statement: &str, properties: Properties) -> Self {
+        Self { version: VERSION, statement: statement.to_owned(), properties }
+    }
+}
+
+/// A command as it lies in the log.
+pub(crate) struct LoggedCommand {
+    pub(crate) offset: i64,
+    /// `stream/ORDERS/create`
+    pub(crate) id: String,
+    pub(crate) command: Command,
+}
+
+/// Writes commands.
+pub(crate) enum CommandWriter {
+    Topic(TopicWriter),
+    /// Has the offset of the next command.
+    Own(AtomicI64, SyncSender<LoggedCommand>),
+}
+
+/// Reads commands, from the first.
+pub(crate) enum CommandReader {
+    Topic(TopicReader),
+    Own(Receiver<LoggedCommand>),
+}
+
+pub(super) struct TopicWriter {
+    topic: String,
+    producer: BlockingProducer,
+}
+
+pub(super) struct TopicReader {
+    topic: String,
+    partition: TopicPartition,
+    consumer: BlockingConsumer,
+    /// The offset behind the last command that was read.
+    next: i64,
+}
+
+/// Opens the log of a service, and creates its topic if it is missing.
+pub(crate) fn open(config: &SqlServerConfig) -> Result<(CommandWriter, CommandReader), CommandLogError> {
+    if config.queries_file.is_some() {
+        // Whoever writes a command waits until it was executed.
+        let (commands, written) = sync_channel(1);
+        return Ok((CommandWriter::Own(AtomicI64::new(0), commands), CommandReader::Own(written)));
+    }
+    let topic = format!("_tidemill-sql-{}-commands", config.service_id);
+    let failed = |action: &'static str, error: &dyn std::fmt::Display| CommandLogError {
+        action,
+        topic: topic.clone(),
+        reason: error.to_string(),
+        may_pass: false,
+    };
+    let admin = config.admin().and_then(Admin::connect).map_err(|error| failed("reach", &error))?;
+    create(&admin.blocking(), &topic, config).map_err(|error| failed("create", &error))?;
+    let producer = ProducerConfig::from_properties(&config.connection("producer."))
+        .and_then(|config| Producer::connect(ProducerConfig { linger: Duration::ZERO, ..config }))
+        .map_err(|error| failed("write", &error))?;
+    let mut consumer = config.consumer(&Properties::new()).map_err(|error| failed("read", &error))?;
+    consumer.isolation_level = IsolationLevel::ReadCommitted;
+    let consumer = Consumer::connect(consumer).map_err(|error| failed("read", &error))?;
+    let partition = TopicPartition::new(topic.as_str(), 0);
+    consumer.assign(vec![partition.clone()]).map_err(|error| failed("read", &error))?;
+    consumer.seek_to_beginning(std::slice::from_ref(&partition)).map_err(|error| failed("read", &error))?;
+    let writer = TopicWriter { topic: topic.clone(), producer: producer.blocking() };
+    let reader = TopicReader { topic: topic.clone(), partition, consumer: consumer.blocking(), next: 0 };
+    Ok((CommandWriter::Topic(writer), CommandReader::Topic(reader)))
+}
+
+fn create(
+    admin: &BlockingAdmin,
+    topic: &str,
+    config: &SqlServerConfig,
+) -> Result<(), tidemill_client::AdminError> {
+    if admin.describe_topics(&[topic])?.iter().all(|(_, found)| found.is_ok()) {
+        return Ok(());
+    }
+    let mut new = NewTopic::new(topic, 1).replication_factor(config.replicas);
+    if let Some(count) = config.min_in_sync_replicas {
+        new = new.config("min.insync.replicas", count.to_string());
+    }
+    let new =
+        new.config("cleanup.policy", "delete").config("retention.ms", "-1").config("retention.bytes", "-1");
+    topics::create(admin, new)
+}
+
+impl CommandWriter {
+    /// Writes a command, and returns its offset once it is acknowledged.
+    pub(crate) fn write(&self, id: &str, command: &Command) -> Result<i64, CommandLogError> {
+        match self {
+            Self::Topic(writer) => writer.write(id, command),
+            Self::Own(next, commands) => {
+                let offset = next.fetch_add(1, Ordering::Relaxed);
+                let logged = LoggedCommand { offset, id: id.to_owned(), command: command.clone() };
+                commands.send(logged).map_err(|_| CommandLogError::client("the server stops"))?;
+                Ok(offset)
+            }
+        }
+    }
+}
+
+impl CommandReader {
+    /// Returns the offset behind the last command.
+    pub(crate) fn end(&self) -> Result<i64, CommandLogError> {
+        match self {
+            Self::Topic(reader) => reader.end(),
+            Self::Own(_) => Ok(0),
+        }
+    }
+
+    /// Returns the next commands; none if nothing comes for so long.
+    ///
+    /// # Errors
+    /// [`CommandLogError`] if the topic cannot be read, or a later version has written to it. The next call begins at the same command.
+    pub(crate) fn read(&mut self, patience: Duration) -> Result<Vec<LoggedCommand>, CommandLogError> {
+        match self {
+            Self::Topic(reader) => reader.read(patience),
+            Self::Own(written) => Ok(written.recv_timeout(patience).into_iter().collect()),
+        }
+    }
+}
+
+impl TopicWriter {
+    fn write(&self, id: &str, command: &Command) -> Result<i64, CommandLogError> {
+        let failed = |error: &dyn std::fmt::Display| CommandLogError {
+            action: "write",
+            topic: self.topic.clone(),
+            reason: error.to_string(),
+            may_pass: false,
+        };
+        let value = serde_json::to_vec(command).map_err(|error| failed(&error))?;
+        let record = ProducerRecord::new(self.topic.as_str()).key(id.to_owned()).value(value);
+        let delivery = self.producer.send(record).map_err(|error| failed(&error))?;
+        Ok(delivery.wait().map_err(|error| failed(&error))?.offset)
+    }
+}
+
+impl TopicReader {
+    fn failed(&self, error: &dyn std::fmt::Display) -> CommandLogError {
+        let (topic, reason) = (self.topic.clone(), error.to_string());
+        CommandLogError { action: "read", topic, reason, may_pass: false }
+    }
+
+    fn end(&self) -> Result<i64, CommandLogError> {
+        let ends = self.consumer.end_offsets(std::slice::from_ref(&self.partition));
+        Ok(ends.map_err(|error| self.failed(&error))?.values().copied().next().unwrap_or_default())
+    }
+
+    fn read(&mut self, patience: Duration) -> Result<Vec<LoggedCommand>, CommandLogError> {
+        let mut commands = Vec::new();
+        let read = self.read_into(&mut commands, patience);
+        self.next = commands.last().map_or(self.next, |last| last.offset + 1);
+        if let Err(error) = read {
+            self.consumer.seek(&self.partition, self.next).map_err(|error| self.failed(&error))?;
+            if commands.is_empty() {
+                return Err(error);
+            }
+        }
+        Ok(commands)
+    }
+
+    /// Adds commands up to the first that cannot be read.
+    fn read_into(
+        &self,
+        commands: &mut Vec<LoggedCommand>,
+        patience: Duration,
+    ) -> Result<(), CommandLogError> {
+        let failed = |error: PollError| CommandLogError { may_pass: may_pass(&error), ..self.failed(&error) };
+        let polled = self.consumer.poll(patience).map_err(failed)?;
+        for batch in polled.batches() {
+            for record in batch.records() {
+                let record = record.map_err(|error| self.failed(&error))?;
+                let command: Command = serde_json::from_slice(record.value.unwrap_or_default())
+                    .map_err(|error| self.failed(&error))?;
+                if command.version > VERSION {
+                    let reason = format!(
+                        "the statement at {} is of version {}, this server knows {VERSION} and has to be updated",
+                        record.offset, command.version
+                    );
+                    return Err(self.failed(&reason));
+                }
+                let id = String::from_utf8_lossy(record.key.unwrap_or_default()).into_owned();
+                commands.push(LoggedCommand { offset: record.offset, id, command });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Says whether a topic may be read later all the same: what a broker refuses, it may allow. One that does not answer is no error.
+fn may_pass(error: &PollError) -> bool {
+    matches!(error, PollError::Refused { .. })
+}
+
+#[cfg(test)]
+mod tests {
+    use tidemill_client::{BatchError, ErrorCode};
+
+    use super::*;
+
+    #[test]
+    fn what_a_broker_refuses_is_read_later_and_what_is_damaged_never() {
+        let partition = TopicPartition::new("commands", 0);
+        let code = ErrorCode::TopicAuthorizationFailed;
+        assert!(may_pass(&PollError::Refused { partition: partition.clone(), code }));
+        let source = BatchError::Incomplete { needed: 2, available: 1 };
+        assert!(!may_pass(&PollError::Corrupt { partition, offset: 7, source }));
+    }
+}

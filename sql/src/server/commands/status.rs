@@ -1,0 +1,76 @@
+//! What became of a command, in the words of ksqlDB: whoever wrote it is answered so, and `/status` says it to everybody.
+
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+
+use crate::ast::{SourceKind, Statement};
+use crate::engine::{Session, SqlError, StartedQuery};
+
+/// See the module.
+pub(crate) struct CommandStatus {
+    pub(crate) status: &'static str,
+    message: String,
+    /// The query that it has started.
+    query: Option<Arc<str>>,
+}
+
+/// Finds the query that the statement at an offset has started.
+fn started(statement: &Statement, session: &Session, offset: i64) -> Option<Arc<str>> {
+    let (queries, ends) = (session.started(), format!("_{offset}"));
+    let is_new = |(id, query): &(&Arc<str>, &StartedQuery)| id.ends_with(&ends) && !query.only_keeps;
+    let found = queries.iter().find(is_new).or_else(|| match statement {
+        // It has replaced a query, and goes on under its id.
+        Statement::CreateSourceAs(create) => {
+            queries.iter().find(|(_, query)| query.query.sink.name == create.name)
+        }
+        _ => None,
+    });
+    found.map(|(id, _)| Arc::clone(id))
+}
+
+impl CommandStatus {
+    /// Says that a command was executed.
+    pub(crate) fn done(message: impl Into<String>, query: Option<Arc<str>>) -> Self {
+        Self { status: "SUCCESS", message: message.into(), query }
+    }
+
+    /// Says that a command has no effect.
+    pub(crate) fn failed(error: &SqlError) -> Self {
+        Self { status: "ERROR", message: error.to_string(), query: None }
+    }
+
+    /// Says what the statement at an offset has done, which `session` has executed.
+    pub(crate) fn of(statement: &Statement, session: &Session, offset: i64) -> Self {
+        let query = started(statement, session, offset);
+        let message = match (statement, &query) {
+            (Statement::CreateSourceAs(_) | Statement::InsertInto { .. }, Some(query)) => {
+                format!("Created query with ID {query}")
+            }
+            (Statement::CreateSource(create), _) => {
+                format!("{} created", if create.kind == SourceKind::Stream { "Stream" } else { "Table" })
+            }
+            (Statement::DropSource { name, .. }, _) => format!("Source `{name}` was dropped."),
+            (Statement::AlterSource { kind, name, .. }, _) => {
+                format!("{} {name} altered.", if *kind == SourceKind::Stream { "Stream" } else { "Table" })
+            }
+            (Statement::AlterSystem { name, value }, _) => {
+                format!("System property {name} was set to {value} for statements from now on.")
+            }
+            (Statement::Terminate(_), _) => "Query terminated.".to_owned(),
+            (Statement::Pause(pause), _) => {
+                format!("Query {}.", if pause.resumes { "resumed" } else { "paused" })
+            }
+            (Statement::CreateType { name, kind, .. }, _) => {
+                format!("Registered custom type with name '{name}' and SQL type {kind}")
+            }
+            (Statement::DropType { name, .. }, _) => format!("Dropped type '{name}'"),
+            _ => "Statement executed".to_owned(),
+        };
+        Self::done(message, query)
+    }
+
+    pub(crate) fn json(&self) -> Json {
+        json!({ "status": self.status, "message": self.message, "queryId": self.query.as_deref() })
+    }
+}

@@ -1,0 +1,139 @@
+//! `SHOW FUNCTIONS` and `DESCRIBE FUNCTION`.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value as Json, json};
+
+use crate::aggregates::{self, AggregateOverload};
+use crate::functions::{self, Overload, Parameter, ParameterKind, Returned};
+use crate::schema::SqlType;
+use crate::value::Value;
+
+/// Lists all functions by name.
+pub(crate) fn list() -> Vec<Json> {
+    let functions = functions::all().map(|(category, function)| {
+        let kind = if category == "TABLE" { "TABLE" } else { "SCALAR" };
+        (function.name, kind, category)
+    });
+    let aggregates = aggregates::ALL.iter().map(|function| (function.name, "AGGREGATE", "AGGREGATE"));
+    let mut all: Vec<_> = functions.chain(aggregates).collect();
+    all.sort_unstable();
+    all.into_iter()
+        .map(|(name, kind, category)| json!({ "name": name, "type": kind, "category": category }))
+        .collect()
+}
+
+fn arguments(parameters: &[Parameter], is_variadic: bool) -> Vec<Json> {
+    let last = parameters.len().saturating_sub(1);
+    let argument = |(index, parameter): (usize, &Parameter)| {
+        let is_variadic = is_variadic && index == last;
+        json!({ "name": parameter.name, "type": parameter.kind.to_string(), "description": "", "isVariadic": is_variadic })
+    };
+    parameters.iter().enumerate().map(argument).collect()
+}
+
+/// Returns types that parameters take. `T`, which may be any, is a struct without fields, which no column is.
+fn examples(parameters: &[Parameter]) -> Vec<SqlType> {
+    let letters = BTreeMap::from([('T', SqlType::Struct(Vec::new()))]);
+    let decimal = SqlType::Decimal { precision: 1, scale: 0 };
+    parameters.iter().map(|parameter| parameter.kind.type_with(&letters).unwrap_or(decimal.clone())).collect()
+}
+
+/// Returns what comes of examples, in the words that parameters have.
+fn words(kind: &SqlType) -> String {
+    match kind {
+        SqlType::Integer => ParameterKind::Integer.to_string(),
+        SqlType::String => ParameterKind::String.to_string(),
+        SqlType::Array(element) => format!("ARRAY<{}>", words(element)),
+        SqlType::Map(key, value) => format!("MAP<{}, {}>", words(key), words(value)),
+        SqlType::Struct(fields) if fields.is_empty() => "T".to_owned(),
+        SqlType::Struct(fields) => {
+            let fields = fields.iter().map(|field| format!("{} {}", field.name, words(&field.kind)));
+            format!("STRUCT<{}>", fields.collect::<Vec<_>>().join(", "))
+        }
+        _ => kind.base_name().to_owned(),
+    }
+}
+
+fn returned(overload: &Overload) -> String {
+    match &overload.returned {
+        Returned::Kind(kind) => kind.to_string(),
+        Returned::Of(returned) => {
+            returned(&examples(overload.parameters)).map(|kind| words(&kind)).unwrap_or_default()
+        }
+    }
+}
+
+/// Returns the type of an aggregate's result. A column that may be left out is.
+fn aggregated(overload: &AggregateOverload) -> String {
+    let (columns, constants) = overload.parameters.split_at(overload.parameters.len() - overload.constants);
+    let columns = &columns[..columns.len() - usize::from(overload.is_variadic)];
+    let constant = |parameter: &Parameter| match parameter.kind {
+        ParameterKind::Boolean => Value::Boolean(true),
+        _ => Value::Integer(1),
+    };
+    let constants: Vec<Value> = constants.iter().map(constant).collect();
+    let made = (overload.make)(&examples(columns), &constants, &BTreeMap::new());
+    made.map(|aggregate| words(&aggregate.result_type())).unwrap_or_default()
+}
+
+/// Describes a function; nothing if there is none of this name.
+pub(crate) fn describe(name: &str) -> Option<Json> {
+    let described = |name: &str, description: &str, kind: &str, overloads: Vec<Json>| {
+        json!({
+            "name": name, "description": description, "author": "Tidemill", "version": env!("CARGO_PKG_VERSION"), "path": "internal",
+            "functions": overloads, "type": kind,
+        })
+    };
+    if let Some(function) = functions::find(name) {
+        let overload = |overload: &Overload| {
+            json!({
+                "arguments": arguments(overload.parameters, overload.is_variadic),
+                "returnType": returned(overload), "description": overload.description,
+            })
+        };
+        let kind = if functions::find_table(name).is_some() { "TABLE" } else { "SCALAR" };
+        let overloads = function.overloads.iter().map(overload).collect();
+        return Some(described(function.name, function.description, kind, overloads));
+    }
+    let function = aggregates::find(name)?;
+    let overload = |overload: &AggregateOverload| {
+        json!({
+            "arguments": arguments(overload.parameters, overload.is_variadic), "returnType": aggregated(overload), "description": "",
+        })
+    };
+    Some(described(
+        function.name,
+        function.description,
+        "AGGREGATE",
+        function.overloads.iter().map(overload).collect(),
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn results_are_described_in_the_words_of_parameters() {
+        let returned = |name: &str| -> Vec<String> {
+            let described = describe(name).unwrap();
+            let overloads = described["functions"].as_array().unwrap().iter();
+            overloads.map(|overload| overload["returnType"].as_str().unwrap().to_owned()).collect()
+        };
+        for (name, expected) in [
+            ("ENTRIES", &["ARRAY<STRUCT<K VARCHAR, V T>>"][..]),
+            ("ABS", &["INT", "BIGINT", "DOUBLE", "DECIMAL"]),
+            ("AVG", &["DOUBLE", "DOUBLE", "DOUBLE", "DECIMAL"]),
+            ("SUM", &["INT", "BIGINT", "DOUBLE", "DECIMAL"]),
+            ("LATEST_BY_OFFSET", &["T", "T", "ARRAY<T>", "ARRAY<T>"]),
+            ("HISTOGRAM", &["MAP<VARCHAR, BIGINT>"]),
+            ("TOPK", &["ARRAY<INT>", "ARRAY<BIGINT>", "ARRAY<DOUBLE>", "ARRAY<VARCHAR>"]),
+        ] {
+            assert_eq!(returned(name), expected, "{name}");
+        }
+        let names = list().into_iter().map(|function| function["name"].as_str().unwrap().to_owned());
+        let unknown: Vec<String> = names.filter(|name| returned(name).contains(&String::new())).collect();
+        assert!(unknown.is_empty(), "{unknown:?}");
+    }
+}

@@ -1,0 +1,11 @@
+//! `SHOW`, `DESCRIBE` and `EXPLAIN`, with ksqlDB's response entities.
+//!
+//! `describer` dispatches to `listings`, `sources`, `queries` and `functions`. `offsets` reports consumer lag, and
+//! `diagnostics` explains why a query produces no rows.
+
+pub(super) mod describer;
+pub(super) mod listings;
+pub(super) mod queries;
+pub(super) mod functions;
+pub(super) mod offsets;
+pub(super) mod diagnostics;

@@ -1,0 +1,62 @@
+//! How far queries have come in the topics that they read, and who reads a topic.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+use tidemill_client::{AdminError, BlockingAdmin, OffsetSpec, TopicPartition};
+
+use crate::server::persistent::running_query::offsets;
+
+/// Returns what a group has committed beside what its topics have.
+pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<Json, AdminError> {
+    let committed = admin.list_group_offsets(group, None)?;
+    let topics: BTreeSet<&str> = committed.keys().map(|partition| &*partition.topic).collect();
+    let topics: Vec<&str> = topics.into_iter().collect();
+    if topics.is_empty() {
+        return Ok(json!({ "groupId": group, "topicSummaries": [] }));
+    }
+    let starts = offsets(admin, &topics, OffsetSpec::Earliest)?;
+    let ends = offsets(admin, &topics, OffsetSpec::Latest)?;
+    let partition = |(partition, end): (&TopicPartition, &i64)| {
+        let committed = committed.get(partition).map_or(0, |committed| committed.offset);
+        json!({
+            "partition": partition.partition, "logStartOffset": starts.get(partition), "logEndOffset": end,
+            "consumerOffset": committed,
+        })
+    };
+    let topic = |topic: &&str| {
+        let own = ends.iter().filter(|(partition, _)| &*partition.topic == *topic);
+        json!({ "kafkaTopic": topic, "offsets": own.map(&partition).collect::<Vec<_>>() })
+    };
+    let summaries: Vec<Json> = topics.iter().map(topic).collect();
+    Ok(json!({ "groupId": group, "topicSummaries": summaries }))
+}
+
+/// Who reads a topic.
+#[derive(Debug, Default)]
+pub(super) struct Readers {
+    /// How many of its partitions members of groups have, a partition once for each group.
+    pub(super) consumers: usize,
+    pub(super) groups: BTreeSet<String>,
+}
+
+/// Returns who reads which topic.
+pub(crate) fn readers(admin: &BlockingAdmin) -> Result<BTreeMap<Arc<str>, Readers>, AdminError> {
+    let groups = admin.list_groups()?;
+    let groups: Vec<&str> = groups.iter().map(|group| &*group.group_id).collect();
+    let mut readers: BTreeMap<Arc<str>, Readers> = BTreeMap::new();
+    if groups.is_empty() {
+        return Ok(readers);
+    }
+    // A group that is gone meanwhile reads nothing.
+    let groups = admin.describe_groups(&groups)?.into_iter().filter_map(|(_, group)| group.ok());
+    for group in groups {
+        for partition in group.members.iter().flat_map(|member| &member.assignment) {
+            let reader = readers.entry(Arc::clone(&partition.topic)).or_default();
+            reader.consumers += 1;
+            reader.groups.insert(group.group_id.clone());
+        }
+    }
+    Ok(readers)
+}

@@ -1,0 +1,169 @@
+//! Queries as `SHOW QUERIES` and `EXPLAIN` show them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+
+use super::describer::{entity, field, kind_json, warnings};
+use crate::server::instance::Instance;
+use crate::server::request::RequestError;
+use crate::analyzer::{TransientQuery, transient_query};
+use crate::ast::{Query, Statement};
+use crate::engine::{Problems, Session, StartedQuery, asked_topology, describe, push_topology};
+use crate::expressions::AnalysisError;
+use crate::parser::ParsedStatement;
+use crate::plan::explain;
+
+impl Instance {
+    /// Returns what a query does on this server, in the words of ksqlDB.
+    pub(crate) fn query_state(&self, id: &str) -> &'static str {
+        let running = self.running.read().get(id).cloned();
+        // One that is not there yet is about to start.
+        running.map_or("RUNNING", |running| running.state())
+    }
+
+    /// Returns why a query failed of late on this server, in the words of ksqlDB.
+    pub(crate) fn query_errors(&self, id: &str) -> Vec<Json> {
+        let running = self.running.read().get(id).cloned();
+        running.map(|running| running.errors.list()).unwrap_or_default()
+    }
+
+    /// Describes a query in a few words.
+    pub(super) fn query_summary(&self, id: &str, started: &StartedQuery) -> Json {
+        let state = self.query_state(id);
+        let sink = &started.query.sink;
+        let (sinks, topics) =
+            if started.only_keeps { (vec![], vec![]) } else { (vec![&sink.name], vec![&sink.topic.name]) };
+        json!({
+            "queryString": started.text, "sinks": sinks, "sinkKafkaTopics": topics, "id": id,
+            "statusCount": { state: 1 }, "queryType": "PERSISTENT", "state": state,
+        })
+    }
+
+    /// Describes all queries in a few words, in the order in which they were started.
+    pub(super) fn query_summaries(&self, session: &Session) -> Vec<Json> {
+        let mut queries: Vec<_> = session.started().iter().collect();
+        queries.sort_by_key(|(_, started)| started.order);
+        let persistent = queries.into_iter().map(|(id, started)| self.query_summary(id, started));
+        let open = self.open.lock();
+        let open = open.iter().filter(|(_, query)| !query.text.is_empty()).map(|(id, query)| {
+            json!({
+                "queryString": query.text, "sinks": [], "sinkKafkaTopics": [], "id": id,
+                "statusCount": { "RUNNING": 1 }, "queryType": "PUSH", "state": "RUNNING",
+            })
+        });
+        persistent.chain(open).collect()
+    }
+
+    /// Describes all queries that statements have started.
+    ///
+    /// # Errors
+    /// None: each was planned before.
+    pub(crate) fn query_descriptions(&self, session: &Session) -> Result<Vec<Json>, String> {
+        session.started().iter().map(|(id, started)| self.query_description(id, started)).collect()
+    }
+
+    /// Describes a query with its plan and its topology.
+    ///
+    /// # Errors
+    /// What the analyser should have refused.
+    pub(super) fn query_description(&self, id: &str, started: &StartedQuery) -> Result<Json, String> {
+        let query = &started.query;
+        let (topology, _) = asked_topology(Problems::of(id), query, started.only_keeps, None)?;
+        let sink = (!started.only_keeps).then_some(&query.sink);
+        let (state, address, shared) = (self.query_state(id), self.listens_at(), self.config.shared());
+        let properties = started.properties.iter();
+        let overridden: BTreeMap<&String, &String> =
+            properties.filter(|(name, value)| shared.get(*name) != Some(*value)).collect();
+        Ok(json!({
+            "id": id, "statementText": started.text,
+            "windowType": describe(&query.sink).window.map(|(kind, _)| kind),
+            "fields": query.sink.schema.columns.iter().map(field).collect::<Vec<_>>(),
+            "sources": query.sources, "sinks": sink.iter().map(|sink| &sink.name).collect::<Vec<_>>(),
+            "topology": topology.describe(), "executionPlan": explain(id, &query.plan, sink),
+            "overriddenProperties": overridden, "ksqlHostQueryStatus": { address: state },
+            "queryType": "PERSISTENT", "queryErrors": self.query_errors(id), "tasksMetadata": [],
+            "state": state,
+        }))
+    }
+
+    /// Explains the statement behind `EXPLAIN` without executing it, and says what it would change.
+    ///
+    /// # Errors
+    /// Why it could not be executed, or that it starts no query.
+    pub(super) fn explain(
+        &self,
+        statement: &Statement,
+        session: &Session,
+        parsed: &ParsedStatement,
+    ) -> Result<Json, AnalysisError> {
+        let text = &*parsed.text;
+        let (described, consequence) = match statement {
+            Statement::Query(query) => {
+                let explained = explain_transient(query, session, text);
+                (explained.map_err(|error| error.or_at(query.from.span))?, None)
+            }
+            Statement::CreateSourceAs(_) | Statement::InsertInto { .. } => {
+                let mut changed = session.clone();
+                changed.statement(&ParsedStatement { statement: statement.clone(), ..parsed.clone() })?;
+                let is_new = |(id, started): &(&Arc<str>, &StartedQuery)| {
+                    let before = session.started().get(*id);
+                    before.is_none_or(|before| !Arc::ptr_eq(&before.query, &started.query))
+                };
+                let started = changed.started().iter().find(is_new);
+                let (id, started) = started.ok_or_else(|| {
+                    AnalysisError::new("The statement changes nothing: its query runs already")
+                })?;
+                let consequence =
+                    changed.rebuild_consequence(statement).or_else(|| session.consequence(statement));
+                (self.query_description(id, started).map_err(AnalysisError::new)?, consequence)
+            }
+            _ => return Err(AnalysisError::new("The provided statement does not run a ksql query")),
+        };
+        let explained = json!({ "queryDescription": described, "warnings": warnings(consequence) });
+        Ok(entity("queryDescription", text, explained))
+    }
+
+    /// Explains a query that answers somebody, and why it may have no rows yet; nothing if there is none of this id that goes on.
+    ///
+    /// # Errors
+    /// [`RequestError`] if the cluster does not answer.
+    pub(super) fn explain_open(
+        &self,
+        id: &str,
+        session: &Session,
+        text: &str,
+    ) -> Result<Option<Json>, RequestError> {
+        let open = self.open.lock().get(id).cloned();
+        let Some((open, watch)) = open.as_ref().and_then(|open| Some((open, open.watch.as_ref()?))) else {
+            return Ok(None);
+        };
+        let described =
+            describe_transient(&watch.query, session, &open.text).map_err(RequestError::Failed)?;
+        let reasons = warnings(self.silence(open, watch)?);
+        let explained = json!({ "queryDescription": described, "warnings": reasons });
+        Ok(Some(entity("queryDescription", text, explained)))
+    }
+}
+
+fn explain_transient(query: &Query, session: &Session, text: &str) -> Result<Json, AnalysisError> {
+    let planned = transient_query(query, session.catalog())?;
+    describe_transient(&Arc::new(planned), session, text).map_err(AnalysisError::new)
+}
+
+/// Describes a query whose rows go to whoever asks.
+fn describe_transient(planned: &Arc<TransientQuery>, session: &Session, text: &str) -> Result<Json, String> {
+    const ID: &str = "transient";
+    let (rows, _) = tokio::sync::mpsc::channel(1);
+    let topology = push_topology(Problems::of(ID), planned, &session.defaults().for_queries, rows)?;
+    let fields = planned.columns.iter();
+    let fields = fields.map(|column| json!({ "name": column.name, "schema": kind_json(&column.kind) }));
+    let sources = planned.plan.sources();
+    Ok(json!({
+        "id": "", "statementText": text, "fields": fields.collect::<Vec<_>>(),
+        "sources": sources.iter().map(|source| &source.name).collect::<Vec<_>>(), "sinks": [],
+        "topology": topology.describe(), "executionPlan": explain(ID, &planned.plan, None),
+        "overriddenProperties": {}, "ksqlHostQueryStatus": {}, "queryType": "PUSH",
+    }))
+}

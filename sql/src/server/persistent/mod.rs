@@ -1,0 +1,8 @@
+//! Persistent queries, which run as Streams applications until they are terminated.
+//!
+//! `registry` starts and stops them, `running_query` is one application, and `query_errors` keeps its recent failures.
+//! `rebuilds` cuts over to the query that `CREATE OR REPLACE` started.
+
+pub(super) mod running_query;
+pub(super) mod query_errors;
+pub(super) mod rebuilds;

@@ -1,0 +1,404 @@
+//! A query that runs: the topology of a statement, on the cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidemill_client::{
+    AdminError, BlockingAdmin, ConfigError, OffsetAndMetadata, OffsetSpec, Properties, TopicPartition,
+};
+use tidemill_streams::{
+    Application, ApplicationState, DeserializationExceptionHandler, Emission, SharedRuntime, StateHost,
+    StreamsConfig, ThreadFailureHandler, ThreadFailureResponse, Topology,
+};
+
+use crate::server::config::SqlServerConfig;
+use crate::server::keys;
+use super::query_errors::QueryErrors;
+use crate::server::statements::topics::{NeededTopic, find, partitions};
+use crate::ast::SourceKind;
+use crate::engine::{KeptTable, Problems, SharedRows, StartedQuery, Tally, asked_topology};
+use crate::plan::Node;
+
+/// How long a query may take to end.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// What the queries of a server share.
+pub(crate) struct Shared {
+    /// Threads, connections, fetches and memory for state.
+    pub(crate) runtime: SharedRuntime,
+    pub(crate) rows: Arc<SharedRows>,
+}
+
+/// Where queries run.
+pub(crate) struct Host<'a> {
+    pub(crate) config: &'a SqlServerConfig,
+    /// Where other servers ask for tables.
+    pub(crate) address: &'a str,
+    pub(crate) admin: &'a BlockingAdmin,
+    pub(crate) shared: &'a Shared,
+}
+
+/// See the module.
+pub(crate) struct RunningQuery {
+    pub(crate) started: StartedQuery,
+    config: Option<StreamsConfig>,
+    application: Result<Application, String>,
+    /// The table that others may ask for.
+    kept: Option<KeptTable>,
+    problems: Problems,
+    /// Why it did not start, or failed since.
+    pub(crate) errors: QueryErrors,
+}
+
+/// Returns the name of a query's group, which its internal topics begin with.
+pub(crate) fn application_id(config: &SqlServerConfig, query: &str) -> String {
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "._-".contains(character);
+    let query: String =
+        query.chars().map(|character| if is_plain(character) { character } else { '_' }).collect();
+    format!("_tidemill-sql-{}-query-{query}", config.service_id)
+}
+
+/// The keys that say where a query starts; a later one takes precedence.
+const RESET_KEYS: [&str; 3] =
+    ["auto.offset.reset", "consumer.auto.offset.reset", "main.consumer.auto.offset.reset"];
+
+/// Returns the topics that a new query starts to read at their end. Unless `auto.offset.reset` is set, those are the topics of
+/// its streams: a table consists of its whole topic.
+pub(crate) fn skipped_topics<'a>(plan: &'a Node, properties: &Properties) -> Vec<&'a str> {
+    let streams = keys::of_streams(properties);
+    let reset = RESET_KEYS.iter().rev().find_map(|key| streams.get(*key));
+    let sources = plan.sources();
+    let is_of_table = |topic: &str| {
+        sources.iter().any(|source| source.kind == SourceKind::Table && *source.topic.name == *topic)
+    };
+    let mut topics = plan.topics();
+    topics.retain(|topic| {
+        reset.map_or_else(|| !is_of_table(topic), |reset| !reset.trim().eq_ignore_ascii_case("earliest"))
+    });
+    topics
+}
+
+impl Shared {
+    pub(crate) fn new(config: &SqlServerConfig) -> Self {
+        let runtime = SharedRuntime::new(config.query_threads, config.state_memory_bytes);
+        Self { runtime, rows: Arc::default() }
+    }
+}
+
+/// Returns the Streams keys that follow from a plan, unless the user sets them.
+fn plan_properties(plan: &Node) -> Properties {
+    let millis = |duration: Duration| duration.as_millis().min(i64::MAX as u128).to_string();
+    let alignment = plan.drift().into_iter().flat_map(|drift| {
+        [("", true.to_string()), (".drift.ms", millis(drift.ahead)), (".step.ms", millis(drift.step))]
+            .map(|(suffix, value)| (format!("tidemill.task.alignment{suffix}"), value))
+    });
+    alignment
+        .chain(plan.batch_limit().map(|limit| ("tidemill.run.max.records".to_owned(), limit.to_string())))
+        .collect()
+}
+
+/// Returns the partition counts of the topics whose keys a plan does not repartition, if they have several partitions.
+pub(crate) fn keyed_topics(admin: &BlockingAdmin, plan: &Node) -> BTreeMap<String, i32> {
+    let count = |topic: &str| Some((topic.to_owned(), partitions(&find(admin, topic).ok()??)));
+    plan.keyed_topics().into_iter().filter_map(count).filter(|(_, count)| *count > 1).collect()
+}
+
+/// Returns how a topology runs, together with others. Later properties are stronger.
+pub(crate) fn streams_config(
+    (config, shared): (&SqlServerConfig, &Shared),
+    application_id: String,
+    plan: &Node,
+    properties: &Properties,
+) -> Result<StreamsConfig, ConfigError> {
+    let mut all = plan_properties(plan);
+    all.extend(config.streams_properties(properties));
+    // `skip_to_end` sets the start of the sources; internal topics are read from their first record.
+    all.retain(|key, _| !RESET_KEYS.contains(&key.as_str()));
+    // An earlier release stored statements with values that it ignored and that are rejected now; those queries keep running.
+    all.retain(|name, value| {
+        let key = tidemill_streams::CONFIG_KEYS.keys().find(|key| key.name == name);
+        let problem = key.and_then(|key| key.check(value).err());
+        problem
+            .inspect(|expected| tracing::warn!(application_id, "{name} is ignored: expected {expected}"))
+            .is_none()
+    });
+    // Last, so that nobody changes it: what a query leaves behind is found by this name, and deleted.
+    all.insert("application.id".to_owned(), application_id);
+    let mut config = StreamsConfig::from_properties(&all)?;
+    config.runtime = Some(shared.runtime.clone());
+    config.deserialization_exceptions =
+        DeserializationExceptionHandler::LogAndContinue { dead_letter_topic: None };
+    config.thread_failures = ThreadFailureHandler::new(|error| {
+        tracing::warn!(%error, "a query failed and goes on");
+        ThreadFailureResponse::ReplaceThread
+    });
+    Ok(config)
+}
+
+/// Says whether rows of a query may be folded before their topic: not where each result is seen, or what stands for many may be left out.
+fn folds_early(fails_at_refusals: bool, streams: &StreamsConfig) -> bool {
+    let leaves_out = !fails_at_refusals || streams.production_exceptions.is_set();
+    streams.emission == Emission::Coalesced && !leaves_out
+}
+
+/// Has a group begin with what comes next in these topics, unless it has begun before.
+pub(crate) fn skip_to_end(admin: &BlockingAdmin, group: &str, topics: &[&str]) -> Result<(), AdminError> {
+    if !admin.list_group_offsets(group, None)?.is_empty() {
+        return Ok(());
+    }
+    let ends = ends(admin, topics)?.into_iter();
+    let ends: BTreeMap<_, _> =
+        ends.map(|(partition, end)| (partition, OffsetAndMetadata::new(end))).collect();
+    for (_, altered) in admin.alter_group_offsets(group, &ends)? {
+        altered?;
+    }
+    Ok(())
+}
+
+/// Returns the ends of all partitions of these topics.
+pub(crate) fn ends(
+    admin: &BlockingAdmin,
+    topics: &[&str],
+) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+    offsets(admin, topics, OffsetSpec::Latest)
+}
+
+/// Returns the first or the last offsets of all partitions of these topics.
+pub(crate) fn offsets(
+    admin: &BlockingAdmin,
+    topics: &[&str],
+    spec: OffsetSpec,
+) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+    // A query may read a topic twice.
+    let topics: BTreeSet<&str> = topics.iter().copied().collect();
+    let mut wanted = BTreeMap::new();
+    for (name, topic) in admin.describe_topics(&topics.into_iter().collect::<Vec<_>>())? {
+        let partitions = topic?.partitions;
+        wanted.extend(
+            partitions.iter().map(|found| (TopicPartition::new(name.as_str(), found.partition), spec)),
+        );
+    }
+    let mut offsets = BTreeMap::new();
+    for (partition, offset) in admin.list_offsets(&wanted)? {
+        offsets.insert(partition, offset?.map_or(0, |offset| offset.offset));
+    }
+    Ok(offsets)
+}
+
+/// Returns the topics that a topology has made for itself.
+pub(super) fn own_topics(admin: &BlockingAdmin, application_id: &str) -> Result<Vec<Arc<str>>, AdminError> {
+    let prefix = format!("{application_id}-");
+    let is_own = |name: &str| {
+        name.starts_with(&prefix)
+            && ["-changelog", "-repartition", "-topic"].iter().any(|end| name.ends_with(end))
+    };
+    let topics = admin.list_topics()?.into_iter().map(|topic| topic.name);
+    Ok(topics.filter(|name| is_own(name)).collect())
+}
+
+/// Deletes the group and the topics of a topology that runs nowhere any more.
+pub(crate) fn forget(admin: &BlockingAdmin, config: &StreamsConfig) {
+    if let Err(error) = Application::clean_up(config) {
+        tracing::warn!(%error, "the state of a query is not deleted");
+    }
+    let topics = own_topics(admin, &config.application_id).unwrap_or_default();
+    let topics: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
+    if !topics.is_empty()
+        && let Err(error) = admin.delete_topics(&topics)
+    {
+        tracing::warn!(%error, "the internal topics of a query are not deleted");
+    }
+    // A member may count as there for a while; its offsets expire in any case.
+    if let Err(error) = admin.delete_groups(&[&config.application_id]) {
+        tracing::debug!(%error, "the group of a query is not deleted");
+    }
+}
+
+impl RunningQuery {
+    /// Starts the topology of a query; one that cannot be started is there to be tried again.
+    pub(crate) fn start(host: &Host<'_>, id: &str, started: StartedQuery, problems: Problems) -> Self {
+        let Host { config, address, admin, shared } = *host;
+        let streams = streams_config(
+            (config, shared),
+            application_id(config, id),
+            &started.query.plan,
+            &started.properties,
+        );
+        let problems = problems.with_keyed_topics(keyed_topics(admin, &started.query.plan));
+        let fails_at_refusals = config.fails_at_refusals(&started.properties);
+        let folds_early = streams.as_ref().is_ok_and(|streams| folds_early(fails_at_refusals, streams));
+        let server = Some((&shared.rows, folds_early));
+        let made = asked_topology(problems.clone(), &started.query, started.only_keeps, server);
+        let errors = QueryErrors::default();
+        let (topology, kept, streams) = match (made, streams) {
+            (Ok((topology, kept)), Ok(mut streams)) => {
+                // Other servers ask for tables there.
+                streams.application_server = Some(address.to_owned());
+                let sink = &started.query.sink.topic.name;
+                errors.watch(&mut streams, &problems, sink, fails_at_refusals);
+                (topology, kept, streams)
+            }
+            (made, streams) => {
+                let error = made.err().or_else(|| streams.err().map(|error| error.to_string()));
+                let error = error.unwrap_or_default();
+                errors.add(&error, "UNKNOWN");
+                return Self { started, config: None, application: Err(error), kept: None, problems, errors };
+            }
+        };
+        let application = run(&topology, &streams, admin, &started);
+        match &application {
+            Ok(application) if started.is_paused => application.pause(),
+            Ok(_) => {}
+            Err(error) => {
+                tracing::warn!(query = id, error, "a query does not start");
+                errors.add(error, "UNKNOWN");
+            }
+        }
+        Self { started, config: Some(streams), application, kept, problems, errors }
+    }
+
+    /// Says whether it did not start.
+    pub(crate) fn is_failed(&self) -> bool {
+        self.application.is_err()
+    }
+
+    /// Pauses it, or has it go on.
+    pub(crate) fn set_paused(&self, is_paused: bool) {
+        if let Ok(application) = &self.application
+            && application.is_paused() != is_paused
+        {
+            if is_paused { application.pause() } else { application.resume() }
+        }
+    }
+
+    /// Returns what it does, in the words of ksqlDB.
+    pub(crate) fn state(&self) -> &'static str {
+        match &self.application {
+            Err(_) => "ERROR",
+            Ok(application) if application.is_paused() => "PAUSED",
+            Ok(application) => match application.state() {
+                ApplicationState::Failed => "ERROR",
+                _ if application.is_failing() => "ERROR",
+                _ => "RUNNING",
+            },
+        }
+    }
+
+    /// Returns the application that runs it.
+    ///
+    /// # Errors
+    /// Why it did not start.
+    pub(crate) fn application(&self) -> Result<&Application, &str> {
+        self.application.as_ref().map_err(String::as_str)
+    }
+
+    /// Returns the table that it keeps, and the application that has it.
+    ///
+    /// # Errors
+    /// Why it did not start.
+    pub(crate) fn kept(&self) -> Result<Option<(&KeptTable, &Application)>, &str> {
+        let application = self.application()?;
+        Ok(self.kept.as_ref().map(|kept| (kept, application)))
+    }
+
+    /// Returns how many records it has processed here, how many of them were dropped, and what went wrong with single ones.
+    pub(crate) fn counts(&self) -> [u64; 3] {
+        let metrics = self.application.as_ref().map(Application::metrics).unwrap_or_default();
+        [metrics.processed_records, metrics.dropped_records, self.problems.count()]
+    }
+
+    /// Returns the problems that it has met on this server since it started.
+    pub(crate) fn tally(&self) -> &Tally {
+        self.problems.tally()
+    }
+
+    /// Returns its last error while it fails for a reason that does not pass by itself.
+    pub(crate) fn lasting_error(&self) -> Option<String> {
+        let last =
+            self.errors.list().pop().filter(|error| error["type"] == "USER" && self.state() == "ERROR")?;
+        last["errorMessage"].as_str().map(str::to_owned)
+    }
+
+    /// Returns the servers that share its work.
+    pub(crate) fn hosts(&self) -> Vec<StateHost> {
+        self.application.as_ref().map(Application::hosts).unwrap_or_default()
+    }
+
+    /// Ends it. Whoever starts it again goes on where it was.
+    pub(crate) fn close(&self) {
+        if let Ok(application) = &self.application {
+            application.close(CLOSE_TIMEOUT);
+        }
+    }
+
+    /// Deletes what it has left on the cluster.
+    pub(crate) fn forget(&self, admin: &BlockingAdmin) {
+        if let Some(config) = &self.config {
+            forget(admin, config);
+        }
+    }
+}
+
+fn run(
+    topology: &Topology,
+    streams: &StreamsConfig,
+    admin: &BlockingAdmin,
+    started: &StartedQuery,
+) -> Result<Application, String> {
+    let (plan, sink) = (&started.query.plan, &started.query.sink);
+    let skipped = skipped_topics(plan, &started.properties);
+    if let Some(rebuild) = &started.rebuild {
+        // Its name has the number of the statement, which nobody knew before.
+        let topic = NeededTopic::of(sink, &rebuild.properties, plan.sources().first().copied());
+        topic.provide(admin, &started.text).map_err(|error| error.to_string())?;
+    }
+    // A table is all of its topic.
+    if !skipped.is_empty() && !started.only_keeps {
+        skip_to_end(admin, &streams.application_id, &skipped).map_err(|error| error.to_string())?;
+    }
+    Application::start(topology, streams).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::Session;
+
+    fn plan() -> Node {
+        let mut session = Session::new(&BTreeMap::new());
+        let source = "CREATE STREAM s (v INT) WITH (kafka_topic='s', value_format='JSON');";
+        session.execute(&format!("{source} CREATE STREAM c AS SELECT * FROM s;")).unwrap();
+        session.started().values().next().unwrap().query.plan.clone()
+    }
+
+    #[test]
+    fn a_query_never_has_the_name_of_another_application() {
+        let server = SqlServerConfig::new("localhost:9092").unwrap();
+        let shared = Shared::new(&server);
+        let asked = Properties::from([("ksql.streams.application.id".to_owned(), "orders".to_owned())]);
+        let streams = streams_config((&server, &shared), "own".to_owned(), &plan(), &asked).unwrap();
+        assert_eq!(streams.application_id, "own");
+    }
+
+    #[test]
+    fn rows_are_not_folded_before_their_topic_where_each_result_is_seen_or_a_refused_one_is_left_out() {
+        let shared = Shared::new(&SqlServerConfig::new("localhost:9092").unwrap());
+        for (key, value, expected) in [
+            ("ksql.fail.on.production.error", "true", true),
+            ("ksql.fail.on.production.error", "false", false),
+            ("production.exception.handler", "AlwaysContinueProductionExceptionHandler", false),
+            ("cache.max.bytes.buffering", "0", false),
+        ] {
+            let given = [("bootstrap.servers", "localhost:9092"), (key, value)];
+            let given = Properties::from(given.map(|(key, value)| (key.to_owned(), value.to_owned())));
+            let server = SqlServerConfig::from_properties(&given).unwrap();
+            let streams = streams_config((&server, &shared), "own".to_owned(), &plan(), &given).unwrap();
+            assert_eq!(
+                folds_early(server.fails_at_refusals(&Properties::new()), &streams),
+                expected,
+                "{key}={value}"
+            );
+        }
+    }
+}

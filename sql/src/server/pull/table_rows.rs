@@ -1,0 +1,233 @@
+//! The rows that a table has now, wherever they are: each server reads its own, as they were when it began.
+//!
+//! There is an answer when the first rows are read that are here, and other servers have begun to answer: what is wrong is mostly known by
+//! then. The others are read as they are taken.
+//!
+//! A table that no query keeps, made by `CREATE TABLE` over a topic, is read from there, whichever server is asked. ksqlDB refuses that.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidemill_client::{Consumer, Properties};
+use tidemill_streams::ApplicationState;
+use tokio::sync::mpsc;
+use tokio::task::{block_in_place, spawn_blocking};
+use tokio::time::error::Elapsed;
+use tokio::time::timeout;
+
+use crate::server::cluster::forwarding;
+use crate::server::instance::Instance;
+use crate::server::transient::executor::{ROWS, begin};
+use crate::server::request::Request;
+use crate::server::persistent::running_query::{RunningQuery, ends};
+use super::routing::SharedTable;
+use crate::analyzer::TransientQuery;
+use crate::catalog::Source;
+use crate::engine::{AnswerRow, Pages, TopicScan};
+
+/// How long a query that was just started may take until its table can be asked.
+const START_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a row may wait to be taken: until the last one is, the disk has what the table was.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// What was read so far.
+#[derive(Default)]
+pub(super) struct Begun {
+    rows: Vec<AnswerRow>,
+    /// What servers have yet.
+    rest: Vec<Pages>,
+}
+
+impl Begun {
+    /// Reads the first rows of a server.
+    pub(crate) fn of(pages: Pages) -> Result<Self, String> {
+        let mut pages = pages.peekable();
+        let mut begun = Self { rows: pages.next().transpose()?.unwrap_or_default(), rest: Vec::new() };
+        if pages.peek().is_some() {
+            begun.rest.push(Box::new(pages));
+        }
+        Ok(begun)
+    }
+
+    /// Leaves all rows of a server to be read as they are taken.
+    pub(crate) fn later(pages: Pages) -> Self {
+        Self { rows: Vec::new(), rest: vec![pages] }
+    }
+
+    /// Adds what was read of another one.
+    pub(crate) fn add(&mut self, other: Self) {
+        self.rows.extend(other.rows);
+        self.rest.extend(other.rest);
+    }
+
+    /// Returns how many rows were read.
+    pub(crate) fn count(&self) -> usize {
+        self.rows.len()
+    }
+
+    fn hand_out(self) -> mpsc::Receiver<AnswerRow> {
+        let least = if self.rest.is_empty() { 1 } else { ROWS };
+        let (sender, receiver) = mpsc::channel(self.rows.len().max(least));
+        for row in self.rows {
+            // There is a place for each.
+            let _ = sender.try_send(row);
+        }
+        for pages in self.rest {
+            tokio::spawn(hand_out(pages, sender.clone()));
+        }
+        receiver
+    }
+}
+
+/// Sends rows; says whether somebody takes them.
+///
+/// # Errors
+/// That one of them waits for too long.
+async fn send(rows: &mpsc::Sender<AnswerRow>, page: Vec<AnswerRow>) -> Result<bool, Elapsed> {
+    for row in page {
+        // Most have a place at once, and need no timer.
+        let Err(left) = rows.try_send(row) else { continue };
+        if timeout(PATIENCE, rows.send(left.into_inner())).await?.is_err() {
+            return Ok(false);
+        }
+    }
+    Ok(!rows.is_closed())
+}
+
+/// Reads the rows of one server as they are taken.
+async fn hand_out(mut pages: Pages, rows: mpsc::Sender<AnswerRow>) {
+    let failure = loop {
+        let page = match spawn_blocking(move || (pages.next(), pages)).await {
+            Ok((None, _)) => return,
+            Ok((Some(Ok(page)), rest)) => {
+                pages = rest;
+                page
+            }
+            Ok((Some(Err(reason)), _)) => break reason,
+            Err(error) => break error.to_string(),
+        };
+        match send(&rows, page).await {
+            Ok(true) => {}
+            Ok(false) => return,
+            Err(_) => {
+                drop(pages);
+                break format!("nobody has taken the next rows for {PATIENCE:?}");
+            }
+        }
+    };
+    // Nobody may listen any more.
+    let _ = rows.send(AnswerRow::failed(&failure)).await;
+}
+
+impl Instance {
+    /// Finds the query that keeps a table. While that is rebuilt, there are two.
+    fn keeper(&self, source: &Source) -> Option<Arc<RunningQuery>> {
+        let keeps = |running: &&Arc<RunningQuery>| {
+            let sink = &running.started.query.sink;
+            sink.name == source.name && sink.topic.name == source.topic.name
+        };
+        self.running.read().values().find(keeps).cloned()
+    }
+
+    /// Returns the rows that a table has now, wherever they are. A thread that serves everybody has another take its place before it waits.
+    ///
+    /// # Errors
+    /// Why it cannot be asked, in the words of ksqlDB.
+    pub(crate) fn table_rows(
+        &self,
+        query: &Arc<TransientQuery>,
+        source: &Source,
+        (properties, request): (&Properties, &Request),
+    ) -> Result<mpsc::Receiver<AnswerRow>, String> {
+        let moved =
+            || format!("The `{}` table changes over to what a rebuild has made: ask again.", source.name);
+        let asked_topic = forwarding::asked_topic(request);
+        if asked_topic.is_some_and(|topic| *topic != *source.topic.name) {
+            return Err(moved());
+        }
+        let keeper = self.keeper(source);
+        let kept = keeper.as_ref().map(|running| running.kept()).transpose()?.flatten();
+        let rules = self.rules(properties);
+        // Other servers ask for parts of tables that are kept.
+        let may_read_topic = self.config.answers_full_sql && rules.allows_scans;
+        if kept.is_none() && asked_topic.is_none() && may_read_topic && !request.must_not_wait {
+            return Ok(Begun::of(self.latest_rows(query, source, request)?)?.hand_out());
+        }
+        let (kept, application) = kept.ok_or_else(|| {
+            let name = &source.name;
+            format!(
+                "The `{name}` table isn't queryable. To derive a queryable table, you can do 'CREATE TABLE QUERYABLE_{name} AS SELECT * \
+                 FROM {name}'. See https://cnfl.io/queries for more info."
+            )
+        })?;
+        if let Some(keeper) = &keeper {
+            let name = &source.name;
+            if let Some(error) = keeper.lasting_error() {
+                let message = format!("The query that maintains `{name}` is failing: {error}");
+                // Its state would pass for a current copy of the database, or is not open.
+                if source.has_change_events() || application.state() == ApplicationState::Starting {
+                    return Err(message);
+                }
+                request.inherited.note(&message);
+            }
+            for warning in keeper.tally().warnings() {
+                request.inherited.note(&format!("in the query that maintains `{name}`, {warning}"));
+            }
+        }
+        let mut state = application.state();
+        if state == ApplicationState::Starting && !request.must_not_wait {
+            state = block_in_place(|| application.wait_until_running(START_TIMEOUT));
+        }
+        if state == ApplicationState::Starting {
+            return Err(format!("The `{}` table is being restored: ask again later.", source.name));
+        }
+        let table = SharedTable {
+            query,
+            kept,
+            application,
+            request,
+            topic: &source.topic.name,
+            rules,
+            own: self.listens_at(),
+        };
+        let begun = table.begin()?;
+        // A query that has ended meanwhile may have had no rows any more.
+        if self.has_moved(source) {
+            return Err(moved());
+        }
+        Ok(begun.hand_out())
+    }
+
+    /// Reads the last row of each key from the topic of a table, as long as somebody waits for them.
+    fn latest_rows(
+        &self,
+        query: &Arc<TransientQuery>,
+        source: &Source,
+        request: &Request,
+    ) -> Result<Pages, String> {
+        let problems = self.problems_of("pull query", &query.plan, request);
+        let scan = TopicScan::of(&problems, query)?.ok_or("Pull queries don't support this.")?;
+        let mut ends = ends(&self.admin, &[&*source.topic.name]).map_err(|error| error.to_string())?;
+        let consumer = self
+            .config
+            .consumer(&self.properties(&request.properties))
+            .and_then(Consumer::connect)
+            .map_err(|error| error.to_string())?;
+        begin(&consumer, &ends, false)?;
+        ends.retain(|_, end| *end > 0);
+        let memory = self.history.memory();
+        let take_memory = |bytes: usize| {
+            if request.is_abandoned() { Err("nobody waits for it".to_owned()) } else { memory(bytes) }
+        };
+        let latest = self.history.wait_for(scan.latest(consumer, ends, &take_memory));
+        let latest = latest
+            .map_err(|reason| format!("The `{}` table is read from its topic: {reason}", source.name))?;
+        let mut rows = latest.into_iter();
+        Ok(Box::new(std::iter::from_fn(move || {
+            // The memory is taken until there are no more rows.
+            let _ = &memory;
+            let page: Vec<AnswerRow> = rows.by_ref().take(ROWS).collect();
+            (!page.is_empty()).then_some(Ok::<_, String>(page))
+        })))
+    }
+}

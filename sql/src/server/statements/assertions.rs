@@ -1,0 +1,66 @@
+//! `ASSERT TOPIC`: whether a topic is there as a statement says, now or soon.
+
+use serde_json::{Value as Json, json};
+
+use crate::server::instance::Instance;
+use crate::server::request::RequestError;
+use super::topics::{find, partitions, replicas};
+use crate::ast::{AssertTopic, Expression, ExpressionKind, Properties};
+
+impl Instance {
+    /// Waits until a topic is as a statement says, or is not there.
+    pub(crate) fn assert_topic(&self, assert: &AssertTopic, text: &str) -> Result<Json, RequestError> {
+        /// How long it is waited between two looks.
+        const PAUSE: std::time::Duration = std::time::Duration::from_millis(100);
+        let looks = assert.timeout.map_or(0, |timeout| timeout.as_millis() / PAUSE.as_millis());
+        let mut problem = self.topic_problem(assert)?;
+        if looks > 0 && problem.is_some() {
+            let busy = "Too many statements wait for topics: try again later, or without TIMEOUT";
+            let _place = self.waiting.try_acquire().map_err(|_| RequestError::Behind(busy.to_owned()))?;
+            for _ in 0..looks {
+                std::thread::sleep(PAUSE);
+                problem = self.topic_problem(assert)?;
+                if problem.is_none() {
+                    break;
+                }
+            }
+        }
+        match problem {
+            Some(message) => Err(RequestError::Assertion { message, text: text.to_owned() }),
+            None => Ok(json!({
+                "@type": "assert_topic", "statementText": text, "topicName": assert.topic, "exists": assert.exists, "warnings": [],
+            })),
+        }
+    }
+
+    fn topic_problem(&self, assert: &AssertTopic) -> Result<Option<String>, RequestError> {
+        let AssertTopic { topic, exists, properties, .. } = assert;
+        let found = find(&self.admin, topic)?;
+        let wanted = |name: &str| integer(properties, name);
+        Ok(match found {
+            Some(_) if !exists => Some(format!("Topic {topic} exists")),
+            None if *exists => Some(format!("Topic {topic} does not exist")),
+            Some(found) => {
+                let figures = [
+                    ("PARTITIONS", i64::from(partitions(&found))),
+                    ("REPLICAS", i64::from(replicas(&found))),
+                ];
+                let differs =
+                    |(name, found): &(&str, i64)| wanted(name).is_some_and(|wanted| wanted != *found);
+                figures.into_iter().find(differs).map(|(name, found)| {
+                    let name = name.to_lowercase();
+                    format!("Mismatched configuration for topic {topic}: For config {name}, expected {} got {found}", wanted(&name).unwrap_or_default())
+                })
+            }
+            None => None,
+        })
+    }
+}
+
+fn integer(properties: &Properties, name: &str) -> Option<i64> {
+    let (_, value) = properties.iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
+    match value {
+        Expression { kind: ExpressionKind::Integer(number), .. } => Some(i64::from(*number)),
+        _ => None,
+    }
+}

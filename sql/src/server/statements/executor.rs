@@ -1,0 +1,387 @@
+//! Executes statements: those that change something go through the command log, the others are answered here.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value as Json, json};
+use tidemill_access::{Operation, Resource};
+
+use crate::server::access::{Caller, sources};
+use crate::server::commands::log::Command;
+use crate::server::commands::status::CommandStatus;
+use crate::server::describe::describer::{entity, warnings};
+use crate::server::instance::Instance;
+use crate::server::keys::full_name;
+use crate::server::request::{Request, RequestError};
+use super::settings;
+use super::topics::{NeededTopic, find, partitions};
+use crate::analyzer::admit_statement;
+use crate::ast::{CreateSourceAs, SourceKind, Statement};
+use crate::engine::{ExecutedStatement, InsertedRecord, Session, SqlError};
+use crate::parser::ParsedStatement;
+use crate::schema::quoted;
+
+/// What is to be done for a statement, once all of a request are known to be right.
+enum Step {
+    /// Write a command under its id, after its topic was made; then delete a topic.
+    Log {
+        id: String,
+        command: Command,
+        topic: Option<NeededTopic>,
+        deleted: Option<String>,
+        /// What becomes of what exists.
+        consequence: Option<String>,
+    },
+    Insert(InsertedRecord),
+    /// Say what there is.
+    Describe(Box<Session>),
+    /// Say that there is nothing to do.
+    Answer(Json),
+    Nothing,
+}
+
+fn word(kind: SourceKind) -> &'static str {
+    if kind == SourceKind::Stream { "stream" } else { "table" }
+}
+
+/// Returns the id of a statement's command; nothing if it is none.
+fn command_id(statement: &Statement) -> Option<String> {
+    Some(match statement {
+        Statement::CreateSource(create) => format!("{}/{}/create", word(create.kind), create.name),
+        Statement::CreateSourceAs(create) => format!("{}/{}/create", word(create.kind), create.name),
+        Statement::InsertInto { target, .. } => format!("stream/{target}/create"),
+        Statement::DropSource { kind, name, .. } => format!("{}/{name}/drop", word(*kind)),
+        Statement::AlterSource { kind, name, .. } => format!("{}/{name}/alter", word(*kind)),
+        Statement::AlterSystem { name, .. } => format!("system/{name}/alter"),
+        Statement::Terminate(id) => format!("terminate/{}/execute", id.as_deref().unwrap_or("ALL")),
+        Statement::Pause(pause) => {
+            let action = if pause.resumes { "resume" } else { "pause" };
+            format!("{action}/{}/execute", pause.query.as_deref().unwrap_or("ALL"))
+        }
+        Statement::CreateType { name, .. } => format!("type/{name}/create"),
+        Statement::DropType { name, .. } => format!("type/{name}/drop"),
+        _ => return None,
+    })
+}
+
+/// Answers a statement that has nothing to do, as `IF EXISTS` and `IF NOT EXISTS` allow.
+fn needless(parsed: &ParsedStatement, session: &Session) -> Option<Json> {
+    let is_defined = |name: &str| session.catalog().source(name).is_some();
+    let (kind, name) = match &parsed.statement {
+        Statement::CreateSource(create) if create.if_not_exists => (create.kind, &create.name),
+        Statement::CreateSourceAs(create) if create.if_not_exists => (create.kind, &create.name),
+        Statement::DropSource { name, if_exists: true, .. } if !is_defined(name) => {
+            let message = format!("Source {} does not exist.", quoted(name));
+            return Some(json!({
+                "@type": "currentStatus", "statementText": parsed.text, "commandId": command_id(&parsed.statement),
+                "commandStatus": { "status": "SUCCESS", "message": message, "queryId": null },
+                "commandSequenceNumber": null, "warnings": [],
+            }));
+        }
+        _ => return None,
+    };
+    if !is_defined(name) {
+        return None;
+    }
+    let kind = word(kind);
+    let message = format!("Cannot add {kind} {}: A {kind} with the same name already exists.", quoted(name));
+    Some(entity("warning_entity", &parsed.text, json!({ "message": message })))
+}
+
+/// Rejects an `ALTER SYSTEM` that would have no effect.
+fn check_property(statement: &Statement) -> Result<(), RequestError> {
+    let Statement::AlterSystem { name, value } = statement else { return Ok(()) };
+    let Some(warning) = settings::set(&mut BTreeMap::new(), name, value)?.pop() else { return Ok(()) };
+    Err(RequestError::BadRequest(format!(
+        "Not recognizable as ksql, streams, consumer, or producer property: '{name}': {warning}"
+    )))
+}
+
+/// The result of a request.
+pub(crate) struct Executed {
+    /// ksqlDB's entity for each statement that has one.
+    pub(crate) entities: Vec<Json>,
+    /// A warning for each property that has no effect.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Instance {
+    /// Executes the statements of a request, after all were checked; returns what ksqlDB answers.
+    ///
+    /// # Errors
+    /// [`RequestError`] for the first that cannot be executed. Those before it are, unless it was wrong from the beginning.
+    pub(crate) fn execute(&self, request: &Request) -> Result<Executed, RequestError> {
+        if let Some(after) = request.after {
+            self.wait_for(after)?;
+        }
+        let mut session = Session::clone(&self.session(request));
+        let mut properties = self.properties(&request.properties);
+        let parsed = session.parsed(&request.text);
+        let (mut text, mut statements) =
+            parsed.map_err(|error| RequestError::statement(error, &request.text))?;
+        if let Some(completed) = self.with_inferred_columns(&text, &statements, &session, &request.caller)? {
+            (text, statements) =
+                session.parsed(&completed).map_err(|error| RequestError::statement(error, &completed))?;
+        }
+        let mut warnings = request.warnings.clone();
+        let mut steps = Vec::with_capacity(statements.len());
+        for parsed in &statements {
+            match &parsed.statement {
+                Statement::SetProperty { name, value } => {
+                    let set = settings::set(&mut properties, name, value);
+                    warnings.extend(set.map_err(|error| error.at(parsed.subject, &text, &parsed.text))?);
+                }
+                Statement::UnsetProperty(name) => {
+                    let name = full_name(name);
+                    properties.remove(&name);
+                    // What holds for all requests holds again.
+                    properties.extend(self.properties(&BTreeMap::new()).remove_entry(&name));
+                }
+                _ => {
+                    let step = self.step(parsed, &mut session, &text, &properties)?;
+                    self.authorize_step(&request.caller, &parsed.statement, &step, &session)?;
+                    self.check_connector(&parsed.statement)?;
+                    steps.push((parsed, step));
+                    continue;
+                }
+            }
+            session = session.with_properties(&properties);
+        }
+        if self.is_headless() && session.rebuilds().next().is_some() {
+            let message =
+                "A server whose statements are in a file rebuilds nothing: it would do so at each start";
+            return Err(RequestError::BadRequest(message.to_owned()));
+        }
+        self.check_topics(&steps, &text)?;
+        let mut answers = Vec::new();
+        for (parsed, step) in steps {
+            answers.extend(self.execute_step(parsed, step, &text)?);
+        }
+        Ok(Executed { entities: answers, warnings })
+    }
+
+    /// Checks a statement on a copy of the session, and says what is to be done.
+    fn step(
+        &self,
+        parsed: &ParsedStatement,
+        session: &mut Session,
+        text: &str,
+        properties: &BTreeMap<String, String>,
+    ) -> Result<Step, RequestError> {
+        let statement = &parsed.statement;
+        if matches!(statement, Statement::Query(_) | Statement::Print(_)) {
+            return Err(RequestError::Endpoint {
+                message: "The following statement types should be issued to the websocket endpoint '/query':\n\tPRINT\n\tSELECT".to_owned(),
+                text: parsed.text.to_string(),
+            });
+        }
+        let placed = |error: RequestError| error.at(parsed.subject, text, &parsed.text);
+        check_property(statement).map_err(placed)?;
+        if let Some(answer) = needless(parsed, session) {
+            return Ok(Step::Answer(answer));
+        }
+        let deleted = match statement {
+            Statement::DropSource { name, deletes_topic: true, .. } => {
+                let refused = |message| RequestError::Statement { message, text: parsed.text.to_string() };
+                deleted_topic(name, session).map_err(refused).map_err(placed)?
+            }
+            _ => None,
+        };
+        let id = command_id(statement);
+        let changes = id.is_some()
+            || matches!(
+                statement,
+                Statement::InsertValues(_)
+                    | Statement::DefineVariable { .. }
+                    | Statement::UndefineVariable(_)
+            );
+        if !changes {
+            return Ok(Step::Describe(Box::new(session.clone())));
+        }
+        let consequence = session.consequence(statement);
+        let refused = |error| RequestError::statement(error, &parsed.text);
+        let executed = session.execute_parsed(parsed, text).map_err(refused)?;
+        admit_statement(statement, session.catalog())
+            .map_err(|error| refused(SqlError::in_text(&error, text, &parsed.text)))?;
+        // A topic that nobody can be asked about is not compared.
+        let count = |topic: &str| find(&self.admin, topic).ok().flatten().map(|found| partitions(&found));
+        session.check_partitions(parsed, text, &count).map_err(refused)?;
+        match (executed, id) {
+            (ExecutedStatement::Inserted(record), _) => Ok(Step::Insert(record)),
+            (ExecutedStatement::Done, None) => Ok(Step::Nothing),
+            (ExecutedStatement::Done, Some(id)) => {
+                let topic = needed_topic(statement, session);
+                let command = Command::new(&parsed.text, properties.clone());
+                let consequence = session.rebuild_consequence(statement).or(consequence);
+                Ok(Step::Log { id, command, topic, deleted, consequence })
+            }
+        }
+    }
+
+    /// Asks whether whoever wants a statement executed may have what it needs; `session` has executed it.
+    fn authorize_step(
+        &self,
+        caller: &Caller,
+        statement: &Statement,
+        step: &Step,
+        session: &Session,
+    ) -> Result<(), RequestError> {
+        match step {
+            Step::Log { deleted, .. } => {
+                self.authorize(caller, Operation::Alter, Resource::Server)?;
+                if let Some(topic) = deleted {
+                    self.authorize(caller, Operation::Alter, Resource::Topic(topic))?;
+                }
+            }
+            Step::Insert(record) => {
+                self.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
+            }
+            Step::Describe(_) | Step::Answer(_) | Step::Nothing => {}
+        }
+        match statement {
+            Statement::CreateSourceAs(CreateSourceAs { name: target, query, .. })
+            | Statement::InsertInto { target, query, .. } => {
+                self.authorize_topics(caller, Operation::Write, [&**target], session)?;
+                // A rebuild writes to another topic than the stream or table has now.
+                let mut rebuilds = session.rebuilds().map(|(_, started, _)| &started.query.sink);
+                if let Some(sink) = rebuilds.find(|sink| sink.name == *target) {
+                    self.authorize(caller, Operation::Write, Resource::Topic(&sink.topic.name))?;
+                }
+                self.authorize_topics(caller, Operation::Read, sources(query), session)
+            }
+            Statement::CreateConnector { name, .. } | Statement::DropConnector { name, .. } => {
+                self.authorize(caller, Operation::Alter, Resource::Connector(name))
+            }
+            Statement::DescribeConnector(name) => {
+                self.authorize(caller, Operation::Describe, Resource::Connector(name))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Makes sure that statements are executed, and that the topics of all are there or can be made: nobody wants half a request.
+    fn check_topics(&self, steps: &[(&ParsedStatement, Step)], text: &str) -> Result<(), RequestError> {
+        // What is said of these is not true any more when it is their turn.
+        let mut changed: BTreeSet<&str> = BTreeSet::new();
+        for (parsed, step) in steps {
+            let Step::Log { topic, deleted, .. } = step else { continue };
+            self.check_commands()?;
+            if let Some(topic) = topic
+                && changed.insert(topic.name())
+            {
+                let span = topic.span().unwrap_or(parsed.subject);
+                let checked = topic.is_there(&self.admin, &parsed.text);
+                checked.map_err(|error| error.at(span, text, &parsed.text))?;
+            }
+            changed.extend(deleted.as_deref());
+        }
+        Ok(())
+    }
+
+    fn execute_step(
+        &self,
+        parsed: &ParsedStatement,
+        step: Step,
+        text: &str,
+    ) -> Result<Option<Json>, RequestError> {
+        match step {
+            Step::Nothing => Ok(None),
+            Step::Answer(answer) => Ok(Some(answer)),
+            Step::Insert(record) => self.insert(record).map(|()| None),
+            Step::Describe(session) => self.describe((parsed, text), &session).map(Some),
+            Step::Log { id, command, topic, deleted, consequence } => {
+                if let Some(topic) = topic {
+                    topic.provide(&self.admin, &parsed.text)?;
+                }
+                let offset = self.submit(&id, &command)?;
+                if let Some(topic) = deleted {
+                    for (_, deleted) in self.admin.delete_topics(&[&topic])? {
+                        deleted?;
+                    }
+                }
+                Ok(Some(self.status(parsed, &id, offset, consequence)))
+            }
+        }
+    }
+
+    /// Says what a command has done.
+    fn status(&self, parsed: &ParsedStatement, id: &str, offset: i64, consequence: Option<String>) -> Json {
+        let status = CommandStatus::of(&parsed.statement, &self.session(&Request::default()), offset);
+        let status = status.json();
+        let error = status["queryId"].as_str().filter(|query| self.query_state(query) == "ERROR");
+        let error = error.and_then(|query| self.query_errors(query).pop()).map(|error| {
+            format!(
+                "The query failed and will be retried: {}",
+                error["errorMessage"].as_str().unwrap_or_default()
+            )
+        });
+        json!({
+            "@type": "currentStatus",
+            "statementText": parsed.text,
+            "commandId": id,
+            "commandStatus": status,
+            "commandSequenceNumber": offset,
+            "warnings": warnings(consequence.into_iter().chain(error)),
+        })
+    }
+}
+
+/// Returns the topic that goes with a stream or table.
+///
+/// # Errors
+/// Why it has to stay, in the words of ksqlDB.
+fn deleted_topic(name: &str, session: &Session) -> Result<Option<String>, String> {
+    let Some(source) = session.catalog().source(name) else { return Ok(None) };
+    if source.is_read_only {
+        return Err(format!("Cannot delete topic for read-only source: {name}"));
+    }
+    let topic = &source.topic.name;
+    let others = session.catalog().sources().filter(|other| other.name != source.name);
+    let others: Vec<&str> =
+        others.filter(|other| other.topic.name == *topic).map(|other| &*other.name).collect();
+    if others.is_empty() {
+        return Ok(Some(topic.to_string()));
+    }
+    let others = others.join(", ");
+    Err(format!("Refusing to delete topic. Found other data sources ({others}) using topic {topic}"))
+}
+
+/// Returns the topic that a statement needs, which `session` has executed.
+fn needed_topic(statement: &Statement, session: &Session) -> Option<NeededTopic> {
+    let (name, properties) = match statement {
+        Statement::CreateSource(create) => (&create.name, &create.properties),
+        Statement::CreateSourceAs(create) => (&create.name, &create.properties),
+        _ => return None,
+    };
+    // Whoever runs a rebuild makes its topic.
+    if session.rebuilds().any(|(_, started, _)| started.query.sink.name == *name) {
+        return None;
+    }
+    let source = session.catalog().source(name)?;
+    let first = match statement {
+        Statement::CreateSourceAs(create) => session.catalog().source(&create.query.from.name),
+        _ => None,
+    };
+    Some(NeededTopic::of(source, properties, first))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_is_not_deleted_while_others_read_it() {
+        let mut session = Session::new(&BTreeMap::new());
+        session
+            .execute(
+                "CREATE STREAM a (v INT) WITH (kafka_topic='t', value_format='JSON');
+                 CREATE STREAM b (v INT) WITH (kafka_topic='t', value_format='JSON');
+                 CREATE SOURCE STREAM c (v INT) WITH (kafka_topic='u', value_format='JSON');",
+            )
+            .unwrap();
+        let refused = |name: &str| deleted_topic(name, &session).unwrap_err();
+        assert!(refused("A").ends_with("Found other data sources (B) using topic t"), "{}", refused("A"));
+        assert_eq!(refused("C"), "Cannot delete topic for read-only source: C");
+        session.execute("DROP STREAM b;").unwrap();
+        assert_eq!(deleted_topic("A", &session), Ok(Some("t".to_owned())));
+    }
+}

@@ -1,0 +1,67 @@
+//! Writes records: those of `INSERT INTO .. VALUES`, and objects in JSON.
+
+use tidemill_access::{Operation, Resource};
+use tidemill_client::{Delivery, ProducerRecord};
+
+use crate::server::access::Caller;
+use crate::server::instance::Instance;
+use crate::server::request::{Request, RequestError};
+use crate::engine::{InsertedRecord, insert_object};
+
+fn failed(reason: &dyn std::fmt::Display) -> RequestError {
+    RequestError::Failed(format!("Failed to insert values: {reason}"))
+}
+
+fn acknowledged(delivery: &Delivery) -> Result<(), RequestError> {
+    delivery.wait().map(drop).map_err(|error| failed(&error))
+}
+
+impl Instance {
+    /// Writes a record, and returns once it is acknowledged.
+    pub(crate) fn insert(&self, record: InsertedRecord) -> Result<(), RequestError> {
+        acknowledged(&self.send(record)?)
+    }
+
+    fn send(&self, record: InsertedRecord) -> Result<Delivery, RequestError> {
+        let InsertedRecord { topic, key, value, timestamp } = record;
+        let record = ProducerRecord {
+            key: key.map(Into::into),
+            value: value.map(Into::into),
+            timestamp,
+            ..ProducerRecord::new(topic)
+        };
+        self.producer.send(record).map_err(|error| failed(&error))
+    }
+
+    /// Says whether there is a stream or table of this name.
+    ///
+    /// # Errors
+    /// [`RequestError::Statement`] if there is none.
+    pub(crate) fn check_target(&self, target: &str) -> Result<(), RequestError> {
+        if self.session(&Request::default()).catalog().source(target).is_some() {
+            return Ok(());
+        }
+        let message = format!("Cannot insert values into an unknown stream/table: `{target}`");
+        Err(RequestError::Statement { message, text: target.to_owned() })
+    }
+
+    /// Writes the records of JSON objects together; returns for each whether it fits the stream or table, may be written, and is
+    /// acknowledged.
+    pub(crate) fn insert_objects(
+        &self,
+        caller: &Caller,
+        target: &str,
+        objects: &[String],
+    ) -> Vec<Result<(), RequestError>> {
+        let session = self.session(&Request::default());
+        let send = |object: &String| {
+            let record = insert_object(session.catalog(), target, object);
+            let record = record.map_err(|error| RequestError::BadRequest(error.message))?;
+            // The stream may have another topic than when the request began.
+            self.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
+            self.send(record)
+        };
+        let sent: Vec<_> = objects.iter().map(send).collect();
+        sent.into_iter().map(|sent| acknowledged(&sent?)).collect()
+    }
+}

@@ -1,0 +1,14 @@
+//! Executes the statements of a `/ksql` request.
+//!
+//! `executor` validates all statements and then runs them. `settings` handles `SET`, `inference` infers columns, and `topics`
+//! creates missing topics. `inserts`, `assertions` and `connectors` each implement one statement family. `headless`
+//! executes a queries file at startup.
+
+pub(super) mod executor;
+pub(super) mod settings;
+pub(super) mod inference;
+pub(super) mod topics;
+pub(super) mod inserts;
+pub(super) mod assertions;
+pub(super) mod connectors;
+pub(super) mod headless;

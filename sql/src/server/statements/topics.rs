@@ -1,0 +1,173 @@
+//! The topics of streams and tables: made if they are missing, and if the statement says how.
+
+use std::sync::Arc;
+
+use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, NewTopic, TopicMetadata};
+use tidemill_text::nearest;
+
+use crate::server::request::RequestError;
+use crate::ast::{Expression, ExpressionKind, Properties, SourceKind, Span};
+use crate::catalog::Source;
+
+/// The topic that a statement needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct NeededTopic {
+    name: String,
+    /// Where the statement names it, if it does.
+    span: Option<Span>,
+    /// `PARTITIONS`, and `REPLICAS`, as far as they are given.
+    partitions: Option<i32>,
+    replicas: Option<i16>,
+    /// The source topic, which gives the default numbers of partitions and replicas.
+    like: Option<String>,
+    configs: Vec<(&'static str, String)>,
+}
+
+/// Returns the number that a property has.
+fn number<N: TryFrom<i64>>(properties: &Properties, name: &str) -> Option<N> {
+    let value = properties.iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
+    let number = match &value.1 {
+        Expression { kind: ExpressionKind::Integer(number), .. } => i64::from(*number),
+        Expression { kind: ExpressionKind::Bigint(number), .. } => *number,
+        Expression { kind: ExpressionKind::String(text), .. } => text.trim().parse().ok()?,
+        _ => return None,
+    };
+    N::try_from(number).ok()
+}
+
+impl NeededTopic {
+    /// Returns the topic of a source; `first` is what the query reads that writes it.
+    pub(crate) fn of(source: &Source, properties: &Properties, first: Option<&Arc<Source>>) -> Self {
+        let window = source.topic.key.window;
+        let mut configs = Vec::new();
+        if source.kind == SourceKind::Table {
+            let policy = if window.is_some() { "compact,delete" } else { "compact" };
+            configs.push(("cleanup.policy", policy.to_owned()));
+        }
+        let text = |name: &str| properties.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
+        if let Some((_, Expression { kind: ExpressionKind::String(policy), .. })) = text("CLEANUP_POLICY") {
+            configs = vec![("cleanup.policy", policy.to_lowercase())];
+        }
+        configs.extend(
+            number::<i64>(properties, "RETENTION_MS")
+                .map(|retention| ("retention.ms", retention.to_string())),
+        );
+        Self {
+            name: source.topic.name.to_string(),
+            span: text("KAFKA_TOPIC").map(|(_, topic)| topic.span),
+            partitions: number(properties, "PARTITIONS"),
+            replicas: number(properties, "REPLICAS"),
+            like: first.map(|first| first.topic.name.to_string()),
+            configs,
+        }
+    }
+
+    /// Returns its name.
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns where the statement names it, if it does.
+    pub(crate) fn span(&self) -> Option<Span> {
+        self.span
+    }
+
+    /// Says whether the topic is there. If not, it can be made.
+    ///
+    /// # Errors
+    /// [`RequestError`] in the words of ksqlDB if it is another one, or nothing says how to make it.
+    pub(super) fn is_there(&self, admin: &BlockingAdmin, statement: &str) -> Result<bool, RequestError> {
+        let refused = |message: String| RequestError::Statement { message, text: statement.to_owned() };
+        match find(admin, &self.name)? {
+            Some(found) => self.check(&found).map(|()| true).map_err(refused),
+            None if self.partitions.is_some() || self.like.is_some() => Ok(false),
+            None => Err(refused(format!(
+                "Topic '{}' does not exist. If you want to create a new topic for the stream/table please re-run the statement \
+                 providing the required 'PARTITIONS' configuration in the WITH clause.{}",
+                self.name,
+                suggestion(admin, &self.name)
+            ))),
+        }
+    }
+
+    /// Makes the topic, unless it is there.
+    ///
+    /// # Errors
+    /// As [`is_there`](Self::is_there), or if the cluster does not make it.
+    pub(crate) fn provide(&self, admin: &BlockingAdmin, statement: &str) -> Result<(), RequestError> {
+        if self.is_there(admin, statement)? {
+            return Ok(());
+        }
+        let like = self.like.as_ref().map(|like| find(admin, like)).transpose()?.flatten();
+        let partitions = self.partitions.or(like.as_ref().map(partitions)).unwrap_or(-1);
+        let replicas = self.replicas.or(like.as_ref().map(replicas)).unwrap_or(-1);
+        let mut new = NewTopic::new(self.name.as_str(), partitions).replication_factor(replicas);
+        for (key, value) in &self.configs {
+            new = new.config(*key, value.as_str());
+        }
+        let refused = |message: String| RequestError::Statement { message, text: statement.to_owned() };
+        // One future event time must not stop the query that writes it. Brokers before Kafka 3.6 have neither the key nor the limit.
+        let unlimited = self
+            .like
+            .as_ref()
+            .map(|_| new.clone().config("message.timestamp.after.max.ms", i64::MAX.to_string()));
+        let created = match unlimited.map(|unlimited| create(admin, unlimited)) {
+            Some(Err(error)) if error.code() == Some(ErrorCode::InvalidConfig) => create(admin, new),
+            created => created.unwrap_or_else(|| create(admin, new)),
+        };
+        created.map_err(|error| refused(error.to_string()))
+    }
+
+    fn check(&self, found: &TopicMetadata) -> Result<(), String> {
+        let (partitions, replicas) = (partitions(found), replicas(found));
+        let (wanted, copies) = (self.partitions.unwrap_or(partitions), self.replicas.unwrap_or(replicas));
+        if (wanted, copies) == (partitions, replicas) {
+            return Ok(());
+        }
+        Err(format!(
+            "A Kafka topic with the name '{}' already exists, with different partition/replica configuration than required. KSQL expects \
+             {wanted} partitions (topic has {partitions}), and {copies} replication factor (topic has {replicas}).",
+            self.name
+        ))
+    }
+}
+
+/// Makes a topic, unless another server is faster.
+pub(crate) fn create(admin: &BlockingAdmin, new: NewTopic) -> Result<(), AdminError> {
+    for (_, created) in admin.create_topics(vec![new])? {
+        match created {
+            Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Returns what is said behind the name of a topic that there is not: the nearest that is.
+pub(crate) fn suggestion(admin: &BlockingAdmin, name: &str) -> String {
+    let topics = admin.list_topics().unwrap_or_default();
+    let meant = nearest(name, &topics, |topic| &*topic.name);
+    meant.map(|meant| format!(" Did you mean '{}'?", meant.name)).unwrap_or_default()
+}
+
+/// Returns how many partitions a topic has.
+pub(crate) fn partitions(topic: &TopicMetadata) -> i32 {
+    i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX)
+}
+
+/// Returns how many copies the partitions of a topic have.
+pub(crate) fn replicas(topic: &TopicMetadata) -> i16 {
+    topic
+        .partitions
+        .first()
+        .map_or(0, |partition| i16::try_from(partition.replicas.len()).unwrap_or(i16::MAX))
+}
+
+/// Finds a topic.
+pub(crate) fn find(admin: &BlockingAdmin, name: &str) -> Result<Option<TopicMetadata>, AdminError> {
+    match admin.describe_topics(&[name])?.pop() {
+        Some((_, Ok(topic))) => Ok(Some(topic)),
+        Some((_, Err(error))) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => Err(error),
+        _ => Ok(None),
+    }
+}

@@ -1,0 +1,164 @@
+//! Queries that are more than ksqlDB's pull queries are answered by full SQL. It reads streams and tables by the ways that pull queries
+//! have.
+//!
+//! ```text
+//! ORDER BY, WITH, a subquery and the like; JOIN, GROUP BY, HAVING or an aggregate without EMIT  ->  full SQL, with its errors
+//! other standard syntax that ksqlDB's grammar lacks, such as `a::INT`                            ->  full SQL, with both errors
+//! anything else, including slips such as `==`                                                    ->  ksqlDB's queries, with their errors
+//! ```
+
+use std::fmt;
+use std::sync::Arc;
+
+use tidemill_access::Operation;
+use tidemill_client::{Consumer, OffsetSpec, Properties};
+use tokio::sync::mpsc;
+
+use crate::server::instance::Instance;
+use super::executor::{AnswerEnd, Answered, OpenQuery, ROWS};
+use crate::server::request::{Request, RequestError};
+use crate::server::persistent::running_query::ends;
+use crate::analyzer::{TransientQuery, has_aggregate, has_table_function, transient_query};
+use crate::ast::{Query, SelectItem, Statement};
+use crate::batch::{Dialect, Offsets, Ranges, SourceReader, StandardQuery, Unread};
+use crate::engine::{AnswerRow, Session, TopicScan};
+use crate::parser::substitute;
+
+/// Says whether a query has a clause of standard SQL that pull queries have not.
+pub(super) fn is_beyond_pull(query: &Query) -> bool {
+    let is_beyond = |item: &SelectItem| match item {
+        SelectItem::Expression { expression, .. } => {
+            has_aggregate(expression) || has_table_function(expression)
+        }
+        _ => false,
+    };
+    let has_clause = !query.joins.is_empty() || !query.group_by.is_empty() || query.having.is_some();
+    query.emit.is_none() && (has_clause || query.select.iter().any(is_beyond))
+}
+
+impl Instance {
+    /// Answers a query that was refused as one of ksqlDB.
+    ///
+    /// # Errors
+    /// Why it was refused, and why full SQL does not answer it either if it is standard SQL.
+    pub(super) fn in_full_sql(
+        self: &Arc<Self>,
+        session: Arc<Session>,
+        request: &Request,
+        refused: RequestError,
+        is_beyond_pull: bool,
+    ) -> Result<Answered, RequestError> {
+        let text = substitute(&request.text, session.variables());
+        let (Ok(text), true) = (text, self.config.answers_full_sql) else { return Err(refused) };
+        let dialect = Dialect::of(&text);
+        let answered = match (dialect != Dialect::Ksql).then(|| StandardQuery::read(&text)) {
+            None => return Err(refused),
+            Some(Err(Unread::Syntax(_))) if dialect == Dialect::Unknown => return Err(refused),
+            Some(Err(unread)) => Err(unread.to_string()),
+            Some(Ok(query)) => {
+                let sources = query.sources.iter().map(String::as_str);
+                self.authorize_topics(&request.caller, Operation::Read, sources, &session)?;
+                self.ask(query, session, request)
+            }
+        };
+        answered.map_err(|reason| match refused {
+            RequestError::Statement { text, .. } if is_beyond_pull || dialect == Dialect::Standard => {
+                RequestError::Statement { message: reason, text }
+            }
+            RequestError::Statement { message, text } => {
+                RequestError::Statement { message: format!("{message}\nIn full SQL: {reason}"), text }
+            }
+            refused => refused,
+        })
+    }
+
+    fn ask(
+        self: &Arc<Self>,
+        query: StandardQuery,
+        session: Arc<Session>,
+        request: &Request,
+    ) -> Result<Answered, String> {
+        let (catalog, open) = (session.catalog().clone(), OpenQuery::of(request));
+        // Its variables have their values already. Rows of other servers are read here, whatever becomes of them, and some of them when
+        // the answer has begun.
+        let request =
+            Request { variables: Properties::new(), in_messages: false, asking: None, ..request.clone() };
+        let tally = Arc::clone(&request.tally);
+        let reader: Arc<dyn SourceReader> = Arc::new(Reader { instance: Arc::clone(self), session, request });
+        let answer = self.history.ask(query, &catalog, &reader, &tally)?;
+        let id = format!("query_{}", rand::random::<u64>());
+        let mut answer = self.answer_of(id, answer.columns, answer.rows, open);
+        answer.end = AnswerEnd::Silent;
+        Ok(Answered::Rows(Box::new(answer)))
+    }
+}
+
+/// Reads for one query.
+struct Reader {
+    instance: Arc<Instance>,
+    session: Arc<Session>,
+    request: Request,
+}
+
+impl fmt::Debug for Reader {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("Reader").finish_non_exhaustive()
+    }
+}
+
+impl Reader {
+    fn planned(&self, query: &str) -> Result<Arc<TransientQuery>, String> {
+        let (_, statements) = self.session.parsed(query).map_err(|error| error.to_string())?;
+        match statements.first().map(|parsed| &parsed.statement) {
+            Some(Statement::Query(query)) => {
+                transient_query(query, self.session.catalog()).map(Arc::new).map_err(|error| error.message)
+            }
+            _ => Err(format!("this is no query: {query}")),
+        }
+    }
+}
+
+impl SourceReader for Reader {
+    fn table_rows(&self, query: &str) -> Result<mpsc::Receiver<AnswerRow>, String> {
+        let planned = self.planned(query)?;
+        let request = Request { text: query.to_owned(), ..self.request.clone() };
+        let properties = self.instance.properties(&request.properties);
+        self.instance.table_rows(&planned, planned.plan.sources()[0], (&properties, &request))
+    }
+
+    fn stream_rows(&self, query: &str, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, String> {
+        let (sender, rows) = mpsc::channel(ROWS);
+        if ranges.is_empty() {
+            return Ok(rows);
+        }
+        let planned = self.planned(query)?;
+        let problems = self.instance.problems_of("full SQL", &planned.plan, &self.request);
+        let scan = TopicScan::of(&problems, &planned)?;
+        let scan = scan.ok_or("a stream is read row by row")?;
+        let consumer = self.instance.config.consumer(self.session.properties()).and_then(Consumer::connect);
+        let consumer = consumer.map_err(|error| error.to_string())?;
+        consumer.assign(ranges.keys().cloned().collect()).map_err(|error| error.to_string())?;
+        for (partition, range) in &ranges {
+            consumer.seek(partition, range.start).map_err(|error| error.to_string())?;
+        }
+        let ends = ranges.into_iter().map(|(partition, range)| (partition, range.end)).collect();
+        tokio::spawn(scan.run(consumer, Some(ends), sender));
+        Ok(rows)
+    }
+
+    fn ends(&self, topic: &str) -> Result<Offsets, String> {
+        ends(&self.instance.admin, &[topic]).map_err(|error| error.to_string())
+    }
+
+    fn starts(&self, ends: &Offsets, first: OffsetSpec) -> Result<Offsets, String> {
+        let wanted = ends.keys().map(|partition| (partition.clone(), first)).collect();
+        let found = self.instance.admin.list_offsets(&wanted).map_err(|error| error.to_string())?;
+        let mut starts = Offsets::new();
+        for (partition, found) in found {
+            if let Some(found) = found.map_err(|error| error.to_string())? {
+                starts.insert(partition, found.offset);
+            }
+        }
+        Ok(starts)
+    }
+}

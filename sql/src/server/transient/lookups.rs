@@ -1,0 +1,126 @@
+//! Queries for one key of a table. The thread that has read such a request answers it: to hand it to another and back takes longer than to
+//! find the row. Since it serves everybody, it must neither wait nor work for long; all other queries have threads of their own.
+//!
+//! ```text
+//! SELECT *, or columns, FROM a table WHERE its key = a constant;     if its row is here, or all of the table
+//! ```
+
+use std::sync::Arc;
+
+use tidemill_access::Operation;
+
+use crate::server::access::sources;
+use super::batch::is_beyond_pull;
+use crate::server::instance::Instance;
+use super::executor::Answered;
+use crate::server::request::{Request, RequestError};
+use crate::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKind, Statement};
+use crate::catalog::Source;
+use crate::schema::SqlType;
+
+/// Who writes more has it read by another thread.
+const MAX_TEXT_BYTES: usize = 4 << 10;
+
+/// Says whether a query asks for the row of one key, as it is.
+fn is_lookup(query: &Query, source: &Source) -> bool {
+    let is_plain = |item: &SelectItem| match item {
+        SelectItem::All { .. } => true,
+        SelectItem::AllFields(_) => false,
+        SelectItem::Expression { expression, .. } => matches!(expression.kind, ExpressionKind::Column { .. }),
+    };
+    let condition = query.filter.as_ref().map(|condition| &condition.kind);
+    let Some(ExpressionKind::Comparison { operator: ComparisonOperator::Equal, left, right }) = condition
+    else {
+        return false;
+    };
+    let mut keys = source.schema.key();
+    let (Some(key), None) = (keys.next(), keys.next()) else { return false };
+    // Others may have no form as a key, and then all rows are compared.
+    let is_constant = matches!(
+        (&key.kind, &right.kind),
+        (SqlType::Integer | SqlType::Bigint, ExpressionKind::Integer(_))
+            | (SqlType::Bigint, ExpressionKind::Bigint(_))
+            | (SqlType::String, ExpressionKind::String(_))
+    );
+    let is_of_key = matches!(&left.kind, ExpressionKind::Column { name, .. } if *name == key.name);
+    let is_table = source.kind == SourceKind::Table && source.topic.key.window.is_none();
+    let is_pull = query.emit.is_none() && !is_beyond_pull(query);
+    is_constant && is_of_key && is_table && is_pull && query.select.iter().all(is_plain)
+}
+
+impl Instance {
+    /// Answers a query for one key of a table; nothing if it is another query, or there is no answer at the moment.
+    pub(crate) fn look_up(self: &Arc<Self>, request: &mut Request) -> Option<Result<Answered, RequestError>> {
+        let is_short = request.text.len() <= MAX_TEXT_BYTES && request.variables.is_empty();
+        if !is_short || request.after.is_some() {
+            return None;
+        }
+        let session = self.session(request);
+        let (text, statements) = session.parsed(&request.text).ok()?;
+        let [parsed] = &statements[..] else { return None };
+        let Statement::Query(query) = &parsed.statement else { return None };
+        if !is_lookup(query, session.catalog().source(&query.from.name)?) {
+            return None;
+        }
+        if let Err(refused) =
+            self.authorize_topics(&request.caller, Operation::Read, sources(query), &session)
+        {
+            return Some(Err(refused));
+        }
+        request.must_not_wait = true;
+        let answer = self.answer(query, parsed, (&session, &text), request);
+        request.must_not_wait = false;
+        Some(Ok(Answered::Rows(Box::new(answer.ok()?))))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::engine::Session;
+
+    #[test]
+    fn a_lookup_names_one_whole_key_and_computes_nothing() {
+        let mut session = Session::new(&BTreeMap::new());
+        session
+            .execute(
+                "CREATE TABLE t (id BIGINT PRIMARY KEY, v INT) WITH (kafka_topic='t', value_format='JSON');
+                 CREATE TABLE texts (id STRING PRIMARY KEY, v INT) WITH (kafka_topic='texts', value_format='JSON');
+                 CREATE TABLE pairs (a INT PRIMARY KEY, b INT PRIMARY KEY, v INT) WITH (kafka_topic='pairs', format='JSON');
+                 CREATE TABLE w (id INT PRIMARY KEY, v INT) WITH (kafka_topic='w', value_format='JSON', window_type='SESSION');
+                 CREATE STREAM s (id INT KEY, v INT) WITH (kafka_topic='s', value_format='JSON');",
+            )
+            .unwrap();
+        let is_one = |text: &str| {
+            let (_, statements) = session.parsed(text).unwrap();
+            let Statement::Query(query) = &statements[0].statement else { panic!("it is a query") };
+            is_lookup(query, session.catalog().source(&query.from.name).unwrap())
+        };
+        for query in [
+            "SELECT * FROM t WHERE id = 7;",
+            "SELECT v, x.id AS k FROM t x WHERE x.id = -70000000000 LIMIT 1;",
+            "SELECT v FROM texts WHERE id = 'a';",
+        ] {
+            assert!(is_one(query), "{query}");
+        }
+        for query in [
+            "SELECT * FROM t;",
+            "SELECT * FROM t WHERE v = 7;",
+            "SELECT * FROM t WHERE id > 7;",
+            "SELECT * FROM t WHERE id = 7.5;",
+            "SELECT * FROM t WHERE id = ABS(7);",
+            "SELECT * FROM t WHERE id = 7 OR id = 8;",
+            "SELECT ABS(v) FROM t WHERE id = 7;",
+            "SELECT v FROM t WHERE id = 7 GROUP BY v;",
+            "SELECT * FROM t WHERE id = 7 EMIT CHANGES;",
+            "SELECT * FROM texts WHERE id = 7;",
+            "SELECT * FROM pairs WHERE a = 7;",
+            "SELECT * FROM w WHERE id = 7;",
+            "SELECT * FROM s WHERE id = 7;",
+        ] {
+            assert!(!is_one(query), "{query}");
+        }
+    }
+}

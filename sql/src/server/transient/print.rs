@@ -1,0 +1,202 @@
+//! `PRINT`: the records of a topic as they lie there, in whatever format they seem to have.
+//!
+//! ```text
+//! Key format: KAFKA_STRING
+//! Value format: JSON
+//! rowtime: 2022/12/02 17:22:02.556 Z, key: a, value: {"V":1}, partition: 0
+//! ```
+
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use tidemill_client::{Consumer, Properties, RecordRef};
+use tidemill_date_format::{DateFormat, Dialect, TimeZone};
+use tokio::sync::mpsc;
+
+use crate::server::instance::Instance;
+use super::executor::begin;
+use crate::server::request::RequestError;
+use crate::server::persistent::running_query::ends;
+use crate::server::statements::topics::{find, suggestion};
+use crate::ast::PrintTopic;
+
+/// How long a poll waits for records; who has enough is noticed at once.
+const POLL: Duration = Duration::from_secs(30);
+/// How many lines wait for whoever asked.
+const LINES: usize = 1_000;
+const UNKNOWN: &str = "UNRECOGNIZED_BYTES";
+/// No window begins or ends later. The last letters of a text are a greater number.
+const MAX_TIME_MS: i64 = 1 << 56;
+
+static TIME: LazyLock<DateFormat> = LazyLock::new(|| {
+    DateFormat::new("yyyy/MM/dd HH:mm:ss.SSS", Dialect::DateTimeFormatter).expect("this pattern is good")
+});
+
+/// Returns the format that bytes seem to have, and their text.
+fn guess(bytes: Option<&[u8]>) -> (&'static str, String) {
+    let Some(bytes) = bytes else { return ("KAFKA_STRING", "<null>".to_owned()) };
+    let text = std::str::from_utf8(bytes)
+        .ok()
+        .filter(|text| !text.chars().any(|character| character.is_control() && !character.is_whitespace()));
+    match (text, bytes) {
+        (Some(text), _)
+            if text.starts_with(['{', '['])
+                && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok() =>
+        {
+            ("JSON", text.to_owned())
+        }
+        (Some(text), _) => ("KAFKA_STRING", text.to_owned()),
+        (None, bytes) => match (<[u8; 4]>::try_from(bytes), <[u8; 8]>::try_from(bytes)) {
+            (Ok(number), _) => ("KAFKA_INT", i32::from_be_bytes(number).to_string()),
+            (_, Ok(number)) => ("KAFKA_BIGINT", i64::from_be_bytes(number).to_string()),
+            _ => (UNKNOWN, hex::encode_upper(bytes)),
+        },
+    }
+}
+
+/// Takes the start or the end of a window off the end of a key; nothing if there is none.
+fn bound(key: &[u8]) -> Option<(&[u8], i64)> {
+    let (rest, bound) = key.split_last_chunk::<8>()?;
+    let time_ms = i64::from_be_bytes(*bound);
+    (!rest.is_empty() && (0..MAX_TIME_MS).contains(&time_ms)).then_some((rest, time_ms))
+}
+
+/// Does for a key what [`guess`] does; it may be that of a window: `[a@1600000000000/-]`, or `[a@start/end]` of a session.
+fn guess_key(bytes: Option<&[u8]>) -> (String, String) {
+    let (format, text) = guess(bytes);
+    let window = bytes.filter(|_| format == UNKNOWN).and_then(bound);
+    let known = window.and_then(|(rest, start)| {
+        let session = bound(rest).filter(|(_, end)| *end >= start);
+        let (format, text) = guess(Some(session.map_or(rest, |(key, _)| key)));
+        (format != UNKNOWN).then(|| match session {
+            Some((_, end)) => (format!("SESSION({format})"), format!("[{text}@{start}/{end}]")),
+            // They look alike, and do not say when they end.
+            None => (format!("HOPPING({format}) or TUMBLING({format})"), format!("[{text}@{start}/-]")),
+        })
+    });
+    known.unwrap_or_else(|| (format.to_owned(), text))
+}
+
+fn line(record: &RecordRef<'_>, partition: i32, is_first: bool) -> String {
+    let ((key_format, key), (value_format, value)) = (guess_key(record.key), guess(record.value));
+    let time = TIME.format(record.timestamp, &TimeZone::UTC).unwrap_or_default();
+    let head = if is_first {
+        format!("Key format: {key_format}\nValue format: {value_format}\n")
+    } else {
+        String::new()
+    };
+    format!("{head}rowtime: {time} Z, key: {key}, value: {value}, partition: {partition}\n")
+}
+
+async fn print_records(consumer: Consumer, print: PrintTopic, lines: mpsc::Sender<String>) {
+    let (mut seen, mut printed) = (0_u64, 0_u32);
+    loop {
+        let polled = tokio::select! {
+            polled = consumer.poll(POLL) => polled,
+            () = lines.closed() => return,
+        };
+        let polled = match polled {
+            Ok(polled) => polled,
+            Err(error) => {
+                tracing::warn!(%error, topic = %print.topic, "a topic cannot be printed");
+                return;
+            }
+        };
+        for batch in polled.batches() {
+            let records = batch.records().map_while(Result::ok);
+            let texts: Vec<String> = records.map(|record| line(&record, batch.partition(), false)).collect();
+            let first = batch.records().map_while(Result::ok).next().filter(|_| seen == 0);
+            let first = first.map(|record| line(&record, batch.partition(), true));
+            for (index, text) in texts.into_iter().enumerate() {
+                let is_meant = seen.is_multiple_of(u64::from(print.interval.max(1)));
+                seen += 1;
+                if !is_meant {
+                    continue;
+                }
+                if print.limit.is_some_and(|limit| printed >= limit) {
+                    return;
+                }
+                printed += 1;
+                let text = first.clone().filter(|_| index == 0).unwrap_or(text);
+                if lines.send(text).await.is_err() {
+                    return;
+                }
+            }
+        }
+        if print.limit.is_some_and(|limit| printed >= limit) {
+            return;
+        }
+    }
+}
+
+impl Instance {
+    /// Begins to print a topic.
+    pub(crate) fn print(
+        &self,
+        print: &PrintTopic,
+        text: &str,
+        properties: &Properties,
+    ) -> Result<mpsc::Receiver<String>, RequestError> {
+        let refused = |message: String| RequestError::Statement { message, text: text.to_owned() };
+        if find(&self.admin, &print.topic)?.is_none() {
+            return Err(refused(format!(
+                "Could not find topic '{}', or the KSQL user does not have permissions to list the topic. Topic names are case-sensitive.{}",
+                print.topic,
+                suggestion(&self.admin, &print.topic)
+            )));
+        }
+        let consumer = self
+            .config
+            .consumer(properties)
+            .and_then(Consumer::connect)
+            .map_err(|error| refused(error.to_string()))?;
+        begin(&consumer, &ends(&self.admin, &[&print.topic])?, !print.from_beginning).map_err(refused)?;
+        let (sender, lines) = mpsc::channel(LINES);
+        tokio::spawn(print_records(consumer, print.clone(), sender));
+        Ok(lines)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bytes_are_printed_as_what_they_seem_to_be() {
+        for (bytes, expected) in [
+            (&b"{\"a\":1}"[..], ("JSON", "{\"a\":1}")),
+            (b"{a", ("KAFKA_STRING", "{a")),
+            (&7_i32.to_be_bytes(), ("KAFKA_INT", "7")),
+            (&7_i64.to_be_bytes(), ("KAFKA_BIGINT", "7")),
+            (&[0, 255, 1], ("UNRECOGNIZED_BYTES", "00FF01")),
+        ] {
+            let (format, text) = guess(Some(bytes));
+            assert_eq!((format, &*text), expected);
+        }
+    }
+
+    #[test]
+    fn keys_of_windows_are_printed_with_their_times() {
+        const START: i64 = 1_600_000_000_000;
+        let key = |key: &[u8], bounds: &[i64]| -> Vec<u8> {
+            key.iter().copied().chain(bounds.iter().flat_map(|bound| bound.to_be_bytes())).collect()
+        };
+        for (bytes, format, text) in [
+            (key(b"a", &[START]), "HOPPING(KAFKA_STRING) or TUMBLING(KAFKA_STRING)", "[a@1600000000000/-]"),
+            (
+                key(b"a long name", &[START]),
+                "HOPPING(KAFKA_STRING) or TUMBLING(KAFKA_STRING)",
+                "[a long name@1600000000000/-]",
+            ),
+            (
+                key(&7_i32.to_be_bytes(), &[START + 5, START]),
+                "SESSION(KAFKA_INT)",
+                "[7@1600000000000/1600000000005]",
+            ),
+            (key(b"a long name", &[]), "KAFKA_STRING", "a long name"),
+            (key(&[0, 255, 1], &[]), "UNRECOGNIZED_BYTES", "00FF01"),
+        ] {
+            assert_eq!(guess_key(Some(&bytes)), (format.to_owned(), text.to_owned()));
+        }
+    }
+}
