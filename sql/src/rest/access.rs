@@ -18,7 +18,8 @@ pub(super) fn caller(headers: &HeaderMap) -> Caller {
 
 /// Lets a request pass whose sender may ask this server.
 pub(super) async fn check(State(instance): State<Arc<Instance>>, request: Request, next: Next) -> Response {
-    match instance.authorize(&caller(request.headers()), Operation::Describe, Resource::Server) {
+    match instance.context.access.authorize(&caller(request.headers()), Operation::Describe, Resource::Server)
+    {
         Ok(()) => next.run(request).await,
         Err(refused) => refused.into_response(),
     }

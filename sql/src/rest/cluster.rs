@@ -19,14 +19,14 @@ fn read(body: &str) -> Result<Json, RequestError> {
 
 pub(super) async fn status(State(instance): Server, headers: HeaderMap) -> Answer {
     let caller = caller(&headers);
-    let status = blocking(move || Ok(instance.cluster_status(&caller))).await?;
+    let status = blocking(move || Ok(instance.cluster.cluster_status(&caller))).await?;
     ok(&headers, &json!({ "clusterStatus": status }))
 }
 
 /// Answers another server that wants to know whether this one is there: with what it asks next, too.
 pub(super) async fn heartbeat(State(instance): Server, headers: HeaderMap, body: String) -> Answer {
     read(&body)?;
-    ok(&headers, &json!({ "isOk": true, "hostStoreLags": instance.store_lags() }))
+    ok(&headers, &json!({ "isOk": true, "hostStoreLags": instance.cluster.store_lags() }))
 }
 
 /// Takes what ksqlDB's servers tell each other. Those of this program ask when somebody wants to know.
@@ -40,6 +40,6 @@ pub(super) async fn terminate(State(instance): Server, headers: HeaderMap, body:
     let patterns = request["deleteTopicList"].as_array().into_iter().flatten();
     let patterns: Vec<String> = patterns.filter_map(Json::as_str).map(str::to_owned).collect();
     let caller = caller(&headers);
-    let terminated = blocking(move || instance.terminate_cluster(&caller, &patterns)).await?;
+    let terminated = blocking(move || instance.cluster.terminate_cluster(&caller, &patterns)).await?;
     ok(&headers, &json!([terminated]))
 }

@@ -21,15 +21,15 @@ pub(super) async fn root() -> impl IntoResponse {
 
 pub(super) async fn info(State(instance): Server, headers: HeaderMap) -> Answer {
     let info = json!({
-        "version": KSQLDB_VERSION, "kafkaClusterId": instance.cluster_id(), "ksqlServiceId": instance.service_id(),
+        "version": KSQLDB_VERSION, "kafkaClusterId": instance.context.cluster_id(), "ksqlServiceId": instance.context.service_id(),
         "serverStatus": "RUNNING",
     });
     ok(&headers, &json!({ "KsqlServerInfo": info }))
 }
 
 pub(super) async fn health(State(instance): Server, headers: HeaderMap) -> Answer {
-    let follows = instance.check_commands().is_ok();
-    let reaches = blocking(move || Ok(instance.reaches_cluster())).await?;
+    let follows = instance.commands.check_commands().is_ok();
+    let reaches = blocking(move || Ok(instance.context.reaches_cluster())).await?;
     let detail = |is_healthy: bool| json!({ "isHealthy": is_healthy });
     let details =
         json!({ "metastore": detail(true), "kafka": detail(reaches), "commandRunner": detail(follows) });
@@ -38,7 +38,7 @@ pub(super) async fn health(State(instance): Server, headers: HeaderMap) -> Answe
 
 /// Names the clusters that a server belongs to.
 fn cluster_id(instance: &Instance) -> Json {
-    let clusters = json!({ "kafka-cluster": instance.cluster_id(), "ksql-cluster": instance.service_id() });
+    let clusters = json!({ "kafka-cluster": instance.context.cluster_id(), "ksql-cluster": instance.context.service_id() });
     json!({ "id": "", "scope": { "path": [], "clusters": clusters } })
 }
 
@@ -56,7 +56,7 @@ pub(super) async fn alive(headers: HeaderMap) -> Answer {
 }
 
 pub(super) async fn statuses(State(instance): Server, headers: HeaderMap) -> Answer {
-    ok(&headers, &json!({ "commandStatuses": instance.statuses() }))
+    ok(&headers, &json!({ "commandStatuses": instance.commands.statuses() }))
 }
 
 pub(super) async fn status(
@@ -64,7 +64,7 @@ pub(super) async fn status(
     Path((kind, entity, action)): Path<(String, String, String)>,
     headers: HeaderMap,
 ) -> Answer {
-    let status = instance.command_status(&format!("{kind}/{entity}/{action}"));
+    let status = instance.commands.command_status(&format!("{kind}/{entity}/{action}"));
     ok(&headers, &status.ok_or_else(|| RequestError::NotFound("Command not found".to_owned()))?)
 }
 

@@ -35,7 +35,7 @@ pub(super) async fn insert(State(instance): State<Arc<Instance>>, headers: Heade
         Some(quoted) => quoted.to_owned(),
         None => target.to_uppercase(),
     };
-    instance.check_target(&target)?;
+    instance.inserts.check_target(&target)?;
     let is_array = accepted(&headers).contains(JSON);
     let media_type = if is_array { JSON } else { "application/vnd.ksqlapi.delimited.v1" };
     let (caller, waiting) = (caller(&headers), first.collect());
@@ -113,7 +113,7 @@ impl Inserts {
             Ok(records) => {
                 let (instance, caller) = (Arc::clone(&self.instance), self.caller.clone());
                 let target = self.target.clone();
-                blocking(move || Ok(instance.insert_objects(&caller, &target, &records))).await
+                blocking(move || Ok(instance.inserts.insert_objects(&caller, &target, &records))).await
             }
             Err(error) => Err(error),
         };

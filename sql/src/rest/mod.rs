@@ -44,7 +44,7 @@ pub(crate) fn router(instance: Arc<Instance>) -> Router {
         .route("/clusterStatus", get(cluster::status))
         .route("/heartbeat", post(cluster::heartbeat))
         .route("/lag", post(cluster::lag));
-    if !instance.is_headless() {
+    if !instance.context.is_headless() {
         router = router
             .route("/status", get(information::statuses))
             .route("/status/{kind}/{entity}/{action}", get(information::status))

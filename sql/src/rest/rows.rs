@@ -67,9 +67,9 @@ async fn answer(instance: Arc<Instance>, headers: &HeaderMap, body: &str, form: 
     };
     let warnings = std::mem::take(&mut request.warnings);
     let notices = Notices::new(&request, headers);
-    let answered = match instance.look_up(&mut request) {
+    let answered = match instance.queries.look_up(&mut request) {
         Some(answered) => answered?,
-        None => blocking(move || instance.query(&request)).await?,
+        None => blocking(move || instance.queries.query(&request)).await?,
     };
     let response = match answered {
         Answered::Rows(answer) => {
@@ -83,7 +83,7 @@ async fn answer(instance: Arc<Instance>, headers: &HeaderMap, body: &str, form: 
 pub(super) async fn close(State(instance): Server, headers: HeaderMap, body: String) -> Answer {
     let json: Json = serde_json::from_str(&body).unwrap_or_default();
     let id = json["queryId"].as_str().unwrap_or_default();
-    if !instance.close_query(&caller(&headers), id)? {
+    if !instance.open_queries.close_query(&caller(&headers), id)? {
         return Err(RequestError::BadRequest(format!("No query with id {id}")));
     }
     ok(&headers, &json!({}))

@@ -16,7 +16,7 @@ pub(super) async fn execute(
     body: String,
 ) -> Answer {
     let request = Request::read(&body, caller(&headers))?;
-    let mut executed = blocking(move || instance.execute(&request)).await?;
+    let mut executed = blocking(move || instance.statements.execute(&request)).await?;
     if let Some(Json::Array(listed)) =
         executed.entities.first_mut().and_then(|first| first.get_mut("warnings"))
     {

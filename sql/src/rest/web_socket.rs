@@ -63,7 +63,7 @@ async fn frames(instance: Arc<Instance>, caller: Caller, query: &str) -> Result<
     let request = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "request");
     let missing = || RequestError::BadRequest("Error parsing request: missing request parameter".to_owned());
     let request = Request::read(&request.ok_or_else(missing)?.1, caller)?;
-    Ok(match blocking(move || instance.query(&request)).await? {
+    Ok(match blocking(move || instance.queries.query(&request)).await? {
         Answered::Rows(answer) => {
             let (schema, text) = (fields(&answer), RowText::new(&answer, Form::Objects)?);
             Frames::Rows(Box::new(Rows::of(*answer)), text, Some(schema))

@@ -15,9 +15,8 @@
 //! What the server needs of others of its service it asks for in the name of the same caller, and they ask again. Queries that were
 //! started run as the server itself.
 
-use tidemill_access::{Access, Operation, Resource};
+use tidemill_access::{Access, Authorizer, Operation, Resource};
 
-use super::instance::Instance;
 use super::request::RequestError;
 use crate::ast::Query;
 use crate::engine::Session;
@@ -37,7 +36,16 @@ pub(super) fn sources(query: &Query) -> impl Iterator<Item = &str> {
     query.sources().map(|source| &*source.name)
 }
 
-impl Instance {
+/// Checks requests against the embedding application's authorizer.
+pub(crate) struct AccessControl {
+    authorizer: Authorizer,
+}
+
+impl AccessControl {
+    pub(super) fn new(authorizer: Authorizer) -> Self {
+        Self { authorizer }
+    }
+
     /// Asks whether a caller may do something.
     ///
     /// # Errors
@@ -60,7 +68,7 @@ impl Instance {
     ///
     /// # Errors
     /// As [`authorize`](Self::authorize).
-    pub(super) fn authorize_topics<'a>(
+    pub(crate) fn authorize_topics<'a>(
         &self,
         caller: &Caller,
         operation: Operation,

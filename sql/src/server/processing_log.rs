@@ -24,7 +24,7 @@ use crate::plan::{Node, logger};
 const QUEUE: usize = 10_000;
 
 /// Takes the problems of all queries of a server.
-pub(super) struct ProcessingLog {
+pub(crate) struct ProcessingLog {
     /// The topic, and the queue of what writes to it. Nothing without a topic.
     log: Option<(Arc<str>, SyncSender<Problem>)>,
     clock: Arc<dyn Clock>,

@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 
 use super::config::SqlServerConfig;
 use super::instance::Instance;
+use super::statements::headless::execute_file;
 use crate::rest::{self, Connections};
 
 /// Why a server does not start.
@@ -129,8 +130,9 @@ impl SqlServer {
             .spawn(move || following.follow(&mut reader));
         let follower = follower.map_err(StartError::Threads)?;
         let (stop, stopped) = oneshot::channel::<()>();
-        let router = instance.config.request_guard().protect(rest::router(Arc::clone(&instance)), address);
-        let connections = Connections::new(listener, instance.config.max_idle);
+        let router =
+            instance.context.config.request_guard().protect(rest::router(Arc::clone(&instance)), address);
+        let connections = Connections::new(listener, instance.context.config.max_idle);
         runtime.spawn(async move {
             let stopped = async move { drop(stopped.await) };
             if let Err(error) = axum::serve(connections, router).with_graceful_shutdown(stopped).await {
@@ -149,8 +151,8 @@ impl SqlServer {
         let watching = Arc::clone(&server.instance);
         // It ends by itself when the server stops.
         let watcher = std::thread::Builder::new().name("rebuilds".to_owned()).stack_size(THREAD_STACK_BYTES);
-        watcher.spawn(move || watching.watch_rebuilds()).map_err(StartError::Threads)?;
-        let executed = server.instance.execute_file();
+        watcher.spawn(move || watching.rebuilds.watch_rebuilds()).map_err(StartError::Threads)?;
+        let executed = execute_file(&server.instance.statements);
         executed.map_err(|error| StartError::Statements { reason: error.to_string() })?;
         Ok(server)
     }

@@ -7,9 +7,9 @@ use std::time::Duration;
 use serde_json::{Map, Value as Json, json};
 use tidemill_http::{Client, Method, Timeouts};
 
+use crate::engine::{AnswerRow, Pages};
 use crate::server::access::Caller;
 use crate::server::request::Request;
-use crate::engine::{AnswerRow, Pages};
 
 /// What a server is told that is asked by another, not by a user: the topic of the table that is meant. After a rebuild, one server changes
 /// over before the other, and rows of both tables do not go together.

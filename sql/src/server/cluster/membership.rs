@@ -1,6 +1,7 @@
 //! The servers of a service. They know each other by the groups of their queries, and ask each other how they are when somebody asks them.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use fancy_regex::Regex;
 use serde_json::{Map, Value as Json, json};
@@ -9,13 +10,15 @@ use tidemill_client::Properties;
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_streams::{StateHost, TaskId};
 
+use super::forwarding;
 use crate::server::access::Caller;
 use crate::server::commands::log::Command;
+use crate::server::commands::runner::CommandRunner;
 use crate::server::commands::status::CommandStatus;
-use super::forwarding;
-use crate::server::instance::Instance;
-use crate::server::request::{Request, RequestError};
+use crate::server::context::ServerContext;
+use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::RunningQuery;
+use crate::server::request::{Request, RequestError};
 
 /// The command that ends a service: its streams, tables and queries are gone, and what follows is a new beginning.
 pub(crate) const TERMINATE: &str = "TERMINATE CLUSTER;";
@@ -37,12 +40,19 @@ fn shares(query: &RunningQuery, host: &StateHost) -> Json {
     })
 }
 
-impl Instance {
+/// Operations on all servers of the service.
+pub(crate) struct Cluster {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) commands: Arc<CommandRunner>,
+    pub(crate) persistent: Arc<PersistentQueries>,
+}
+
+impl Cluster {
     /// Describes all servers of the service, by their addresses.
     pub(crate) fn cluster_status(&self, caller: &Caller) -> Json {
-        let (own, now_ms) = (self.listens_at(), SystemClock::new().now().wall_ms);
+        let (own, now_ms) = (self.context.listens_at(), SystemClock::new().now().wall_ms);
         let mut hosts: BTreeMap<String, Map<String, Json>> = BTreeMap::from([(own.to_owned(), Map::new())]);
-        for (id, query) in self.running() {
+        for (id, query) in self.persistent.running() {
             for host in query.hosts() {
                 let share = shares(&query, &host);
                 hosts.entry(host.endpoint).or_default().insert(id.to_string(), share);
@@ -74,9 +84,9 @@ impl Instance {
     /// Says how many records the tables of this server are behind. Only those are whose state is being restored; their partitions count
     /// together.
     pub(crate) fn store_lags(&self) -> Json {
-        let own = self.listens_at();
+        let own = self.context.listens_at();
         let mut stores = Map::new();
-        for (id, query) in self.running() {
+        for (id, query) in self.persistent.running() {
             let Ok(Some((_, application))) = query.kept() else { continue };
             let progress = application.restore_progress();
             let (restored, left) = (progress.restored_records, progress.remaining_records);
@@ -102,24 +112,24 @@ impl Instance {
         caller: &Caller,
         patterns: &[String],
     ) -> Result<Json, RequestError> {
-        self.authorize(caller, Operation::Alter, Resource::Server)?;
+        self.context.access.authorize(caller, Operation::Alter, Resource::Server)?;
         let pattern = |pattern: &String| {
             let read = Regex::new(&format!("^(?:{pattern})$"));
             read.map_err(|_| RequestError::BadRequest(format!("Invalid pattern: {pattern}")))
         };
         let patterns = patterns.iter().map(pattern).collect::<Result<Vec<_>, _>>()?;
-        let session = self.session(&Request::default());
+        let session = self.commands.session(&Request::default());
         let written = session.started().values().filter(|started| !started.only_keeps);
         let topics: BTreeSet<&str> = written
             .map(|started| &*started.query.sink.topic.name)
             .filter(|topic| patterns.iter().any(|pattern| pattern.is_match(topic).unwrap_or_default()))
             .collect();
         for topic in &topics {
-            self.authorize(caller, Operation::Alter, Resource::Topic(topic))?;
+            self.context.access.authorize(caller, Operation::Alter, Resource::Topic(topic))?;
         }
-        let offset = self.submit(TERMINATE_ID, &Command::new(TERMINATE, Properties::new()))?;
+        let offset = self.commands.submit(TERMINATE_ID, &Command::new(TERMINATE, Properties::new()))?;
         if !topics.is_empty() {
-            for (_, deleted) in self.admin.delete_topics(&topics.into_iter().collect::<Vec<_>>())? {
+            for (_, deleted) in self.context.admin.delete_topics(&topics.into_iter().collect::<Vec<_>>())? {
                 deleted?;
             }
         }

@@ -80,12 +80,12 @@ pub(crate) enum CommandReader {
     Own(Receiver<LoggedCommand>),
 }
 
-pub(super) struct TopicWriter {
+pub(crate) struct TopicWriter {
     topic: String,
     producer: BlockingProducer,
 }
 
-pub(super) struct TopicReader {
+pub(crate) struct TopicReader {
     topic: String,
     partition: TopicPartition,
     consumer: BlockingConsumer,

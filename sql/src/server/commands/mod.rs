@@ -3,4 +3,5 @@
 //! `log` reads and writes the command topic, `runner` applies the commands, and `status` is the result of one command.
 
 pub(super) mod log;
+pub(super) mod runner;
 pub(super) mod status;

@@ -6,18 +6,20 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
+use super::diagnostics::Diagnostics;
 use super::functions;
-use crate::server::instance::Instance;
-use super::offsets;
-use crate::server::request::RequestError;
-use crate::server::persistent::running_query::application_id;
-use crate::server::statements::topics::{self, partitions, replicas};
-use crate::ast::{SourceKind, Statement};
-use crate::catalog::Source;
-use crate::engine::{Session, SqlError, StartedQuery, describe};
+use super::listings::Listings;
+use super::queries::QueryDescriber;
+use super::sources::SourceDescriber;
+use crate::ast::Statement;
+use crate::engine::{Session, SqlError};
 use crate::expressions::{AnalysisError, unknown_function};
 use crate::parser::ParsedStatement;
 use crate::schema::{Column, Namespace, SqlType};
+use crate::server::persistent::rebuilds::Rebuilds;
+use crate::server::request::RequestError;
+use crate::server::statements::assertions::TopicAssertions;
+use crate::server::statements::connectors::ConnectorStatements;
 
 /// Describes a type.
 pub(crate) fn kind_json(kind: &SqlType) -> Json {
@@ -70,14 +72,18 @@ pub(crate) fn entity(kind: &str, text: &str, fields: Json) -> Json {
     entity
 }
 
-type NamedQuery<'a> = (&'a Arc<str>, &'a StartedQuery);
-
-/// Returns the queries that write something and for which `is_meant` holds.
-fn queries(session: &Session, is_meant: impl Fn(&StartedQuery) -> bool) -> Vec<NamedQuery<'_>> {
-    session.started().iter().filter(|(_, started)| !started.only_keeps && is_meant(started)).collect()
+/// Dispatches the statements that bypass the command log.
+pub(crate) struct Describer {
+    pub(crate) rebuilds: Arc<Rebuilds>,
+    pub(crate) diagnostics: Arc<Diagnostics>,
+    pub(crate) query_describer: Arc<QueryDescriber>,
+    pub(crate) source_describer: Arc<SourceDescriber>,
+    pub(crate) connectors: Arc<ConnectorStatements>,
+    pub(crate) listings: Arc<Listings>,
+    pub(crate) assertions: Arc<TopicAssertions>,
 }
 
-impl Instance {
+impl Describer {
     /// Answers a statement of a text that changes nothing here; `session` is as of the statements before it.
     ///
     /// # Errors
@@ -93,19 +99,20 @@ impl Instance {
         };
         let failed = |message: String| refused(AnalysisError::new(message));
         match &parsed.statement {
-            Statement::Show { what, is_extended } => self.show(*what, *is_extended, session, text),
+            Statement::Show { what, is_extended } => self.listings.show(*what, *is_extended, session, text),
             Statement::Describe { source, is_extended } => {
                 let found = session.catalog().source(source);
                 let found = found.ok_or_else(|| {
                     let meant = session.catalog().suggestion(source);
                     failed(format!("Could not find STREAM/TABLE '{source}' in the Metastore.{meant}"))
                 })?;
-                let described = self.source_description(found, session, *is_extended)?;
-                let progress = warnings(self.rebuild_progress(session, Some(source)));
+                let described = self.source_describer.source_description(found, session, *is_extended)?;
+                let progress = warnings(self.rebuilds.rebuild_progress(session, Some(source)));
                 let described = json!({ "sourceDescription": described, "warnings": progress });
                 Ok(entity("sourceDescription", text, described))
             }
             Statement::DescribeAll { kind, is_extended } => self
+                .source_describer
                 .sources(*kind, *is_extended, session)
                 .map(|found| entity("source_descriptions", text, json!({ "sourceDescriptions": found }))),
             Statement::DescribeFunction(name) => {
@@ -113,7 +120,7 @@ impl Instance {
                 Ok(entity("describe_function", text, described))
             }
             Statement::ExplainQuery(id) => {
-                if let Some(explained) = self.explain_open(id, session, text)? {
+                if let Some(explained) = self.query_describer.explain_open(id, session, text)? {
                     return Ok(explained);
                 }
                 let started = session.started().get(id);
@@ -122,80 +129,24 @@ impl Instance {
                         "Query with id:{id} does not exist, use SHOW QUERIES to view the full set of queries."
                     ))
                 })?;
-                let described = self.query_description(id, started).map_err(failed)?;
+                let described = self.query_describer.query_description(id, started).map_err(failed)?;
                 // What cannot be found out, because a topic is gone for example, is a reason as well.
-                let reasons = self.silence_of_writer(id, started);
+                let reasons = self.diagnostics.silence_of_writer(id, started);
                 let reasons = warnings(reasons.unwrap_or_else(|error| vec![error.to_string()]));
                 let explained = json!({ "queryDescription": described, "warnings": reasons });
                 Ok(entity("queryDescription", text, explained))
             }
-            Statement::Explain(statement) => self.explain(statement, session, parsed).map_err(refused),
-            Statement::AssertTopic(assert) => self.assert_topic(assert, text),
+            Statement::Explain(statement) => {
+                self.query_describer.explain(statement, session, parsed).map_err(refused)
+            }
+            Statement::AssertTopic(assert) => self.assertions.assert_topic(assert, text),
             Statement::AssertSchema(_) => Err(RequestError::NoRegistry { text: text.to_owned() }),
             Statement::CreateConnector { .. }
             | Statement::DropConnector { .. }
-            | Statement::DescribeConnector(_) => self.connector_statement(&parsed.statement, session, text),
+            | Statement::DescribeConnector(_) => {
+                self.connectors.connector_statement(&parsed.statement, session, text)
+            }
             _ => Err(failed("This statement is not supported".to_owned())),
         }
-    }
-
-    pub(crate) fn sources(
-        &self,
-        kind: SourceKind,
-        is_extended: bool,
-        session: &Session,
-    ) -> Result<Vec<Json>, RequestError> {
-        let found = session.catalog().sources().filter(|source| source.kind == kind);
-        found.map(|source| self.source_description(source, session, is_extended)).collect()
-    }
-
-    /// Describes a stream or table; extended, with the figures of its queries on this server and how far those have come that
-    /// write it.
-    pub(crate) fn source_description(
-        &self,
-        source: &Source,
-        session: &Session,
-        is_extended: bool,
-    ) -> Result<Json, RequestError> {
-        let described = describe(source);
-        let readers = queries(session, |started| started.query.sources.contains(&source.name));
-        let writers = queries(session, |started| started.query.sink.name == source.name);
-        let made_of_it = readers
-            .iter()
-            .map(|(_, started)| &started.query.sink.name)
-            .filter(|sink| session.definition(sink).is_some_and(|definition| definition.is_of_query));
-        let topic = topics::find(&self.admin, &source.topic.name)?;
-        let (mut statistics, mut errors, mut summaries) = (String::new(), String::new(), Vec::new());
-        if is_extended {
-            let running = self.running();
-            let counts =
-                readers.iter().chain(&writers).filter_map(|(id, _)| Some(running.get(*id)?.counts()));
-            let [processed, dropped, failed] =
-                counts.fold([0_u64; 3], |all, more| std::array::from_fn(|index| all[index] + more[index]));
-            statistics = format!("total-messages: {processed} dropped-messages: {dropped}");
-            errors = format!("failed-messages: {failed}");
-            for (id, _) in &writers {
-                summaries.push(offsets::summary(&self.admin, &application_id(&self.config, id))?);
-            }
-        }
-        let summary = |(id, started): &NamedQuery<'_>| self.query_summary(id, started);
-        Ok(json!({
-            "name": source.name,
-            "windowType": described.window.map(|(kind, _)| kind),
-            "readQueries": readers.iter().map(summary).collect::<Vec<_>>(),
-            "writeQueries": writers.iter().map(summary).collect::<Vec<_>>(),
-            "fields": source.schema.columns.iter().map(field).collect::<Vec<_>>(),
-            "type": if described.is_table { "TABLE" } else { "STREAM" },
-            "timestamp": source.timestamp.as_ref().map_or("", |timestamp| &*timestamp.name),
-            "statistics": statistics, "errorStats": errors, "clusterStatistics": [], "clusterErrorStats": [],
-            "extended": is_extended,
-            "keyFormat": described.key_format,
-            "valueFormat": described.value_format,
-            "topic": described.topic,
-            "partitions": topic.as_ref().map_or(0, partitions),
-            "replication": topic.as_ref().map_or(0, replicas),
-            "statement": session.definition(&source.name).map_or("", |definition| &*definition.text),
-            "queryOffsetSummaries": summaries, "sourceConstraints": made_of_it.collect::<Vec<_>>(),
-        }))
     }
 }

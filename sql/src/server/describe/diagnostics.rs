@@ -12,14 +12,15 @@ use std::sync::atomic::Ordering;
 use tidemill_client::{OffsetSpec, TopicPartition};
 use tidemill_streams::Application;
 
-use crate::server::instance::Instance;
-use crate::server::transient::executor::OpenQuery;
-use crate::server::request::RequestError;
-use crate::server::persistent::running_query::{application_id, ends, offsets, skipped_topics};
 use crate::analyzer::TransientQuery;
 use crate::ast::JoinKind;
 use crate::engine::{Problems, ScanCounts, StartedQuery, closes_at_ms};
 use crate::plan::{Node, Step};
+use crate::server::context::ServerContext;
+use crate::server::persistent::registry::PersistentQueries;
+use crate::server::persistent::running_query::{application_id, ends, offsets, skipped_topics};
+use crate::server::request::RequestError;
+use crate::server::transient::open_queries::OpenQuery;
 use crate::value::{Value, time_text};
 
 const FIRST: &str = "SET 'auto.offset.reset' = 'earliest'; has the next query begin with the first record";
@@ -72,7 +73,13 @@ impl Counts {
     }
 }
 
-impl Instance {
+/// Explains why a query produces no rows.
+pub(crate) struct Diagnostics {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) persistent: Arc<PersistentQueries>,
+}
+
+impl Diagnostics {
     /// Returns why a query may have no rows yet.
     ///
     /// # Errors
@@ -91,12 +98,12 @@ impl Instance {
     ///
     /// # Errors
     /// [`RequestError`] if the cluster does not answer, or a topic is gone.
-    pub(super) fn silence_of_writer(
+    pub(crate) fn silence_of_writer(
         &self,
         id: &str,
         started: &StartedQuery,
     ) -> Result<Vec<String>, RequestError> {
-        let running = self.running.read().get(id).cloned();
+        let running = self.persistent.get(id);
         let Some(running) = running else { return Ok(Vec::new()) };
         let application = match running.application() {
             Ok(application) => application,
@@ -107,7 +114,7 @@ impl Instance {
         // A table is all of its topic.
         let at_end =
             !skipped_topics(&started.query.plan, &started.properties).is_empty() && !started.only_keeps;
-        let group = application_id(&self.config, id);
+        let group = application_id(&self.context.config, id);
         Ok([self.reasons(&started.query.plan, at_end, counts, Some(&group))?, running.tally().notes()]
             .concat())
     }
@@ -121,9 +128,10 @@ impl Instance {
         group: Option<&str>,
     ) -> Result<Vec<String>, RequestError> {
         let topics = plan.topics();
-        let committed = group.map(|group| self.hasty_admin.list_group_offsets(group, None)).transpose()?;
-        let starts = offsets(&self.hasty_admin, &topics, OffsetSpec::Earliest)?;
-        let end: i64 = ends(&self.hasty_admin, &topics)?.values().sum();
+        let committed =
+            group.map(|group| self.context.hasty_admin.list_group_offsets(group, None)).transpose()?;
+        let starts = offsets(&self.context.hasty_admin, &topics, OffsetSpec::Earliest)?;
+        let end: i64 = ends(&self.context.hasty_admin, &topics)?.values().sum();
         let left = committed.map(|committed| {
             let next = |(partition, start): (&TopicPartition, &i64)| {
                 committed.get(partition).map_or(*start, |next| next.offset.max(*start))

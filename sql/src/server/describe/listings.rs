@@ -1,18 +1,23 @@
 //! What `SHOW` and `LIST` list.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde_json::{Map, Value as Json, json};
 
 use super::describer::{entity, kind_json, warnings};
-use crate::server::instance::Instance;
-use crate::server::keys::{is_per_query, is_secret};
-use crate::server::request::RequestError;
-use crate::server::statements::topics::replicas;
+use super::queries::QueryDescriber;
+use super::sources::SourceDescriber;
 use super::{functions, offsets};
 use crate::ast::{Shown, SourceKind};
 use crate::catalog::Source;
 use crate::engine::{Session, describe};
+use crate::server::context::ServerContext;
+use crate::server::keys::{is_per_query, is_secret};
+use crate::server::persistent::rebuilds::Rebuilds;
+use crate::server::request::RequestError;
+use crate::server::statements::connectors::ConnectorStatements;
+use crate::server::statements::topics::replicas;
 
 /// Topics that only `SHOW ALL TOPICS` names, beside those that begin with an underscore: they belong to Connect.
 const HIDDEN: [&str; 4] = ["connect-configs", "connect-offsets", "connect-status", "connect-statuses"];
@@ -27,12 +32,21 @@ const OF_QUERIES: [&str; 7] = [
     "ksql.fail.on.deserialization.error",
 ];
 
-impl Instance {
+/// Executes `SHOW` and `LIST`.
+pub(crate) struct Listings {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) rebuilds: Arc<Rebuilds>,
+    pub(crate) query_describer: Arc<QueryDescriber>,
+    pub(crate) source_describer: Arc<SourceDescriber>,
+    pub(crate) connectors: Arc<ConnectorStatements>,
+}
+
+impl Listings {
     /// Lists what there is of a kind.
     ///
     /// # Errors
     /// [`RequestError`] if the cluster or the Connect worker has to be asked and does not answer.
-    pub(super) fn show(
+    pub(crate) fn show(
         &self,
         what: Shown,
         is_extended: bool,
@@ -46,13 +60,15 @@ impl Instance {
                 return self.show_topics(what == Shown::AllTopics, is_extended, text);
             }
             Shown::Queries => {
-                let progress = warnings(self.rebuild_progress(session, None));
+                let progress = warnings(self.rebuilds.rebuild_progress(session, None));
                 if is_extended {
-                    let described = self.query_descriptions(session).map_err(RequestError::Failed)?;
+                    let described =
+                        self.query_describer.query_descriptions(session).map_err(RequestError::Failed)?;
                     let described = json!({ "queryDescriptions": described, "warnings": progress });
                     return Ok(entity("query_descriptions", text, described));
                 }
-                let queries = json!({ "queries": self.query_summaries(session), "warnings": progress });
+                let queries =
+                    json!({ "queries": self.query_describer.query_summaries(session), "warnings": progress });
                 entity("queries", text, queries)
             }
             Shown::Functions => entity("function_names", text, json!({ "functions": functions::list() })),
@@ -72,7 +88,7 @@ impl Instance {
                 entity("variables", text, json!({ "variables": variables.collect::<Vec<_>>() }))
             }
             Shown::Connectors | Shown::SourceConnectors | Shown::SinkConnectors | Shown::ConnectorPlugins => {
-                return self.show_connectors(what, text);
+                return self.connectors.show_connectors(what, text);
             }
         })
     }
@@ -85,7 +101,7 @@ impl Instance {
         text: &str,
     ) -> Result<Json, RequestError> {
         if is_extended {
-            let found = self.sources(kind, true, session)?;
+            let found = self.source_describer.sources(kind, true, session)?;
             return Ok(entity("source_descriptions", text, json!({ "sourceDescriptions": found })));
         }
         let found = session.catalog().sources().filter(|source| source.kind == kind);
@@ -94,9 +110,9 @@ impl Instance {
     }
 
     fn show_topics(&self, shows_all: bool, is_extended: bool, text: &str) -> Result<Json, RequestError> {
-        let readers = if is_extended { offsets::readers(&self.admin)? } else { BTreeMap::new() };
+        let readers = if is_extended { offsets::readers(&self.context.admin)? } else { BTreeMap::new() };
         let is_shown = |name: &str| shows_all || !(name.starts_with('_') || HIDDEN.contains(&name));
-        let topics = self.admin.list_topics()?;
+        let topics = self.context.admin.list_topics()?;
         let described = topics.iter().filter(|topic| is_shown(&topic.name)).map(|topic| {
             let replicas = vec![replicas(topic); topic.partitions.len()];
             let mut described = json!({ "name": topic.name, "replicaInfo": replicas });
@@ -113,7 +129,7 @@ impl Instance {
 
     /// Lists the properties that hold for a request; secrets are only named.
     fn shown_properties(&self, session: &Session) -> Json {
-        let own = self.config.effective();
+        let own = self.context.config.effective();
         let mut all = own.clone();
         all.extend(session.properties().clone());
         let property = |(name, value): (&String, &String)| {
@@ -124,8 +140,10 @@ impl Instance {
         let overwritten = all.iter().filter(|(name, value)| own.get(*name) != Some(*value));
         let overwritten: Vec<&String> = overwritten.map(|(name, _)| name).collect();
         let properties: Vec<Json> = all.iter().map(property).collect();
-        let defaults: Vec<&String> =
-            all.keys().filter(|name| !self.config.is_set(name) && !overwritten.contains(name)).collect();
+        let defaults: Vec<&String> = all
+            .keys()
+            .filter(|name| !self.context.config.is_set(name) && !overwritten.contains(name))
+            .collect();
         json!({ "properties": properties, "overwrittenProperties": overwritten, "defaultProperties": defaults })
     }
 }

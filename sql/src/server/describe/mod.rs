@@ -4,8 +4,9 @@
 //! `diagnostics` explains why a query produces no rows.
 
 pub(super) mod describer;
-pub(super) mod listings;
-pub(super) mod queries;
-pub(super) mod functions;
-pub(super) mod offsets;
 pub(super) mod diagnostics;
+pub(super) mod functions;
+pub(super) mod listings;
+pub(super) mod offsets;
+pub(super) mod queries;
+pub(super) mod sources;

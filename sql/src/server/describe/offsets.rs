@@ -35,7 +35,7 @@ pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<Json, AdminE
 
 /// Who reads a topic.
 #[derive(Debug, Default)]
-pub(super) struct Readers {
+pub(crate) struct Readers {
     /// How many of its partitions members of groups have, a partition once for each group.
     pub(super) consumers: usize,
     pub(super) groups: BTreeSet<String>,

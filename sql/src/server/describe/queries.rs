@@ -6,32 +6,30 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 
 use super::describer::{entity, field, kind_json, warnings};
-use crate::server::instance::Instance;
-use crate::server::request::RequestError;
+use super::diagnostics::Diagnostics;
 use crate::analyzer::{TransientQuery, transient_query};
 use crate::ast::{Query, Statement};
 use crate::engine::{Problems, Session, StartedQuery, asked_topology, describe, push_topology};
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::plan::explain;
+use crate::server::context::ServerContext;
+use crate::server::persistent::registry::PersistentQueries;
+use crate::server::request::RequestError;
+use crate::server::transient::open_queries::OpenQueries;
 
-impl Instance {
-    /// Returns what a query does on this server, in the words of ksqlDB.
-    pub(crate) fn query_state(&self, id: &str) -> &'static str {
-        let running = self.running.read().get(id).cloned();
-        // One that is not there yet is about to start.
-        running.map_or("RUNNING", |running| running.state())
-    }
+/// Describes persistent and push queries.
+pub(crate) struct QueryDescriber {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) persistent: Arc<PersistentQueries>,
+    pub(crate) open_queries: Arc<OpenQueries>,
+    pub(crate) diagnostics: Arc<Diagnostics>,
+}
 
-    /// Returns why a query failed of late on this server, in the words of ksqlDB.
-    pub(crate) fn query_errors(&self, id: &str) -> Vec<Json> {
-        let running = self.running.read().get(id).cloned();
-        running.map(|running| running.errors.list()).unwrap_or_default()
-    }
-
+impl QueryDescriber {
     /// Describes a query in a few words.
-    pub(super) fn query_summary(&self, id: &str, started: &StartedQuery) -> Json {
-        let state = self.query_state(id);
+    pub(crate) fn query_summary(&self, id: &str, started: &StartedQuery) -> Json {
+        let state = self.persistent.query_state(id);
         let sink = &started.query.sink;
         let (sinks, topics) =
             if started.only_keeps { (vec![], vec![]) } else { (vec![&sink.name], vec![&sink.topic.name]) };
@@ -42,11 +40,11 @@ impl Instance {
     }
 
     /// Describes all queries in a few words, in the order in which they were started.
-    pub(super) fn query_summaries(&self, session: &Session) -> Vec<Json> {
+    pub(crate) fn query_summaries(&self, session: &Session) -> Vec<Json> {
         let mut queries: Vec<_> = session.started().iter().collect();
         queries.sort_by_key(|(_, started)| started.order);
         let persistent = queries.into_iter().map(|(id, started)| self.query_summary(id, started));
-        let open = self.open.lock();
+        let open = self.open_queries.all();
         let open = open.iter().filter(|(_, query)| !query.text.is_empty()).map(|(id, query)| {
             json!({
                 "queryString": query.text, "sinks": [], "sinkKafkaTopics": [], "id": id,
@@ -68,11 +66,12 @@ impl Instance {
     ///
     /// # Errors
     /// What the analyser should have refused.
-    pub(super) fn query_description(&self, id: &str, started: &StartedQuery) -> Result<Json, String> {
+    pub(crate) fn query_description(&self, id: &str, started: &StartedQuery) -> Result<Json, String> {
         let query = &started.query;
         let (topology, _) = asked_topology(Problems::of(id), query, started.only_keeps, None)?;
         let sink = (!started.only_keeps).then_some(&query.sink);
-        let (state, address, shared) = (self.query_state(id), self.listens_at(), self.config.shared());
+        let (state, address, shared) =
+            (self.persistent.query_state(id), self.context.listens_at(), self.context.config.shared());
         let properties = started.properties.iter();
         let overridden: BTreeMap<&String, &String> =
             properties.filter(|(name, value)| shared.get(*name) != Some(*value)).collect();
@@ -83,7 +82,7 @@ impl Instance {
             "sources": query.sources, "sinks": sink.iter().map(|sink| &sink.name).collect::<Vec<_>>(),
             "topology": topology.describe(), "executionPlan": explain(id, &query.plan, sink),
             "overriddenProperties": overridden, "ksqlHostQueryStatus": { address: state },
-            "queryType": "PERSISTENT", "queryErrors": self.query_errors(id), "tasksMetadata": [],
+            "queryType": "PERSISTENT", "queryErrors": self.persistent.query_errors(id), "tasksMetadata": [],
             "state": state,
         }))
     }
@@ -92,7 +91,7 @@ impl Instance {
     ///
     /// # Errors
     /// Why it could not be executed, or that it starts no query.
-    pub(super) fn explain(
+    pub(crate) fn explain(
         &self,
         statement: &Statement,
         session: &Session,
@@ -129,19 +128,19 @@ impl Instance {
     ///
     /// # Errors
     /// [`RequestError`] if the cluster does not answer.
-    pub(super) fn explain_open(
+    pub(crate) fn explain_open(
         &self,
         id: &str,
         session: &Session,
         text: &str,
     ) -> Result<Option<Json>, RequestError> {
-        let open = self.open.lock().get(id).cloned();
+        let open = self.open_queries.get(id);
         let Some((open, watch)) = open.as_ref().and_then(|open| Some((open, open.watch.as_ref()?))) else {
             return Ok(None);
         };
         let described =
             describe_transient(&watch.query, session, &open.text).map_err(RequestError::Failed)?;
-        let reasons = warnings(self.silence(open, watch)?);
+        let reasons = warnings(self.diagnostics.silence(open, watch)?);
         let explained = json!({ "queryDescription": described, "warnings": reasons });
         Ok(Some(entity("queryDescription", text, explained)))
     }

@@ -22,7 +22,7 @@ const MAX_ERRORS: usize = 10;
 
 /// The last errors of a query, the oldest first, in the form of ksqlDB.
 #[derive(Clone, Default)]
-pub(super) struct QueryErrors {
+pub(crate) struct QueryErrors {
     last: Arc<Mutex<VecDeque<Json>>>,
 }
 

@@ -15,10 +15,12 @@ use std::time::Duration;
 
 use tidemill_client::{AdminError, Consumer, IsolationLevel, OffsetSpec, Properties, TopicPartition};
 
-use crate::server::commands::log::Command;
-use crate::server::instance::Instance;
+use super::registry::PersistentQueries;
 use super::running_query::{application_id, ends, offsets, own_topics};
 use crate::engine::{Session, StartedQuery};
+use crate::server::commands::log::Command;
+use crate::server::commands::runner::CommandRunner;
+use crate::server::context::ServerContext;
 
 /// The command that has a rebuild take the place of what was there; the id of its query follows.
 pub(crate) const CHANGE_OVER: &str = "CHANGE OVER TO ";
@@ -56,16 +58,23 @@ impl Goal {
     }
 }
 
-impl Instance {
+/// Monitors rebuilds and cuts over to them.
+pub(crate) struct Rebuilds {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) commands: Arc<CommandRunner>,
+    pub(crate) persistent: Arc<PersistentQueries>,
+}
+
+impl Rebuilds {
     /// Has rebuilds change over once they have caught up, until the server stops.
     pub(crate) fn watch_rebuilds(&self) {
         let mut goals: BTreeMap<Arc<str>, Goal> = BTreeMap::new();
-        while !self.is_stopping.load(Ordering::Acquire) {
-            let rebuilds = self.rebuilds();
+        while !self.context.is_stopping.load(Ordering::Acquire) {
+            let rebuilds = self.commands.rebuilds();
             goals.retain(|id, _| rebuilds.contains_key(id));
             for (id, started) in &rebuilds {
                 match self.has_caught_up(id, started, goals.entry(Arc::clone(id)).or_default()) {
-                    Ok(true) if self.check_commands().is_ok() => self.change_over(id),
+                    Ok(true) if self.commands.check_commands().is_ok() => self.change_over(id),
                     Ok(_) => {}
                     Err(error) => tracing::debug!(query = %id, %error, "a rebuild is not looked at for now"),
                 }
@@ -76,7 +85,7 @@ impl Instance {
 
     fn change_over(&self, id: &str) {
         let command = Command::new(&format!("{CHANGE_OVER}{id}"), Properties::new());
-        match self.submit(&format!("query/{id}/replace"), &command) {
+        match self.commands.submit(&format!("query/{id}/replace"), &command) {
             Ok(offset) => tracing::info!(query = id, offset, "a rebuild has caught up and changed over"),
             Err(error) => tracing::warn!(query = id, %error, "a rebuild does not change over yet"),
         }
@@ -88,20 +97,20 @@ impl Instance {
         started: &StartedQuery,
         goal: &mut Goal,
     ) -> Result<bool, Box<dyn Error>> {
-        let group = application_id(&self.config, id);
+        let group = application_id(&self.context.config, id);
         // One that is paused or has failed is not to be asked, whatever it has read.
-        if self.query_state(id) != "RUNNING" || !self.has_read(&group, &goal.ends)? {
+        if self.persistent.query_state(id) != "RUNNING" || !self.has_read(&group, &goal.ends)? {
             return Ok(false);
         }
-        let own = own_topics(&self.admin, &group)?;
+        let own = own_topics(&self.context.admin, &group)?;
         let own = own.iter().map(|topic| &**topic).filter(|topic| !topic.ends_with("-changelog"));
         let read: Vec<&str> = started.query.plan.topics().into_iter().chain(own).collect();
-        Ok(goal.reach(ends(&self.admin, &read)?))
+        Ok(goal.reach(ends(&self.context.admin, &read)?))
     }
 
     /// Says whether a group has read all records in front of these offsets.
     fn has_read(&self, group: &str, ends: &Offsets) -> Result<bool, Box<dyn Error>> {
-        let committed = self.admin.list_group_offsets(group, None)?;
+        let committed = self.context.admin.list_group_offsets(group, None)?;
         let next = |partition: &TopicPartition| committed.get(partition).map_or(0, |next| next.offset);
         let is_left = |(partition, end): &(&TopicPartition, &i64)| next(partition) < **end;
         let left = ends.iter().filter(is_left).map(|(partition, _)| partition.clone());
@@ -110,7 +119,7 @@ impl Instance {
             return Ok(true);
         }
         // What is left may be no records but marks of transactions, which nobody commits.
-        let mut config = self.config.consumer(&BTreeMap::new())?;
+        let mut config = self.context.config.consumer(&BTreeMap::new())?;
         config.isolation_level = IsolationLevel::ReadCommitted;
         config.fetch_max_bytes = FETCH_BYTES;
         let consumer = Consumer::connect(config)?.blocking();
@@ -141,7 +150,7 @@ impl Instance {
             if source.is_some_and(|source| *source != **name) {
                 continue;
             }
-            let running = self.running.read().get(id).cloned();
+            let running = self.persistent.get(id);
             let problem = running.and_then(|running| running.kept().err().map(str::to_owned));
             let state = match problem {
                 Some(problem) => format!("it does not start: {problem}"),
@@ -157,9 +166,10 @@ impl Instance {
 
     fn left(&self, id: &str, started: &StartedQuery) -> Result<String, AdminError> {
         let topics = started.query.plan.topics();
-        let starts = offsets(&self.admin, &topics, OffsetSpec::Earliest)?;
-        let ends = ends(&self.admin, &topics)?;
-        let committed = self.admin.list_group_offsets(&application_id(&self.config, id), None)?;
+        let starts = offsets(&self.context.admin, &topics, OffsetSpec::Earliest)?;
+        let ends = ends(&self.context.admin, &topics)?;
+        let committed =
+            self.context.admin.list_group_offsets(&application_id(&self.context.config, id), None)?;
         let left = ends.iter().map(|(partition, end)| {
             let start = starts.get(partition).copied().unwrap_or_default();
             let next = committed.get(partition).map_or(start, |next| next.offset.max(start));

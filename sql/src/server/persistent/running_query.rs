@@ -12,13 +12,13 @@ use tidemill_streams::{
     StreamsConfig, ThreadFailureHandler, ThreadFailureResponse, Topology,
 };
 
-use crate::server::config::SqlServerConfig;
-use crate::server::keys;
 use super::query_errors::QueryErrors;
-use crate::server::statements::topics::{NeededTopic, find, partitions};
 use crate::ast::SourceKind;
 use crate::engine::{KeptTable, Problems, SharedRows, StartedQuery, Tally, asked_topology};
 use crate::plan::Node;
+use crate::server::config::SqlServerConfig;
+use crate::server::keys;
+use crate::server::statements::topics::{NeededTopic, find, partitions};
 
 /// How long a query may take to end.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);

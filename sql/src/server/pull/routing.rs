@@ -16,11 +16,11 @@ use std::time::Duration;
 use tidemill_streams::{Application, ApplicationState, KeyLocation};
 use tokio::task::block_in_place;
 
-use crate::server::cluster::forwarding::{self, COPIES, PARTITIONS};
-use crate::server::request::Request;
 use super::table_rows::Begun;
 use crate::analyzer::TransientQuery;
 use crate::engine::{KeptTable, Pages, PullRules, STORE, pull};
+use crate::server::cluster::forwarding::{self, COPIES, PARTITIONS};
+use crate::server::request::Request;
 
 /// How often it is looked whether a partition has come that moves here, with a pause in between: for 14 s, so that whoever asks for it
 /// still waits.

@@ -15,15 +15,21 @@ use tokio::task::{block_in_place, spawn_blocking};
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 
-use crate::server::cluster::forwarding;
-use crate::server::instance::Instance;
-use crate::server::transient::executor::{ROWS, begin};
-use crate::server::request::Request;
-use crate::server::persistent::running_query::{RunningQuery, ends};
 use super::routing::SharedTable;
 use crate::analyzer::TransientQuery;
+use crate::batch::History;
 use crate::catalog::Source;
+use crate::engine::PullRules;
 use crate::engine::{AnswerRow, Pages, TopicScan};
+use crate::server::cluster::forwarding;
+use crate::server::commands::runner::CommandRunner;
+use crate::server::context::ServerContext;
+use crate::server::keys::MAX_LAG;
+use crate::server::persistent::registry::PersistentQueries;
+use crate::server::persistent::running_query::ends;
+use crate::server::request::Request;
+use crate::server::transient::open_queries::ROWS;
+use crate::server::transient::push::begin;
 
 /// How long a query that was just started may take until its table can be asked.
 const START_TIMEOUT: Duration = Duration::from_secs(15);
@@ -119,16 +125,15 @@ async fn hand_out(mut pages: Pages, rows: mpsc::Sender<AnswerRow>) {
     let _ = rows.send(AnswerRow::failed(&failure)).await;
 }
 
-impl Instance {
-    /// Finds the query that keeps a table. While that is rebuilt, there are two.
-    fn keeper(&self, source: &Source) -> Option<Arc<RunningQuery>> {
-        let keeps = |running: &&Arc<RunningQuery>| {
-            let sink = &running.started.query.sink;
-            sink.name == source.name && sink.topic.name == source.topic.name
-        };
-        self.running.read().values().find(keeps).cloned()
-    }
+/// Reads the current rows of tables.
+pub(crate) struct PullQueries {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) commands: Arc<CommandRunner>,
+    pub(crate) persistent: Arc<PersistentQueries>,
+    pub(crate) engine: Arc<History>,
+}
 
+impl PullQueries {
     /// Returns the rows that a table has now, wherever they are. A thread that serves everybody has another take its place before it waits.
     ///
     /// # Errors
@@ -145,11 +150,11 @@ impl Instance {
         if asked_topic.is_some_and(|topic| *topic != *source.topic.name) {
             return Err(moved());
         }
-        let keeper = self.keeper(source);
+        let keeper = self.persistent.keeper(source);
         let kept = keeper.as_ref().map(|running| running.kept()).transpose()?.flatten();
         let rules = self.rules(properties);
         // Other servers ask for parts of tables that are kept.
-        let may_read_topic = self.config.answers_full_sql && rules.allows_scans;
+        let may_read_topic = self.context.config.answers_full_sql && rules.allows_scans;
         if kept.is_none() && asked_topic.is_none() && may_read_topic && !request.must_not_wait {
             return Ok(Begun::of(self.latest_rows(query, source, request)?)?.hand_out());
         }
@@ -188,11 +193,11 @@ impl Instance {
             request,
             topic: &source.topic.name,
             rules,
-            own: self.listens_at(),
+            own: self.context.listens_at(),
         };
         let begun = table.begin()?;
         // A query that has ended meanwhile may have had no rows any more.
-        if self.has_moved(source) {
+        if self.commands.has_moved(source) {
             return Err(moved());
         }
         Ok(begun.hand_out())
@@ -205,21 +210,23 @@ impl Instance {
         source: &Source,
         request: &Request,
     ) -> Result<Pages, String> {
-        let problems = self.problems_of("pull query", &query.plan, request);
+        let problems = self.persistent.problems_of("pull query", &query.plan, request);
         let scan = TopicScan::of(&problems, query)?.ok_or("Pull queries don't support this.")?;
-        let mut ends = ends(&self.admin, &[&*source.topic.name]).map_err(|error| error.to_string())?;
+        let mut ends =
+            ends(&self.context.admin, &[&*source.topic.name]).map_err(|error| error.to_string())?;
         let consumer = self
+            .context
             .config
-            .consumer(&self.properties(&request.properties))
+            .consumer(&self.commands.properties(&request.properties))
             .and_then(Consumer::connect)
             .map_err(|error| error.to_string())?;
         begin(&consumer, &ends, false)?;
         ends.retain(|_, end| *end > 0);
-        let memory = self.history.memory();
+        let memory = self.engine.memory();
         let take_memory = |bytes: usize| {
             if request.is_abandoned() { Err("nobody waits for it".to_owned()) } else { memory(bytes) }
         };
-        let latest = self.history.wait_for(scan.latest(consumer, ends, &take_memory));
+        let latest = self.engine.wait_for(scan.latest(consumer, ends, &take_memory));
         let latest = latest
             .map_err(|reason| format!("The `{}` table is read from its topic: {reason}", source.name))?;
         let mut rows = latest.into_iter();
@@ -229,5 +236,19 @@ impl Instance {
             let page: Vec<AnswerRow> = rows.by_ref().take(ROWS).collect();
             (!page.is_empty()).then_some(Ok::<_, String>(page))
         })))
+    }
+
+    pub(crate) fn rules(&self, properties: &Properties) -> PullRules {
+        let is_on = |name: &str| properties.get(name).is_none_or(|value| value.eq_ignore_ascii_case("true"));
+        PullRules {
+            allows_scans: is_on("ksql.query.pull.table.scan.enabled"),
+            allows_ranges: is_on("ksql.query.pull.range.scan.enabled"),
+            allows_limits: is_on("ksql.query.pull.limit.clause.enabled"),
+            has_partitions: self.context.config.answers_full_sql,
+            reads_copies: properties
+                .get("ksql.query.pull.enable.standby.reads")
+                .is_some_and(|value| value.eq_ignore_ascii_case("true")),
+            max_lag: properties.get(MAX_LAG).map_or(i64::MAX, |lag| lag.trim().parse().unwrap_or_default()),
+        }
     }
 }

@@ -1,13 +1,30 @@
 //! `ASSERT TOPIC`: whether a topic is there as a statement says, now or soon.
 
-use serde_json::{Value as Json, json};
+use std::sync::Arc;
 
-use crate::server::instance::Instance;
-use crate::server::request::RequestError;
+use serde_json::{Value as Json, json};
+use tokio::sync::Semaphore;
+
 use super::topics::{find, partitions, replicas};
 use crate::ast::{AssertTopic, Expression, ExpressionKind, Properties};
+use crate::server::context::ServerContext;
+use crate::server::request::RequestError;
 
-impl Instance {
+/// How many statements may wait for topics at the same time: each has a thread of those that answer everybody.
+const MAX_WAITING: usize = 16;
+
+/// Executes `ASSERT TOPIC`.
+pub(crate) struct TopicAssertions {
+    context: Arc<ServerContext>,
+    /// One permit per statement that may wait at the same time.
+    waiting: Semaphore,
+}
+
+impl TopicAssertions {
+    pub(crate) fn new(context: Arc<ServerContext>) -> Self {
+        Self { context, waiting: Semaphore::new(MAX_WAITING) }
+    }
+
     /// Waits until a topic is as a statement says, or is not there.
     pub(crate) fn assert_topic(&self, assert: &AssertTopic, text: &str) -> Result<Json, RequestError> {
         /// How long it is waited between two looks.
@@ -35,7 +52,7 @@ impl Instance {
 
     fn topic_problem(&self, assert: &AssertTopic) -> Result<Option<String>, RequestError> {
         let AssertTopic { topic, exists, properties, .. } = assert;
-        let found = find(&self.admin, topic)?;
+        let found = find(&self.context.admin, topic)?;
         let wanted = |name: &str| integer(properties, name);
         Ok(match found {
             Some(_) if !exists => Some(format!("Topic {topic} exists")),

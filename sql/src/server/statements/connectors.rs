@@ -4,16 +4,18 @@
 //! CREATE SOURCE CONNECTOR c WITH (..)  ->  PUT /connector-plugins/CLASS/config/validate, POST /connectors  ->  connector_info
 //! ```
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Map, Value as Json, json};
 use tidemill_http::{Client, Method, path_segment};
 
-use crate::server::describe::describer::{entity, warnings};
-use crate::server::instance::Instance;
-use crate::server::request::RequestError;
 use crate::ast::{ExpressionKind, Properties, Shown, Statement};
 use crate::engine::Session;
+use crate::server::context::ServerContext;
+use crate::server::describe::describer::{entity, warnings};
+use crate::server::describe::sources::SourceDescriber;
+use crate::server::request::RequestError;
 
 /// A worker looks at other systems before it answers.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -109,16 +111,22 @@ fn state(status: &Json) -> String {
     }
 }
 
-impl Instance {
+/// Executes connector statements through a Connect worker.
+pub(crate) struct ConnectorStatements {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) source_describer: Arc<SourceDescriber>,
+}
+
+impl ConnectorStatements {
     fn worker(&self) -> Worker<'_> {
-        Worker { url: &self.config.connect_url }
+        Worker { url: &self.context.config.connect_url }
     }
 
     /// Has the worker check a connector that a statement makes, before any statement of the request is executed.
     ///
     /// # Errors
     /// [`RequestError`] if there is one of its name, or its configuration is wrong.
-    pub(super) fn check_connector(&self, statement: &Statement) -> Result<(), RequestError> {
+    pub(crate) fn check_connector(&self, statement: &Statement) -> Result<(), RequestError> {
         let Statement::CreateConnector { name, if_not_exists, properties, .. } = statement else {
             return Ok(());
         };
@@ -201,7 +209,7 @@ impl Instance {
         };
         let is_of_it = |topic: &str| topics.iter().any(|known| known == topic);
         let sources = session.catalog().sources().filter(|source| is_of_it(&source.topic.name));
-        let sources = sources.map(|source| self.source_description(source, session, false));
+        let sources = sources.map(|source| self.source_describer.source_description(source, session, false));
         let described = json!({
             "connectorClass": info["config"]["connector.class"], "status": status,
             "sources": sources.collect::<Result<Vec<_>, _>>()?, "topics": topics, "warnings": warnings(warning),

@@ -1,17 +1,14 @@
 //! Executes statements: those that change something go through the command log, the others are answered here.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 use tidemill_access::{Operation, Resource};
 
-use crate::server::access::{Caller, sources};
-use crate::server::commands::log::Command;
-use crate::server::commands::status::CommandStatus;
-use crate::server::describe::describer::{entity, warnings};
-use crate::server::instance::Instance;
-use crate::server::keys::full_name;
-use crate::server::request::{Request, RequestError};
+use super::connectors::ConnectorStatements;
+use super::inference::ColumnInference;
+use super::inserts::Inserts;
 use super::settings;
 use super::topics::{NeededTopic, find, partitions};
 use crate::analyzer::admit_statement;
@@ -19,6 +16,16 @@ use crate::ast::{CreateSourceAs, SourceKind, Statement};
 use crate::engine::{ExecutedStatement, InsertedRecord, Session, SqlError};
 use crate::parser::ParsedStatement;
 use crate::schema::quoted;
+use crate::server::access::{Caller, sources};
+use crate::server::commands::log::Command;
+use crate::server::commands::runner::CommandRunner;
+use crate::server::commands::status::CommandStatus;
+use crate::server::context::ServerContext;
+use crate::server::describe::describer::Describer;
+use crate::server::describe::describer::{entity, warnings};
+use crate::server::keys::full_name;
+use crate::server::persistent::registry::PersistentQueries;
+use crate::server::request::{Request, RequestError};
 
 /// What is to be done for a statement, once all of a request are known to be right.
 enum Step {
@@ -104,21 +111,34 @@ pub(crate) struct Executed {
     pub(crate) warnings: Vec<String>,
 }
 
-impl Instance {
+/// Validates and executes the statements of a request.
+pub(crate) struct StatementExecutor {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) commands: Arc<CommandRunner>,
+    pub(crate) persistent: Arc<PersistentQueries>,
+    pub(crate) connectors: Arc<ConnectorStatements>,
+    pub(crate) describer: Arc<Describer>,
+    pub(crate) inserts: Arc<Inserts>,
+    pub(crate) inference: Arc<ColumnInference>,
+}
+
+impl StatementExecutor {
     /// Executes the statements of a request, after all were checked; returns what ksqlDB answers.
     ///
     /// # Errors
     /// [`RequestError`] for the first that cannot be executed. Those before it are, unless it was wrong from the beginning.
     pub(crate) fn execute(&self, request: &Request) -> Result<Executed, RequestError> {
         if let Some(after) = request.after {
-            self.wait_for(after)?;
+            self.commands.wait_for(after)?;
         }
-        let mut session = Session::clone(&self.session(request));
-        let mut properties = self.properties(&request.properties);
+        let mut session = Session::clone(&self.commands.session(request));
+        let mut properties = self.commands.properties(&request.properties);
         let parsed = session.parsed(&request.text);
         let (mut text, mut statements) =
             parsed.map_err(|error| RequestError::statement(error, &request.text))?;
-        if let Some(completed) = self.with_inferred_columns(&text, &statements, &session, &request.caller)? {
+        if let Some(completed) =
+            self.inference.with_inferred_columns(&text, &statements, &session, &request.caller)?
+        {
             (text, statements) =
                 session.parsed(&completed).map_err(|error| RequestError::statement(error, &completed))?;
         }
@@ -134,19 +154,19 @@ impl Instance {
                     let name = full_name(name);
                     properties.remove(&name);
                     // What holds for all requests holds again.
-                    properties.extend(self.properties(&BTreeMap::new()).remove_entry(&name));
+                    properties.extend(self.commands.properties(&BTreeMap::new()).remove_entry(&name));
                 }
                 _ => {
                     let step = self.step(parsed, &mut session, &text, &properties)?;
                     self.authorize_step(&request.caller, &parsed.statement, &step, &session)?;
-                    self.check_connector(&parsed.statement)?;
+                    self.connectors.check_connector(&parsed.statement)?;
                     steps.push((parsed, step));
                     continue;
                 }
             }
             session = session.with_properties(&properties);
         }
-        if self.is_headless() && session.rebuilds().next().is_some() {
+        if self.context.is_headless() && session.rebuilds().next().is_some() {
             let message =
                 "A server whose statements are in a file rebuilds nothing: it would do so at each start";
             return Err(RequestError::BadRequest(message.to_owned()));
@@ -203,7 +223,8 @@ impl Instance {
         admit_statement(statement, session.catalog())
             .map_err(|error| refused(SqlError::in_text(&error, text, &parsed.text)))?;
         // A topic that nobody can be asked about is not compared.
-        let count = |topic: &str| find(&self.admin, topic).ok().flatten().map(|found| partitions(&found));
+        let count =
+            |topic: &str| find(&self.context.admin, topic).ok().flatten().map(|found| partitions(&found));
         session.check_partitions(parsed, text, &count).map_err(refused)?;
         match (executed, id) {
             (ExecutedStatement::Inserted(record), _) => Ok(Step::Insert(record)),
@@ -227,32 +248,36 @@ impl Instance {
     ) -> Result<(), RequestError> {
         match step {
             Step::Log { deleted, .. } => {
-                self.authorize(caller, Operation::Alter, Resource::Server)?;
+                self.context.access.authorize(caller, Operation::Alter, Resource::Server)?;
                 if let Some(topic) = deleted {
-                    self.authorize(caller, Operation::Alter, Resource::Topic(topic))?;
+                    self.context.access.authorize(caller, Operation::Alter, Resource::Topic(topic))?;
                 }
             }
             Step::Insert(record) => {
-                self.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
+                self.context.access.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
             }
             Step::Describe(_) | Step::Answer(_) | Step::Nothing => {}
         }
         match statement {
             Statement::CreateSourceAs(CreateSourceAs { name: target, query, .. })
             | Statement::InsertInto { target, query, .. } => {
-                self.authorize_topics(caller, Operation::Write, [&**target], session)?;
+                self.context.access.authorize_topics(caller, Operation::Write, [&**target], session)?;
                 // A rebuild writes to another topic than the stream or table has now.
                 let mut rebuilds = session.rebuilds().map(|(_, started, _)| &started.query.sink);
                 if let Some(sink) = rebuilds.find(|sink| sink.name == *target) {
-                    self.authorize(caller, Operation::Write, Resource::Topic(&sink.topic.name))?;
+                    self.context.access.authorize(
+                        caller,
+                        Operation::Write,
+                        Resource::Topic(&sink.topic.name),
+                    )?;
                 }
-                self.authorize_topics(caller, Operation::Read, sources(query), session)
+                self.context.access.authorize_topics(caller, Operation::Read, sources(query), session)
             }
             Statement::CreateConnector { name, .. } | Statement::DropConnector { name, .. } => {
-                self.authorize(caller, Operation::Alter, Resource::Connector(name))
+                self.context.access.authorize(caller, Operation::Alter, Resource::Connector(name))
             }
             Statement::DescribeConnector(name) => {
-                self.authorize(caller, Operation::Describe, Resource::Connector(name))
+                self.context.access.authorize(caller, Operation::Describe, Resource::Connector(name))
             }
             _ => Ok(()),
         }
@@ -264,12 +289,12 @@ impl Instance {
         let mut changed: BTreeSet<&str> = BTreeSet::new();
         for (parsed, step) in steps {
             let Step::Log { topic, deleted, .. } = step else { continue };
-            self.check_commands()?;
+            self.commands.check_commands()?;
             if let Some(topic) = topic
                 && changed.insert(topic.name())
             {
                 let span = topic.span().unwrap_or(parsed.subject);
-                let checked = topic.is_there(&self.admin, &parsed.text);
+                let checked = topic.is_there(&self.context.admin, &parsed.text);
                 checked.map_err(|error| error.at(span, text, &parsed.text))?;
             }
             changed.extend(deleted.as_deref());
@@ -286,15 +311,15 @@ impl Instance {
         match step {
             Step::Nothing => Ok(None),
             Step::Answer(answer) => Ok(Some(answer)),
-            Step::Insert(record) => self.insert(record).map(|()| None),
-            Step::Describe(session) => self.describe((parsed, text), &session).map(Some),
+            Step::Insert(record) => self.inserts.insert(record).map(|()| None),
+            Step::Describe(session) => self.describer.describe((parsed, text), &session).map(Some),
             Step::Log { id, command, topic, deleted, consequence } => {
                 if let Some(topic) = topic {
-                    topic.provide(&self.admin, &parsed.text)?;
+                    topic.provide(&self.context.admin, &parsed.text)?;
                 }
-                let offset = self.submit(&id, &command)?;
+                let offset = self.commands.submit(&id, &command)?;
                 if let Some(topic) = deleted {
-                    for (_, deleted) in self.admin.delete_topics(&[&topic])? {
+                    for (_, deleted) in self.context.admin.delete_topics(&[&topic])? {
                         deleted?;
                     }
                 }
@@ -305,10 +330,11 @@ impl Instance {
 
     /// Says what a command has done.
     fn status(&self, parsed: &ParsedStatement, id: &str, offset: i64, consequence: Option<String>) -> Json {
-        let status = CommandStatus::of(&parsed.statement, &self.session(&Request::default()), offset);
+        let status =
+            CommandStatus::of(&parsed.statement, &self.commands.session(&Request::default()), offset);
         let status = status.json();
-        let error = status["queryId"].as_str().filter(|query| self.query_state(query) == "ERROR");
-        let error = error.and_then(|query| self.query_errors(query).pop()).map(|error| {
+        let error = status["queryId"].as_str().filter(|query| self.persistent.query_state(query) == "ERROR");
+        let error = error.and_then(|query| self.persistent.query_errors(query).pop()).map(|error| {
             format!(
                 "The query failed and will be retried: {}",
                 error["errorMessage"].as_str().unwrap_or_default()

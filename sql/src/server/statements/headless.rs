@@ -3,9 +3,9 @@
 //! It does so whenever it starts, and gives the statements the same numbers: their queries go on where they were. Servers with the same
 //! file and the same `ksql.service.id` share the work.
 
-use crate::server::instance::Instance;
-use crate::server::request::{Request, RequestError};
+use super::executor::StatementExecutor;
 use crate::ast::Statement;
+use crate::server::request::{Request, RequestError};
 
 const ALLOWED: &str = "Unsupported statement. Only the following statements are supporting in standalone mode:\n\
     CREATE STREAM\nCREATE STREAM AS SELECT\nCREATE TABLE\nCREATE TABLE AS SELECT\nINSERT INTO\nREGISTER TYPE\nSET\nUNSET";
@@ -27,38 +27,28 @@ fn is_allowed(statement: &Statement) -> bool {
         )
 }
 
-impl Instance {
-    /// Says whether its statements are in a file.
-    pub(crate) fn is_headless(&self) -> bool {
-        self.config.queries_file.is_some()
+/// Executes the statements of the file, if there is one.
+///
+/// # Errors
+/// [`RequestError`] if it cannot be read, or one of them not be executed.
+pub(crate) fn execute_file(executor: &StatementExecutor) -> Result<(), RequestError> {
+    let Some(path) = &executor.context.config.queries_file else { return Ok(()) };
+    let text = tidemill_config::read_text(path).map_err(|error| {
+        RequestError::Failed(format!(
+            "Could not read the query file: {}. Details: {}",
+            path.display(),
+            std::error::Error::source(&error).unwrap_or(&error)
+        ))
+    })?;
+    let parsed = executor.commands.session(&Request::default()).parsed(&text);
+    let (_, statements) = parsed.map_err(|error| RequestError::statement(error, &text))?;
+    if let Some(other) = statements.iter().find(|parsed| !is_allowed(&parsed.statement)) {
+        return Err(RequestError::Statement { message: ALLOWED.to_owned(), text: other.text.to_string() });
     }
-
-    /// Executes the statements of the file, if there is one.
-    ///
-    /// # Errors
-    /// [`RequestError`] if it cannot be read, or one of them not be executed.
-    pub(crate) fn execute_file(&self) -> Result<(), RequestError> {
-        let Some(path) = &self.config.queries_file else { return Ok(()) };
-        let text = tidemill_config::read_text(path).map_err(|error| {
-            RequestError::Failed(format!(
-                "Could not read the query file: {}. Details: {}",
-                path.display(),
-                std::error::Error::source(&error).unwrap_or(&error)
-            ))
-        })?;
-        let parsed = self.session(&Request::default()).parsed(&text);
-        let (_, statements) = parsed.map_err(|error| RequestError::statement(error, &text))?;
-        if let Some(other) = statements.iter().find(|parsed| !is_allowed(&parsed.statement)) {
-            return Err(RequestError::Statement {
-                message: ALLOWED.to_owned(),
-                text: other.text.to_string(),
-            });
-        }
-        if !statements.iter().any(|parsed| is_query(&parsed.statement)) {
-            return Err(RequestError::BadRequest(NO_QUERIES.to_owned()));
-        }
-        let executed = self.execute(&Request { text, ..Request::default() })?;
-        executed.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-        Ok(())
+    if !statements.iter().any(|parsed| is_query(&parsed.statement)) {
+        return Err(RequestError::BadRequest(NO_QUERIES.to_owned()));
     }
+    let executed = executor.execute(&Request { text, ..Request::default() })?;
+    executed.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    Ok(())
 }

@@ -2,21 +2,22 @@
 //!
 //! The columns are written into the statement before it is stored, so every server defines the same source at every start.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_access::{Operation, Resource};
 use tidemill_client::{Consumer, OffsetSpec, Properties};
 
-use crate::server::access::Caller;
-use crate::server::instance::Instance;
-use crate::server::request::RequestError;
-use crate::server::persistent::running_query::offsets;
 use super::topics::find;
 use crate::ast::{CreateSource, ExpressionKind, SourceKind, Statement};
 use crate::engine::Session;
 use crate::formats::debezium;
 use crate::parser::ParsedStatement;
 use crate::schema::{Column, Namespace, quoted};
+use crate::server::access::Caller;
+use crate::server::context::ServerContext;
+use crate::server::persistent::running_query::offsets;
+use crate::server::request::RequestError;
 
 /// How many offsets before the end of each partition are searched for a record that is not a tombstone.
 const SEARCHED_OFFSETS: i64 = 200;
@@ -47,12 +48,17 @@ fn inferred_topic<'a>(create: &'a CreateSource, session: &Session) -> Option<&'a
     property(create, "KAFKA_TOPIC").filter(|_| is_inferred)
 }
 
-impl Instance {
+/// Completes `CREATE` statements that declare no columns.
+pub(crate) struct ColumnInference {
+    pub(crate) context: Arc<ServerContext>,
+}
+
+impl ColumnInference {
     /// Returns `text` with a column list in each statement that leaves it to be inferred; nothing if there is no such statement.
     ///
     /// # Errors
     /// [`RequestError`] if the caller may not read the topic, or it has no record with a schema.
-    pub(super) fn with_inferred_columns(
+    pub(crate) fn with_inferred_columns(
         &self,
         text: &str,
         statements: &[ParsedStatement],
@@ -63,7 +69,7 @@ impl Instance {
         for parsed in statements.iter().rev() {
             let Statement::CreateSource(create) = &parsed.statement else { continue };
             let Some(topic) = inferred_topic(create, session) else { continue };
-            self.authorize(caller, Operation::Read, Resource::Topic(topic))?;
+            self.context.access.authorize(caller, Operation::Read, Resource::Topic(topic))?;
             let (columns, types) =
                 self.columns_of(topic, create.kind).map_err(|reason| RequestError::Statement {
                     message: format!("Cannot infer columns from topic '{topic}': {reason}"),
@@ -80,7 +86,7 @@ impl Instance {
 
     /// Returns the texts of the column list and of `COLUMN_TYPES`.
     fn columns_of(&self, topic: &str, kind: SourceKind) -> Result<(String, String), String> {
-        if self.is_headless() {
+        if self.context.is_headless() {
             return Err(
                 "a headless server would infer them anew at each start; declare the columns".to_owned()
             );
@@ -113,7 +119,7 @@ impl Instance {
     fn await_record(&self, topic: &str) -> Result<Sample, String> {
         let mut exists = false;
         for _ in 0..MAX_WAITS {
-            exists = find(&self.admin, topic).map_err(|error| error.to_string())?.is_some();
+            exists = find(&self.context.admin, topic).map_err(|error| error.to_string())?.is_some();
             if exists && let Some(sample) = self.newest_record(topic).map_err(|error| error.to_string())? {
                 return Ok(sample);
             }
@@ -129,9 +135,9 @@ impl Instance {
     }
 
     fn newest_record(&self, topic: &str) -> Result<Option<Sample>, Box<dyn std::error::Error>> {
-        let starts = offsets(&self.admin, &[topic], OffsetSpec::Earliest)?;
-        let mut ends = offsets(&self.admin, &[topic], OffsetSpec::Latest)?;
-        let consumer = Consumer::connect(self.config.consumer(&Properties::new())?)?.blocking();
+        let starts = offsets(&self.context.admin, &[topic], OffsetSpec::Earliest)?;
+        let mut ends = offsets(&self.context.admin, &[topic], OffsetSpec::Latest)?;
+        let consumer = Consumer::connect(self.context.config.consumer(&Properties::new())?)?.blocking();
         consumer.assign(ends.keys().cloned().collect())?;
         for (partition, end) in &ends {
             consumer

@@ -1,12 +1,15 @@
 //! Writes records: those of `INSERT INTO .. VALUES`, and objects in JSON.
 
+use std::sync::Arc;
+
 use tidemill_access::{Operation, Resource};
 use tidemill_client::{Delivery, ProducerRecord};
 
-use crate::server::access::Caller;
-use crate::server::instance::Instance;
-use crate::server::request::{Request, RequestError};
 use crate::engine::{InsertedRecord, insert_object};
+use crate::server::access::Caller;
+use crate::server::commands::runner::CommandRunner;
+use crate::server::context::ServerContext;
+use crate::server::request::{Request, RequestError};
 
 fn failed(reason: &dyn std::fmt::Display) -> RequestError {
     RequestError::Failed(format!("Failed to insert values: {reason}"))
@@ -16,7 +19,13 @@ fn acknowledged(delivery: &Delivery) -> Result<(), RequestError> {
     delivery.wait().map(drop).map_err(|error| failed(&error))
 }
 
-impl Instance {
+/// Produces the records of `INSERT .. VALUES` and `/inserts-stream`.
+pub(crate) struct Inserts {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) commands: Arc<CommandRunner>,
+}
+
+impl Inserts {
     /// Writes a record, and returns once it is acknowledged.
     pub(crate) fn insert(&self, record: InsertedRecord) -> Result<(), RequestError> {
         acknowledged(&self.send(record)?)
@@ -30,7 +39,7 @@ impl Instance {
             timestamp,
             ..ProducerRecord::new(topic)
         };
-        self.producer.send(record).map_err(|error| failed(&error))
+        self.context.producer.send(record).map_err(|error| failed(&error))
     }
 
     /// Says whether there is a stream or table of this name.
@@ -38,7 +47,7 @@ impl Instance {
     /// # Errors
     /// [`RequestError::Statement`] if there is none.
     pub(crate) fn check_target(&self, target: &str) -> Result<(), RequestError> {
-        if self.session(&Request::default()).catalog().source(target).is_some() {
+        if self.commands.session(&Request::default()).catalog().source(target).is_some() {
             return Ok(());
         }
         let message = format!("Cannot insert values into an unknown stream/table: `{target}`");
@@ -53,12 +62,12 @@ impl Instance {
         target: &str,
         objects: &[String],
     ) -> Vec<Result<(), RequestError>> {
-        let session = self.session(&Request::default());
+        let session = self.commands.session(&Request::default());
         let send = |object: &String| {
             let record = insert_object(session.catalog(), target, object);
             let record = record.map_err(|error| RequestError::BadRequest(error.message))?;
             // The stream may have another topic than when the request began.
-            self.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
+            self.context.access.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
             self.send(record)
         };
         let sent: Vec<_> = objects.iter().map(send).collect();

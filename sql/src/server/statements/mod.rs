@@ -4,11 +4,11 @@
 //! creates missing topics. `inserts`, `assertions` and `connectors` each implement one statement family. `headless`
 //! executes a queries file at startup.
 
-pub(super) mod executor;
-pub(super) mod settings;
-pub(super) mod inference;
-pub(super) mod topics;
-pub(super) mod inserts;
 pub(super) mod assertions;
 pub(super) mod connectors;
+pub(super) mod executor;
 pub(super) mod headless;
+pub(super) mod inference;
+pub(super) mod inserts;
+pub(super) mod settings;
+pub(super) mod topics;

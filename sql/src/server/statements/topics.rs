@@ -5,9 +5,9 @@ use std::sync::Arc;
 use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, NewTopic, TopicMetadata};
 use tidemill_text::nearest;
 
-use crate::server::request::RequestError;
 use crate::ast::{Expression, ExpressionKind, Properties, SourceKind, Span};
 use crate::catalog::Source;
+use crate::server::request::RequestError;
 
 /// The topic that a statement needs.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,15 +14,20 @@ use tidemill_access::Operation;
 use tidemill_client::{Consumer, OffsetSpec, Properties};
 use tokio::sync::mpsc;
 
-use crate::server::instance::Instance;
-use super::executor::{AnswerEnd, Answered, OpenQuery, ROWS};
-use crate::server::request::{Request, RequestError};
-use crate::server::persistent::running_query::ends;
+use super::open_queries::OpenQueries;
+use super::open_queries::{AnswerEnd, Answered, OpenQuery, ROWS};
 use crate::analyzer::{TransientQuery, has_aggregate, has_table_function, transient_query};
 use crate::ast::{Query, SelectItem, Statement};
+use crate::batch::History;
 use crate::batch::{Dialect, Offsets, Ranges, SourceReader, StandardQuery, Unread};
 use crate::engine::{AnswerRow, Session, TopicScan};
 use crate::parser::substitute;
+use crate::server::commands::runner::CommandRunner;
+use crate::server::context::ServerContext;
+use crate::server::persistent::registry::PersistentQueries;
+use crate::server::persistent::running_query::ends;
+use crate::server::pull::table_rows::PullQueries;
+use crate::server::request::{Request, RequestError};
 
 /// Says whether a query has a clause of standard SQL that pull queries have not.
 pub(super) fn is_beyond_pull(query: &Query) -> bool {
@@ -36,12 +41,22 @@ pub(super) fn is_beyond_pull(query: &Query) -> bool {
     query.emit.is_none() && (has_clause || query.select.iter().any(is_beyond))
 }
 
-impl Instance {
+/// Runs the queries that need DataFusion.
+pub(crate) struct BatchQueries {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) commands: Arc<CommandRunner>,
+    pub(crate) persistent: Arc<PersistentQueries>,
+    pub(crate) open_queries: Arc<OpenQueries>,
+    pub(crate) pull: Arc<PullQueries>,
+    pub(crate) engine: Arc<History>,
+}
+
+impl BatchQueries {
     /// Answers a query that was refused as one of ksqlDB.
     ///
     /// # Errors
     /// Why it was refused, and why full SQL does not answer it either if it is standard SQL.
-    pub(super) fn in_full_sql(
+    pub(crate) fn in_full_sql(
         self: &Arc<Self>,
         session: Arc<Session>,
         request: &Request,
@@ -49,7 +64,7 @@ impl Instance {
         is_beyond_pull: bool,
     ) -> Result<Answered, RequestError> {
         let text = substitute(&request.text, session.variables());
-        let (Ok(text), true) = (text, self.config.answers_full_sql) else { return Err(refused) };
+        let (Ok(text), true) = (text, self.context.config.answers_full_sql) else { return Err(refused) };
         let dialect = Dialect::of(&text);
         let answered = match (dialect != Dialect::Ksql).then(|| StandardQuery::read(&text)) {
             None => return Err(refused),
@@ -57,7 +72,7 @@ impl Instance {
             Some(Err(unread)) => Err(unread.to_string()),
             Some(Ok(query)) => {
                 let sources = query.sources.iter().map(String::as_str);
-                self.authorize_topics(&request.caller, Operation::Read, sources, &session)?;
+                self.context.access.authorize_topics(&request.caller, Operation::Read, sources, &session)?;
                 self.ask(query, session, request)
             }
         };
@@ -84,10 +99,10 @@ impl Instance {
         let request =
             Request { variables: Properties::new(), in_messages: false, asking: None, ..request.clone() };
         let tally = Arc::clone(&request.tally);
-        let reader: Arc<dyn SourceReader> = Arc::new(Reader { instance: Arc::clone(self), session, request });
-        let answer = self.history.ask(query, &catalog, &reader, &tally)?;
+        let reader: Arc<dyn SourceReader> = Arc::new(Reader { queries: Arc::clone(self), session, request });
+        let answer = self.engine.ask(query, &catalog, &reader, &tally)?;
         let id = format!("query_{}", rand::random::<u64>());
-        let mut answer = self.answer_of(id, answer.columns, answer.rows, open);
+        let mut answer = self.open_queries.answer_of(id, answer.columns, answer.rows, open);
         answer.end = AnswerEnd::Silent;
         Ok(Answered::Rows(Box::new(answer)))
     }
@@ -95,7 +110,7 @@ impl Instance {
 
 /// Reads for one query.
 struct Reader {
-    instance: Arc<Instance>,
+    queries: Arc<BatchQueries>,
     session: Arc<Session>,
     request: Request,
 }
@@ -122,8 +137,8 @@ impl SourceReader for Reader {
     fn table_rows(&self, query: &str) -> Result<mpsc::Receiver<AnswerRow>, String> {
         let planned = self.planned(query)?;
         let request = Request { text: query.to_owned(), ..self.request.clone() };
-        let properties = self.instance.properties(&request.properties);
-        self.instance.table_rows(&planned, planned.plan.sources()[0], (&properties, &request))
+        let properties = self.queries.commands.properties(&request.properties);
+        self.queries.pull.table_rows(&planned, planned.plan.sources()[0], (&properties, &request))
     }
 
     fn stream_rows(&self, query: &str, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, String> {
@@ -132,10 +147,11 @@ impl SourceReader for Reader {
             return Ok(rows);
         }
         let planned = self.planned(query)?;
-        let problems = self.instance.problems_of("full SQL", &planned.plan, &self.request);
+        let problems = self.queries.persistent.problems_of("full SQL", &planned.plan, &self.request);
         let scan = TopicScan::of(&problems, &planned)?;
         let scan = scan.ok_or("a stream is read row by row")?;
-        let consumer = self.instance.config.consumer(self.session.properties()).and_then(Consumer::connect);
+        let consumer =
+            self.queries.context.config.consumer(self.session.properties()).and_then(Consumer::connect);
         let consumer = consumer.map_err(|error| error.to_string())?;
         consumer.assign(ranges.keys().cloned().collect()).map_err(|error| error.to_string())?;
         for (partition, range) in &ranges {
@@ -147,12 +163,12 @@ impl SourceReader for Reader {
     }
 
     fn ends(&self, topic: &str) -> Result<Offsets, String> {
-        ends(&self.instance.admin, &[topic]).map_err(|error| error.to_string())
+        ends(&self.queries.context.admin, &[topic]).map_err(|error| error.to_string())
     }
 
     fn starts(&self, ends: &Offsets, first: OffsetSpec) -> Result<Offsets, String> {
         let wanted = ends.keys().map(|partition| (partition.clone(), first)).collect();
-        let found = self.instance.admin.list_offsets(&wanted).map_err(|error| error.to_string())?;
+        let found = self.queries.context.admin.list_offsets(&wanted).map_err(|error| error.to_string())?;
         let mut starts = Offsets::new();
         for (partition, found) in found {
             if let Some(found) = found.map_err(|error| error.to_string())? {

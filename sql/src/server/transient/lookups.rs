@@ -5,24 +5,16 @@
 //! SELECT *, or columns, FROM a table WHERE its key = a constant;     if its row is here, or all of the table
 //! ```
 
-use std::sync::Arc;
-
-use tidemill_access::Operation;
-
-use crate::server::access::sources;
 use super::batch::is_beyond_pull;
-use crate::server::instance::Instance;
-use super::executor::Answered;
-use crate::server::request::{Request, RequestError};
-use crate::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKind, Statement};
+use crate::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKind};
 use crate::catalog::Source;
 use crate::schema::SqlType;
 
 /// Who writes more has it read by another thread.
-const MAX_TEXT_BYTES: usize = 4 << 10;
+pub(super) const MAX_TEXT_BYTES: usize = 4 << 10;
 
 /// Says whether a query asks for the row of one key, as it is.
-fn is_lookup(query: &Query, source: &Source) -> bool {
+pub(super) fn is_lookup(query: &Query, source: &Source) -> bool {
     let is_plain = |item: &SelectItem| match item {
         SelectItem::All { .. } => true,
         SelectItem::AllFields(_) => false,
@@ -46,32 +38,6 @@ fn is_lookup(query: &Query, source: &Source) -> bool {
     let is_table = source.kind == SourceKind::Table && source.topic.key.window.is_none();
     let is_pull = query.emit.is_none() && !is_beyond_pull(query);
     is_constant && is_of_key && is_table && is_pull && query.select.iter().all(is_plain)
-}
-
-impl Instance {
-    /// Answers a query for one key of a table; nothing if it is another query, or there is no answer at the moment.
-    pub(crate) fn look_up(self: &Arc<Self>, request: &mut Request) -> Option<Result<Answered, RequestError>> {
-        let is_short = request.text.len() <= MAX_TEXT_BYTES && request.variables.is_empty();
-        if !is_short || request.after.is_some() {
-            return None;
-        }
-        let session = self.session(request);
-        let (text, statements) = session.parsed(&request.text).ok()?;
-        let [parsed] = &statements[..] else { return None };
-        let Statement::Query(query) = &parsed.statement else { return None };
-        if !is_lookup(query, session.catalog().source(&query.from.name)?) {
-            return None;
-        }
-        if let Err(refused) =
-            self.authorize_topics(&request.caller, Operation::Read, sources(query), &session)
-        {
-            return Some(Err(refused));
-        }
-        request.must_not_wait = true;
-        let answer = self.answer(query, parsed, (&session, &text), request);
-        request.must_not_wait = false;
-        Some(Ok(Answered::Rows(Box::new(answer.ok()?))))
-    }
 }
 
 #[cfg(test)]

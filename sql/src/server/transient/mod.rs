@@ -3,7 +3,9 @@
 //! `executor` routes a request to a pull query, a `push` query, a `batch` query or `print`. `lookups` recognises key
 //! lookups, which take a fast path. `open_queries` tracks the queries in progress, and `error` defines their failures.
 
+pub(super) mod batch;
 pub(super) mod executor;
 pub(super) mod lookups;
-pub(super) mod batch;
+pub(super) mod open_queries;
 pub(super) mod print;
+pub(super) mod push;

@@ -13,12 +13,12 @@ use tidemill_client::{Consumer, Properties, RecordRef};
 use tidemill_date_format::{DateFormat, Dialect, TimeZone};
 use tokio::sync::mpsc;
 
-use crate::server::instance::Instance;
-use super::executor::begin;
-use crate::server::request::RequestError;
-use crate::server::persistent::running_query::ends;
-use crate::server::statements::topics::{find, suggestion};
+use super::push::begin;
 use crate::ast::PrintTopic;
+use crate::server::context::ServerContext;
+use crate::server::persistent::running_query::ends;
+use crate::server::request::RequestError;
+use crate::server::statements::topics::{find, suggestion};
 
 /// How long a poll waits for records; who has enough is noticed at once.
 const POLL: Duration = Duration::from_secs(30);
@@ -129,32 +129,30 @@ async fn print_records(consumer: Consumer, print: PrintTopic, lines: mpsc::Sende
     }
 }
 
-impl Instance {
-    /// Begins to print a topic.
-    pub(crate) fn print(
-        &self,
-        print: &PrintTopic,
-        text: &str,
-        properties: &Properties,
-    ) -> Result<mpsc::Receiver<String>, RequestError> {
-        let refused = |message: String| RequestError::Statement { message, text: text.to_owned() };
-        if find(&self.admin, &print.topic)?.is_none() {
-            return Err(refused(format!(
-                "Could not find topic '{}', or the KSQL user does not have permissions to list the topic. Topic names are case-sensitive.{}",
-                print.topic,
-                suggestion(&self.admin, &print.topic)
-            )));
-        }
-        let consumer = self
-            .config
-            .consumer(properties)
-            .and_then(Consumer::connect)
-            .map_err(|error| refused(error.to_string()))?;
-        begin(&consumer, &ends(&self.admin, &[&print.topic])?, !print.from_beginning).map_err(refused)?;
-        let (sender, lines) = mpsc::channel(LINES);
-        tokio::spawn(print_records(consumer, print.clone(), sender));
-        Ok(lines)
+/// Begins to print a topic.
+pub(crate) fn print_topic(
+    context: &ServerContext,
+    print: &PrintTopic,
+    text: &str,
+    properties: &Properties,
+) -> Result<mpsc::Receiver<String>, RequestError> {
+    let refused = |message: String| RequestError::Statement { message, text: text.to_owned() };
+    if find(&context.admin, &print.topic)?.is_none() {
+        return Err(refused(format!(
+            "Could not find topic '{}', or the KSQL user does not have permissions to list the topic. Topic names are case-sensitive.{}",
+            print.topic,
+            suggestion(&context.admin, &print.topic)
+        )));
     }
+    let consumer = context
+        .config
+        .consumer(properties)
+        .and_then(Consumer::connect)
+        .map_err(|error| refused(error.to_string()))?;
+    begin(&consumer, &ends(&context.admin, &[&print.topic])?, !print.from_beginning).map_err(refused)?;
+    let (sender, lines) = mpsc::channel(LINES);
+    tokio::spawn(print_records(consumer, print.clone(), sender));
+    Ok(lines)
 }
 
 #[cfg(test)]

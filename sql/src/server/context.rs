@@ -1,0 +1,86 @@
+//! The configuration and Kafka clients that all components of a server use.
+
+use super::access::AccessControl;
+use super::commands::log::CommandLogError;
+use super::config::SqlServerConfig;
+use super::persistent::running_query::Shared;
+use super::processing_log::ProcessingLog;
+use std::net::SocketAddr;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+use tidemill_access::Authorizer;
+use tidemill_client::{Admin, AdminConfig, BlockingAdmin, BlockingProducer, Producer};
+
+/// How long it is tried to ask the cluster for what an answer can do without.
+const LITTLE_PATIENCE: Duration = Duration::from_secs(3);
+
+/// The resources that every component of a server shares.
+pub(crate) struct ServerContext {
+    pub(crate) config: SqlServerConfig,
+    pub(crate) access: AccessControl,
+    pub(crate) admin: BlockingAdmin,
+    /// Has a short timeout, for details that a response can omit.
+    pub(crate) hasty_admin: BlockingAdmin,
+    pub(crate) producer: BlockingProducer,
+    /// Receives the failures of single records.
+    pub(crate) problems: ProcessingLog,
+    /// The threads and memory that all queries share.
+    pub(crate) shared: Shared,
+    pub(crate) is_stopping: AtomicBool,
+    cluster_id: String,
+    /// The address that other servers use.
+    address: String,
+}
+
+impl ServerContext {
+    /// Connects the clients of a server that listens on `address`.
+    pub(super) fn connect(
+        config: SqlServerConfig,
+        authorizer: Authorizer,
+        address: SocketAddr,
+    ) -> Result<Self, CommandLogError> {
+        let failed = |error: &dyn std::fmt::Display| CommandLogError::client(&error.to_string());
+        let admin = config.admin().and_then(Admin::connect).map_err(|error| failed(&error))?.blocking();
+        let hasty = config.admin().map(|admin| AdminConfig { api_timeout: LITTLE_PATIENCE, ..admin });
+        let hasty_admin = hasty.and_then(Admin::connect).map_err(|error| failed(&error))?.blocking();
+        let producer =
+            config.producer().and_then(Producer::connect).map_err(|error| failed(&error))?.blocking();
+        Ok(Self {
+            cluster_id: admin.describe_cluster().map_err(|error| failed(&error))?.cluster_id,
+            problems: ProcessingLog::open(&config, &admin, &producer),
+            address: config.advertised.clone().unwrap_or_else(|| address.to_string()),
+            shared: Shared::new(&config),
+            access: AccessControl::new(authorizer),
+            is_stopping: AtomicBool::new(false),
+            config,
+            admin,
+            hasty_admin,
+            producer,
+        })
+    }
+
+    /// Returns the id of the cluster.
+    pub(crate) fn cluster_id(&self) -> &str {
+        &self.cluster_id
+    }
+
+    /// Returns `ksql.service.id`.
+    pub(crate) fn service_id(&self) -> &str {
+        &self.config.service_id
+    }
+
+    /// Returns where other servers reach it.
+    pub(crate) fn listens_at(&self) -> &str {
+        &self.address
+    }
+
+    /// Says whether the cluster answers.
+    pub(crate) fn reaches_cluster(&self) -> bool {
+        self.admin.describe_cluster().is_ok()
+    }
+
+    /// Says whether its statements are in a file.
+    pub(crate) fn is_headless(&self) -> bool {
+        self.config.queries_file.is_some()
+    }
+}

@@ -1,0 +1,100 @@
+//! Starts and stops persistent queries so that they match the session.
+
+use super::running_query::{Host, RunningQuery};
+use crate::catalog::Source;
+use crate::engine::Problems;
+use crate::engine::{Session, StartedQuery};
+use crate::plan::Node;
+use crate::server::context::ServerContext;
+use crate::server::request::Request;
+use parking_lot::RwLock;
+use serde_json::Value as Json;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The persistent queries that run on this server.
+pub(crate) struct PersistentQueries {
+    context: Arc<ServerContext>,
+    /// By query id.
+    running: RwLock<BTreeMap<Arc<str>, Arc<RunningQuery>>>,
+}
+
+impl PersistentQueries {
+    pub(crate) fn new(context: Arc<ServerContext>) -> Self {
+        Self { context, running: RwLock::default() }
+    }
+
+    pub(crate) fn run_queries(&self, session: &Session) {
+        let wanted = session.started();
+        let others: Vec<&StartedQuery> = wanted.values().collect();
+        for (id, query) in self.running() {
+            let started = wanted.get(&id).filter(|started| Arc::ptr_eq(&started.query, &query.started.query));
+            match started {
+                Some(started) if !query.is_failed() => query.set_paused(started.is_paused),
+                _ => {
+                    self.running.write().remove(&id);
+                    query.close();
+                    if !wanted.contains_key(&id) {
+                        query.forget(&self.context.admin);
+                    }
+                }
+            }
+        }
+        for (id, started) in wanted {
+            if !self.running.read().contains_key(id) {
+                let problems = self.context.problems.problems(id, &started.query.plan, &others);
+                let (address, config) = (self.context.listens_at(), &self.context.config);
+                let host = Host { config, address, admin: &self.context.admin, shared: &self.context.shared };
+                let query = RunningQuery::start(&host, id, started.clone(), problems);
+                self.running.write().insert(Arc::clone(id), Arc::new(query));
+            }
+        }
+    }
+
+    /// Returns the queries that run.
+    pub(crate) fn running(&self) -> BTreeMap<Arc<str>, Arc<RunningQuery>> {
+        self.running.read().clone()
+    }
+
+    /// Finds the query that keeps a table. While that is rebuilt, there are two.
+    pub(crate) fn keeper(&self, source: &Source) -> Option<Arc<RunningQuery>> {
+        let keeps = |running: &&Arc<RunningQuery>| {
+            let sink = &running.started.query.sink;
+            sink.name == source.name && sink.topic.name == source.topic.name
+        };
+        self.running.read().values().find(keeps).cloned()
+    }
+
+    /// Returns the collector of the problems of a transient query.
+    pub(crate) fn problems_of(&self, query: &str, plan: &Node, request: &Request) -> Problems {
+        let running = self.running();
+        let others: Vec<&StartedQuery> = running.values().map(|other| &other.started).collect();
+        self.context.problems.problems(query, plan, &others).with_tally(&request.tally)
+    }
+
+    /// Returns what a query does on this server, in the words of ksqlDB.
+    pub(crate) fn query_state(&self, id: &str) -> &'static str {
+        let running = self.get(id);
+        // One that is not there yet is about to start.
+        running.map_or("RUNNING", |running| running.state())
+    }
+
+    /// Returns why a query failed of late on this server, in the words of ksqlDB.
+    pub(crate) fn query_errors(&self, id: &str) -> Vec<Json> {
+        let running = self.get(id);
+        running.map(|running| running.errors.list()).unwrap_or_default()
+    }
+
+    /// Returns a query, or `None` if it has not been started here yet.
+    pub(crate) fn get(&self, id: &str) -> Option<Arc<RunningQuery>> {
+        self.running.read().get(id).cloned()
+    }
+
+    /// Closes all queries concurrently, since each waits for its last commit.
+    pub(crate) fn stop(&self) {
+        let running = std::mem::take(&mut *self.running.write());
+        std::thread::scope(|scope| {
+            running.values().for_each(|query| drop(scope.spawn(move || query.close())))
+        });
+    }
+}

@@ -1,0 +1,150 @@
+//! Starts push queries, and pull queries over streams.
+//!
+//! A stateless query consumes the source topic directly. A stateful one runs a temporary topology.
+
+use super::open_queries::OpenQueries;
+use super::open_queries::{Answer, OpenQuery, ROWS};
+use crate::analyzer::TransientQuery;
+use crate::ast::SourceKind;
+use crate::engine::{AnswerRow, TopicScan, push_topology};
+use crate::plan::Node;
+use crate::server::context::ServerContext;
+use crate::server::describe::diagnostics::Watch;
+use crate::server::persistent::query_errors::is_lasting;
+use crate::server::persistent::registry::PersistentQueries;
+use crate::server::persistent::running_query::{
+    application_id, ends, keyed_topics, skip_to_end, skipped_topics, streams_config,
+};
+use crate::server::request::Request;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tidemill_client::{Consumer, Properties, TopicPartition};
+use tidemill_streams::{Application, Emission, StreamsConfig, ThreadFailureHandler, ThreadFailureResponse};
+use tokio::sync::mpsc;
+
+/// Starts the queries that read topics.
+pub(crate) struct PushQueries {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) persistent: Arc<PersistentQueries>,
+    pub(crate) open_queries: Arc<OpenQueries>,
+}
+
+impl PushQueries {
+    /// Answers with what topics have now, or with what comes.
+    pub(crate) fn read(
+        &self,
+        query: &Arc<TransientQuery>,
+        ends_now: bool,
+        properties: &Properties,
+        (text, request): (&str, &Request),
+    ) -> Result<Answer, String> {
+        let topics = query.plan.topics();
+        let skipped = skipped_topics(&query.plan, properties);
+        let at_end = !skipped.is_empty() && !ends_now;
+        // A table of change events needs a store for the columns that an update leaves out.
+        let first = query.plan.sources()[0];
+        let needs_store = first.has_change_events() && first.kind == SourceKind::Table && !ends_now;
+        let number = rand::random::<u64>();
+        let (sender, receiver) = mpsc::channel(query.plan.batch_limit().unwrap_or(ROWS));
+        let mut id = format!("transient_{}_{number}", query.plan.sources()[0].name);
+        let (problems, mut scanned) =
+            (self.persistent.problems_of(&id, &query.plan, request), Arc::default());
+        let application = match TopicScan::of(&problems, query)?.filter(|_| !needs_store) {
+            Some(scan) => {
+                scanned = scan.counts();
+                if at_end
+                    && properties
+                        .get("ksql.query.push.v2.enabled")
+                        .is_some_and(|value| value.eq_ignore_ascii_case("true"))
+                {
+                    id = format!("SCALABLE_PUSH_QUERY_{number}");
+                }
+                let ends = ends(&self.context.admin, &topics).map_err(|error| error.to_string())?;
+                let consumer = self
+                    .context
+                    .config
+                    .consumer(properties)
+                    .and_then(Consumer::connect)
+                    .map_err(|error| error.to_string())?;
+                begin(&consumer, &ends, at_end)?;
+                let open = |(partition, end): (TopicPartition, i64)| (end > 0).then_some((partition, end));
+                let ends = ends_now.then(|| ends.into_iter().filter_map(open).collect());
+                tokio::spawn(scan.run(consumer, ends, sender));
+                None
+            }
+            None => {
+                if ends_now {
+                    return Err("Pull queries don't support this.".to_owned());
+                }
+                let config = self.push_config(&id, &query.plan, properties, &sender)?;
+                let problems =
+                    problems.clone().with_keyed_topics(keyed_topics(&self.context.admin, &query.plan));
+                let topology = push_topology(problems, query, properties, sender)?;
+                if at_end {
+                    skip_to_end(&self.context.admin, &config.application_id, &skipped)
+                        .map_err(|error| error.to_string())?;
+                }
+                Some((Application::start(&topology, &config).map_err(|error| error.to_string())?, config))
+            }
+        };
+        let watch = (!ends_now).then(|| Watch { query: Arc::clone(query), at_end, scanned, problems });
+        let mut open = OpenQuery::of(request);
+        open.text = text.to_owned();
+        open.application = application;
+        open.watch = watch;
+        let mut answer = self.open_queries.answer_of(id, query.columns.clone(), receiver, open);
+        answer.limit = query.limit;
+        answer.is_table = query.is_table();
+        Ok(answer)
+    }
+
+    /// Returns how the topology of a push query runs. A lasting error ends the answer.
+    fn push_config(
+        &self,
+        id: &str,
+        plan: &Node,
+        properties: &Properties,
+        rows: &mpsc::Sender<AnswerRow>,
+    ) -> Result<StreamsConfig, String> {
+        let config = streams_config(
+            (&self.context.config, &self.context.shared),
+            application_id(&self.context.config, id),
+            plan,
+            properties,
+        );
+        let mut config = config.map_err(|error| error.to_string())?;
+        config.static_membership = false;
+        let given = self.context.config.streams_properties(properties);
+        if !given.contains_key("statestore.cache.max.bytes") && !given.contains_key("tidemill.emission") {
+            config.emission = Emission::EveryUpdate;
+        }
+        let rows = rows.clone();
+        config.thread_failures = ThreadFailureHandler::new(move |error| {
+            tracing::warn!(%error, "a push query failed");
+            if !is_lasting(error) {
+                return ThreadFailureResponse::ReplaceThread;
+            }
+            let (rows, failure) = (rows.clone(), AnswerRow::failed(&error.to_string()));
+            // The queue may be full, and the caller must not wait for the client.
+            std::thread::spawn(move || rows.blocking_send(failure));
+            ThreadFailureResponse::ShutDownClient
+        });
+        Ok(config)
+    }
+}
+
+/// Has a consumer begin with the first records, or with what comes next.
+pub(crate) fn begin(
+    consumer: &Consumer,
+    ends: &BTreeMap<TopicPartition, i64>,
+    at_end: bool,
+) -> Result<(), String> {
+    let partitions: Vec<TopicPartition> = ends.keys().cloned().collect();
+    consumer.assign(partitions.clone()).map_err(|error| error.to_string())?;
+    if !at_end {
+        return consumer.seek_to_beginning(&partitions).map_err(|error| error.to_string());
+    }
+    ends.iter()
+        .try_for_each(|(partition, end)| consumer.seek(partition, *end))
+        .map_err(|error| error.to_string())
+}
