@@ -1,15 +1,15 @@
-//! One folder a story, each run and checked by the tests.
+//! Example programs, one per folder. The tests run each of them.
 //!
-//! With Tidemill Streams, from short to long:
-//! * `words`: counting words;
+//! Streams topologies, from shortest to longest:
+//! * `words`: a word count;
 //! * `word-count`: the same as a complete program, with configuration, logging and shutdown;
-//! * `page_views`: a stream enriched by a table;
-//! * `fraud`: sessions that are reported once, when they are over;
-//! * `payments`: two streams joined in time, late records included;
-//! * `late_departures`: a stream joined with a table that is everywhere and one that is spread;
+//! * `page_views`: a stream-table join;
+//! * `fraud`: session windows that emit one final result;
+//! * `payments`: a windowed stream-stream join, including late records;
+//! * `late_departures`: a stream joined with a global table and a partitioned table;
 //! * `flights`: departures and delays per airport and hour, the topology of `tidemill demo`.
 //!
-//! `invoices`: an invoice for each order, exactly once, with the client alone.
+//! `invoices` uses only the client: an exactly-once consume-transform-produce loop.
 
 pub mod flights;
 pub mod fraud;
@@ -23,3 +23,8 @@ pub mod words;
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
+
+/// Compiles the Rust examples in the client guide as doc tests.
+#[cfg(doctest)]
+#[doc = include_str!("../docs/client-guide.md")]
+struct ClientGuide;

@@ -1,4 +1,10 @@
 //! The commands in README.md and docs/command-line.md work as written, and so does every example of the SQL reference.
+//!
+//! `guides` tests the pages that also show their output; `page` parses such a page and `session` runs it.
+
+mod guides;
+mod page;
+mod session;
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -8,15 +14,15 @@ use super::connect::Worker;
 use super::dev::Dev;
 use super::process::{Broker, TIDEMILL, run, tidemill};
 
-/// The blocks of a language that a page has, one after the other.
+/// Concatenates the code blocks of one language in a page.
 fn blocks(page: &str, language: &str) -> String {
-    let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page)).unwrap();
+    let text = page::read(page);
     let begin = format!("```{language}\n");
     let blocks = text.split(&begin).skip(1);
     blocks.map(|rest| rest.split("```").next().unwrap_or_default()).collect()
 }
 
-/// Commands of the `sh` blocks, in order; a line that ends in a backslash goes on.
+/// Commands of the `sh` blocks, in order; a trailing backslash continues a line.
 fn commands(page: &str) -> Vec<String> {
     let text = blocks(page, "sh").replace("\\\n", " ");
     text.lines()
@@ -26,11 +32,11 @@ fn commands(page: &str) -> Vec<String> {
         .collect()
 }
 
-/// The Postgres that README.md speaks of, with a table and a row in it. It ends with its standard input.
+/// The Postgres server of the README example, with one table and one row. It stops when its stdin closes.
 struct Shop(Child);
 
 impl Shop {
-    /// Starts it, and writes `shop.json` as README.md has it, but for the port.
+    /// Starts the server and writes the README's `shop.json` with the server's port.
     fn open(dir: &Path) -> Self {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/postgres");
         let mut server = Command::new(script);
@@ -69,10 +75,9 @@ fn shell(line: &str, dir: &Path, bootstrap: Option<&str>, connect: Option<&str>)
     assert_eq!(outcome.code, Some(0), "`{line}` failed: {outcome:?}");
 }
 
-/// `make` compiles and tests everything: here only its targets are looked up.
+/// Checks only that the targets exist, because running them would build and test everything.
 fn assert_make_target(line: &str) {
-    let makefile =
-        std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../Makefile")).unwrap();
+    let makefile = page::read("Makefile");
     let targets = line.split_whitespace().skip(1).filter(|word| !word.contains('='));
     for target in targets {
         assert!(
