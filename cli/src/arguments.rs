@@ -1,4 +1,4 @@
-//! What several subcommands take: how to serve beside a cluster, how to print, `KEY=VALUE` pairs.
+//! Arguments that several subcommands share: server options, output formats and `KEY=VALUE` pairs.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,41 +9,41 @@ use tidemill_config::read_properties;
 /// A `KEY=VALUE` argument.
 pub(crate) type Pair = (String, String);
 
-/// Form of events on stderr.
+/// Format of the log on stderr.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum LogFormat {
-    /// One readable line each
+    /// One line of text per event
     Text,
-    /// One JSON object each
+    /// One JSON object per event
     Json,
 }
 
-/// Form of data on stdout.
+/// Format of the data on stdout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputFormat {
     /// Aligned columns with a header
     Table,
     /// One JSON array
     Json,
-    /// One JSON object a line
+    /// One JSON object per line
     Jsonl,
 }
 
-/// How to print.
+/// The `--output` option.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct Output {
-    /// Form of the data on stdout
+    /// Output format
     #[arg(short = 'o', long = "output", value_enum, default_value_t = OutputFormat::Table)]
     pub(crate) format: OutputFormat,
 }
 
-/// How a server beside a cluster is configured.
+/// Options of the servers that run against a Kafka cluster: the Connect worker and the SQL server.
 #[derive(Debug, Args)]
 pub(crate) struct ServerOptions {
-    /// Brokers to ask first (bootstrap.servers)
+    /// Bootstrap brokers (bootstrap.servers)
     #[arg(short = 'b', long, env = "TIDEMILL_BOOTSTRAP_SERVER", value_name = "HOST:PORT")]
     pub(crate) bootstrap_server: Option<String>,
-    /// Where the REST API listens; port 0 takes a free one
+    /// Listen address of the REST API; port 0 selects a free port
     #[arg(long, value_name = "HOST:PORT")]
     pub(crate) listen: Option<String>,
     /// A server property, which overrides the file; with `sql --server`, the same as SET
@@ -52,10 +52,10 @@ pub(crate) struct ServerOptions {
 }
 
 impl ServerOptions {
-    /// Joins the sources of configuration: option over property over `file` over default.
+    /// Merges the configuration. Precedence, highest first: dedicated options, `-X`, `file`, defaults.
     ///
     /// # Errors
-    /// If the file cannot be read, or has another form.
+    /// Fails if the file cannot be read or parsed.
     pub(crate) fn merged_with(&self, file: Option<&Path>) -> anyhow::Result<BTreeMap<String, String>> {
         let mut properties = file.map(read_properties).transpose()?.unwrap_or_default();
         properties.extend(self.properties.iter().cloned());
@@ -78,7 +78,7 @@ pub(crate) fn pair(argument: &str) -> Result<Pair, String> {
     }
 }
 
-/// Reads a point in time given as an argument.
+/// Parses a timestamp argument into milliseconds since the Unix epoch.
 pub(crate) fn point_in_time(argument: &str) -> Result<i64, String> {
     crate::timestamp::parse(argument).map_err(|error| error.to_string())
 }
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn an_option_is_stronger_than_a_property_and_that_than_the_file() {
+    fn options_override_properties_which_override_the_file() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("server.properties");
         std::fs::write(&file, "listeners=http://file:1\nclient.id=file\ngroup.id=file\n").unwrap();

@@ -14,26 +14,26 @@ use crate::arguments::{Pair, pair};
 use crate::interrupt::Termination;
 use crate::output;
 
-/// `cluster.id`, as meta.properties names it.
+/// The key of the cluster id, as in `meta.properties`.
 const CLUSTER_ID: &str = "cluster.id";
 
 /// Arguments of `tidemill broker`.
 #[derive(Debug, Args)]
 #[command(after_help = "-X http.listener=HOST:PORT serves health checks and /metrics over HTTP.")]
 pub(crate) struct BrokerArguments {
-    /// The same as --config
+    /// Same as --config
     #[arg(value_name = "FILE", conflicts_with = "config")]
     file: Option<PathBuf>,
-    /// A file of Kafka's server.properties form
+    /// Configuration file in the format of Kafka's server.properties
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Where data lies (log.dirs)
+    /// Data directory (log.dirs)
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Where to listen; port 0 takes a free one
+    /// Listen address; port 0 selects a free port
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
-    /// A broker property; stronger than KAFKA_* variables and the file
+    /// A broker property; overrides KAFKA_* environment variables and the file
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = pair)]
     properties: Vec<Pair>,
 }
@@ -48,7 +48,7 @@ pub(crate) fn run(arguments: &BrokerArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Joins the sources of configuration: flag over environment over file over default.
+/// Merges the configuration. Precedence, highest first: flags, environment, file, defaults.
 fn configuration(arguments: &BrokerArguments) -> anyhow::Result<BrokerConfig> {
     let mut flags: BTreeMap<String, String> = arguments.properties.iter().cloned().collect();
     if let Some(address) = &arguments.listen {
@@ -67,12 +67,12 @@ fn configuration(arguments: &BrokerArguments) -> anyhow::Result<BrokerConfig> {
         from_environment.properties.insert(CLUSTER_ID.to_owned(), cluster_id);
     }
     for name in &from_environment.ignored {
-        tracing::info!("{name} configures the Java start scripts and means nothing here");
+        tracing::info!("{name} has no effect: it configures Kafka's Java start scripts");
     }
     let file = arguments.config.as_deref().or(arguments.file.as_deref());
     let file = file.map(read_properties).transpose()?.unwrap_or_default();
     let mut merged = layers::merge(flags, from_environment.properties, file);
-    // An identity to format the storage with, not one of Kafka's configuration keys.
+    // The cluster id is used to format the data directory; it is not a Kafka configuration key.
     let cluster_id = merged.remove(CLUSTER_ID);
     let mut config = BrokerConfig::from_properties(merged)?;
     config.cluster_id = cluster_id;

@@ -55,10 +55,10 @@ enum ConfigCommand {
 
 #[derive(Debug, Args)]
 struct Target {
-    /// A single broker
+    /// Apply to this broker
     #[arg(long, value_name = "ID", conflicts_with = "topic")]
     broker: Option<i32>,
-    /// A topic
+    /// Apply to this topic
     #[arg(long, value_name = "NAME")]
     topic: Option<String>,
     #[command(flatten)]
@@ -163,8 +163,8 @@ pub(crate) fn alter(
         operation,
         value,
     });
-    output::all_worked(
-        &output::part(admin.incremental_alter_configs(&[(resource, alterations.collect())])?).1,
+    output::ensure_no_failures(
+        &output::split_results(admin.incremental_alter_configs(&[(resource, alterations.collect())])?).1,
     )
 }
 
@@ -184,8 +184,8 @@ pub(crate) fn warn_about_effect(admin: &BlockingAdmin, resource: &ConfigResource
 }
 
 fn entries(admin: &BlockingAdmin, resource: &ConfigResource) -> anyhow::Result<Vec<ConfigEntry>> {
-    let (described, failed) = output::part(admin.describe_configs(std::slice::from_ref(resource))?);
-    output::all_worked(&failed)?;
+    let (described, failed) = output::split_results(admin.describe_configs(std::slice::from_ref(resource))?);
+    output::ensure_no_failures(&failed)?;
     Ok(described.into_iter().flat_map(|(_, description)| description.entries).collect())
 }
 

@@ -19,18 +19,19 @@ use crate::output;
     after_help = "With --standalone, connector configurations are read from the given files: tidemill connect --standalone worker.properties a.json"
 )]
 pub(crate) struct ConnectArguments {
-    /// A file of the form of Kafka Connect's connect-distributed.properties
+    /// Worker configuration in the format of Kafka Connect's connect-distributed.properties
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// A file of the form of connect-standalone.properties: a worker on its own, which keeps offsets in a file
+    /// Run a standalone worker, which stores offsets in a file; FILE has the format of
+    /// connect-standalone.properties
     #[arg(long, value_name = "FILE", conflicts_with = "config")]
     standalone: Option<PathBuf>,
-    /// The connectors of a standalone worker: JSON as for the REST API, or properties
+    /// Connector configuration files for a standalone worker, as JSON (the REST API's format) or properties
     #[arg(value_name = "CONNECTOR", requires = "standalone")]
     connectors: Vec<PathBuf>,
     #[command(flatten)]
     options: ServerOptions,
-    /// The folder whose files connectors may read and write; without it there are no connectors for files
+    /// Directory that file connectors may read and write; without it, file connectors are disabled
     #[arg(long, value_name = "DIR")]
     files: Option<PathBuf>,
 }
@@ -44,7 +45,7 @@ pub(crate) fn run(arguments: &ConnectArguments) -> anyhow::Result<ExitCode> {
     }?;
     let termination = Termination::watch()?;
     let worker = Worker::builder(config).plugins(tidemill_connectors::all(arguments.files.as_deref()));
-    let worker = worker.log_filter(logging::change).start().context("the worker does not start")?;
+    let worker = worker.log_filter(logging::change).start().context("cannot start the Connect worker")?;
     connector::create(worker.address(), &arguments.connectors)?;
     output::write(&format!("READY connect={}\n", worker.address()))?;
     termination.wait();

@@ -1,4 +1,5 @@
-//! The options with which a command reaches a cluster: an address, a profile or properties file, and single properties.
+//! Connection options of the client commands: bootstrap servers, a profile or properties file, and `-X`
+//! properties.
 
 use std::net::{TcpStream, ToSocketAddrs};
 use std::path::PathBuf;
@@ -21,7 +22,7 @@ const ADMIN_TIMEOUT: (&str, &str) = ("default.api.timeout.ms", "15000");
 const CHOSEN_BY_OPTIONS: [&str; 5] =
     ["group.id", "group.instance.id", "enable.auto.commit", "auto.offset.reset", "transactional.id"];
 
-/// How to reach a cluster.
+/// Options for connecting to a cluster.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Connection {
     /// Bootstrap brokers, HOST:PORT[,HOST:PORT...] [default: 127.0.0.1:9092]
@@ -44,7 +45,8 @@ impl Connection {
     /// Precedence, highest first: `-X`, `-b`, `--client-config`, the profile, `defaults`.
     ///
     /// # Errors
-    /// If a file or value is unusable, or no broker listens: that is reported at once instead of after a client timeout.
+    /// Fails if a file or value is invalid, or if no broker accepts a connection. The connection is checked
+    /// here so that the error does not wait for a client timeout.
     pub(crate) fn properties(
         &self,
         client: &Catalog,
@@ -109,7 +111,7 @@ impl Connection {
         let file = folder.join(format!("{name}.properties"));
         ensure!(
             file.exists(),
-            "there is no profile {name}: create {} with client properties such as bootstrap.servers",
+            "profile {name} does not exist: create {} with client properties such as bootstrap.servers",
             file.display()
         );
         Ok(Some(file))
@@ -123,7 +125,7 @@ pub(crate) fn admin_with(properties: &Properties) -> anyhow::Result<BlockingAdmi
     Ok(Admin::connect(AdminConfig::from_properties(&properties)?)?.blocking())
 }
 
-/// Succeeds if one of the comma-separated `servers` takes a connection.
+/// Succeeds if one of the comma-separated `servers` accepts a TCP connection.
 fn reach(servers: &str) -> anyhow::Result<()> {
     let mut last = None;
     for server in servers.split(',').map(str::trim).filter(|server| !server.is_empty()) {
@@ -142,7 +144,7 @@ fn reach(servers: &str) -> anyhow::Result<()> {
             }
         }
     }
-    Err(last.unwrap_or_else(|| anyhow!("--bootstrap-server names no address")))
+    Err(last.unwrap_or_else(|| anyhow!("--bootstrap-server is empty")))
 }
 
 #[cfg(test)]
@@ -153,15 +155,15 @@ mod tests {
     fn an_address_without_a_broker_is_named() {
         let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let error = reach(&free.to_string()).unwrap_err();
-        assert_eq!(error.to_string(), format!("no broker answers at {free}"));
+        assert_eq!(error.to_string(), format!("cannot connect to a broker at {free}"));
         assert!(
-            reach("nonsense").unwrap_err().to_string().contains("nonsense is not the address of a broker")
+            reach("nonsense").unwrap_err().to_string().contains("invalid broker address nonsense")
         );
         assert!(reach(" , ").is_err());
     }
 
     #[test]
-    fn one_address_that_answers_is_enough() {
+    fn one_reachable_address_is_enough() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         assert!(reach(&format!("127.0.0.1:1,PLAINTEXT://{address}")).is_ok());

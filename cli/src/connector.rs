@@ -1,8 +1,8 @@
-//! `tidemill connector`: the connectors of a worker, ours or one of Kafka Connect.
+//! `tidemill connector`: manages connectors through the REST API of a Tidemill or Kafka Connect worker.
 //!
-//! * `worker`: requests to its REST API;
-//! * `definition`: connectors as files have them;
-//! * `status`: what connectors and tasks are doing.
+//! * `worker`: the REST client;
+//! * `definition`: connector configuration files;
+//! * `status`: the `list` and `status` subcommands.
 
 mod definition;
 mod status;
@@ -35,13 +35,13 @@ pub(crate) struct ConnectorArguments {
 enum ConnectorCommand {
     /// List connectors with their state
     List(List),
-    /// Show what a connector and its tasks are doing, with the cause of what failed
+    /// Show the state of a connector and its tasks, with the cause of any failure
     Status(Shown),
-    /// Check configurations against the systems that they name, without changing anything
+    /// Validate configurations, including against the external systems, without changing anything
     Validate(Files),
-    /// Show the first records of a connector, as its topics or its sink would get them, without writing anything
+    /// Show the first records that a connector would write, without writing them
     Preview(Preview),
-    /// Create the connectors of files, or change those that are there
+    /// Create or update connectors from configuration files
     Apply(Files),
     /// Show what `apply` would change
     Diff(Files),
@@ -49,7 +49,7 @@ enum ConnectorCommand {
     Pause(Named),
     /// Resume paused or stopped connectors
     Resume(Named),
-    /// Stop connectors and end their tasks
+    /// Stop connectors and shut down their tasks
     Stop(Named),
     /// Restart connectors and all their tasks
     Restart(Named),
@@ -69,7 +69,7 @@ struct List {
 
 #[derive(Debug, Args)]
 struct Shown {
-    /// Its name
+    /// Connector name
     name: String,
     #[command(flatten)]
     output: Output,
@@ -79,7 +79,7 @@ struct Shown {
 
 #[derive(Debug, Args)]
 struct Named {
-    /// Their names
+    /// Connector names
     #[arg(required = true)]
     names: Vec<String>,
     #[command(flatten)]
@@ -88,7 +88,8 @@ struct Named {
 
 #[derive(Debug, Args)]
 struct Files {
-    /// JSON as Kafka Connect's REST API takes it, or properties; each with the name of its connector
+    /// Connector configuration files, as JSON (the REST API's format) or properties; each must set the
+    /// connector name
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     #[command(flatten)]
@@ -97,10 +98,10 @@ struct Files {
 
 #[derive(Debug, Args)]
 struct Preview {
-    /// A connector as for `apply`
+    /// Connector configuration file, as for `apply`
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// How many records to show at most
+    /// Maximum number of records to show
     #[arg(long, default_value_t = 10, value_name = "NUMBER")]
     limit: usize,
     #[command(flatten)]
@@ -129,16 +130,16 @@ pub(crate) fn run(arguments: &ConnectorArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Asks the same of several connectors; what fails for one does not keep the others from it.
+/// Sends the same request for each connector, and continues after a failure.
 fn each(arguments: &Named, method: &str, path: &str, done: &str) -> anyhow::Result<()> {
     let mut failed = Vec::new();
     for name in &arguments.names {
-        match arguments.worker.ask(method, &format!("/connectors/{}{path}", path_segment(name)), None) {
+        match arguments.worker.request(method, &format!("/connectors/{}{path}", path_segment(name)), None) {
             Ok(_) => output::write(&format!("{done} {name}\n"))?,
-            Err(error) => failed.push(format!("{name}: {}", output::sentence(&error))),
+            Err(error) => failed.push(format!("{name}: {}", output::error_line(&error))),
         }
     }
-    output::all_worked(&failed)
+    output::ensure_no_failures(&failed)
 }
 
 fn delete(arguments: &Named) -> anyhow::Result<()> {
@@ -146,15 +147,15 @@ fn delete(arguments: &Named) -> anyhow::Result<()> {
         let config = arguments.worker.find(&format!("/connectors/{}/config", path_segment(name)))?;
         if let Some(slot) = config.as_ref().and_then(slot_of) {
             eprintln!(
-                "note: the replication slot {slot} of {name} stays, and the database retains WAL for it until its disk is full: run \
-                 SELECT pg_drop_replication_slot('{slot}')"
+                "note: deleting {name} does not drop its replication slot {slot}, which retains WAL until \
+                 the database's disk is full; to drop it, run SELECT pg_drop_replication_slot('{slot}')"
             );
         }
     }
     each(arguments, "DELETE", "", "deleted")
 }
 
-/// Returns the replication slot that a connector leaves behind, if it reads changes of Postgres.
+/// Returns the replication slot that a Postgres source connector leaves behind when it is deleted.
 fn slot_of(config: &Json) -> Option<&str> {
     let class = config["connector.class"].as_str()?;
     let reads_changes = class.ends_with("PostgresConnector") || class == "PostgresSource";
@@ -163,10 +164,10 @@ fn slot_of(config: &Json) -> Option<&str> {
     (reads_changes && !drops_slot).then(|| config["slot.name"].as_str().unwrap_or("debezium"))
 }
 
-/// Asks something about a configuration that need not be one of a connector.
-fn ask_about(worker: &Worker, config: &Config, question: &str) -> anyhow::Result<Json> {
+/// Sends a configuration to an endpoint of its plugin, such as `validate`. The connector need not exist.
+fn call_plugin(worker: &Worker, config: &Config, question: &str) -> anyhow::Result<Json> {
     let class = config.get("connector.class").context("the configuration has no connector.class")?;
-    worker.ask(
+    worker.request(
         "PUT",
         &format!("/connector-plugins/{}/config/{question}", path_segment(class)),
         Some(&json!(config)),
@@ -176,7 +177,7 @@ fn ask_about(worker: &Worker, config: &Config, question: &str) -> anyhow::Result
 fn validate(arguments: &Files) -> anyhow::Result<()> {
     let mut wrong = 0;
     for Definition { name, config, .. } in definition::read_all(&arguments.files)? {
-        let answer = ask_about(&arguments.worker, &config, "validate")?;
+        let answer = call_plugin(&arguments.worker, &config, "validate")?;
         let keys = answer["configs"].as_array().into_iter().flatten().map(|key| &key["value"]);
         let errors = |key: &Json| key["errors"].as_array().cloned().unwrap_or_default();
         let problems: Vec<String> = keys
@@ -196,7 +197,7 @@ struct PreviewedRow {
     key: Json,
     value: Json,
     timestamp: Option<i64>,
-    /// Why the record would not arrive.
+    /// The error that would prevent delivery of the record.
     error: Option<String>,
 }
 
@@ -212,7 +213,7 @@ impl Row for PreviewedRow {
 fn preview(arguments: &Preview) -> anyhow::Result<()> {
     let Preview { file, limit, output, worker } = arguments;
     for Definition { config, .. } in definition::read_all(std::slice::from_ref(file))? {
-        let answer = ask_about(worker, &config, &format!("preview?limit={limit}"))?;
+        let answer = call_plugin(worker, &config, &format!("preview?limit={limit}"))?;
         output::print(&serde_json::from_value::<Vec<PreviewedRow>>(answer)?, output.format)?;
     }
     Ok(())
@@ -225,7 +226,7 @@ fn apply(arguments: &Files) -> anyhow::Result<()> {
             Some(changes) if changes.is_empty() => "unchanged",
             Some(_) => {
                 let path = format!("/connectors/{}/config", path_segment(&definition.name));
-                arguments.worker.ask("PUT", &path, Some(&json!(definition.config)))?;
+                arguments.worker.request("PUT", &path, Some(&json!(definition.config)))?;
                 "changed"
             }
         };
@@ -234,16 +235,16 @@ fn apply(arguments: &Files) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Creates the connectors of files on a worker of this process.
+/// Creates the connectors defined in `files` on an embedded worker.
 pub(crate) fn create(worker: SocketAddr, files: &[PathBuf]) -> anyhow::Result<()> {
     let worker = Worker::at(worker);
     definition::read_all(files)?.iter().try_for_each(|definition| definition.create(&worker))
 }
 
-/// Creates a connector on a worker of this process, or changes it.
+/// Creates or updates a connector on an embedded worker.
 pub(crate) fn put(worker: SocketAddr, name: &str, config: &Json) -> anyhow::Result<()> {
     Worker::at(worker)
-        .ask("PUT", &format!("/connectors/{}/config", path_segment(name)), Some(config))
+        .request("PUT", &format!("/connectors/{}/config", path_segment(name)), Some(config))
         .map(drop)
 }
 
@@ -279,14 +280,14 @@ impl Row for OffsetRow {
 
 fn offsets(arguments: &Shown) -> anyhow::Result<()> {
     let path = format!("/connectors/{}/offsets", path_segment(&arguments.name));
-    let mut answer = arguments.worker.ask("GET", &path, None)?;
+    let mut answer = arguments.worker.request("GET", &path, None)?;
     let offsets = answer["offsets"].as_array_mut().map(std::mem::take).unwrap_or_default().into_iter();
     let row =
         |mut entry: Json| OffsetRow { partition: entry["partition"].take(), offset: entry["offset"].take() };
     output::print(&offsets.map(row).collect::<Vec<_>>(), arguments.output.format)
 }
 
-/// A text as it is, anything else as JSON.
+/// Returns a string without quotes, and any other value as JSON.
 fn text(json: &Json) -> String {
     json.as_str().map_or_else(|| json.to_string(), str::to_owned)
 }

@@ -1,4 +1,5 @@
-//! `tidemill dev`: broker, Connect worker and SQL server in one process, with data to try them on.
+//! `tidemill dev`: runs a broker, a Connect worker and a SQL server in one process, with generated sample
+//! data.
 
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
@@ -19,7 +20,7 @@ use crate::output;
 use crate::sql::embedded::{self, FOLDER, start_broker, start_sql};
 use crate::sql::{Service, Settings};
 
-/// The topics with data that is made up, as streams and a table that can be asked.
+/// Declares the streams and the table over the sample topics.
 const SOURCES: &str = "
     CREATE STREAM IF NOT EXISTS orders (
         orderid INT KEY, ordertime BIGINT, itemid STRING, orderunits DOUBLE,
@@ -30,11 +31,12 @@ const SOURCES: &str = "
     CREATE SOURCE TABLE IF NOT EXISTS users (
         userid STRING PRIMARY KEY, registertime BIGINT, regionid STRING, gender STRING
     ) WITH (KAFKA_TOPIC='users', VALUE_FORMAT='JSON', PARTITIONS=1);";
-/// The command of the first of them.
+/// The command id of the first statement in `SOURCES`.
 const FIRST_COMMAND: &str = "stream/ORDERS/create";
-/// A file that is there while data is begun: who finds it goes on with what somebody else was killed at.
-const BEGUN: &str = "begun";
-/// The topics, each with the field that is its key, and how that becomes bytes.
+/// Marker file that exists while the samples are being created, so that the next start resumes an interrupted
+/// setup.
+const SETUP_MARKER: &str = "begun";
+/// The sample topics, each with its key field and key converter.
 const TOPICS: [(&str, &str, &str); 3] = [
     ("orders", "orderid", "org.apache.kafka.connect.converters.IntegerConverter"),
     ("pageviews", "userid", "org.apache.kafka.connect.storage.StringConverter"),
@@ -45,16 +47,16 @@ const TOPICS: [(&str, &str, &str); 3] = [
 #[derive(Debug, Args)]
 #[command(after_help = "Data persists in --data-dir.")]
 pub(crate) struct DevArguments {
-    /// Where all data lies
+    /// Data directory
     #[arg(long, value_name = "DIR", default_value = FOLDER)]
     data_dir: PathBuf,
-    /// Where the broker listens; port 0 takes a free one
+    /// Listen address of the broker; port 0 selects a free port
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:9092")]
     kafka_listen: String,
-    /// Where the REST API of Connect listens
+    /// Listen address of the Connect REST API
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8083")]
     connect_listen: String,
-    /// Where the REST API for SQL listens
+    /// Listen address of the SQL REST API
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8088")]
     sql_listen: String,
     /// Do not create the sample streams orders and pageviews and the table users
@@ -63,7 +65,7 @@ pub(crate) struct DevArguments {
     /// Origins whose web pages may call the REST APIs (access.control.allow.origin)
     #[arg(long, value_name = "ORIGIN,...", default_value = "", hide_default_value = true)]
     allowed_origins: String,
-    /// Further host names that the REST APIs accept (tidemill.http.allowed.hosts)
+    /// Additional host names that the REST APIs accept (tidemill.http.allowed.hosts)
     #[arg(long, value_name = "NAME,...", default_value = "", hide_default_value = true)]
     allowed_hosts: String,
 }
@@ -89,24 +91,24 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
         output::warn(&format_args!("{name} has no effect on `tidemill dev`; `tidemill broker` reads it"));
     }
     let termination = Termination::watch()?;
-    // Where one does not start, those before it end in the right order.
+    // If a server fails to start, the earlier ones are dropped in reverse order.
     let broker = start_broker(data_dir, kafka_listen)?;
     let bootstrap_servers = broker.bootstrap_servers();
     let worker = start_worker(&bootstrap_servers, connect_listen, &guard)?;
     let connect_url = ("ksql.connect.url".to_owned(), format!("http://{}", worker.address()));
     let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, &[&guard[..], &[connect_url]].concat())?;
-    let made_up = (!no_samples).then(|| make_data_up(data_dir, worker.address(), sql.address()));
+    let samples = (!no_samples).then(|| create_samples(data_dir, worker.address(), sql.address()));
     output::write(&format!(
         "READY kafka={} connect={} sql={}\n",
         broker.address(),
         worker.address(),
         sql.address()
     ))?;
-    match made_up {
+    match samples {
         None => {}
-        Some(Ok(())) => eprintln!("{}", proposals(&bootstrap_servers, worker.address(), sql.address())),
-        // A topic of that name may be there already, and be something else.
-        Some(Err(error)) => eprintln!("no data is made up: {}", output::sentence(&error)),
+        Some(Ok(())) => eprintln!("{}", example_commands(&bootstrap_servers, worker.address(), sql.address())),
+        // A topic of the same name may already exist with other contents.
+        Some(Err(error)) => eprintln!("cannot create the sample data: {}", output::error_line(&error)),
     }
     termination.wait();
     sql.shutdown();
@@ -115,12 +117,12 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Finds a port in use before anything has started.
+/// Detects a port in use before any server starts.
 fn check_free(address: &str, option: &str) -> anyhow::Result<()> {
     let listener = TcpListener::bind(address);
     listener
         .map(drop)
-        .with_context(|| format!("cannot listen on {address}: choose another with {option} HOST:PORT"))
+        .with_context(|| format!("cannot listen on {address}: choose another address with {option} HOST:PORT"))
 }
 
 fn start_worker(bootstrap_servers: &str, listen: &str, more: &[Pair]) -> anyhow::Result<Worker> {
@@ -133,18 +135,20 @@ fn start_worker(bootstrap_servers: &str, listen: &str, more: &[Pair]) -> anyhow:
     properties.extend(more.iter().cloned());
     let config = WorkerConfig::from_properties(&properties)?;
     let worker = Worker::builder(config).plugins(tidemill_connectors::all(None));
-    worker.log_filter(logging::change).start().context("the worker does not start")
+    worker.log_filter(logging::change).start().context("cannot start the Connect worker")
 }
 
-/// Makes up orders, page views and users from now on, unless that was ever done here: nobody wants back what he has dropped.
-fn make_data_up(data_dir: &Path, worker: SocketAddr, sql: SocketAddr) -> anyhow::Result<()> {
-    let (service, begun) = (Service::at(&sql.to_string()), data_dir.join(BEGUN));
+/// Creates the sample sources and their datagen connectors, once per data directory, so that dropped samples
+/// stay dropped.
+fn create_samples(data_dir: &Path, worker: SocketAddr, sql: SocketAddr) -> anyhow::Result<()> {
+    let (service, begun) = (Service::at(&sql.to_string()), data_dir.join(SETUP_MARKER));
     if !begun.exists() && service.has_executed(FIRST_COMMAND)? {
         return Ok(());
     }
     let context = || format!("cannot write {}", begun.display());
     fs::write(&begun, "").with_context(context)?;
-    // What is refused as a whole has not begun: these names may be somebody's own until the next start.
+    // A rejected request has created nothing. Remove the marker, because the user may take these names before
+    // the next start.
     service.execute(SOURCES, &Settings::default()).inspect_err(|_| drop(fs::remove_file(&begun)))?;
     TOPICS.iter().try_for_each(|(topic, key, key_converter)| {
         let config = json!({
@@ -162,10 +166,10 @@ fn make_data_up(data_dir: &Path, worker: SocketAddr, sql: SocketAddr) -> anyhow:
     fs::remove_file(&begun).with_context(context)
 }
 
-/// Three things to try.
-fn proposals(bootstrap_servers: &str, worker: SocketAddr, sql: SocketAddr) -> String {
+/// Returns three example commands.
+fn example_commands(bootstrap_servers: &str, worker: SocketAddr, sql: SocketAddr) -> String {
     format!(
-        "Orders, page views and users are being made up. Try in another terminal:\n  \
+        "Generating sample orders, page views and users. Try in another terminal:\n  \
          tidemill sql --server http://{sql} -e 'SELECT * FROM orders EMIT CHANGES LIMIT 3;'\n  \
          tidemill consume users --bootstrap-server {bootstrap_servers} --follow\n  \
          tidemill connector list --connect-url http://{worker}"

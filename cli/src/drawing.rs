@@ -1,4 +1,4 @@
-//! Text on a terminal that is drawn again in its place.
+//! Redraws a block of text in place on a terminal.
 
 use std::io::{self, Write};
 
@@ -6,7 +6,7 @@ use crossterm::cursor::{Hide, MoveToColumn, MoveUp, Show};
 use crossterm::queue;
 use crossterm::terminal::{self, Clear, ClearType};
 
-/// What was drawn last. Dropped, it gives the cursor back.
+/// A block of text on the terminal. Dropping it shows the cursor again.
 #[derive(Debug, Default)]
 pub(crate) struct Drawing {
     /// Lines on the screen that the next text replaces.
@@ -14,13 +14,13 @@ pub(crate) struct Drawing {
 }
 
 impl Drawing {
-    /// How many lines a text may have that is to be replaced.
+    /// Returns the maximum number of lines that can be redrawn.
     pub(crate) fn height() -> usize {
         let (_, height) = terminal::size().unwrap_or((80, 24));
         usize::from(height).saturating_sub(1)
     }
 
-    /// Draws a text in place of the one before.
+    /// Replaces the previous text.
     pub(crate) fn draw(&mut self, text: &str) -> anyhow::Result<()> {
         let (width, _) = terminal::size().unwrap_or((80, 24));
         let mut out = io::stdout().lock();
@@ -44,7 +44,7 @@ impl Drop for Drawing {
     fn drop(&mut self) {
         if self.lines > 0 {
             let mut out = io::stdout().lock();
-            // A terminal that went away needs no cursor.
+            // This fails only if the terminal is closed.
             drop(queue!(out, Show).and_then(|()| out.flush()));
         }
     }

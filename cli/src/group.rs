@@ -27,13 +27,13 @@ pub(crate) struct GroupArguments {
 
 #[derive(Debug, Subcommand)]
 enum GroupCommand {
-    /// List groups
+    /// List consumer groups
     List(List),
-    /// Show positions, lag and members of a group
+    /// Show the committed offsets and lag of a group, or its members
     Describe(Describe),
-    /// Move the positions of a group that has no members; shows what it would do unless --execute is given
+    /// Reset the committed offsets of an inactive group; a dry run unless --execute is given
     ResetOffsets(reset::ResetOffsets),
-    /// Delete groups that have no members, with their positions
+    /// Delete inactive groups and their committed offsets
     Delete(Delete),
 }
 
@@ -47,9 +47,9 @@ struct List {
 
 #[derive(Debug, Args)]
 struct Describe {
-    /// Name of the group
+    /// Group id
     group: String,
-    /// Show the members in place of the positions
+    /// Show the members instead of the offsets
     #[arg(long)]
     members: bool,
     #[command(flatten)]
@@ -60,7 +60,7 @@ struct Describe {
 
 #[derive(Debug, Args)]
 struct Delete {
-    /// Names of the groups
+    /// Group ids
     #[arg(required = true)]
     groups: Vec<String>,
     #[command(flatten)]
@@ -107,7 +107,7 @@ fn list(arguments: &List) -> anyhow::Result<()> {
     output::print(&rows, arguments.output.format)
 }
 
-/// A group's position in one partition.
+/// A group's committed offset and lag in one partition.
 #[derive(Debug, Serialize)]
 struct PositionRow {
     topic: String,
@@ -174,12 +174,12 @@ fn describe(arguments: &Describe) -> anyhow::Result<()> {
     output::print(&positions(&admin, &group, &committed)?, arguments.output.format)
 }
 
-/// Describes a group that exists: brokers describe any other as dead.
+/// Describes a group, and fails if it does not exist. Brokers report an unknown group as `Dead`.
 fn description(admin: &BlockingAdmin, name: &str) -> anyhow::Result<GroupDescription> {
-    let (mut groups, failed) = output::part(admin.describe_groups(&[name])?);
-    output::all_worked(&failed)?;
+    let (mut groups, failed) = output::split_results(admin.describe_groups(&[name])?);
+    output::ensure_no_failures(&failed)?;
     let group = groups.pop().map(|(_, group)| group).filter(|group| group.state != "Dead");
-    group.with_context(|| format!("group {name}: GROUP_ID_NOT_FOUND (there is no such group)"))
+    group.with_context(|| format!("group {name}: GROUP_ID_NOT_FOUND (the group does not exist)"))
 }
 
 fn positions(
@@ -223,7 +223,7 @@ fn member_row(member: GroupMember) -> MemberRow {
 
 fn delete(arguments: &Delete) -> anyhow::Result<()> {
     let names: Vec<&str> = arguments.groups.iter().map(String::as_str).collect();
-    let (deleted, failed) = output::part(arguments.connection.admin()?.delete_groups(&names)?);
+    let (deleted, failed) = output::split_results(arguments.connection.admin()?.delete_groups(&names)?);
     deleted.iter().for_each(|(group, ())| eprintln!("deleted group {group}"));
-    output::all_worked(&failed)
+    output::ensure_no_failures(&failed)
 }

@@ -11,12 +11,12 @@ use crate::arguments::Output;
 use crate::connection::Connection;
 use crate::output::{self, Row};
 
-/// Exit code of a cluster that is not healthy, as rpk has it.
+/// Exit code for an unhealthy cluster, the same as rpk's.
 const UNHEALTHY: u8 = 10;
 
 /// Arguments of `tidemill health`.
 #[derive(Debug, Args)]
-#[command(after_help = "Exit code 0: healthy; 10: not healthy, or nobody answers.")]
+#[command(after_help = "Exit code: 0 if the cluster is healthy, 10 if it is unhealthy or unreachable.")]
 pub(crate) struct HealthArguments {
     #[command(flatten)]
     output: Output,
@@ -24,7 +24,7 @@ pub(crate) struct HealthArguments {
     connection: Connection,
 }
 
-/// What is known of a cluster.
+/// The health report of a cluster.
 #[derive(Debug, Serialize)]
 struct HealthRow {
     healthy: bool,
@@ -67,11 +67,11 @@ impl Row for HealthRow {
 }
 
 pub(crate) fn run(arguments: &HealthArguments) -> anyhow::Result<ExitCode> {
-    let row = match look(&arguments.connection) {
+    let row = match check(&arguments.connection) {
         Ok(row) => row,
         Err(error) => {
-            let sentence = output::sentence(&error);
-            eprintln!("unhealthy: {sentence}");
+            let line = output::error_line(&error);
+            eprintln!("unhealthy: {line}");
             return Ok(ExitCode::from(UNHEALTHY));
         }
     };
@@ -80,7 +80,7 @@ pub(crate) fn run(arguments: &HealthArguments) -> anyhow::Result<ExitCode> {
     Ok(if healthy { ExitCode::SUCCESS } else { ExitCode::from(UNHEALTHY) })
 }
 
-fn look(connection: &Connection) -> anyhow::Result<HealthRow> {
+fn check(connection: &Connection) -> anyhow::Result<HealthRow> {
     let admin = connection.admin()?;
     let cluster = admin.describe_cluster()?;
     let topics = admin.list_topics()?;
@@ -105,7 +105,7 @@ fn look(connection: &Connection) -> anyhow::Result<HealthRow> {
     })
 }
 
-/// Names the full log directories of a broker on stderr, and counts them.
+/// Reports the full log directories of a broker on stderr, and returns their number.
 fn count_full_disks(admin: &BlockingAdmin, broker: i32) -> usize {
     // Managed clusters often deny this request, which says nothing about their health.
     let directories = admin.describe_log_dirs(&[broker]).unwrap_or_else(|error| {

@@ -5,13 +5,13 @@ use tidemill_client::ErrorCode;
 /// A server that a command could not reach, with its address.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unreachable {
-    #[error("{0} is not the address of a broker")]
+    #[error("invalid broker address {0}")]
     BrokerAddress(String),
-    #[error("no broker answers at {0}")]
+    #[error("cannot connect to a broker at {0}")]
     Broker(String),
-    #[error("no Connect worker answers at {0}")]
+    #[error("cannot connect to a Connect worker at {0}")]
     ConnectWorker(String),
-    #[error("no SQL server answers at {0}")]
+    #[error("cannot connect to a SQL server at {0}")]
     SqlServer(String),
 }
 
@@ -65,7 +65,7 @@ pub(crate) fn for_error(error: &anyhow::Error) -> Option<&'static str> {
 
 fn for_unreachable(server: &Unreachable) -> &'static str {
     match server {
-        Unreachable::BrokerAddress(_) => "--bootstrap-server takes HOST:PORT, several separated by commas",
+        Unreachable::BrokerAddress(_) => "--bootstrap-server takes a comma-separated list of HOST:PORT",
         Unreachable::Broker(_) => {
             "start one with `tidemill broker`, or specify another with --bootstrap-server HOST:PORT"
         }
@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn hints_follow_the_error_kind_and_not_its_wording() {
         assert_eq!(for_error(&anyhow!("the moon is full")), None);
-        assert_eq!(for_error(&anyhow!("no broker answers at x:1")), None);
+        assert_eq!(for_error(&anyhow!("cannot connect to a broker at x:1")), None);
         let error = anyhow!("refused").context(Unreachable::Broker("x:1".to_owned())).context("cannot list");
         assert!(for_error(&error).unwrap().contains("tidemill broker"));
     }

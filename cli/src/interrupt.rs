@@ -1,4 +1,5 @@
-//! SIGINT and SIGTERM: what servers wait for, and a flag that loops look at, so that they end at a place of their own choosing.
+//! Handles SIGINT and SIGTERM: servers block until a signal arrives, and client commands poll a flag to stop
+//! cleanly.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,10 +8,10 @@ use anyhow::Context;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Exit code of a second signal: 128 + SIGINT, as shells count.
-const IMPATIENT: i32 = 130;
+/// Exit code after a second signal: 128 + SIGINT, by shell convention.
+const SECOND_SIGNAL_EXIT_CODE: i32 = 130;
 
-/// What ends a server.
+/// The signals that shut a server down.
 pub(crate) struct Termination {
     runtime: Runtime,
     interrupted: Signal,
@@ -18,7 +19,8 @@ pub(crate) struct Termination {
 }
 
 impl Termination {
-    /// Watches from now on: begin before the server starts, so that no signal during the start is lost.
+    /// Installs the handlers. Call it before starting the server, so that a signal during startup is not
+    /// lost.
     pub(crate) fn watch() -> anyhow::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (interrupted, terminated) = {
@@ -40,14 +42,14 @@ impl Termination {
     }
 }
 
-/// Whether somebody asked this process to stop. Clones share the answer.
+/// A flag that a signal sets. Clones share the flag.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Interrupt {
     asked: Arc<AtomicBool>,
 }
 
 impl Interrupt {
-    /// Watches from now on. The first signal raises the flag, a second one ends the process at once.
+    /// Installs the handlers. The first signal sets the flag; a second one exits the process immediately.
     pub(crate) fn watch() -> anyhow::Result<Self> {
         let interrupt = Self::default();
         let asked = Arc::clone(&interrupt.asked);
@@ -59,28 +61,28 @@ impl Interrupt {
                     _ = terminated.recv() => {}
                 }
                 if asked.swap(true, Ordering::Relaxed) {
-                    std::process::exit(IMPATIENT);
+                    std::process::exit(SECOND_SIGNAL_EXIT_CODE);
                 }
             }
         };
         std::thread::Builder::new()
             .name("signals".to_owned())
             .spawn(move || runtime.block_on(wait))
-            .context("cannot start a thread for signals")?;
+            .context("cannot start the signal handler thread")?;
         Ok(interrupt)
     }
 
-    /// Whether a signal came.
-    pub(crate) fn came(&self) -> bool {
+    /// Whether a signal has arrived.
+    pub(crate) fn is_set(&self) -> bool {
         self.asked.load(Ordering::Relaxed)
     }
 
-    /// Forgets a signal, for those who go on after it.
-    pub(crate) fn forget(&self) {
+    /// Clears the flag, for callers that continue after a signal.
+    pub(crate) fn clear(&self) {
         self.asked.store(false, Ordering::Relaxed);
     }
 
-    /// The flag itself, for those who watch it by themselves.
+    /// Returns the flag, for libraries that poll it themselves.
     pub(crate) fn flag(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.asked)
     }

@@ -1,4 +1,4 @@
-//! Events go to stderr, filtered by RUST_LOG.
+//! Sets up logging to stderr, filtered by `RUST_LOG`.
 
 use std::io::IsTerminal;
 use std::sync::OnceLock;
@@ -10,14 +10,14 @@ use crate::arguments::LogFormat;
 /// Replaces the filter.
 static FILTER: OnceLock<Box<dyn Fn(EnvFilter) + Send + Sync>> = OnceLock::new();
 
-/// Filters by other directives from now on, such as `info,tidemill_connect::worker=debug`.
+/// Replaces the log filter with `directives`, such as `info,tidemill_connect::worker=debug`.
 pub(crate) fn change(directives: &str) {
     if let Some(replace) = FILTER.get() {
         replace(EnvFilter::new(directives));
     }
 }
 
-/// Starts writing events: a server tells its state changes, a tool only warnings.
+/// Starts logging. The default level is `info` for servers and `warn` for other commands.
 pub(crate) fn start(format: LogFormat, server: bool) {
     let default = if server { "info" } else { "warn" };
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(default));

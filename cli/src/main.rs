@@ -1,6 +1,7 @@
-//! The `tidemill` binary: one file a subcommand.
+//! The `tidemill` binary, with one module per subcommand.
 //!
-//! Data goes to stdout, everything else to stderr. Exit codes: 0 done, 1 failed, 2 called wrongly, 10 unhealthy.
+//! Data goes to stdout, everything else to stderr. Exit codes: 0 success, 1 failure, 2 usage error, 10
+//! unhealthy.
 
 mod arguments;
 mod broker;
@@ -27,56 +28,57 @@ mod topic;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
-// In place of the C library's `malloc`, for RocksDB and Rust: topologies and connectors spend a fifth of their time in that. As
-// `#[global_allocator]` it would give most values the memory of larger ones (https://github.com/purpleprotocol/mimalloc_rust/pull/170).
+// Linking mimalloc overrides the C library's `malloc` for both RocksDB and Rust; topologies and connectors
+// spend a fifth of their time in that allocator. As `#[global_allocator]`, mimalloc would put most values in
+// a larger size class (https://github.com/purpleprotocol/mimalloc_rust/pull/170).
 use mimalloc as _;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use arguments::LogFormat;
 
-/// A stream-processing platform in one binary: a Kafka-compatible broker and its tools.
+/// Stream processing in one binary: a Kafka-compatible broker, connectors, streaming SQL and their tools.
 #[derive(Debug, Parser)]
 #[command(name = "tidemill", version, propagate_version = true, subcommand_required = true)]
 struct Cli {
-    /// How events are written to stderr; RUST_LOG filters them
+    /// Format of the log on stderr; set RUST_LOG to filter it
     #[arg(long, global = true, value_enum, default_value_t = LogFormat::Text, env = "TIDEMILL_LOG_FORMAT")]
     log_format: LogFormat,
     #[command(subcommand)]
     command: Command,
 }
 
-/// What to do.
+/// The subcommands.
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run a broker
     Broker(broker::BrokerArguments),
-    /// Run a Connect worker: connectors over Kafka Connect's REST API
+    /// Run a worker that is compatible with the Kafka Connect REST API
     Connect(connect::ConnectArguments),
-    /// List, validate, apply, pause, restart and delete connectors of a worker
+    /// List, validate, apply, pause, restart and delete connectors
     Connector(connector::ConnectorArguments),
     /// Create, list, describe, alter and delete topics
     Topic(topic::TopicArguments),
     /// Show and change the configuration of the cluster, a broker or a topic
     Config(config::ConfigArguments),
-    /// Write records to a topic, one for each line of stdin
+    /// Write records to a topic, one per line of stdin
     Produce(produce::ProduceArguments),
     /// Read records from a topic
     Consume(consume::ConsumeArguments),
     /// List, describe, reset and delete consumer groups
     Group(group::GroupArguments),
-    /// List and reset the applications of Tidemill Streams and Kafka Streams
+    /// List and reset Tidemill Streams and Kafka Streams applications
     Streams(streams::StreamsArguments),
-    /// Ask with SQL, or run a SQL server: continuous queries over ksqlDB's REST API
+    /// Open a SQL shell, or start a ksqlDB-compatible server
     Sql(sql::SqlArguments),
-    /// Run broker, Connect worker and SQL server together, with data to try them on
+    /// Run a broker, a Connect worker and a SQL server in one process, with sample data
     Dev(dev::DevArguments),
-    /// Say whether a cluster answers and every partition has a leader
+    /// Check that the cluster responds, every partition has a leader and no disk is full
     Health(health::HealthArguments),
-    /// Run real flights through broker, client and a topology, and check the result
+    /// Aggregate real flight data with an embedded broker and a topology, and verify the results
     Demo(demo::DemoArguments),
     /// Print a shell completion script, for example: source <(tidemill completion bash)
     Completion {
-        /// The shell
+        /// Shell to generate the script for
         shell: clap_complete::Shell,
     },
     /// Print the version
@@ -114,7 +116,7 @@ fn main() -> ExitCode {
         Command::Version => output::write(&Cli::command().render_version()).map(|()| ExitCode::SUCCESS),
     };
     result.unwrap_or_else(|error| {
-        output::tell(&error);
+        output::print_error(&error);
         ExitCode::FAILURE
     })
 }

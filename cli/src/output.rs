@@ -1,4 +1,4 @@
-//! Printing rows as a table, as JSON, or as JSON lines.
+//! Prints rows as a table, JSON or JSON lines, and formats numbers, warnings and errors.
 
 use std::fmt::Display;
 use std::io::{self, Write};
@@ -9,16 +9,16 @@ use serde::Serialize;
 use crate::arguments::OutputFormat;
 use crate::hint;
 
-/// Something that can be a row of a table.
+/// A row of tabular output.
 pub(crate) trait Row: Serialize {
-    /// The columns' titles.
+    /// The column titles.
     const TITLES: &'static [&'static str];
 
-    /// The cells, as many as titles.
+    /// Returns one cell per title.
     fn cells(&self) -> Vec<String>;
 }
 
-/// Prints `rows` to stdout in the asked form.
+/// Prints `rows` to stdout in `format`.
 pub(crate) fn print<R: Row>(rows: &[R], format: OutputFormat) -> anyhow::Result<()> {
     let text = match format {
         OutputFormat::Table => table(rows),
@@ -31,7 +31,7 @@ pub(crate) fn print<R: Row>(rows: &[R], format: OutputFormat) -> anyhow::Result<
     write(&text)
 }
 
-/// Writes to stdout; a reader that went away (`| head`) ends the program quietly.
+/// Writes to stdout. A closed pipe (`| head`) exits the process with code 0.
 pub(crate) fn write(text: &(impl AsRef<[u8]> + ?Sized)) -> anyhow::Result<()> {
     match io::stdout().write_all(text.as_ref()).and_then(|()| io::stdout().flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(0),
@@ -43,7 +43,7 @@ fn table<R: Row>(rows: &[R]) -> String {
     aligned(R::TITLES, rows.iter().map(R::cells))
 }
 
-/// Cells in columns, under their titles.
+/// Formats rows as aligned columns under `titles`.
 pub(crate) fn aligned<T: Display>(titles: &[T], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
@@ -56,7 +56,7 @@ pub(crate) fn aligned<T: Display>(titles: &[T], rows: impl IntoIterator<Item = V
     lines.collect()
 }
 
-/// Text with its control characters spelled out, so that data cannot steer the terminal that shows it.
+/// Escapes control characters, so that data cannot inject terminal escape sequences.
 pub(crate) fn printable(text: &str) -> String {
     let spelled = |character: char| match character {
         '\t' => "\t".to_owned(),
@@ -66,12 +66,12 @@ pub(crate) fn printable(text: &str) -> String {
     text.chars().map(spelled).collect()
 }
 
-/// A value, or a dash where there is none.
+/// Formats a value, or `-` for `None`.
 pub(crate) fn or_dash<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
-/// A number with commas between its thousands.
+/// Formats a number with commas as thousands separators.
 pub(crate) fn thousands(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
@@ -84,32 +84,32 @@ pub(crate) fn thousands(number: u64) -> String {
     text
 }
 
-/// A number and its noun, which gets an `s` unless there is one of it.
+/// Formats a count and its noun, which gets a plural `s` unless the count is 1.
 pub(crate) fn counted(number: u64, noun: &str) -> String {
     format!("{} {noun}{}", thousands(number), if number == 1 { "" } else { "s" })
 }
 
-/// Parts what worked from what did not, when one call was about several things.
-pub(crate) fn part<K, T, E: Into<anyhow::Error>>(
+/// Splits the per-item results of an admin call into successes and error messages.
+pub(crate) fn split_results<K, T, E: Into<anyhow::Error>>(
     results: Vec<(K, Result<T, E>)>,
 ) -> (Vec<(K, T)>, Vec<String>) {
     let (mut done, mut failed) = (Vec::new(), Vec::new());
     for (key, result) in results {
         match result {
             Ok(value) => done.push((key, value)),
-            Err(error) => failed.push(sentence(&error.into())),
+            Err(error) => failed.push(error_line(&error.into())),
         }
     }
     (done, failed)
 }
 
-/// Fails if one of several things did, with all that went wrong.
-pub(crate) fn all_worked(failed: &[String]) -> anyhow::Result<()> {
+/// Fails with all messages in `failed`, unless it is empty.
+pub(crate) fn ensure_no_failures(failed: &[String]) -> anyhow::Result<()> {
     if failed.is_empty() { Ok(()) } else { Err(anyhow::anyhow!(failed.join("; "))) }
 }
 
-/// An error with its causes in one line.
-pub(crate) fn sentence(error: &anyhow::Error) -> String {
+/// Formats an error and its causes on one line.
+pub(crate) fn error_line(error: &anyhow::Error) -> String {
     let mut parts: Vec<String> = Vec::new();
     for cause in error.chain().map(ToString::to_string) {
         // Transparent errors repeat their cause's text.
@@ -125,10 +125,10 @@ pub(crate) fn warn(warning: &impl Display) {
     eprintln!("warning: {}", printable(&warning.to_string()));
 }
 
-/// Tells an error on stderr, and what to try.
-pub(crate) fn tell(error: &anyhow::Error) {
-    let sentence = sentence(error);
-    eprintln!("error: {sentence}");
+/// Prints an error and its hint, if any, to stderr.
+pub(crate) fn print_error(error: &anyhow::Error) {
+    let line = error_line(error);
+    eprintln!("error: {line}");
     if let Some(hint) = hint::for_error(error) {
         eprintln!("hint: {hint}");
     }
@@ -174,8 +174,8 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_told_with_its_causes_once() {
+    fn repeated_error_causes_are_printed_once() {
         let error = anyhow::anyhow!("no route").context("cannot connect").context("cannot connect");
-        assert_eq!(sentence(&error), "cannot connect: no route");
+        assert_eq!(error_line(&error), "cannot connect: no route");
     }
 }

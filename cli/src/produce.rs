@@ -21,14 +21,15 @@ use crate::arguments::{Output, Pair, pair, point_in_time};
 use crate::connection::Connection;
 use crate::output::{self, Row};
 
-/// The longest line that is read; brokers take 1 MiB by default.
+/// Maximum length of an input line. Brokers accept 1 MiB by default.
 const MAX_LINE_BYTES: u64 = 100 * 1024 * 1024;
-/// How often the progress is drawn, in records.
+/// Number of records between progress updates.
 const PROGRESS_EVERY: u64 = 256;
-/// How long unacknowledged records are waited for at the end; `delivery.timeout.ms` ends earlier by default.
+/// Time to wait for outstanding acknowledgements at the end. By default `delivery.timeout.ms` expires
+/// earlier.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// How long callbacks of answered records may take to run.
+/// Time to wait for the remaining delivery callbacks after the producer has closed.
 const CALLBACK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Arguments of `tidemill produce`.
@@ -36,31 +37,31 @@ const CALLBACK_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct ProduceArguments {
     /// Topic to write to
     topic: String,
-    /// The value of a single record; without it every line of stdin is one
+    /// Send a single record with this value instead of reading stdin
     #[arg(long)]
     value: Option<String>,
     /// Send one null value, which deletes the key from a compacted topic
     #[arg(long, conflicts_with = "value", requires = "key")]
     tombstone: bool,
-    /// The key of every record
+    /// Key for all records
     #[arg(short, long)]
     key: Option<String>,
-    /// Each line is KEY, this separator, VALUE; blank lines are skipped
+    /// Split each line into key and value at the first occurrence of this separator; blank lines are skipped
     #[arg(long, value_name = "TEXT", conflicts_with_all = ["key", "value"])]
     key_separator: Option<String>,
-    /// A header of every record; may be given several times
+    /// Header for all records; repeatable
     #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", value_parser = pair)]
     headers: Vec<Pair>,
-    /// The timestamp of every record, RFC 3339 or milliseconds; without it the time of sending
+    /// Timestamp for all records: a date (UTC), RFC 3339 or epoch milliseconds [default: the current time]
     #[arg(long, value_name = "TIME", value_parser = point_in_time)]
     timestamp: Option<i64>,
-    /// The partition of every record; without it the key, or chance, decides
+    /// Partition for all records [default: by key hash, or random without a key]
     #[arg(short, long)]
     partition: Option<i32>,
-    /// How batches are compressed
+    /// Compression codec (compression.type)
     #[arg(short = 'z', long, value_enum)]
     compression: Option<Codec>,
-    /// The replicas that must acknowledge a record
+    /// Replicas that must acknowledge each record (acks)
     #[arg(long, value_enum)]
     acks: Option<AcksArgument>,
     #[command(flatten)]
@@ -83,20 +84,20 @@ enum AcksArgument {
     /// Do not wait for acknowledgement; records may be lost
     #[value(name = "0")]
     None,
-    /// The leader of the partition
+    /// Wait for the partition leader
     #[value(name = "1")]
     Leader,
-    /// Every in-sync replica
+    /// Wait for all in-sync replicas
     #[value(name = "all")]
     All,
 }
 
-/// The name that a value has on the command line, which is also the one in Kafka's configuration.
+/// Returns the command-line name of a value, which is also its name in Kafka's configuration.
 fn name_of(value: impl ValueEnum) -> Option<String> {
     value.to_possible_value().map(|value| value.get_name().to_owned())
 }
 
-/// What was written to one partition.
+/// Summary of the records written to one partition.
 #[derive(Debug, Clone, Serialize)]
 struct WrittenRow {
     topic: String,
@@ -121,7 +122,7 @@ impl Row for WrittenRow {
     }
 }
 
-/// What became of the records so far. Bounded by the number of partitions.
+/// The delivery results so far. Its size is bounded by the number of partitions.
 #[derive(Debug, Default)]
 struct Tally {
     answered: u64,
@@ -170,13 +171,13 @@ pub(crate) fn run(arguments: &ProduceArguments) -> anyhow::Result<ExitCode> {
     } else {
         sending.send_lines(io::stdin().lock())
     };
-    // What was accepted is waited for also when reading failed.
+    // Wait for the accepted records even if reading the input failed.
     let finished = sending.finish(arguments.output);
     sent.and(finished)?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// A producer and what every record has.
+/// A producer, the fields that all records share, and the delivery counters.
 struct Sending<'a> {
     arguments: &'a ProduceArguments,
     topic: Arc<str>,
@@ -192,7 +193,7 @@ impl<'a> Sending<'a> {
     fn new(arguments: &'a ProduceArguments, producer: BlockingProducer) -> Self {
         let header =
             |(key, value): &Pair| Header { key: key.clone(), value: Some(Bytes::from(value.clone())) };
-        // Draws nothing where stderr is no terminal.
+        // Hidden if stderr is not a terminal.
         let progress = ProgressBar::new_spinner().with_style(
             ProgressStyle::with_template("{spinner} {human_pos} records, {per_sec}")
                 .expect("the template is well-formed"),
@@ -268,9 +269,9 @@ impl<'a> Sending<'a> {
         Ok(())
     }
 
-    /// Waits for everything that was accepted, and says what became of it.
+    /// Waits for all accepted records and prints the results.
     fn finish(self, output: Output) -> anyhow::Result<()> {
-        // A failed delivery is in the tally, with its reason.
+        // The tally records failed deliveries and their cause.
         drop(self.producer.close(CLOSE_TIMEOUT));
         let elapsed = self.progress.elapsed();
         self.progress.finish_and_clear();
@@ -298,7 +299,7 @@ impl Sending<'_> {
     }
 }
 
-/// The part before the first separator and the part after it.
+/// Splits a line into key and value at the first separator.
 fn split<'a>(line: &'a [u8], separator: &[u8]) -> Option<(Option<&'a [u8]>, &'a [u8])> {
     if separator.is_empty() {
         return None;
@@ -311,7 +312,7 @@ fn summary(records: u64, bytes: u64, elapsed: Duration) -> String {
     let seconds = elapsed.as_secs_f64().max(0.001);
     let rate = records as f64 / seconds;
     format!(
-        "wrote {}, {} in {seconds:.1} s ({} a second)",
+        "wrote {}, {} in {seconds:.1} s ({} per second)",
         output::counted(records, "record"),
         indicatif::HumanBytes(bytes),
         output::thousands(rate as u64)
@@ -346,7 +347,7 @@ mod tests {
     fn the_summary_states_the_rate() {
         assert_eq!(
             summary(2_000, 4_096, Duration::from_secs(2)),
-            "wrote 2,000 records, 4.00 KiB in 2.0 s (1,000 a second)"
+            "wrote 2,000 records, 4.00 KiB in 2.0 s (1,000 per second)"
         );
     }
 }

@@ -1,13 +1,20 @@
-//! `tidemill sql`: a shell for SQL; with `--listen` or `--config` a server.
+//! `tidemill sql`: a SQL shell or, with `--listen` or `--config`, a SQL server.
 //!
 //! ```text
-//! editor, a file or -e -> script -> shell -> request -> a server: elsewhere, or here (embedded)
+//! editor, a file or -e -> script -> shell -> request -> a remote or embedded server
 //!                                   shell <- rendering, rows
 //! ```
 //!
-//! `script` knows where statements end, `shell` carries them out, `request` asks the server. `rendering` writes what it says of
-//! statements, `rows` what it answers to queries, in place by `live_table`, and `refusal` what it refuses. `editor` is the prompt, with
-//! its `completion`. `server` runs a server for others; `migrate` applies numbered files once.
+//! * `editor`, `completion`: the interactive prompt;
+//! * `script`: splits the input into statements and shell commands;
+//! * `shell`: executes them;
+//! * `request`: the REST client;
+//! * `rendering`: formats statement responses;
+//! * `rows`, `live_table`: format query results;
+//! * `refusal`: formats statement errors;
+//! * `embedded`: the in-process broker and server;
+//! * `server`: the standalone server;
+//! * `migrate`: schema migrations.
 
 mod completion;
 mod editor;
@@ -34,31 +41,32 @@ use self::shell::Shell;
 use crate::arguments::{Output, ServerOptions};
 use crate::interrupt::Interrupt;
 
-/// Takes a free port.
-const ANYWHERE: &str = "127.0.0.1:0";
+/// A loopback address with an ephemeral port.
+const EPHEMERAL_ADDRESS: &str = "127.0.0.1:0";
 
 /// Arguments of `tidemill sql`.
 #[derive(Debug, Args)]
 #[command(
     args_conflicts_with_subcommands = true,
-    after_help = "Without --server, it has a server of its own: on the cluster that --bootstrap-server names, otherwise \
-    with a broker and all data in ./.tidemill. With --listen or --config it is a server for others."
+    after_help = "Without --server, the shell runs an embedded SQL server, on the cluster given by \
+                  --bootstrap-server or else on an embedded broker with its data in ./.tidemill. With --listen or \
+                  --config, the command runs a SQL server instead of a shell."
 )]
 pub(crate) struct SqlArguments {
     #[command(subcommand)]
     command: Option<SqlCommand>,
-    /// Carry out these statements, in place of what is typed or piped in
+    /// Execute these statements instead of reading stdin
     #[arg(short, long, value_name = "STATEMENTS", conflicts_with = "file", allow_hyphen_values = true)]
     execute: Option<String>,
-    /// Carry out the statements of a file
+    /// Execute the statements in this file
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
     #[command(flatten)]
     output: Output,
-    /// The server to ask, ours or one of ksqlDB
+    /// URL of a Tidemill or ksqlDB server to connect to
     #[arg(long, env = "TIDEMILL_SQL_URL", value_name = "URL")]
     server: Option<String>,
-    /// A file of the form of ksqlDB's ksql-server.properties
+    /// Run a server with this configuration file, in the format of ksqlDB's ksql-server.properties
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
@@ -67,12 +75,12 @@ pub(crate) struct SqlArguments {
 
 #[derive(Debug, Subcommand)]
 enum SqlCommand {
-    /// Apply statements in numbered files, each once
+    /// Manage schema migrations: numbered SQL files that are each applied once
     Migrate(migrate::MigrateArguments),
 }
 
 impl SqlArguments {
-    /// Whether they ask for a server.
+    /// Whether the arguments select a server instead of a shell.
     pub(crate) fn is_server(&self) -> bool {
         self.options.listen.is_some() || self.config.is_some()
     }
@@ -87,34 +95,34 @@ pub(crate) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
     }
     let interrupt = Interrupt::watch()?;
     if let Some(url) = &arguments.server {
-        return converse(arguments, interrupt, url, &state_folder().join("history"));
+        return run_shell(arguments, interrupt, url, &state_folder().join("history"));
     }
     let folder = Path::new(embedded::FOLDER);
-    // Both end with this function, the server first.
+    // Both stop when this function returns, the SQL server first.
     let (broker, bootstrap_servers) = match &arguments.options.bootstrap_server {
         Some(servers) => (None, servers.clone()),
         None => {
-            let broker = embedded::start_broker(folder, ANYWHERE)?;
+            let broker = embedded::start_broker(folder, EPHEMERAL_ADDRESS)?;
             let servers = broker.bootstrap_servers();
             (Some(broker), servers)
         }
     };
-    let server = embedded::start_sql(&bootstrap_servers, folder, ANYWHERE, &arguments.options.properties)?;
-    let result = converse(arguments, interrupt, &server.address().to_string(), &folder.join("history"));
+    let server = embedded::start_sql(&bootstrap_servers, folder, EPHEMERAL_ADDRESS, &arguments.options.properties)?;
+    let result = run_shell(arguments, interrupt, &server.address().to_string(), &folder.join("history"));
     server.shutdown();
     drop(broker);
     result
 }
 
-/// Asks a server whatever is to be asked.
-fn converse(
+/// Runs a shell against the server at `url`, with input from `-e`, `-f`, a pipe or the terminal.
+fn run_shell(
     arguments: &SqlArguments,
     interrupt: Interrupt,
     url: &str,
     history: &Path,
 ) -> anyhow::Result<ExitCode> {
     let mut shell = Shell::new(Service::at(url), arguments.output.format, interrupt);
-    // An embedded server has taken the properties as its own configuration.
+    // An embedded server has already received the properties as its configuration.
     for (name, value) in arguments.options.properties.iter().filter(|_| arguments.server.is_some()) {
         let [name, value] = [name, value].map(|text| text.replace('\'', "''"));
         let _ = shell.run(&format!("SET '{name}'='{value}';"))?;
@@ -128,13 +136,13 @@ fn converse(
         io::stdin().read_to_end(&mut bytes)?;
         shell.run(&tidemill_config::decode(&bytes))
     } else {
-        eprintln!("Asking the server at {}. `help` says how; Ctrl-D leaves.", Service::at(url).url());
-        editor::converse(&mut shell, history).map(ControlFlow::Break)
+        eprintln!("Using the server at {}. Type `help` for help, Ctrl-D to exit.", Service::at(url).url());
+        editor::run_shell(&mut shell, history).map(ControlFlow::Break)
     };
     ended.map(|_| ExitCode::SUCCESS)
 }
 
-/// Where programs keep what is theirs, by the XDG specification.
+/// Returns Tidemill's XDG state directory.
 fn state_folder() -> PathBuf {
     let variable = |name: &str| std::env::var_os(name).map(PathBuf::from);
     let home = || variable("HOME").unwrap_or_default().join(".local/state");

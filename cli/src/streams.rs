@@ -1,6 +1,6 @@
-//! `tidemill streams`: the applications of Tidemill Streams and Kafka Streams on a cluster.
+//! `tidemill streams`: lists and resets the Tidemill Streams and Kafka Streams applications on a cluster.
 //!
-//! An application is a consumer group and the internal topics that begin with its name.
+//! An application consists of a consumer group and the internal topics prefixed with its `application.id`.
 
 mod reset;
 
@@ -16,7 +16,7 @@ use crate::connection::Connection;
 use crate::output::{self, Row};
 use crate::topic::offsets;
 
-/// The assignors that only applications use: ours and that of Kafka Streams.
+/// The assignor names that identify a group as a Tidemill Streams or Kafka Streams application.
 const ASSIGNORS: [&str; 2] = ["tidemill-streams", "stream"];
 
 /// Arguments of `tidemill streams`.
@@ -31,8 +31,8 @@ pub(crate) struct StreamsArguments {
 enum StreamsCommand {
     /// List applications with their lag
     List(List),
-    /// Have a stopped application begin anew: moves its positions, deletes its internal topics; shows what it would do
-    /// unless --execute is given
+    /// Reset the input offsets of a stopped application and delete its internal topics; a dry run unless
+    /// --execute is given
     Reset(reset::Reset),
 }
 
@@ -58,7 +58,7 @@ struct ApplicationRow {
     application: String,
     state: String,
     threads: usize,
-    /// Records that are not processed yet, of all topics it reads.
+    /// Total lag over all topics that the application reads, in records.
     lag: i64,
     internal_topics: usize,
 }
@@ -82,7 +82,7 @@ fn list(arguments: &List) -> anyhow::Result<()> {
     let groups: Vec<String> = admin.list_groups()?.into_iter().map(|group| group.group_id).collect();
     let topics = internal_topics(&admin, &groups)?;
     let names: Vec<&str> = groups.iter().map(String::as_str).collect();
-    let (described, failed) = output::part(admin.describe_groups(&names)?);
+    let (described, failed) = output::split_results(admin.describe_groups(&names)?);
     let mut rows = Vec::new();
     for (name, group) in described {
         let internal_topics = topics.get(&name).map_or(0, Vec::len);
@@ -98,7 +98,7 @@ fn list(arguments: &List) -> anyhow::Result<()> {
         }
     }
     output::print(&rows, arguments.output.format)?;
-    output::all_worked(&failed)
+    output::ensure_no_failures(&failed)
 }
 
 fn lag(admin: &BlockingAdmin, group: &str) -> anyhow::Result<i64> {
@@ -125,7 +125,8 @@ fn internal_topics(
     Ok(owned)
 }
 
-/// The application that an internal topic belongs to. Where the name of one begins with that of another, the longer one.
+/// Returns the application that owns an internal topic. If several application ids are prefixes, the longest
+/// wins.
 fn owner<'a>(topic: &str, applications: &'a [String]) -> Option<&'a str> {
     let owns = |application: &&String| {
         let rest = topic.strip_prefix(application.as_str()).and_then(|rest| rest.strip_prefix('-'));
@@ -134,7 +135,7 @@ fn owner<'a>(topic: &str, applications: &'a [String]) -> Option<&'a str> {
     applications.iter().filter(owns).max_by_key(|application| application.len()).map(String::as_str)
 }
 
-/// Whether that is what Kafka Streams puts behind an application's name.
+/// Whether `rest`, the topic name after the application id, has the form of a Kafka Streams internal topic.
 fn is_internal(rest: &str) -> bool {
     let is_foreign_key_topic = || {
         let number = rest.strip_suffix("-topic").and_then(|rest| rest.rsplit_once('-'));

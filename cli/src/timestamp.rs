@@ -5,13 +5,14 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
 
-/// Reads `2013-01-31T10:00:00.250Z`, with `Z` or an offset such as `+02:00`, a date (midnight UTC), or a number of milliseconds.
+/// Parses RFC 3339 (`2013-01-31T10:00:00.250Z`, with `Z` or an offset such as `+02:00`), a date (midnight
+/// UTC), or epoch milliseconds.
 pub(crate) fn parse(text: &str) -> anyhow::Result<i64> {
     if let Ok(ms) = text.parse() {
         return Ok(ms);
     }
     rfc3339(text).with_context(|| {
-        format!("{text:?} is neither milliseconds since 1970 nor of the form 2013-01-31T10:00:00Z")
+        format!("invalid timestamp {text:?}: expected epoch milliseconds, 2013-01-31 or 2013-01-31T10:00:00Z")
     })
 }
 
@@ -56,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn every_day_of_500_years_survives_the_way_there_and_back() {
+    fn every_day_of_500_years_round_trips() {
         for days in -200_000..0_i64 {
             let text = format(days * MS_A_DAY);
             assert_eq!(parse(&text).unwrap(), days * MS_A_DAY, "{text}");
@@ -64,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn an_offset_is_taken_off_and_milliseconds_pass_as_they_are() {
+    fn utc_offsets_dates_and_milliseconds_are_parsed() {
         assert_eq!(parse("1970-01-01T02:30:00+02:30").unwrap(), 0);
         assert_eq!(parse("1969-12-31T23:00:00-01:00").unwrap(), 0);
         assert_eq!(parse("1970-01-01 00:00:00.5Z").unwrap(), 500);
@@ -73,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_point_in_time_is_refused_with_its_text() {
+    fn invalid_timestamps_are_rejected_and_quoted() {
         for text in
             ["yesterday", "2013-02-29T00:00:00Z", "2013-01", "2013-01-01T24:00:00Z", "2013-01-01T00:00:00"]
         {

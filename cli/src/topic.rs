@@ -15,8 +15,8 @@ use crate::config;
 use crate::connection::Connection;
 use crate::output::{self, Row};
 
-/// Partitions or replicas that the broker chooses.
-const BROKER_CHOOSES: i32 = -1;
+/// Selects the broker's default number of partitions.
+const BROKER_DEFAULT: i32 = -1;
 
 /// Arguments of `tidemill topic`.
 #[derive(Debug, Args)]
@@ -34,7 +34,7 @@ enum TopicCommand {
     List(List),
     /// Show partitions, leaders and offsets of topics, or their configuration
     Describe(Describe),
-    /// Add partitions, change configuration
+    /// Add partitions to a topic or change its configuration
     Alter(Alter),
     /// Delete topics with all their records
     Delete(Delete),
@@ -42,19 +42,19 @@ enum TopicCommand {
 
 #[derive(Debug, Args)]
 struct Create {
-    /// Names of the topics
+    /// Topic names
     #[arg(required = true)]
     names: Vec<String>,
-    /// Number of partitions; without it the broker's num.partitions
-    #[arg(short, long, default_value_t = BROKER_CHOOSES, hide_default_value = true)]
+    /// Number of partitions [default: the broker's num.partitions]
+    #[arg(short, long, default_value_t = BROKER_DEFAULT, hide_default_value = true)]
     partitions: i32,
-    /// Copies of each partition; without it the broker's default.replication.factor
+    /// Number of replicas of each partition [default: the broker's default.replication.factor]
     #[arg(short, long, default_value_t = -1, hide_default_value = true)]
     replication_factor: i16,
-    /// A topic configuration, for example --config retention.ms=3600000
+    /// A topic property, for example --config retention.ms=3600000; repeatable
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = pair)]
     configs: Vec<Pair>,
-    /// Succeed if a topic exists already, and leave it as it is
+    /// Succeed if a topic already exists, and leave it unchanged
     #[arg(long)]
     if_not_exists: bool,
     #[command(flatten)]
@@ -65,7 +65,7 @@ struct Create {
 
 #[derive(Debug, Args)]
 struct List {
-    /// Also show the topics of the cluster itself
+    /// Include internal topics, such as __consumer_offsets
     #[arg(long)]
     internal: bool,
     #[command(flatten)]
@@ -76,10 +76,10 @@ struct List {
 
 #[derive(Debug, Args)]
 struct Describe {
-    /// Names of the topics
+    /// Topic names
     #[arg(required = true)]
     names: Vec<String>,
-    /// Show the configuration in place of the partitions
+    /// Show the configuration instead of the partitions
     #[arg(long)]
     configs: bool,
     #[command(flatten)]
@@ -91,15 +91,15 @@ struct Describe {
 #[derive(Debug, Args)]
 #[group(id = "change", required = true, multiple = true, args = ["partitions", "configs", "removed"])]
 struct Alter {
-    /// Name of the topic
+    /// Topic name
     name: String,
-    /// New number of partitions; a topic only grows
+    /// New total number of partitions, which can only increase
     #[arg(short, long)]
     partitions: Option<i32>,
-    /// Set a configuration
+    /// Set a topic property; repeatable
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = pair)]
     configs: Vec<Pair>,
-    /// Return a configuration to its default
+    /// Reset a topic property to its default; repeatable
     #[arg(long = "delete-config", value_name = "KEY")]
     removed: Vec<String>,
     #[command(flatten)]
@@ -108,7 +108,7 @@ struct Alter {
 
 #[derive(Debug, Args)]
 struct Delete {
-    /// Names of the topics
+    /// Topic names
     #[arg(required = true)]
     names: Vec<String>,
     /// Succeed if a topic does not exist
@@ -168,7 +168,7 @@ fn create(arguments: &Create) -> anyhow::Result<()> {
     if arguments.if_not_exists {
         results.retain(|(_, result)| !is_code(result, ErrorCode::TopicAlreadyExists));
     }
-    let (created, failed) = output::part(results);
+    let (created, failed) = output::split_results(results);
     if let Some((name, _)) = created.first() {
         config::warn_about_effect(&admin, &ConfigResource::topic(name), &arguments.configs);
     }
@@ -181,7 +181,7 @@ fn create(arguments: &Create) -> anyhow::Result<()> {
         })
         .collect();
     output::print(&rows, arguments.output.format)?;
-    output::all_worked(&failed)
+    output::ensure_no_failures(&failed)
 }
 
 fn list(arguments: &List) -> anyhow::Result<()> {
@@ -191,7 +191,7 @@ fn list(arguments: &List) -> anyhow::Result<()> {
     output::print(&rows, arguments.output.format)
 }
 
-/// A partition as `describe` shows it. Offsets are unknown while nobody leads the partition.
+/// A partition as `describe` shows it. Offsets are unknown while the partition has no leader.
 #[derive(Debug, Serialize)]
 struct PartitionRow {
     topic: String,
@@ -223,7 +223,7 @@ impl Row for PartitionRow {
 
 fn describe(arguments: &Describe) -> anyhow::Result<()> {
     let admin = arguments.connection.admin()?;
-    let (topics, failed) = output::part(admin.describe_topics(&names(&arguments.names))?);
+    let (topics, failed) = output::split_results(admin.describe_topics(&names(&arguments.names))?);
     let partitions: Vec<TopicPartition> = topics
         .iter()
         .flat_map(|(_, topic)| {
@@ -250,10 +250,10 @@ fn describe(arguments: &Describe) -> anyhow::Result<()> {
         })
         .collect();
     output::print(&rows, arguments.output.format)?;
-    output::all_worked(&failed)
+    output::ensure_no_failures(&failed)
 }
 
-/// One offset of each partition that answers.
+/// Looks up one offset per partition, omitting partitions that return an error or have no such offset.
 pub(crate) fn offsets(
     admin: &BlockingAdmin,
     partitions: &[TopicPartition],
@@ -285,7 +285,7 @@ impl Row for ConfigRow {
 
 fn describe_configs(arguments: &Describe) -> anyhow::Result<()> {
     let resources: Vec<ConfigResource> = arguments.names.iter().map(ConfigResource::topic).collect();
-    let (topics, failed) = output::part(arguments.connection.admin()?.describe_configs(&resources)?);
+    let (topics, failed) = output::split_results(arguments.connection.admin()?.describe_configs(&resources)?);
     let mut rows = Vec::new();
     for (resource, description) in topics {
         rows.extend(description.entries.into_iter().map(|entry| ConfigRow {
@@ -303,7 +303,7 @@ fn describe_configs(arguments: &Describe) -> anyhow::Result<()> {
         }));
     }
     output::print(&rows, arguments.output.format)?;
-    output::all_worked(&failed)
+    output::ensure_no_failures(&failed)
 }
 
 fn alter(arguments: &Alter) -> anyhow::Result<()> {
@@ -316,7 +316,7 @@ fn alter(arguments: &Alter) -> anyhow::Result<()> {
     }
     if let Some(total) = arguments.partitions {
         let wanted = NewPartitions { total, assignments: Vec::new() };
-        output::all_worked(&output::part(admin.create_partitions(&[(arguments.name.as_str(), wanted)])?).1)?;
+        output::ensure_no_failures(&output::split_results(admin.create_partitions(&[(arguments.name.as_str(), wanted)])?).1)?;
         eprintln!("topic {} has {} now", arguments.name, output::counted(u64::try_from(total)?, "partition"));
     }
     Ok(())
@@ -327,9 +327,9 @@ fn delete(arguments: &Delete) -> anyhow::Result<()> {
     if arguments.if_exists {
         results.retain(|(_, result)| !is_code(result, ErrorCode::UnknownTopicOrPartition));
     }
-    let (deleted, failed) = output::part(results);
+    let (deleted, failed) = output::split_results(results);
     deleted.iter().for_each(|(name, ())| eprintln!("deleted topic {name}"));
-    output::all_worked(&failed)
+    output::ensure_no_failures(&failed)
 }
 
 fn names(names: &[String]) -> Vec<&str> {

@@ -1,4 +1,4 @@
-//! Connectors as files have them, and how they differ from those that a worker runs.
+//! Parses connector configuration files and compares them with the configurations on a worker.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,16 +15,16 @@ use crate::output::printable;
 
 pub(super) type Config = BTreeMap<String, String>;
 
-/// A connector.
+/// A connector as defined in a file.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Definition {
     pub(super) name: String,
     pub(super) config: Config,
-    /// What it is to do first, if not to run: `PAUSED` or `STOPPED`.
+    /// `PAUSED` or `STOPPED`, if the connector is not to start running.
     initial_state: Option<String>,
 }
 
-/// A key whose value differs: what it is, what it is to be.
+/// A key whose current and desired values differ.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Change {
     key: String,
@@ -44,12 +44,12 @@ impl fmt::Display for Change {
 }
 
 impl Definition {
-    /// Reads `{"name": .., "config": {..}, "initial_state": ..}`, a configuration alone, or properties.
+    /// Parses `{"name": .., "config": {..}, "initial_state": ..}`, a flat JSON configuration, or properties.
     fn parse(content: &str) -> anyhow::Result<Self> {
         let mut initial_state = None;
         let uncommented = without_leading_comments(content);
         let config = if uncommented.trim_start().starts_with(['{', '[', '/']) {
-            let json: Json = serde_json::from_str(&uncommented).context("it is not valid JSON")?;
+            let json: Json = serde_json::from_str(&uncommented).context("invalid JSON")?;
             let mut config = of_object(json.get("config").unwrap_or(&json))?;
             if json.get("config").is_some() {
                 initial_state = json["initial_state"].as_str().map(str::to_owned);
@@ -62,23 +62,23 @@ impl Definition {
             parse_properties(content)?
         };
         let name = config.get("name").filter(|name| !name.is_empty());
-        let name = name.cloned().ok_or_else(|| anyhow!("it does not say the name of its connector"))?;
+        let name = name.cloned().ok_or_else(|| anyhow!("missing connector name: set the key \"name\""))?;
         Ok(Self { name, config, initial_state })
     }
 
     /// Creates the connector.
     ///
     /// # Errors
-    /// If there is one of this name, or the worker does not take the configuration.
+    /// Fails if the connector already exists or the worker rejects the configuration.
     pub(super) fn create(&self, worker: &Worker) -> anyhow::Result<()> {
         let mut request = json!({ "name": self.name, "config": self.config });
         if let Some(state) = &self.initial_state {
             request["initial_state"] = state.as_str().into();
         }
-        worker.ask("POST", "/connectors", Some(&request)).map(drop)
+        worker.request("POST", "/connectors", Some(&request)).map(drop)
     }
 
-    /// Returns what differs from the connector of this name that runs; nothing if there is none.
+    /// Returns the differences from the worker's connector of the same name, or `None` if it does not exist.
     pub(super) fn changes(&self, worker: &Worker) -> anyhow::Result<Option<Vec<Change>>> {
         let path = format!("/connectors/{}/config", path_segment(&self.name));
         let current = worker.find(&path)?;
@@ -87,7 +87,7 @@ impl Definition {
 }
 
 fn of_object(json: &Json) -> anyhow::Result<Config> {
-    let object = json.as_object().ok_or_else(|| anyhow!("a configuration is an object of texts"))?;
+    let object = json.as_object().ok_or_else(|| anyhow!("the configuration must be a JSON object"))?;
     let value = |value: &Json| match value.as_array() {
         Some(items) if items.iter().all(Json::is_string) => {
             items.iter().map(text).collect::<Vec<_>>().join(",")
@@ -97,7 +97,7 @@ fn of_object(json: &Json) -> anyhow::Result<Config> {
     Ok(object.iter().map(|(key, json)| (key.clone(), value(json))).collect())
 }
 
-/// Empties the comment lines at the start of a file; errors keep their line numbers.
+/// Blanks the comment lines at the start of a file, so that parse errors keep their line numbers.
 fn without_leading_comments(content: &str) -> String {
     let is_comment = |line: &&str| line.is_empty() || line.starts_with('#') || line.starts_with("//");
     let comments = content.lines().map(str::trim).take_while(is_comment).count();
@@ -116,17 +116,17 @@ fn changes(current: &Config, wanted: &Config) -> Vec<Change> {
     keys.into_iter().map(change).filter(|change| change.old != change.new).collect()
 }
 
-/// Reads files, all of them before anything is done.
+/// Reads all files first, so that an invalid file fails the command before anything changes.
 pub(super) fn read_all(files: &[PathBuf]) -> anyhow::Result<Vec<Definition>> {
     let read = |path: &PathBuf| {
         let content = read_text(path)?;
-        Definition::parse(&content).with_context(|| format!("cannot use {}", path.display()))
+        Definition::parse(&content).with_context(|| format!("invalid connector file {}", path.display()))
     };
     let definitions = files.iter().map(read).collect::<anyhow::Result<Vec<_>>>()?;
     for (position, definition) in definitions.iter().enumerate() {
         let is_twice = definitions[..position].iter().any(|other| other.name == definition.name);
         let file = Path::display(&files[position]);
-        ensure!(!is_twice, "{file} has the connector {} once more", definition.name);
+        ensure!(!is_twice, "duplicate connector {} in {file}", definition.name);
     }
     Ok(definitions)
 }
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_three_forms_of_a_file_say_the_same() {
+    fn the_three_file_formats_are_equivalent() {
         let posted = r#"{ "name": "a", "config": { "tasks.max": 2 } }"#;
         let stopped = r#"{ "name": "a", "config": {}, "initial_state": "STOPPED" }"#;
         assert_eq!(Definition::parse(stopped).unwrap().initial_state.as_deref(), Some("STOPPED"));
@@ -146,7 +146,7 @@ mod tests {
         assert_eq!(Definition::parse(flat).unwrap(), expected);
         assert_eq!(Definition::parse("name=a\ntasks.max=2\n").unwrap(), expected);
         let error = Definition::parse(r#"{ "config": {} }"#).unwrap_err();
-        assert!(error.to_string().contains("name of its connector"), "{error}");
+        assert!(error.to_string().contains("missing connector name"), "{error}");
     }
 
     #[test]
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_show_what_goes_and_what_comes() {
+    fn changes_list_removed_and_added_values() {
         let config = |pairs: &[(&str, &str)]| -> Config {
             pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
         };

@@ -1,4 +1,4 @@
-//! What connectors and their tasks are doing.
+//! `tidemill connector list` and `status`: the states of connectors and their tasks.
 
 use serde::Serialize;
 use serde_json::Value as Json;
@@ -36,7 +36,7 @@ impl Row for ConnectorRow {
 
 /// Prints all connectors.
 pub(super) fn list(worker: &Worker, format: OutputFormat) -> anyhow::Result<()> {
-    let answer = worker.ask("GET", "/connectors?expand=status&expand=info", None)?;
+    let answer = worker.request("GET", "/connectors?expand=status&expand=info", None)?;
     let row = |(name, connector): (&String, &Json)| {
         let tasks: &[Json] = connector["status"]["tasks"].as_array().map_or(&[], Vec::as_slice);
         ConnectorRow {
@@ -52,13 +52,13 @@ pub(super) fn list(worker: &Worker, format: OutputFormat) -> anyhow::Result<()> 
     output::print(&rows, format)
 }
 
-/// The connector itself, without a number, or one of its tasks.
+/// The state of one task, or of the connector itself if `task` is `None`.
 #[derive(Debug, Serialize)]
 struct StateRow {
     task: Option<u64>,
     state: String,
     worker: String,
-    /// Why it failed, the root cause first.
+    /// The failure trace, root cause first.
     trace: Option<String>,
 }
 
@@ -78,7 +78,7 @@ impl Row for StateRow {
 
 /// Prints a connector and its tasks.
 pub(super) fn show(worker: &Worker, name: &str, format: OutputFormat) -> anyhow::Result<()> {
-    let answer = worker.ask("GET", &format!("/connectors/{}/status", path_segment(name)), None)?;
+    let answer = worker.request("GET", &format!("/connectors/{}/status", path_segment(name)), None)?;
     let row = |entry: &Json| StateRow {
         task: entry["id"].as_u64(),
         state: text(&entry["state"]),

@@ -1,4 +1,4 @@
-//! Requests to a worker.
+//! A client for the Kafka Connect REST API.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,36 +10,36 @@ use tidemill_http::{Client, StatusCode};
 
 use crate::hint::Unreachable;
 
-/// A worker looks at other systems before it answers: as long as Kafka Connect's requests may take.
+/// Kafka Connect's request timeout. A worker may contact external systems before it responds.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// How to reach a worker.
+/// The address of a worker.
 #[derive(Debug, Clone, Args)]
 pub(super) struct Worker {
-    /// Where a worker's REST API is
+    /// URL of the worker's REST API
     #[arg(long, env = "TIDEMILL_CONNECT_URL", default_value = "http://127.0.0.1:8083", value_name = "URL")]
     connect_url: String,
 }
 
 impl Worker {
-    /// Returns how to reach a worker that listens there.
+    /// Returns a client for the worker at `address`.
     pub(super) fn at(address: SocketAddr) -> Self {
         Self { connect_url: format!("http://{address}") }
     }
 
-    /// Sends a request and returns the answer; null if it is empty.
+    /// Sends a request and returns the response body, or null if it is empty.
     ///
     /// # Errors
-    /// If nobody answers, or the worker says no: in its own words.
-    pub(super) fn ask(&self, method: &str, path: &str, body: Option<&Json>) -> anyhow::Result<Json> {
+    /// Fails if the worker is unreachable, or with the worker's message if it rejects the request.
+    pub(super) fn request(&self, method: &str, path: &str, body: Option<&Json>) -> anyhow::Result<Json> {
         let answer = self.send(method, path, body)?;
         self.accepted(answer)
     }
 
-    /// Asks for something that need not be there.
+    /// Gets a resource, or `None` if it does not exist.
     ///
     /// # Errors
-    /// As [`ask`](Self::ask).
+    /// As [`request`](Self::request).
     pub(super) fn find(&self, path: &str) -> anyhow::Result<Option<Json>> {
         match self.send("GET", path, None)? {
             (StatusCode::NOT_FOUND, _) => Ok(None),
@@ -54,7 +54,7 @@ impl Worker {
             return Ok(answer);
         }
         let message = answer["message"].as_str().map(str::to_owned);
-        Err(anyhow!(message.unwrap_or_else(|| format!("{} answered {status}", self.connect_url))))
+        Err(anyhow!(message.unwrap_or_else(|| format!("{} responded with {status}", self.connect_url))))
     }
 
     fn send(&self, method: &str, path: &str, body: Option<&Json>) -> anyhow::Result<(StatusCode, Json)> {

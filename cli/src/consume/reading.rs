@@ -1,4 +1,5 @@
-//! Where reading begins, where it stands, where it ends.
+//! The consumer of `tidemill consume`: resolves start offsets, tracks positions and detects the end of the
+//! topic.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,21 +16,21 @@ use crate::connection::admin_with;
 use crate::output;
 use crate::topic::offsets;
 
-/// How long one poll waits, and so how late a signal is noticed.
+/// Poll timeout, which bounds the delay in noticing a signal.
 const POLL_TIMEOUT: Duration = Duration::from_millis(200);
 /// How long leaving a group may take.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A consumer and its way through the partitions.
+/// A consumer and its progress in each partition.
 #[derive(Debug)]
 pub(super) struct Reading {
     consumer: BlockingConsumer,
     is_member: bool,
     /// The next offset to print.
     positions: BTreeMap<TopicPartition, i64>,
-    /// Where the partitions ended when reading began.
+    /// End offsets at startup.
     ends: BTreeMap<TopicPartition, i64>,
-    /// Printed, not committed.
+    /// Offsets that were printed but not yet committed.
     uncommitted: BTreeMap<TopicPartition, OffsetAndMetadata>,
 }
 
@@ -59,8 +60,8 @@ impl Reading {
         Ok(Self { consumer, is_member, positions: first, ends, uncommitted: BTreeMap::new() })
     }
 
-    /// Whether everything that was there when reading began has been printed. A member of a group answers for its
-    /// own partitions, once it has some.
+    /// Whether all records that existed at startup have been printed. A group member considers only its
+    /// assigned partitions, and is not at the end until it has an assignment.
     pub(super) fn at_end(&self) -> bool {
         let reached = |partition: &TopicPartition| {
             let end = self.ends.get(partition).copied().unwrap_or(0);
@@ -73,7 +74,7 @@ impl Reading {
         self.ends.keys().all(reached)
     }
 
-    /// Takes what arrived and adds at most `limit` records to `printer`; returns how many.
+    /// Polls once, adds at most `limit` records to `printer` and returns their number.
     pub(super) fn poll(&mut self, limit: u64, printer: &mut Printer) -> anyhow::Result<u64> {
         let polled = self.consumer.poll(POLL_TIMEOUT)?;
         let mut printed = 0;
@@ -112,7 +113,7 @@ impl Reading {
         self.uncommitted.insert(partition.clone(), OffsetAndMetadata::new(next_offset));
     }
 
-    /// Commits what was printed, as a member of a group.
+    /// Commits the offsets of the printed records, if the consumer is a group member.
     pub(super) fn commit(&mut self) -> anyhow::Result<()> {
         let offsets = std::mem::take(&mut self.uncommitted);
         if self.is_member && !offsets.is_empty() {
@@ -127,27 +128,27 @@ impl Reading {
 }
 
 impl ConsumeArguments {
-    /// Whether reading begins with the first record where nothing else says where.
+    /// Whether the default start position is the earliest offset.
     fn begins_first(&self) -> bool {
         self.start.from_beginning || !self.follow
     }
 }
 
 fn chosen(admin: &BlockingAdmin, topic: &str, wanted: &[i32]) -> anyhow::Result<Vec<TopicPartition>> {
-    let (mut topics, failed) = output::part(admin.describe_topics(&[topic])?);
-    output::all_worked(&failed)?;
+    let (mut topics, failed) = output::split_results(admin.describe_topics(&[topic])?);
+    output::ensure_no_failures(&failed)?;
     let (_, metadata) = topics.pop().with_context(|| format!("topic {topic}: UNKNOWN_TOPIC_OR_PARTITION"))?;
     let existing: Vec<i32> = metadata.partitions.iter().map(|partition| partition.partition).collect();
     for partition in wanted {
         let count = existing.len() as u64;
         let partitions = output::counted(count, "partition");
-        ensure!(existing.contains(partition), "topic {topic} has {partitions}, {partition} is none of them");
+        ensure!(existing.contains(partition), "partition {partition} does not exist: topic {topic} has {partitions}");
     }
     let chosen = if wanted.is_empty() { &existing } else { wanted };
     Ok(chosen.iter().map(|partition| TopicPartition::new(topic, *partition)).collect())
 }
 
-/// The offset at which reading begins, for each partition.
+/// Returns the start offset of each partition.
 fn starts(
     admin: &BlockingAdmin,
     arguments: &ConsumeArguments,

@@ -1,4 +1,4 @@
-//! A record as text: a line of a table, an element of a JSON array, a JSON line.
+//! Formats consumed records as table rows, a JSON array, JSON lines or with a template.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use super::template::Template;
 use crate::arguments::OutputFormat;
 use crate::{output, timestamp};
 
-/// A record in JSON. Keys and values are text where they are UTF-8, otherwise `{"hex": ".."}`.
+/// A record in JSON. Keys and values are strings if they are valid UTF-8, otherwise `{"hex": ".."}`.
 #[derive(Debug, Serialize)]
 struct RecordRow<'a> {
     topic: &'a str,
@@ -26,12 +26,12 @@ struct HeaderRow {
     value: Value,
 }
 
-/// Turns records into text, one after the other.
+/// Formats records incrementally into a buffer.
 #[derive(Debug)]
 pub(super) struct Printer {
     format: OutputFormat,
     text: String,
-    /// Replaces the format; its output need not be text.
+    /// Overrides `format`. Its output may be binary.
     template: Option<Template>,
     templated: Vec<u8>,
     first: bool,
@@ -79,7 +79,7 @@ impl Printer {
         Ok(())
     }
 
-    /// Returns the text so far and forgets it.
+    /// Drains the buffer.
     pub(super) fn take(&mut self) -> Vec<u8> {
         match self.template {
             Some(_) => std::mem::take(&mut self.templated),
@@ -87,7 +87,7 @@ impl Printer {
         }
     }
 
-    /// Returns what closes the output.
+    /// Returns the trailer of the output, such as the closing bracket of a JSON array.
     pub(super) fn finish(self) -> String {
         match self.format {
             OutputFormat::Json if self.first => "[]\n".to_owned(),
@@ -97,13 +97,13 @@ impl Printer {
     }
 }
 
-/// Columns have fixed widths, because the records that follow are not known yet; a longer cell shifts its own line.
+/// Columns have fixed widths because later records are not known yet. A longer cell shifts only its own line.
 fn table_line([partition, offset, timestamp, key, value]: [String; 5]) -> String {
     let line = format!("{partition:<9}  {offset:<10}  {timestamp:<24}  {key:<12}  {value}");
     line.trim_end().to_owned() + "\n"
 }
 
-/// Text that cannot steer the terminal; null is told from empty text.
+/// Escapes control characters, and prints null as `null` to distinguish it from an empty string.
 fn cell(bytes: Option<&[u8]>) -> String {
     bytes.map_or_else(|| "null".to_owned(), |bytes| output::printable(&String::from_utf8_lossy(bytes)))
 }
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_cannot_steer_the_terminal() {
+    fn terminal_escape_sequences_are_escaped() {
         assert_eq!(cell(Some(b"\x1b[2J")), "\\u{1b}[2J");
         assert_eq!(cell(None), "null");
     }

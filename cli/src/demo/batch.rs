@@ -1,14 +1,14 @@
-//! The same question asked of the whole file at once. Shares no code with the topology: two ways, one answer.
+//! The reference computation: aggregates the whole file in memory, and shares no code with the topology.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use super::flights_file::Flight;
 
-/// Which departures are counted together.
+/// The grouping key: an airport and an hour.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Window {
-    /// The scheduled hour, UTC, as the file writes it.
+    /// The scheduled hour, in RFC 3339 and UTC.
     pub(crate) hour: String,
     /// The airport of departure.
     pub(crate) airport: String,
@@ -20,14 +20,14 @@ impl fmt::Display for Window {
     }
 }
 
-/// What is known of one airport and hour.
+/// The aggregate of one airport and hour.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Departures {
-    /// Flights that were to leave.
+    /// Number of scheduled flights.
     pub(crate) scheduled: i64,
-    /// Flights that left.
+    /// Number of flights that departed.
     pub(crate) departed: i64,
-    /// Sum of the delays of those that left, minutes; early ones count as negative.
+    /// Sum of the departure delays, in minutes. Early departures count as negative.
     pub(crate) total_delay: i64,
 }
 
@@ -38,7 +38,7 @@ impl fmt::Display for Departures {
     }
 }
 
-/// Counts all flights.
+/// Aggregates all flights by window.
 pub(crate) fn compute(flights: &[Flight]) -> BTreeMap<Window, Departures> {
     let mut windows: BTreeMap<Window, Departures> = BTreeMap::new();
     for flight in flights {
@@ -60,13 +60,13 @@ pub(crate) fn differences(
 ) -> Vec<String> {
     let missing_or_other = expected.iter().filter_map(|(window, expected)| match found.get(window) {
         Some(found) if found == expected => None,
-        Some(found) => Some(format!("{window}: expected {expected}, the topology says {found}")),
-        None => Some(format!("{window}: expected {expected}, the topology has no such window")),
+        Some(found) => Some(format!("{window}: expected {expected}, but the topology computed {found}")),
+        None => Some(format!("{window}: expected {expected}, but the topology has no such window")),
     });
     let extra = found
         .iter()
         .filter(|(window, _)| !expected.contains_key(*window))
-        .map(|(window, found)| format!("{window}: the topology says {found}, there is no such flight"));
+        .map(|(window, found)| format!("{window}: expected no flights, but the topology computed {found}"));
     missing_or_other.chain(extra).collect()
 }
 

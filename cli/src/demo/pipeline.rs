@@ -1,7 +1,8 @@
-//! Broker, producer, topology and reader in one process, speaking Kafka's protocol over loopback.
+//! Runs the demo's broker, producer, topology and consumer in one process, connected by the Kafka protocol
+//! over loopback.
 //!
-//! Every flight adds exactly one to `scheduled` of its window, so that the sum over the newest results says how many
-//! flights the topology has counted: when that is all of them, the results are final.
+//! Each flight adds exactly one to `scheduled` in its window, so the sum over the latest results is the
+//! number of flights processed. The results are final when that sum equals the number of input flights.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -26,20 +27,20 @@ use crate::interrupt::Interrupt;
 use crate::output::{self, counted, thousands};
 use crate::timestamp;
 
-/// How long nothing may move before the demo gives up.
+/// The demo fails after this long without progress.
 const STALL_LIMIT: Duration = Duration::from_secs(60);
 /// How long one poll for results waits.
 const POLL_TIMEOUT: Duration = Duration::from_millis(50);
-/// How long each part may take to stop.
+/// Shutdown timeout of each component.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Sends all flights through the topology and returns the newest result of each window.
+/// Sends all flights through the topology and returns the latest result of each window.
 pub(super) fn run(flights: &[Flight], interrupt: &Interrupt) -> anyhow::Result<Results> {
-    // Declared first, so that it is removed last, whatever happens.
+    // Declared first so that it is dropped last, also on errors.
     let dir = tempfile::Builder::new()
         .prefix("tidemill-demo-")
         .tempdir()
-        .context("cannot make a temporary folder")?;
+        .context("cannot create a temporary directory")?;
     let broker = start_broker(&dir.path().join("broker"))?;
     let bootstrap = broker.bootstrap_servers();
     create_topics(&bootstrap)?;
@@ -57,14 +58,14 @@ pub(super) fn run(flights: &[Flight], interrupt: &Interrupt) -> anyhow::Result<R
     let results = results?;
     ensure!(
         closed == ApplicationState::Stopped,
-        "the topology did not stop within {CLOSE_TIMEOUT:?}: it is {closed:?}"
+        "the topology did not stop within {CLOSE_TIMEOUT:?}: its state is {closed:?}"
     );
-    dir.close().context("cannot remove the temporary folder")?;
+    dir.close().context("cannot remove the temporary directory")?;
     Ok(results)
 }
 
 fn start_broker(data_dir: &Path) -> anyhow::Result<Broker> {
-    let data_dir = data_dir.to_str().context("the temporary folder's name is not UTF-8")?;
+    let data_dir = data_dir.to_str().context("the path of the temporary directory is not UTF-8")?;
     let properties = [
         ("listeners", "PLAINTEXT://127.0.0.1:0"),
         ("log.dirs", data_dir),
@@ -78,7 +79,7 @@ fn start_broker(data_dir: &Path) -> anyhow::Result<Broker> {
 fn create_topics(bootstrap: &str) -> anyhow::Result<()> {
     let admin = Admin::connect(AdminConfig::new(bootstrap))?.blocking();
     let topics = [flights::INPUT_TOPIC, flights::OUTPUT_TOPIC].map(|name| NewTopic::new(name, 1));
-    output::all_worked(&output::part(admin.create_topics(topics.to_vec())?).1)
+    output::ensure_no_failures(&output::split_results(admin.create_topics(topics.to_vec())?).1)
 }
 
 fn start_application(bootstrap: &str, state_dir: &Path) -> anyhow::Result<Application> {
@@ -99,7 +100,7 @@ fn follow(
     std::thread::scope(|scope| {
         let producing = scope.spawn(|| produce(flights, bootstrap, &production));
         let followed = read(flights.len() as u64, bootstrap, &production, || {
-            if interrupt.came() {
+            if interrupt.is_set() {
                 bail!("interrupted before every flight was counted");
             }
             if let Some(error) = application.failure() {
@@ -113,7 +114,7 @@ fn follow(
     })
 }
 
-/// What the producing thread and the reader share.
+/// State shared by the producing thread and the consumer.
 #[derive(Debug, Default)]
 struct Production {
     acknowledged: AtomicU64,
@@ -130,7 +131,7 @@ fn produce(flights: &[Flight], bootstrap: &str, production: &Arc<Production>) ->
     ];
     let producer = Producer::connect(ProducerConfig::from_properties(&text(&properties))?)?.blocking();
     let sent = send_all(flights, &producer, production);
-    // What became of each record is in its delivery.
+    // The delivery callbacks report any failure.
     drop(producer.close(CLOSE_TIMEOUT));
     sent
 }
@@ -161,7 +162,7 @@ fn send_all(
     Ok(())
 }
 
-/// Reads results until they count all flights; `check` says what else ends it.
+/// Consumes results until they cover all flights, or until `check` fails.
 fn read(
     total: u64,
     bootstrap: &str,
@@ -195,7 +196,7 @@ fn read(
         }
         if elapsed > moved.2 + STALL_LIMIT {
             bail!(
-                "nothing moved for {STALL_LIMIT:?}: produced {} and processed {} of {} flights",
+                "no progress for {STALL_LIMIT:?}: produced {} and processed {} of {} flights",
                 thousands(produced),
                 thousands(results.scheduled()),
                 thousands(total)
@@ -219,7 +220,7 @@ fn text(pairs: &[(&str, &str)]) -> Properties {
 
 fn rates(total: u64, elapsed: Duration) -> String {
     format!(
-        "\n{} through broker and topology in {:.1} s: {} flights a second\n",
+        "\n{} through broker and topology in {:.1} s: {} flights per second\n",
         counted(total, "flight"),
         elapsed.as_secs_f64(),
         thousands(rate(total, elapsed))

@@ -1,4 +1,4 @@
-//! The newest result of each window, read from the topology's output topic.
+//! The latest result of each window, read from the topology's output topic.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::batch::{Departures, Window};
 use crate::timestamp;
 
-/// Bytes of the start of the window, at the end of each key: milliseconds, big-endian, as Kafka Streams writes it.
+/// Size of the key suffix that holds the window start: big-endian milliseconds, as in Kafka Streams.
 const WINDOW_START_BYTES: usize = 8;
 
 /// The value of an output record.
@@ -19,7 +19,7 @@ struct Summary {
     delay_minutes: i64,
 }
 
-/// What the topology said last of each window.
+/// The latest result of each window.
 #[derive(Debug, Default)]
 pub(super) struct Results {
     windows: BTreeMap<Window, Departures>,
@@ -27,11 +27,11 @@ pub(super) struct Results {
 }
 
 impl Results {
-    /// Takes an output record; a later one of the same window replaces it.
+    /// Adds an output record, replacing the previous result of its window.
     pub(super) fn add(&mut self, key: Option<&[u8]>, value: Option<&[u8]>) -> anyhow::Result<()> {
         let window = window(key.context("an output record has no key")?)?;
         let summary: Summary = serde_json::from_slice(value.context("an output record has no value")?)
-            .context("an output record is no summary of an hour")?;
+            .context("an output record is not a valid hourly summary")?;
         let departures = Departures {
             scheduled: summary.scheduled,
             departed: summary.departed,
@@ -47,16 +47,16 @@ impl Results {
         u64::try_from(self.scheduled).unwrap_or(0)
     }
 
-    /// The windows as they stand.
+    /// Returns the current results.
     pub(super) fn windows(&self) -> &BTreeMap<Window, Departures> {
         &self.windows
     }
 }
 
 fn window(key: &[u8]) -> anyhow::Result<Window> {
-    ensure!(key.len() > WINDOW_START_BYTES, "an output key of {} bytes names no airport and hour", key.len());
+    ensure!(key.len() > WINDOW_START_BYTES, "an output key of {} bytes is too short for a windowed key", key.len());
     let (airport, start) = key.split_at(key.len() - WINDOW_START_BYTES);
-    let airport = std::str::from_utf8(airport).context("an airport is not UTF-8")?;
+    let airport = std::str::from_utf8(airport).context("the airport in an output key is not UTF-8")?;
     let start = i64::from_be_bytes(start.try_into().expect("the length was checked"));
     Ok(Window { hour: timestamp::format(start), airport: airport.to_owned() })
 }
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_result_is_refused() {
+    fn malformed_output_records_are_rejected() {
         let mut results = Results::default();
         assert!(results.add(None, Some(b"{}")).is_err());
         assert!(results.add(Some(b"short"), Some(b"{}")).is_err());

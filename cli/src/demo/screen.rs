@@ -1,4 +1,4 @@
-//! What the demo shows while it runs: a table that redraws itself on a terminal, now and then a line elsewhere.
+//! The demo's progress display: a table redrawn in place on a terminal, otherwise a periodic status line.
 
 use std::io::{self, IsTerminal};
 use std::time::Duration;
@@ -8,16 +8,16 @@ use super::results::Results;
 use crate::drawing::Drawing;
 use crate::output::thousands;
 
-/// Rows of the table, on a terminal that is high enough.
+/// Maximum number of table rows.
 const ROWS: usize = 10;
 /// Lines that are not rows of the table.
 const OTHER_LINES: usize = 6;
-/// Time between two drawings of the table.
+/// Redraw interval of the table.
 const DRAW_INTERVAL: Duration = Duration::from_millis(100);
-/// Time between two lines where nothing can be redrawn.
+/// Interval between status lines when stdout is not a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How far the demo is.
+/// The demo's progress.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Progress {
     pub(super) total: u64,
@@ -28,7 +28,7 @@ pub(super) struct Progress {
 /// Draws to stdout.
 #[derive(Debug)]
 pub(super) struct Screen {
-    /// On a terminal.
+    /// Present if stdout is a terminal.
     drawing: Option<Drawing>,
     last: Option<Duration>,
 }
@@ -38,7 +38,7 @@ impl Screen {
         Self { drawing: io::stdout().is_terminal().then(Drawing::default), last: None }
     }
 
-    /// Draws if it is time to.
+    /// Draws unless the previous update is too recent.
     pub(super) fn show(&mut self, progress: Progress, results: &Results) -> anyhow::Result<()> {
         let interval = if self.drawing.is_some() { DRAW_INTERVAL } else { LINE_INTERVAL };
         if self.last.is_some_and(|last| progress.elapsed < last + interval) {
@@ -48,7 +48,7 @@ impl Screen {
         self.write(progress, results)
     }
 
-    /// Draws the end and gives the terminal back.
+    /// Draws the final state and restores the cursor.
     pub(super) fn finish(mut self, progress: Progress, results: &Results) -> anyhow::Result<()> {
         self.write(progress, results)
     }
@@ -64,12 +64,12 @@ impl Screen {
     }
 }
 
-/// Flights a second; whole ones.
+/// Returns flights per second, rounded down.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
     clippy::cast_precision_loss,
-    reason = "a rate for people"
+    reason = "the rate is only displayed"
 )]
 pub(super) fn rate(flights: u64, elapsed: Duration) -> u64 {
     (flights as f64 / elapsed.as_secs_f64().max(0.001)) as u64
@@ -79,7 +79,7 @@ fn line(progress: Progress, results: &Results) -> String {
     let Progress { total, produced, elapsed } = progress;
     let processed = results.scheduled();
     format!(
-        "{:>5.1} s: produced {} and processed {} of {} flights, {} windows, {} flights a second\n",
+        "{:>5.1} s: produced {} and processed {} of {} flights, {} windows, {} flights per second\n",
         elapsed.as_secs_f64(),
         thousands(produced),
         thousands(processed),
@@ -96,7 +96,7 @@ fn picture(progress: Progress, results: &Results, rows: usize) -> String {
     for (name, count) in [("produced", produced), ("processed", processed)] {
         let rate = thousands(rate(count, elapsed));
         let count = format!("{} of {} flights", thousands(count), thousands(total));
-        text += &format!("  {name:<12}{count:<32}{rate:>10} a second\n");
+        text += &format!("  {name:<12}{count:<32}{rate:>10} per second\n");
     }
     let windows = thousands(results.windows().len() as u64);
     text += &format!("  {:<12}{windows} in RocksDB, {:.1} s\n\n", "windows", elapsed.as_secs_f64());
@@ -139,8 +139,8 @@ mod tests {
     #[test]
     fn the_picture_shows_the_newest_hours_first() {
         let expected = "  \
-  produced    12,000 of 27,004 flights             6,000 a second
-  processed   9 of 27,004 flights                      4 a second
+  produced    12,000 of 27,004 flights             6,000 per second
+  processed   9 of 27,004 flights                      4 per second
   windows     3 in RocksDB, 2.0 s
 
   HOUR (UTC)            AIRPORT   SCHEDULED   DEPARTED   MEAN DELAY
@@ -151,9 +151,9 @@ mod tests {
     }
 
     #[test]
-    fn without_a_terminal_a_line_says_the_same() {
+    fn a_status_line_replaces_the_table_without_a_terminal() {
         let expected =
-            "  2.0 s: produced 12,000 and processed 9 of 27,004 flights, 3 windows, 4 flights a second\n";
+            "  2.0 s: produced 12,000 and processed 9 of 27,004 flights, 3 windows, 4 flights per second\n";
         assert_eq!(line(PROGRESS, &results()), expected);
     }
 

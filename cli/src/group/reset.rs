@@ -1,4 +1,4 @@
-//! `tidemill group reset-offsets`: where the positions of a group go.
+//! `tidemill group reset-offsets`: computes and commits new offsets for a consumer group.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +15,14 @@ use crate::topic::offsets;
 /// Arguments of `tidemill group reset-offsets`.
 #[derive(Debug, Args)]
 pub(crate) struct ResetOffsets {
-    /// Name of the group; one that does not exist is created
+    /// Group id; the group is created if it does not exist
     group: String,
-    /// Topics to reset, NAME or NAME:PARTITION; without it every partition the group has a position in
+    /// Topic or partition to reset; repeatable [default: all partitions with a committed offset]
     #[arg(long = "topic", value_name = "NAME[:PARTITION]")]
     topics: Vec<String>,
     #[command(flatten)]
     target: TargetArguments,
-    /// Change the positions
+    /// Commit the new offsets
     #[arg(long)]
     execute: bool,
     /// Only show what would change (the default)
@@ -34,28 +34,28 @@ pub(crate) struct ResetOffsets {
     connection: Connection,
 }
 
-/// Where positions go, as arguments.
+/// The mutually exclusive reset options.
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct TargetArguments {
-    /// To the first record
+    /// Reset to the earliest offset
     #[arg(long)]
     to_earliest: bool,
-    /// To the end of each partition
+    /// Reset to the end offset
     #[arg(long)]
     to_latest: bool,
-    /// To an offset
+    /// Reset to this offset
     #[arg(long, value_name = "OFFSET")]
     to_offset: Option<i64>,
-    /// To the first record of that time or later, RFC 3339 or milliseconds
+    /// Reset to the first record at or after this time: a date (UTC), RFC 3339 or epoch milliseconds
     #[arg(long, value_name = "TIME", value_parser = point_in_time)]
     to_datetime: Option<i64>,
-    /// By a number of records, backwards if negative
+    /// Shift the committed offsets by this number, backwards if negative
     #[arg(long, value_name = "RECORDS", allow_negative_numbers = true)]
     shift_by: Option<i64>,
 }
 
-/// Where positions go.
+/// The target of a reset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Target {
     Earliest,
@@ -66,7 +66,7 @@ pub(crate) enum Target {
 }
 
 impl TargetArguments {
-    /// Returns the one that was given.
+    /// Returns the target that the options select.
     pub(crate) fn target(&self) -> anyhow::Result<Target> {
         Ok(match self {
             Self { to_earliest: true, .. } => Target::Earliest,
@@ -74,22 +74,22 @@ impl TargetArguments {
             Self { to_offset: Some(offset), .. } => Target::Offset(*offset),
             Self { to_datetime: Some(ms), .. } => Target::Time(*ms),
             Self { shift_by: Some(records), .. } => Target::Shift(*records),
-            _ => bail!("name where to reset to"),
+            _ => bail!("specify a reset target, such as --to-earliest"),
         })
     }
 }
 
-/// What is known of a partition before its position moves.
+/// The offsets of a partition from which its new offset is computed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Bounds {
     committed: Option<i64>,
     start: i64,
     end: i64,
-    /// The first record of the wanted time or later.
+    /// Offset of the first record at or after the target time.
     at_time: Option<i64>,
 }
 
-/// The new position: inside the log whatever was asked. `None` if there is nothing to shift.
+/// Returns the new offset, clamped to the log's range, or `None` for a shift without a committed offset.
 fn new_position(target: Target, bounds: Bounds) -> Option<i64> {
     let wanted = match target {
         Target::Earliest => bounds.start,
@@ -101,7 +101,7 @@ fn new_position(target: Target, bounds: Bounds) -> Option<i64> {
     Some(wanted.clamp(bounds.start, bounds.end.max(bounds.start)))
 }
 
-/// A position before and after.
+/// A committed offset before and after the reset.
 #[derive(Debug, Serialize)]
 struct MoveRow {
     topic: String,
@@ -125,7 +125,7 @@ pub(super) fn run(arguments: &ResetOffsets) -> anyhow::Result<()> {
     let partitions = chosen(&admin, &arguments.topics, &committed)?;
     ensure!(
         !partitions.is_empty(),
-        "group {} has no positions; name topics with --topic to give it some",
+        "group {} has no committed offsets; specify the topics with --topic",
         arguments.group
     );
     let moves = moves(&admin, target, &partitions, &committed)?;
@@ -143,12 +143,12 @@ pub(super) fn run(arguments: &ResetOffsets) -> anyhow::Result<()> {
         .collect();
     output::print(&rows, arguments.output.format)?;
     if !arguments.execute {
-        eprintln!("dry run: nothing was changed; the same command with --execute does it");
+        eprintln!("dry run: nothing was changed; add --execute to apply the changes");
     }
     Ok(())
 }
 
-/// The partitions that are named, or all that the group has a position in.
+/// Returns the partitions of `topics` or, if it is empty, all partitions with a committed offset.
 pub(crate) fn chosen(
     admin: &BlockingAdmin,
     topics: &[String],
@@ -162,12 +162,12 @@ pub(crate) fn chosen(
         if let Some((name, partition)) = topic.split_once(':') {
             let partition = partition
                 .parse()
-                .with_context(|| format!("topic {topic}: {partition:?} is not a partition"))?;
+                .with_context(|| format!("topic {topic}: {partition:?} is not a partition number"))?;
             chosen.push(TopicPartition::new(name, partition));
             continue;
         }
-        let (described, failed) = output::part(admin.describe_topics(&[topic])?);
-        output::all_worked(&failed)?;
+        let (described, failed) = output::split_results(admin.describe_topics(&[topic])?);
+        output::ensure_no_failures(&failed)?;
         for (name, topic) in described {
             chosen
                 .extend(topic.partitions.iter().map(|row| TopicPartition::new(name.as_str(), row.partition)));
@@ -176,7 +176,7 @@ pub(crate) fn chosen(
     Ok(chosen)
 }
 
-/// Each partition and its new position.
+/// Returns the new offset of each partition.
 pub(crate) fn moves(
     admin: &BlockingAdmin,
     target: Target,
@@ -208,7 +208,7 @@ pub(crate) fn moves(
     Ok(moves)
 }
 
-/// Moves the positions of a group without members.
+/// Commits the new offsets. The group must have no members.
 pub(crate) fn execute(
     admin: &BlockingAdmin,
     group: &str,
@@ -216,7 +216,7 @@ pub(crate) fn execute(
 ) -> anyhow::Result<()> {
     let offsets: BTreeMap<TopicPartition, OffsetAndMetadata> =
         moves.iter().map(|(partition, to)| (partition.clone(), OffsetAndMetadata::new(*to))).collect();
-    output::all_worked(&output::part(admin.alter_group_offsets(group, &offsets)?).1)
+    output::ensure_no_failures(&output::split_results(admin.alter_group_offsets(group, &offsets)?).1)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Completes keywords, and the names that a server knows.
+//! Tab completion of keywords and of the server's source, column and function names.
 
 use std::sync::Arc;
 
@@ -10,18 +10,18 @@ use super::rendering::items;
 use super::request::{Service, Settings};
 use super::script;
 
-/// Keywords that are worth a key.
+/// The keywords that are offered.
 const KEYWORDS: &str = "ADVANCE ALL AND ARRAY AS ASSERT BEGINNING BETWEEN BIGINT BOOLEAN BY BYTES CASE CAST CHANGES CREATE DATE DECIMAL \
     DEFINE DELETE DESCRIBE DOUBLE DROP ELSE EMIT END EXISTS EXPLAIN EXTENDED FINAL FROM FULL FUNCTION FUNCTIONS GRACE GROUP HAVING \
     HOPPING INNER INSERT INTEGER INTO JOIN KAFKA_TOPIC KEY LEFT LIKE LIMIT LIST MAP NULL OUTER PARTITION PARTITIONS PAUSE PERIOD PRIMARY \
     PRINT PROPERTIES QUERIES REPLACE RESUME RIGHT SELECT SESSION SHOW SIZE SOURCE STREAM STREAMS STRING STRUCT TABLE TABLES TERMINATE \
     THEN TIME TIMESTAMP TOPIC TOPICS TUMBLING UNDEFINE UNSET VALUES VALUE_FORMAT VARCHAR VARIABLES WHEN WHERE WINDOW WITH WITHIN";
-/// Behind these stands a stream or table.
+/// Keywords that are followed by the name of a stream or table.
 const BEFORE_SOURCES: [&str; 6] = ["FROM", "JOIN", "INTO", "DESCRIBE", "STREAM", "TABLE"];
-/// What tells all names.
-const QUESTIONS: &str = "DESCRIBE STREAMS; DESCRIBE TABLES; SHOW FUNCTIONS;";
+/// Statements that list all names.
+const LIST_NAMES: &str = "DESCRIBE STREAMS; DESCRIBE TABLES; SHOW FUNCTIONS;";
 
-/// What a server has, asked for when it is needed. Clones share it.
+/// A lazily loaded cache of the server's names. Clones share it.
 #[derive(Clone)]
 pub(super) struct Names(Arc<Mutex<(Service, Option<Known>)>>);
 
@@ -37,8 +37,8 @@ impl Names {
         Self(Arc::new(Mutex::new((service.clone(), None))))
     }
 
-    /// Asks this server when names are needed next: it may have others by now.
-    pub(super) fn forget(&self, service: &Service) {
+    /// Invalidates the cache, so that the next completion reloads the names from `service`.
+    pub(super) fn invalidate(&self, service: &Service) {
         *self.0.lock() = (service.clone(), None);
     }
 }
@@ -60,10 +60,10 @@ impl Completer for Names {
 }
 
 impl Known {
-    /// Asks a server. One that does not answer has no names.
+    /// Loads the names from a server. A failed request yields no names.
     fn of(service: &Service) -> Self {
         let mut known = Self::default();
-        for answer in service.execute(QUESTIONS, &Settings::default()).unwrap_or_default() {
+        for answer in service.execute(LIST_NAMES, &Settings::default()).unwrap_or_default() {
             for source in items(&answer["sourceDescriptions"]) {
                 known.sources.extend(name(source));
                 known.others.extend(items(&source["fields"]).filter_map(name));
@@ -74,14 +74,15 @@ impl Known {
     }
 }
 
-/// The name of something as statements have it: without quotes it would be in upper case.
+/// Returns the name of an entity as a SQL identifier, in backquotes if it would otherwise be uppercased or
+/// invalid.
 fn name(described: &Json) -> Option<String> {
     let name = described["name"].as_str()?;
     let is_plain = |character: char| matches!(character, 'A'..='Z' | '0'..='9' | '_');
     Some(if name.chars().all(is_plain) { name.to_owned() } else { format!("`{name}`") })
 }
 
-/// Returns where the last word of a text begins, and what it may become.
+/// Returns the start offset of the last word in `text`, and its completions.
 fn completions(text: &str, known: &Known) -> (usize, Vec<String>) {
     let is_of_word = |character: &char| character.is_alphanumeric() || "_`".contains(*character);
     let length: usize = text.chars().rev().take_while(is_of_word).map(char::len_utf8).sum();
@@ -90,7 +91,7 @@ fn completions(text: &str, known: &Known) -> (usize, Vec<String>) {
     let begins =
         |name: &&str| name.get(..word.len()).is_some_and(|beginning| beginning.eq_ignore_ascii_case(word));
     let others = KEYWORDS.split_whitespace().chain(known.others.iter().map(String::as_str));
-    // Without a letter, anything could follow.
+    // An empty prefix would match everything.
     let others = others.filter(|_| !is_source && !word.is_empty());
     let sources = known.sources.iter().map(String::as_str).filter(|_| is_source || !word.is_empty());
     let in_lower_case = word.chars().any(char::is_lowercase);

@@ -1,4 +1,4 @@
-//! The prompt: statements of several lines, with completion, and a history that stays.
+//! The interactive prompt, with multi-line statements, completion and a persistent history.
 
 use std::borrow::Cow;
 use std::ops::ControlFlow;
@@ -15,11 +15,11 @@ use super::script;
 use super::shell::Shell;
 use crate::output;
 
-/// How many statements are remembered.
+/// Maximum number of history entries.
 const HISTORY: usize = 10_000;
 const MENU: &str = "completion";
 
-/// Has what stands in front of `>`.
+/// A prompt with the given text before `>`.
 struct SqlPrompt(&'static str);
 
 impl Prompt for SqlPrompt {
@@ -40,11 +40,11 @@ impl Prompt for SqlPrompt {
     }
 
     fn render_prompt_history_search_indicator(&self, search: PromptHistorySearch) -> Cow<'_, str> {
-        format!(" (like {}) ", search.term).into()
+        format!(" (search: {}) ", search.term).into()
     }
 }
 
-/// Another line belongs to a statement until its semicolon is there.
+/// Continues the input on another line until the statement's semicolon is typed.
 struct WholeStatements;
 
 impl Validator for WholeStatements {
@@ -54,8 +54,8 @@ impl Validator for WholeStatements {
     }
 }
 
-/// Carries out what is typed, until somebody leaves.
-pub(super) fn converse(shell: &mut Shell, history: &Path) -> anyhow::Result<()> {
+/// Reads and executes input until the user exits.
+pub(super) fn run_shell(shell: &mut Shell, history: &Path) -> anyhow::Result<()> {
     let mut editor = editor(shell, history)?;
     shell.confirm_by(confirm);
     loop {
@@ -64,32 +64,32 @@ pub(super) fn converse(shell: &mut Shell, history: &Path) -> anyhow::Result<()> 
                 editor.print_history()?;
             }
             Signal::Success(text) => {
-                // Written now: whatever ends this process may not ask.
+                // Save now, because the process may be killed.
                 editor.sync_history()?;
                 match shell.run(&text) {
                     Ok(ControlFlow::Continue(())) => {}
                     Ok(ControlFlow::Break(())) => return Ok(()),
-                    Err(error) => output::tell(&error),
+                    Err(error) => output::print_error(&error),
                 }
-                // It has ended a statement, not the shell.
-                shell.interrupt().forget();
+                // The signal cancelled the statement; the shell continues.
+                shell.interrupt().clear();
             }
             Signal::CtrlC => {}
-            // Ctrl-D, or a signal of the system.
+            // Ctrl-D or a signal.
             _ => return Ok(()),
         }
     }
 }
 
-/// Asks whether a statement is to be carried out; only a yes is one.
+/// Asks the user to confirm a statement. Only `y` and `yes` confirm.
 fn confirm() -> anyhow::Result<bool> {
-    let answer = Reedline::create().read_line(&SqlPrompt("carry it out? (y/n)"))?;
+    let answer = Reedline::create().read_line(&SqlPrompt("execute the statement? (y/n)"))?;
     Ok(matches!(answer, Signal::Success(text) if ["y", "yes"].contains(&text.trim().to_lowercase().as_str())))
 }
 
 fn editor(shell: &Shell, history: &Path) -> anyhow::Result<Reedline> {
     let history = FileBackedHistory::with_file(HISTORY, history.to_owned())
-        .with_context(|| format!("cannot keep the history in {}", history.display()))?;
+        .with_context(|| format!("cannot open the history file {}", history.display()))?;
     let mut keys = default_emacs_keybindings();
     let complete =
         ReedlineEvent::UntilFound(vec![ReedlineEvent::Menu(MENU.to_owned()), ReedlineEvent::MenuNext]);

@@ -1,10 +1,11 @@
-//! A broker and a SQL server in this process, for one person. A folder has all their data:
+//! Starts a broker and a SQL server inside this process, for `tidemill dev` and `tidemill sql`. One directory
+//! holds all their data:
 //!
 //! ```text
 //! broker/     topics; locked by the broker
-//! state/      state of the queries
-//! history     what was typed
-//! begun       there while `tidemill dev` begins to make data up
+//! state/      state stores of the queries
+//! history     shell history
+//! begun       exists while `tidemill dev` creates the samples
 //! ```
 
 use std::collections::BTreeMap;
@@ -16,13 +17,13 @@ use tidemill_sql::{SqlServer, SqlServerConfig};
 
 use crate::arguments::Pair;
 
-/// Where the data is, unless something else is said.
+/// The default data directory.
 pub(crate) const FOLDER: &str = ".tidemill";
 
-/// Starts a broker with its data in a folder.
+/// Starts a broker with its data under `folder`.
 ///
 /// # Errors
-/// If it does not start, most likely since another process has the folder.
+/// Fails if the broker cannot start, typically because another process has locked the directory.
 pub(crate) fn start_broker(folder: &Path, listen: &str) -> anyhow::Result<Broker> {
     let listener = format!("PLAINTEXT://{listen}");
     let config = BrokerConfig::from_properties(properties([
@@ -34,18 +35,18 @@ pub(crate) fn start_broker(folder: &Path, listen: &str) -> anyhow::Result<Broker
     ]))?;
     Broker::start(config).map_err(|error| match error {
         StartError::DataDir(DataDirError::Locked { .. }) => anyhow!(
-            "another `tidemill dev` or `tidemill sql` is at work in {}: ask its server with `tidemill sql --server URL`, or \
-             begin in another folder",
+            "{} is in use by another `tidemill dev` or `tidemill sql`: connect to its server with \
+             `tidemill sql --server URL`, or run in another directory",
             folder.display()
         ),
         error => error.into(),
     })
 }
 
-/// Starts a SQL server with its state in a folder.
+/// Starts a SQL server with its state under `folder`.
 ///
 /// # Errors
-/// If it does not start: the cluster does not answer, or somebody else listens there.
+/// Fails if the server cannot start, for example because the cluster is unreachable or the port is in use.
 pub(crate) fn start_sql(
     bootstrap_servers: &str,
     folder: &Path,
@@ -58,10 +59,10 @@ pub(crate) fn start_sql(
         ("ksql.streams.state.dir", path(&folder.join("state"))?),
     ]);
     properties.extend(more.iter().cloned());
-    SqlServer::start(SqlServerConfig::from_properties(&properties)?).context("the SQL server does not start")
+    SqlServer::start(SqlServerConfig::from_properties(&properties)?).context("cannot start the SQL server")
 }
 
-/// Returns properties as servers take them.
+/// Collects pairs into a properties map.
 pub(crate) fn properties<const N: usize>(pairs: [(&str, &str); N]) -> BTreeMap<String, String> {
     pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
 }

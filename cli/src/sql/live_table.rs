@@ -1,4 +1,4 @@
-//! The latest row of each key, drawn in place while rows change.
+//! Shows the latest row of each key of a push query, redrawn in place on a terminal.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,19 +9,18 @@ use tidemill_environment::{Clock, SystemClock};
 use crate::drawing::Drawing;
 use crate::output::aligned;
 
-/// Time between two drawings.
+/// Minimum time between redraws.
 const DRAW_INTERVAL: Duration = Duration::from_millis(100);
-/// More rows than a terminal shows are of no use, but one may be deleted.
+/// Limit on retained rows. It exceeds the terminal's height, so that other rows can replace deleted ones.
 const MAX_ROWS: usize = 1_000;
 
-/// See the module.
 pub(super) struct LiveTable {
     titles: Vec<String>,
     key_columns: Vec<usize>,
-    /// By key: the number of the change that a row came with, and its cells.
+    /// By key: the sequence number of the row's last change, and its cells.
     rows: BTreeMap<Vec<String>, (u64, Vec<String>)>,
     changes: u64,
-    /// How many changes were drawn, and when.
+    /// The change count and the time of the last redraw.
     drawn: (u64, Duration),
     drawing: Drawing,
     clock: SystemClock,
@@ -40,14 +39,14 @@ impl LiveTable {
         }
     }
 
-    /// Takes a row in the place of the one with its key, and draws if it is time to.
-    pub(super) fn change(&mut self, cells: Vec<String>, is_gone: bool) -> anyhow::Result<()> {
-        self.note(cells, is_gone);
+    /// Upserts or deletes a row, and redraws unless the last redraw is too recent.
+    pub(super) fn change(&mut self, cells: Vec<String>, is_deleted: bool) -> anyhow::Result<()> {
+        self.note(cells, is_deleted);
         let (_, at) = self.drawn;
         if self.clock.now().monotonic < at + DRAW_INTERVAL { Ok(()) } else { self.draw() }
     }
 
-    /// Draws what was not drawn yet.
+    /// Redraws if any row has changed.
     pub(super) fn draw(&mut self) -> anyhow::Result<()> {
         if self.drawn.0 == self.changes {
             return Ok(());
@@ -58,11 +57,11 @@ impl LiveTable {
         self.drawing.draw(&text)
     }
 
-    fn note(&mut self, cells: Vec<String>, is_gone: bool) {
+    fn note(&mut self, cells: Vec<String>, is_deleted: bool) {
         self.changes += 1;
         let key: Vec<String> =
             self.key_columns.iter().filter_map(|column| cells.get(*column).cloned()).collect();
-        if is_gone {
+        if is_deleted {
             self.rows.remove(&key);
             return;
         }
@@ -75,7 +74,7 @@ impl LiveTable {
         }
     }
 
-    /// The rows that changed last, as many as there is room for, in the order of their keys.
+    /// Formats the `height` most recently changed rows, ordered by key.
     fn text(&self, height: usize) -> String {
         let mut rows: Vec<_> = self.rows.iter().collect();
         rows.sort_by_key(|(_, (change, _))| Reverse(*change));
@@ -90,10 +89,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_takes_the_place_of_the_one_with_its_key_until_it_is_gone() {
+    fn rows_are_upserted_and_deleted_by_key() {
         let mut table = LiveTable::new(["N", "REGION"].map(str::to_owned).to_vec(), vec![1]);
-        let mut note = |number: &str, region: &str, is_gone| {
-            table.note(vec![number.to_owned(), region.to_owned()], is_gone);
+        let mut note = |number: &str, region: &str, is_deleted| {
+            table.note(vec![number.to_owned(), region.to_owned()], is_deleted);
         };
         note("1", "west", false);
         note("1", "east", false);

@@ -1,4 +1,5 @@
-//! `tidemill sql migrate`: statements in numbered files, each applied once, with the files and the metadata of ksql-migrations.
+//! `tidemill sql migrate`: applies numbered SQL files, each once. Files and metadata are compatible with
+//! ksql-migrations.
 
 mod history;
 mod project;
@@ -21,7 +22,7 @@ use crate::output;
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub(crate) struct MigrateArguments {
-    /// The file that says which server; its migrations lie beside it
+    /// Project configuration file, which sets the server URL; the migrations directory is next to it
     #[arg(short, long, global = true, default_value = CONFIG_FILE, value_name = "FILE")]
     config_file: PathBuf,
     #[command(subcommand)]
@@ -30,36 +31,36 @@ pub(crate) struct MigrateArguments {
 
 #[derive(Debug, Subcommand)]
 enum MigrateCommand {
-    /// Make a folder for migrations
+    /// Create a migrations project
     NewProject {
-        /// Where
+        /// Project directory
         folder: PathBuf,
-        /// The server to ask, ours or one of ksqlDB
+        /// URL of a Tidemill or ksqlDB server
         server_url: String,
     },
-    /// Create the stream and the table that remember what was applied
+    /// Create the stream and the table that record applied migrations
     InitializeMetadata,
-    /// Add an empty migration
+    /// Create an empty migration file
     Create(Create),
-    /// Apply migrations that are newer than the last one that was applied
+    /// Apply migrations that are newer than the current version
     Apply(Apply),
-    /// Say how each migration is
+    /// Show the state of each migration
     Info {
         #[command(flatten)]
         output: Output,
     },
     /// Check that no file was changed after it was applied
     Validate,
-    /// Delete what remembers what was applied, with its topics
+    /// Delete the metadata stream and table, and their topics
     DestroyMetadata,
 }
 
 #[derive(Debug, Args)]
 #[command(disable_version_flag = true)]
 struct Create {
-    /// What it does, in a few words
+    /// Short description, used in the file name
     description: String,
-    /// Its version; without it the next one
+    /// Version of the migration [default: the next version]
     #[arg(short, long, value_name = "VERSION")]
     version: Option<u32>,
 }
@@ -72,28 +73,28 @@ struct Apply {
     /// Only show what would be applied
     #[arg(long)]
     dry_run: bool,
-    /// The value of a variable, which stands as ${KEY} in the files
+    /// Define a variable, referenced as ${KEY} in the files
     #[arg(short = 'd', long = "define", value_name = "KEY=VALUE", value_parser = pair)]
     variables: Vec<Pair>,
-    /// A file of the form of the project's, with headers for each request
+    /// Properties file with HTTP headers to send with each request
     #[arg(long, value_name = "FILE")]
     headers: Option<PathBuf>,
 }
 
-/// Which migrations.
+/// Selects the migrations to apply.
 #[derive(Debug, Clone, Copy, Default, Args)]
 #[group(required = true, multiple = false)]
 struct Selection {
-    /// All
+    /// Apply all pending migrations
     #[arg(short, long)]
     all: bool,
-    /// The next one
+    /// Apply the next pending migration
     #[arg(short, long)]
     next: bool,
-    /// All up to a version
+    /// Apply pending migrations up to and including this version
     #[arg(short, long, value_name = "VERSION")]
     until: Option<u32>,
-    /// One only
+    /// Apply only this version
     #[arg(short, long, value_name = "VERSION")]
     version: Option<u32>,
 }
@@ -108,7 +109,7 @@ pub(crate) fn run(arguments: &MigrateArguments) -> anyhow::Result<ExitCode> {
         MigrateCommand::InitializeMetadata => {
             let project = open()?;
             History::of(&project).initialize(&project)?;
-            eprintln!("created the stream and the table of the metadata");
+            eprintln!("created the metadata stream and table");
         }
         MigrateCommand::Create(create) => {
             let path = open()?.add(create.version, &create.description)?;
@@ -119,11 +120,11 @@ pub(crate) fn run(arguments: &MigrateArguments) -> anyhow::Result<ExitCode> {
         MigrateCommand::Validate => {
             let project = open()?;
             History::of(&project).validate(&project.migrations()?)?;
-            eprintln!("all migrations are as they were applied");
+            eprintln!("all applied migrations are unchanged");
         }
         MigrateCommand::DestroyMetadata => {
             History::of(&open()?).destroy()?;
-            eprintln!("deleted the stream and the table of the metadata");
+            eprintln!("deleted the metadata stream and table");
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -152,7 +153,7 @@ impl Apply {
         }
         history.lock()?;
         let applied = self.apply(&project, &history);
-        // Whatever came of it, others may begin.
+        // Release the lock even if a migration failed.
         applied.and(history.unlock())
     }
 
@@ -161,7 +162,7 @@ impl Apply {
         history.validate(&migrations)?;
         let chosen = self.selection.choose(migrations, history.last_version()?)?;
         if chosen.is_empty() {
-            eprintln!("there is nothing new to apply");
+            eprintln!("no migrations to apply");
         }
         for migration in &chosen {
             let Migration { version, name, .. } = migration;
@@ -177,7 +178,7 @@ impl Apply {
 }
 
 impl Selection {
-    /// Returns those of `migrations` that are to be applied after version `last`.
+    /// Returns the selected migrations, which are all newer than version `last`.
     fn choose(self, migrations: Vec<Migration>, last: Option<u32>) -> anyhow::Result<Vec<Migration>> {
         let last = last.unwrap_or_default();
         let mut new = migrations.into_iter().filter(|migration| migration.version > last);
@@ -186,7 +187,7 @@ impl Selection {
             Self { next: true, .. } => new.take(1).collect(),
             Self { until: Some(until), .. } => new.filter(|migration| migration.version <= until).collect(),
             Self { version: Some(version), .. } => {
-                ensure!(version > last, "version {version} is not newer than {last}, which was applied last");
+                ensure!(version > last, "version {version} is not newer than the current version {last}");
                 let found = new.find(|migration| migration.version == version);
                 vec![found.with_context(|| format!("there is no migration with version {version}"))?]
             }

@@ -1,4 +1,4 @@
-//! Why a server refuses a statement, with a caret under the place:
+//! Formats a server's error for a statement, with a caret under the position that it reports:
 //!
 //! ```text
 //! Line: 1, Col: 8: SELECT column 'PRICE' cannot be resolved.
@@ -7,12 +7,12 @@
 //! ```
 
 const LABEL: &str = "Statement: ";
-/// Behind the statement, our servers say why full SQL does not answer a query either.
+/// Tidemill servers append this marker and the reason why the statement also failed as a batch query.
 const FULL_SQL: &str = "\nIn full SQL: ";
 
-/// Returns a server's message with the line of the statement that it speaks of.
+/// Returns a server's message with the line of the statement that it refers to.
 pub(super) fn explain(statement: &str, message: &str) -> String {
-    // Our servers draw the caret for what they cannot read.
+    // Tidemill servers draw the caret themselves for syntax errors.
     if message.lines().last().is_some_and(|line| line.trim_start().starts_with('^')) {
         return message.to_owned();
     }
@@ -29,13 +29,13 @@ pub(super) fn explain(statement: &str, message: &str) -> String {
     text
 }
 
-/// Names the file and the line of an error in a statement that begins in `first_line`.
+/// Adds the file name and line number to the error of a statement that starts on `first_line`.
 pub(super) fn in_file(error: anyhow::Error, file: &str, first_line: usize) -> anyhow::Error {
     let line = place(&error.to_string()).map_or(first_line, |(line, _)| first_line + line.saturating_sub(1));
     error.context(format!("{file}:{line}"))
 }
 
-/// Finds `line 1:8` or `Line: 1, Col: 8`. Both count from 1.
+/// Finds a position of the form `line 1:8` or `Line: 1, Col: 8`. Lines and columns count from 1.
 fn place(message: &str) -> Option<(usize, usize)> {
     [("line ", ":"), ("Line: ", ", Col: ")].into_iter().find_map(|(before, between)| {
         let (_, after) = message.split_once(before)?;
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn what_full_sql_says_is_behind_the_caret() {
+    fn the_batch_query_error_follows_the_caret() {
         let message = format!("Line: 1, Col: 8: no.\n{LABEL}{STATEMENT}{FULL_SQL}there is no column PRICE");
         let expected =
             "no.\nStatement: SELECT id,\n                  ^\nIn full SQL: there is no column PRICE";

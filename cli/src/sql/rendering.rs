@@ -1,11 +1,11 @@
-//! What servers say of statements, as text: lists become tables.
+//! Formats the responses to statements other than queries (ksqlDB's entities) as text and tables.
 
 use serde_json::Value as Json;
 
 use crate::arguments::OutputFormat;
 use crate::output::{aligned, printable};
 
-/// Titles of columns, each with the field that it shows.
+/// Column titles, each with the JSON field that it shows.
 type Columns = &'static [(&'static str, &'static str)];
 
 const SOURCES: Columns = &[
@@ -17,7 +17,7 @@ const SOURCES: Columns = &[
 ];
 const SETTINGS: Columns = &[("NAME", "name"), ("VALUE", "value")];
 
-/// Answers that are lists: the type, the field with the list, and its columns.
+/// List responses: the `@type`, the field that holds the list, and its columns.
 const LISTS: [(&str, &str, Columns); 10] = [
     ("streams", "streams", SOURCES),
     ("tables", "tables", SOURCES),
@@ -58,7 +58,7 @@ const LISTS: [(&str, &str, Columns); 10] = [
     ),
 ];
 
-/// Returns what a server says of a statement in the asked form.
+/// Formats one response entity.
 pub(super) fn entity(entity: &Json, format: OutputFormat) -> String {
     match format {
         OutputFormat::Table => text(entity),
@@ -67,7 +67,7 @@ pub(super) fn entity(entity: &Json, format: OutputFormat) -> String {
     }
 }
 
-/// Returns the elements of an array; none if it is something else.
+/// Returns the elements of an array, or no elements for any other value.
 pub(super) fn items(json: &Json) -> impl Iterator<Item = &Json> {
     json.as_array().into_iter().flatten()
 }
@@ -103,7 +103,7 @@ fn text(entity: &Json) -> String {
     }
 }
 
-/// A value in one line.
+/// Formats a value on one line.
 fn cell(value: &Json) -> String {
     match value {
         Json::Null => "-".to_owned(),
@@ -134,7 +134,8 @@ fn source(described: &Json) -> String {
     )
 }
 
-/// What `EXTENDED` adds: the partitions, what was counted, and how far the queries have come that write it.
+/// Formats the part that `EXTENDED` adds: partitions, statistics and the offsets of the queries that write
+/// the source.
 fn details(described: &Json) -> String {
     if described["extended"] != true {
         return String::new();
@@ -154,7 +155,7 @@ fn details(described: &Json) -> String {
     if offsets.is_empty() { counted } else { counted + &aligned(&titles, offsets) }
 }
 
-/// The statement of a query, its columns, its plan and its topology; before them, why it failed last.
+/// Formats a query's most recent error, statement, columns, plan and topology.
 fn query(described: &Json) -> String {
     let [id, state, statement, plan, topology] =
         ["id", "state", "statementText", "executionPlan", "topology"]
@@ -178,7 +179,7 @@ fn columns(described: &Json) -> String {
     aligned(&["COLUMN", "TYPE"], items(&described["fields"]).map(cells))
 }
 
-/// `ABS (SCALAR): ..`, and a line for each way to call it.
+/// Formats `ABS (SCALAR): ..` and one line per signature.
 fn function(described: &Json) -> String {
     let [name, kind, description] = ["name", "type", "description"].map(|field| cell(&described[field]));
     let call = |call: &Json| {
@@ -194,7 +195,7 @@ fn function(described: &Json) -> String {
     format!("{name} ({kind}): {description}\n{calls}")
 }
 
-/// A type as statements have it.
+/// Formats a schema as a SQL type.
 fn sql_type(schema: &Json) -> String {
     let member = || sql_type(&schema["memberSchema"]);
     match schema["type"].as_str().unwrap_or_default() {
@@ -255,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn an_extended_description_says_how_far_queries_have_come() {
+    fn an_extended_description_shows_query_offsets() {
         let offsets =
             json!([{ "partition": 0, "logStartOffset": 1, "logEndOffset": 9, "consumerOffset": 7 }]);
         let topics = json!([{ "kafkaTopic": "orders", "offsets": offsets }]);
@@ -272,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_of_a_kind_that_is_not_known_is_shown_as_it_is() {
+    fn an_unknown_entity_is_printed_as_json() {
         let answer = json!({ "@type": "news", "info": { "name": "c" } });
         assert_eq!(entity(&answer, OutputFormat::Table), format!("{answer:#}\n"));
     }

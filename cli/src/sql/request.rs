@@ -1,4 +1,4 @@
-//! Requests to a SQL server: ours, or one of ksqlDB.
+//! The shell's client for the ksqlDB REST API, which works with Tidemill and ksqlDB servers.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
@@ -15,32 +15,33 @@ use super::refusal;
 use crate::hint::{StatementError, Unreachable};
 
 const KSQL_JSON: &str = "application/vnd.ksql.v1+json";
-/// How long a server may take to answer a call.
+/// Timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How many parts of an answer wait to be shown.
+/// Number of response parts buffered between the reading thread and the display.
 const PARTS: usize = 1_000;
 
-/// What holds for all statements of a shell.
+/// The session settings that are sent with each statement.
 #[derive(Debug, Default)]
 pub(crate) struct Settings {
-    /// What `SET` has said.
+    /// Properties set by `SET`.
     pub(super) properties: BTreeMap<String, String>,
-    /// What `DEFINE` has said.
+    /// Variables set by `DEFINE`.
     pub(super) variables: BTreeMap<String, String>,
-    /// The last command of this shell: whichever server is asked next must have executed it.
+    /// Sequence number of this session's last command. A server must execute that command before the next
+    /// request.
     pub(super) last_command: Option<i64>,
 }
 
-/// A part of the answer to a query: one of these is there, or nothing that is shown.
+/// One element of a query response. At most one field is set; an element without any is not shown.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Part {
     pub(super) header: Option<Header>,
     pub(super) row: Option<Row>,
-    /// Skipped or late records, and the like.
+    /// A warning, for example about skipped or late records.
     pub(super) warning: Option<String>,
     error_message: Option<Json>,
-    /// What `PRINT` answers with, which is no JSON.
+    /// A line of `PRINT` output, which is not JSON.
     #[serde(skip)]
     pub(super) line: Option<String>,
 }
@@ -51,21 +52,21 @@ pub(super) struct Header {
     pub(super) query_id: String,
     /// `` `ID` STRING, `V` INTEGER ``
     pub(super) schema: String,
-    /// The columns by which a row takes the place of another. Servers of ksqlDB do not say it.
+    /// Indexes of the key columns, by which a row replaces an earlier one. ksqlDB servers omit this field.
     #[serde(default)]
     pub(super) key_columns: Vec<usize>,
 }
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Row {
-    /// As they are written, so that decimals keep their digits.
+    /// Unparsed, so that decimals keep their scale.
     pub(super) columns: Vec<Box<RawValue>>,
-    /// Whether the row is gone.
+    /// Whether the row was deleted.
     #[serde(default)]
     pub(super) tombstone: bool,
 }
 
-/// How to reach a server.
+/// A client for one server.
 #[derive(Debug, Clone)]
 pub(crate) struct Service {
     url: String,
@@ -82,7 +83,7 @@ impl Settings {
 }
 
 impl Service {
-    /// Returns how to reach the server at a URL or a `HOST:PORT`.
+    /// Returns a client for the server at a URL or `HOST:PORT`.
     pub(crate) fn at(address: &str) -> Self {
         let protocol = if address.contains("://") { "" } else { "http://" };
         let mut timeouts = Timeouts::default();
@@ -94,17 +95,18 @@ impl Service {
         &self.url
     }
 
-    /// Executes statements that are no queries; returns what the server says of each.
+    /// Executes statements other than queries, and returns one response entity for each.
     ///
     /// # Errors
-    /// If nobody answers, or the server refuses one: in its own words.
+    /// Fails if the server is unreachable, or with the server's message if it rejects a statement.
     pub(crate) fn execute(&self, statements: &str, settings: &Settings) -> anyhow::Result<Vec<Json>> {
         let mut answer = self.post("/ksql", statements, &settings.request(statements))?;
         let text = answer.text().with_context(|| self.unreachable())?;
         serde_json::from_str(&text).with_context(|| self.unreachable())
     }
 
-    /// Submits a `SET` statement for validation, prints the server's warnings, and says whether there were none.
+    /// Submits a `SET` statement for validation and prints the server's warnings. Returns true if there were
+    /// none.
     pub(super) fn check_set(&self, statement: &str, settings: &Settings) -> anyhow::Result<bool> {
         let answer = self.post("/ksql", statement, &settings.request(statement))?;
         let headers = answer.headers.get_all("warning").iter();
@@ -115,13 +117,13 @@ impl Service {
         Ok(warnings.is_empty())
     }
 
-    /// Says whether a server has ever executed a command, such as `stream/ORDERS/create`.
+    /// Whether the server has ever executed a command, such as `stream/ORDERS/create`.
     pub(crate) fn has_executed(&self, command: &str) -> anyhow::Result<bool> {
         let answer = self.client.request(Method::GET, &format!("{}/status/{command}", self.url)).send();
         Ok(answer.with_context(|| self.unreachable())?.status.is_success())
     }
 
-    /// Asks a query, or `PRINT`; the answer comes part by part.
+    /// Starts a query or `PRINT`, and returns a channel that streams the response.
     pub(super) fn query(
         &self,
         statement: &str,
@@ -131,16 +133,16 @@ impl Service {
         let (service, statement, request) = (self.clone(), statement.to_owned(), settings.request(statement));
         let reading = move || {
             if let Err(error) = service.read(&statement, &request, &sender) {
-                // Nobody may listen any more.
+                // The receiver may have been dropped.
                 drop(sender.send(Err(error)));
             }
         };
         let thread = std::thread::Builder::new().name("rows".to_owned()).spawn(reading);
-        thread.context("cannot start a thread for rows")?;
+        thread.context("cannot start the thread that reads query results")?;
         Ok(parts)
     }
 
-    /// Ends a query. One that has ended already is no matter.
+    /// Closes a query. Errors are ignored, because it may already have ended.
     pub(super) fn close(&self, query_id: &str) {
         drop(self.json_request("/close-query", &json!({ "queryId": query_id })).send());
     }
@@ -176,7 +178,7 @@ impl Service {
         }
         let text = answer.text().with_context(|| self.unreachable())?;
         let error: Json = serde_json::from_str(&text).unwrap_or_default();
-        let status = || format!("{} answered {}", self.url, answer.status);
+        let status = || format!("{} responded with {}", self.url, answer.status);
         let message = error["message"].as_str().map_or_else(status, str::to_owned);
         Err(StatementError::new(refusal::explain(statement, &message)).into())
     }
@@ -190,7 +192,7 @@ impl Service {
     }
 }
 
-/// Reads the next object of an array as soon as it is whole: what follows it may come much later.
+/// Reads the next object of a JSON array without waiting for the bytes after it, which may arrive much later.
 fn next_object(reader: &mut impl BufRead) -> anyhow::Result<Option<Part>> {
     loop {
         match reader.fill_buf()?.first().copied() {
@@ -214,12 +216,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_is_read_object_by_object() {
+    fn a_response_is_read_object_by_object() {
         let text = "[{\"header\":{\"queryId\":\"q\",\"schema\":\"`A` DECIMAL(3, 2)\"}},\n\n{\"row\":{\"columns\":[1.20,null]}},\n{\"finalMessage\":\"Limit Reached\"}]\n";
         let mut reader = text.as_bytes();
         let header = next_object(&mut reader).unwrap().unwrap().header.unwrap();
         assert_eq!((&*header.query_id, header.key_columns.len()), ("q", 0));
-        assert!(reader.starts_with(b",\n"), "nothing behind the object is waited for");
+        assert!(reader.starts_with(b",\n"), "the reader must stop at the end of the object");
         let row = next_object(&mut reader).unwrap().unwrap().row.unwrap();
         assert_eq!(row.columns.iter().map(|value| value.get()).collect::<Vec<_>>(), ["1.20", "null"]);
         assert!(!row.tombstone && next_object(&mut reader).unwrap().unwrap().row.is_none());

@@ -1,4 +1,4 @@
-//! The rows of a query, in the asked form.
+//! Formats the rows of a query result in the selected output format.
 
 use serde_json::Value as Json;
 
@@ -7,13 +7,13 @@ use super::request::{Header, Part, Row};
 use crate::arguments::OutputFormat;
 use crate::output::{aligned, printable};
 
-/// Columns of rows that come one by one are at least as wide.
+/// Minimum column width for streamed rows.
 const MIN_WIDTH: usize = 10;
 
 enum Form {
-    /// A table, when all rows are there.
+    /// A table, printed when all rows have arrived.
     Table(Vec<Vec<String>>),
-    /// A line for each row as it comes.
+    /// One line per row, printed on arrival.
     Lines,
     /// On a terminal: the latest row of each key, in place.
     Live(LiveTable),
@@ -23,10 +23,10 @@ enum Form {
     Objects,
 }
 
-/// See the module.
+/// Incremental formatter for the result of one query.
 pub(super) struct Rows {
     form: Form,
-    /// Whether rows that replace others may do so on the screen.
+    /// Whether updated rows may be redrawn in place.
     is_live: bool,
     query_id: String,
     names: Vec<String>,
@@ -34,10 +34,10 @@ pub(super) struct Rows {
 }
 
 impl Rows {
-    /// Begins with no rows. Those of a query that goes on are shown as they come.
-    pub(super) fn new(format: OutputFormat, goes_on: bool, is_live: bool) -> Self {
+    /// Creates a formatter. The rows of a push query are printed as they arrive.
+    pub(super) fn new(format: OutputFormat, is_push: bool, is_live: bool) -> Self {
         let form = match format {
-            OutputFormat::Table if goes_on => Form::Lines,
+            OutputFormat::Table if is_push => Form::Lines,
             OutputFormat::Table => Form::Table(Vec::new()),
             OutputFormat::Json => Form::Array,
             OutputFormat::Jsonl => Form::Objects,
@@ -45,17 +45,17 @@ impl Rows {
         Self { form, is_live, query_id: String::new(), names: Vec::new(), count: 0 }
     }
 
-    /// Returns the name that the server has given the query.
+    /// Returns the id that the server assigned to the query.
     pub(super) fn query_id(&self) -> &str {
         &self.query_id
     }
 
-    /// Says whether the server has begun to answer, and has no row yet.
-    pub(super) fn are_none(&self) -> bool {
+    /// Whether the header has arrived but no row has.
+    pub(super) fn awaits_first_row(&self) -> bool {
         !self.query_id.is_empty() && self.count == 0
     }
 
-    /// Takes a part of the answer; returns what is to be written.
+    /// Adds a part of the response and returns the text to print.
     pub(super) fn add(&mut self, part: Part) -> anyhow::Result<String> {
         match part {
             Part { header: Some(header), .. } => Ok(self.begin(header)),
@@ -68,7 +68,7 @@ impl Rows {
         }
     }
 
-    /// Shows what waits while nothing comes.
+    /// Draws pending changes. Called while no rows arrive.
     pub(super) fn rest(&mut self) -> anyhow::Result<()> {
         match &mut self.form {
             Form::Live(table) => table.draw(),
@@ -76,11 +76,11 @@ impl Rows {
         }
     }
 
-    /// Returns what is to be written at the end.
+    /// Returns the remaining text to print.
     pub(super) fn finish(mut self) -> anyhow::Result<String> {
         self.rest()?;
         Ok(match self.form {
-            // There was no answer, or one of lines.
+            // No header arrived: there was no response, or it was `PRINT` output.
             _ if self.names.is_empty() => String::new(),
             Form::Table(rows) => aligned(&self.names, rows),
             Form::Array if self.count == 0 => "[]\n".to_owned(),
@@ -122,7 +122,8 @@ impl Rows {
     }
 }
 
-/// The rows that follow are not known yet: columns are as wide as their titles, and a longer cell shifts its own line.
+/// Later rows are not known yet, so columns are as wide as their titles. A longer cell shifts only its own
+/// line.
 fn line(titles: &[String], cells: &[String]) -> String {
     let cell = |(title, cell): (&String, &String)| {
         format!("{cell:<width$}", width = title.chars().count().max(MIN_WIDTH))
@@ -131,7 +132,7 @@ fn line(titles: &[String], cells: &[String]) -> String {
     cells.join("  ").trim_end().to_owned() + "\n"
 }
 
-/// Texts lose their quotes. What a row that is gone had is told from null, as in ksqlDB.
+/// Unquotes strings. The values of a deleted row are shown as `<TOMBSTONE>` instead of null, as in ksqlDB.
 fn cells(row: &Row) -> Vec<String> {
     let cell = |text: &str| match text {
         "null" if row.tombstone => "<TOMBSTONE>".to_owned(),
@@ -146,7 +147,7 @@ fn object(names: &[String], row: &Row) -> String {
     format!("{{{}}}", fields.collect::<Vec<_>>().join(","))
 }
 
-/// Returns the names of the columns in `` `ID` STRING KEY, `PLACE` STRUCT<`X` DOUBLE> ``, but not those of fields.
+/// Returns the top-level column names in a schema such as `` `ID` STRING KEY, `PLACE` STRUCT<`X` DOUBLE> ``.
 fn column_names(schema: &str) -> Vec<String> {
     let (mut names, mut depth, mut between) = (Vec::<String>::new(), 0_usize, " ");
     for (index, part) in schema.split('`').enumerate() {
@@ -170,14 +171,14 @@ mod tests {
 
     const SCHEMA: &str = "`ID` STRING KEY, `A``B` MAP<STRING, STRUCT<`X` INTEGER>>, `V` DECIMAL(4, 2)";
 
-    /// What is written for two rows, the last of which is gone.
-    fn written(format: OutputFormat, goes_on: bool) -> String {
+    /// Returns the output for one row and one tombstone.
+    fn written(format: OutputFormat, is_push: bool) -> String {
         let parts = [
             format!(r#"{{ "header": {{ "queryId": "q", "schema": "{SCHEMA}" }} }}"#),
             r#"{ "row": { "columns": ["one\n", {"k":{"X":1}}, 1.20] } }"#.to_owned(),
             r#"{ "row": { "columns": ["two", null, null], "tombstone": true } }"#.to_owned(),
         ];
-        let mut rows = Rows::new(format, goes_on, false);
+        let mut rows = Rows::new(format, is_push, false);
         let mut text = String::new();
         for part in parts {
             text += &rows.add(serde_json::from_str(&part).unwrap()).unwrap();
@@ -191,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_that_end_are_a_table_and_others_lines_as_they_come() {
+    fn pull_queries_print_a_table_and_push_queries_stream_lines() {
         let table = "ID     A`B            V\n\
                      one\\n  {\"k\":{\"X\":1}}  1.20\n\
                      two    <TOMBSTONE>    <TOMBSTONE>\n";
@@ -203,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn objects_have_the_digits_of_the_server() {
+    fn json_output_preserves_decimal_scale() {
         let objects =
             [r#"{"ID":"one\n","A`B":{"k":{"X":1}},"V":1.20}"#, r#"{"ID":"two","A`B":null,"V":null}"#];
         assert_eq!(written(OutputFormat::Jsonl, true), format!("{}\n{}\n", objects[0], objects[1]));

@@ -1,24 +1,24 @@
-//! Splits a text into what a shell carries out one after the other.
+//! Splits a script into SQL statements and shell commands.
 //!
-//! A statement ends with a semicolon that is in no quotes and no comment; a command for the shell itself, such as `output json`, with
-//! its line.
+//! A statement ends at a semicolon outside quotes and comments. A shell command, such as `output json`, ends
+//! at a semicolon or the end of its line.
 
-/// What commands begin with, and no statement.
+/// The first words of shell commands. No SQL statement starts with one of them.
 const COMMANDS: [&str; 9] = ["clear", "exit", "help", "history", "output", "quit", "run", "server", "spool"];
 
-/// What comments and quotes begin and end with.
+/// Opening and closing delimiters of comments and quotes.
 const ENCLOSURES: [(&str, &str); 5] = [("--", "\n"), ("/*", "*/"), ("'", "'"), ("\"", "\""), ("`", "`")];
 
 /// A part of a script, without the comments before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Part<'a> {
-    /// For the shell.
+    /// A shell command.
     Command(&'a str),
-    /// For a server, with its semicolon.
+    /// A SQL statement, including its semicolon.
     Statement(&'a str),
 }
 
-/// Returns the parts of a text, and what has no end yet.
+/// Returns the complete parts of `text`, and the unterminated remainder.
 pub(super) fn split(text: &str) -> (Vec<Part<'_>>, &str) {
     let mut parts = Vec::new();
     let mut rest = without_blanks(text);
@@ -29,17 +29,17 @@ pub(super) fn split(text: &str) -> (Vec<Part<'_>>, &str) {
     (parts, rest)
 }
 
-/// Returns a script with `\n` for its line ends, and with ordinary spaces outside quotes.
+/// Normalizes line ends to `\n`, and Unicode spaces outside quotes to ASCII spaces.
 ///
 /// # Errors
-/// If a comment is not closed.
+/// Fails if a block comment is not closed.
 pub(super) fn normalized(text: &str) -> anyhow::Result<String> {
     let text = if text.contains('\n') { text.to_owned() } else { text.replace('\r', "\n") };
     let (mut result, mut copied) = (String::with_capacity(text.len()), 0);
     for (place, character) in plain(&text) {
         let rest = &text[place..];
         if rest.starts_with("/*") && !rest[2..].contains("*/") {
-            anyhow::bail!("the comment that begins in line {} is not closed with */", line_of(&text, rest));
+            anyhow::bail!("the comment that starts on line {} is not closed with */", line_of(&text, rest));
         }
         if !character.is_ascii() && (character.is_whitespace() || "\u{feff}\u{200b}".contains(character)) {
             result.extend([&text[copied..place], " "]);
@@ -55,33 +55,33 @@ pub(super) fn line_of(text: &str, slice: &str) -> usize {
     text.get(..start).unwrap_or(text).matches('\n').count() + 1
 }
 
-/// Returns the words of a statement in upper case, but for those in quotes and comments.
+/// Returns the words of a statement in upper case, skipping quotes and comments.
 pub(super) fn words(statement: &str) -> Vec<String> {
     let plain: String = plain(statement).map(|(_, character)| character).collect();
     let words = plain.split(|character: char| !character.is_alphanumeric() && character != '_');
     words.filter(|word| !word.is_empty()).map(str::to_uppercase).collect()
 }
 
-/// Returns what follows the first word of a statement.
+/// Returns the rest of a statement after its first word.
 pub(super) fn operand(statement: &str) -> &str {
     let statement = statement.trim().trim_end_matches(';');
     statement.split_once(char::is_whitespace).map_or("", |(_, operand)| operand.trim())
 }
 
-/// Reads `'name' = 'value'`.
+/// Parses `'name' = 'value'`.
 pub(super) fn assignment(text: &str) -> Option<(String, String)> {
     let (place, _) = plain(text).find(|(_, character)| *character == '=')?;
     Some((unquoted(&text[..place]), unquoted(&text[place + 1..])))
 }
 
-/// Returns a text without the quotes that it may have.
+/// Removes enclosing single quotes, if any, and unescapes the string.
 pub(super) fn unquoted(text: &str) -> String {
     let text = text.trim();
     let inside = text.strip_prefix('\'').and_then(|text| text.strip_suffix('\''));
     inside.map_or_else(|| text.to_owned(), |inside| inside.replace("''", "'"))
 }
 
-/// Returns the first part of a text that begins with it, and what follows.
+/// Splits off the first part. `text` must not start with whitespace or a comment.
 fn first(text: &str) -> Option<(Part<'_>, &str)> {
     let word = text.split(|character: char| !character.is_alphanumeric()).next()?;
     if COMMANDS.iter().any(|command| word.eq_ignore_ascii_case(command)) {
@@ -98,7 +98,8 @@ fn without_blanks(text: &str) -> &str {
     start.map_or("", |(start, _)| &text[start..])
 }
 
-/// Returns the characters of a text with their places. A comment counts as a space, what is in quotes as its first quote.
+/// Returns the characters of `text` with their byte offsets. A comment yields one space, and a quoted section
+/// its opening quote.
 fn plain(text: &str) -> impl Iterator<Item = (usize, char)> {
     let mut next = 0;
     std::iter::from_fn(move || {
@@ -111,7 +112,8 @@ fn plain(text: &str) -> impl Iterator<Item = (usize, char)> {
     })
 }
 
-/// Returns the length of the comment or the quotes that a text begins with. Without their end they go on to that of the text.
+/// Returns the length of the comment or quoted section at the start of `text`. An unclosed one extends to the
+/// end.
 fn enclosed_length(text: &str) -> Option<usize> {
     let (open, close) = ENCLOSURES.into_iter().find(|(open, _)| text.starts_with(open))?;
     let inside = &text[open.len()..];
@@ -123,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_statement_ends_at_a_semicolon_that_means_it() {
+    fn semicolons_in_quotes_and_comments_do_not_end_a_statement() {
         let text =
             "-- one;\nSELECT ';', 'it''s;' /* ; */ FROM `a;b`; \n\nSHOW \"x;\" -- ;\n STREAMS;SELECT 1";
         let expected = [

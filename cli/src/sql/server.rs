@@ -13,7 +13,7 @@ pub(super) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
     let properties = arguments.options.merged_with(arguments.config.as_deref())?;
     let config = SqlServerConfig::from_properties(&properties)?;
     let termination = Termination::watch()?;
-    let server = SqlServer::start(config).context("the server does not start")?;
+    let server = SqlServer::start(config).context("cannot start the SQL server")?;
     output::write(&format!("READY sql={}\n", server.address()))?;
     termination.wait();
     server.shutdown();

@@ -1,4 +1,4 @@
-//! Carries out statements and commands one after the other.
+//! Executes SQL statements and shell commands in order, and holds the session state.
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -26,40 +26,40 @@ use crate::interrupt::Interrupt;
 use crate::output;
 
 const HELP: &str = "\
-Statements end with a semicolon and may have several lines. Ctrl-C ends a query, Ctrl-D the shell.
+Statements end with a semicolon and may span lines. Ctrl-C cancels a query; Ctrl-D exits the shell.
 
-  SHOW STREAMS; SHOW TABLES; SHOW QUERIES; SHOW FUNCTIONS; DESCRIBE name;   what there is
-  SELECT * FROM stream EMIT CHANGES;                                        rows as they come
-  SELECT * FROM table;                                                      rows as of now
-  SET 'auto.offset.reset' = 'earliest';                                     for the queries that follow
-  DEFINE name = 'value';                                                    then ${name} stands for it
+  SHOW STREAMS; SHOW TABLES; SHOW QUERIES; SHOW FUNCTIONS; DESCRIBE name;   inspect the catalog
+  SELECT * FROM stream EMIT CHANGES;                                        push query: stream new rows
+  SELECT * FROM table;                                                      pull query: read current rows
+  SET 'auto.offset.reset' = 'earliest';                                     set a property for later queries
+  DEFINE name = 'value';                                                    define the variable ${name}
 
-  output [table|json|jsonl]   how answers are written
-  server [URL]                which server is asked
-  run script 'FILE'           carries out a file
-  spool 'FILE'|off            writes a copy of all answers to a file
-  help STATEMENT              how it is written, for example: help create stream
+  output [table|json|jsonl]   show or set the output format
+  server [URL]                show or change the server
+  run script 'FILE'           execute a file
+  spool 'FILE'|off            copy statements and results to a file
+  help STATEMENT              show the syntax of a statement, for example: help create stream
   history, clear, help, exit
 ";
-/// How late a signal is noticed, and rows that were held back are shown.
-const LOOK: Duration = Duration::from_millis(100);
-/// After so many looks without a row, it is asked why there are none.
-const SILENT_LOOKS: u32 = 30;
-/// Scripts run scripts, but not without end.
+/// Poll interval during a query. It bounds the delay in noticing a signal and in drawing pending rows.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// After this many polls without a first row, the shell asks the server for the reason.
+const EMPTY_POLLS_BEFORE_EXPLAIN: u32 = 30;
+/// Maximum nesting depth of `run script`.
 const MAX_SCRIPTS: usize = 16;
 
-/// See the module.
+/// A shell session.
 pub(super) struct Shell {
     service: Service,
     settings: Settings,
     format: OutputFormat,
     interrupt: Interrupt,
     names: Names,
-    /// Gets a copy of what is written.
+    /// Receives a copy of the output.
     spool: Option<File>,
-    /// How many scripts run one in the other.
+    /// Current nesting depth of `run script`.
     scripts: usize,
-    /// Asks whoever types whether a statement is to be carried out; nothing if nobody does.
+    /// Asks the user to confirm a statement. `None` in a non-interactive session.
     confirm: Option<Confirm>,
 }
 
@@ -76,25 +76,26 @@ impl Shell {
         Self { service, settings, format, interrupt, names, spool: None, scripts: 0, confirm: None }
     }
 
-    /// Has whoever types asked before a statement replaces a query.
+    /// Sets the confirmation prompt that is shown before a statement replaces a query.
     pub(super) fn confirm_by(&mut self, confirm: Confirm) {
         self.confirm = Some(confirm);
     }
 
-    /// Returns what ends a statement before its end.
+    /// Returns the flag that cancels the running statement.
     pub(super) fn interrupt(&self) -> &Interrupt {
         &self.interrupt
     }
 
-    /// Returns the names that statements may have.
+    /// Returns the name cache for completion.
     pub(super) fn names(&self) -> Names {
         self.names.clone()
     }
 
-    /// Carries out a text: to its end, to an `exit`, or to a signal.
+    /// Executes a script until its end, an `exit` command or a signal.
     ///
     /// # Errors
-    /// For the first part that fails, or that a signal ends before others; those behind it are not carried out.
+    /// Fails at the first part that fails, or if a signal arrives before the last part. The remaining parts
+    /// are not executed.
     pub(super) fn run(&mut self, text: &str) -> anyhow::Result<ControlFlow<()>> {
         self.run_from(text, None)
     }
@@ -122,10 +123,10 @@ impl Shell {
                     }
                 }
             }
-            if self.interrupt.came() {
+            if self.interrupt.is_set() {
                 ensure!(
                     parts.peek().is_none(),
-                    "a signal came: the statements that follow were not carried out"
+                    "interrupted: the remaining statements were not executed"
                 );
                 break;
             }
@@ -135,7 +136,7 @@ impl Shell {
 
     fn statement(&mut self, statement: &str) -> anyhow::Result<()> {
         if let Some(file) = &mut self.spool {
-            writeln!(file, "{statement}").context("cannot write to the file of spool")?;
+            writeln!(file, "{statement}").context("cannot write to the spool file")?;
         }
         let words = script::words(statement);
         let verb = words.first().map_or("", String::as_str);
@@ -145,7 +146,7 @@ impl Shell {
             "PRINT" => self.query(statement, true),
             "SET" | "DEFINE" => {
                 let (name, value) = script::assignment(operand)
-                    .with_context(|| format!("{verb} needs a name, = and a value\nStatement: {statement}"))?;
+                    .with_context(|| format!("expected {verb} name = 'value'\nStatement: {statement}"))?;
                 // A property without effect is not kept, or every later request would repeat the warning.
                 if verb == "SET" && !self.service.check_set(statement, &self.settings)? {
                     return Ok(());
@@ -165,69 +166,70 @@ impl Shell {
         }
     }
 
-    /// Says what becomes of state and offsets by `CREATE OR REPLACE`, and asks whoever types whether it is to be so. Returns what was said.
+    /// Prints the warnings about the effect of `CREATE OR REPLACE` on state and offsets, and asks an
+    /// interactive user to confirm. Returns the printed warnings.
     ///
     /// # Errors
-    /// If it is not.
+    /// Fails if the user declines.
     fn confirmed(&self, statement: &str) -> anyhow::Result<Vec<Json>> {
         let Some(confirm) = self.confirm.filter(|_| self.scripts == 0) else { return Ok(Vec::new()) };
-        // What cannot be explained replaces no query, or is refused when it is executed.
+        // If `EXPLAIN` fails, the statement either replaces no query or will be rejected when it is executed.
         let explained = self.service.execute(&format!("EXPLAIN {statement}"), &self.settings);
         let explained = explained.unwrap_or_default();
         let warnings = explained.iter().flat_map(|answer| rendering::items(&answer["warnings"]));
         let warnings: Vec<Json> = warnings.cloned().collect();
         warnings.iter().for_each(warn);
-        ensure!(warnings.is_empty() || confirm()?, "the statement was not carried out: all is as it was");
+        ensure!(warnings.is_empty() || confirm()?, "the statement was cancelled; nothing was changed");
         Ok(warnings)
     }
 
-    /// What a verb changes.
+    /// Returns the properties for `SET` and `UNSET`, otherwise the variables.
     fn values(&mut self, verb: &str) -> &mut BTreeMap<String, String> {
         if verb.ends_with("SET") { &mut self.settings.properties } else { &mut self.settings.variables }
     }
 
-    /// Executes a statement, and says what it warns of unless that is known.
+    /// Executes a statement and prints its warnings, except those in `known`.
     fn execute(&mut self, statement: &str, known: &[Json]) -> anyhow::Result<()> {
         for answer in self.service.execute(statement, &self.settings)? {
             self.settings.last_command =
                 answer["commandSequenceNumber"].as_i64().or(self.settings.last_command);
             rendering::items(&answer["warnings"]).filter(|warning| !known.contains(warning)).for_each(warn);
-            self.say(&rendering::entity(&answer, self.format))?;
+            self.print(&rendering::entity(&answer, self.format))?;
         }
-        self.names.forget(&self.service);
+        self.names.invalidate(&self.service);
         Ok(())
     }
 
-    fn query(&mut self, statement: &str, goes_on: bool) -> anyhow::Result<()> {
+    fn query(&mut self, statement: &str, is_push: bool) -> anyhow::Result<()> {
         let is_live = self.spool.is_none() && io::stdout().is_terminal();
-        let mut rows = Rows::new(self.format, goes_on, is_live);
+        let mut rows = Rows::new(self.format, is_push, is_live);
         let parts = self.service.query(statement, &self.settings)?;
-        let mut looks = 0;
-        while !self.interrupt.came() {
-            match parts.recv_timeout(LOOK) {
+        let mut empty_polls = 0;
+        while !self.interrupt.is_set() {
+            match parts.recv_timeout(POLL_INTERVAL) {
                 Ok(part) => {
                     let text = rows.add(part?)?;
-                    self.say(&text)?;
+                    self.print(&text)?;
                 }
                 Err(RecvTimeoutError::Timeout) => {
                     rows.rest()?;
-                    looks += u32::from(goes_on && rows.are_none());
-                    if looks == SILENT_LOOKS {
+                    empty_polls += u32::from(is_push && rows.awaits_first_row());
+                    if empty_polls == EMPTY_POLLS_BEFORE_EXPLAIN {
                         self.explain_silence(rows.query_id());
-                        looks += 1;
+                        empty_polls += 1;
                     }
                 }
                 Err(RecvTimeoutError::Disconnected) => break,
             }
         }
-        if self.interrupt.came() {
+        if self.interrupt.is_set() {
             self.service.close(rows.query_id());
         }
         let text = rows.finish()?;
-        self.say(&text)
+        self.print(&text)
     }
 
-    /// Tells why a query has no rows yet, if the server knows: one of ksqlDB may not.
+    /// Prints the reason why a query has no rows yet, if the server reports one. ksqlDB servers may not.
     fn explain_silence(&self, query_id: &str) {
         let question = format!("EXPLAIN `{query_id}`;");
         for answer in self.service.execute(&question, &Settings::default()).unwrap_or_default() {
@@ -245,24 +247,24 @@ impl Shell {
             "run" => {
                 let words = operand.split_once(char::is_whitespace);
                 let file = words.filter(|(first, _)| first.eq_ignore_ascii_case("script"));
-                let (_, file) = file.context("a file is carried out by: run script 'FILE'")?;
+                let (_, file) = file.context("usage: run script 'FILE'")?;
                 return self.run_file(Path::new(&script::unquoted(file)));
             }
-            "help" if operand.is_empty() => self.say(HELP)?,
+            "help" if operand.is_empty() => self.print(HELP)?,
             "help" => {
                 let help = tidemill_sql::statement_help(&operand);
                 ensure!(!help.is_empty(), "no statement begins with {operand:?}");
-                self.say(&help)?;
+                self.print(&help)?;
             }
-            "output" if operand.is_empty() => self.say(&format!("{:?}\n", self.format).to_lowercase())?,
+            "output" if operand.is_empty() => self.print(&format!("{:?}\n", self.format).to_lowercase())?,
             "output" => {
                 self.format = OutputFormat::from_str(&operand, true).map_err(|error| anyhow!(error))?
             }
-            "server" if operand.is_empty() => self.say(&format!("{}\n", self.service.url()))?,
+            "server" if operand.is_empty() => self.print(&format!("{}\n", self.service.url()))?,
             "server" => {
                 self.service = Service::at(&operand);
                 self.settings.last_command = None;
-                self.names.forget(&self.service);
+                self.names.invalidate(&self.service);
             }
             "spool" if operand.eq_ignore_ascii_case("off") => self.spool = None,
             "spool" => {
@@ -272,29 +274,29 @@ impl Shell {
             "clear" if io::stdout().is_terminal() => {
                 execute!(io::stdout(), Clear(ClearType::All), MoveTo(0, 0))?;
             }
-            // Without a terminal there is nothing to clear, and no history.
+            // Without a terminal, `clear` and `history` do nothing.
             _ => {}
         }
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Carries out a file.
+    /// Executes a script file.
     ///
     /// # Errors
     /// As [`run`](Self::run), or if the file cannot be read.
     pub(super) fn run_file(&mut self, file: &Path) -> anyhow::Result<ControlFlow<()>> {
         let text = tidemill_config::read_text(file)?;
-        ensure!(self.scripts < MAX_SCRIPTS, "{} is run by itself", file.display());
+        ensure!(self.scripts < MAX_SCRIPTS, "cannot run {}: scripts are nested more than {MAX_SCRIPTS} deep", file.display());
         self.scripts += 1;
         let result = self.run_from(&text, Some(file));
         self.scripts -= 1;
         result
     }
 
-    /// Writes to stdout, and to the file that `spool` has named.
-    fn say(&mut self, text: &str) -> anyhow::Result<()> {
+    /// Writes to stdout and to the spool file.
+    fn print(&mut self, text: &str) -> anyhow::Result<()> {
         if let Some(file) = &mut self.spool {
-            file.write_all(text.as_bytes()).context("cannot write to the file of spool")?;
+            file.write_all(text.as_bytes()).context("cannot write to the spool file")?;
         }
         output::write(text)
     }
@@ -306,11 +308,11 @@ mod tests {
     use crate::sql::embedded::{start_broker, start_sql};
 
     #[test]
-    fn whoever_types_is_asked_before_a_query_is_replaced() {
-        const ANYWHERE: &str = "127.0.0.1:0";
+    fn replacing_a_query_needs_confirmation_only_when_interactive() {
+        const EPHEMERAL_ADDRESS: &str = "127.0.0.1:0";
         let folder = tempfile::tempdir().unwrap();
-        let broker = start_broker(folder.path(), ANYWHERE).unwrap();
-        let server = start_sql(&broker.bootstrap_servers(), folder.path(), ANYWHERE, &[]).unwrap();
+        let broker = start_broker(folder.path(), EPHEMERAL_ADDRESS).unwrap();
+        let server = start_sql(&broker.bootstrap_servers(), folder.path(), EPHEMERAL_ADDRESS, &[]).unwrap();
         let service = Service::at(&server.address().to_string());
         let mut shell = Shell::new(service, OutputFormat::Table, Interrupt::default());
         let select = "STREAM o AS SELECT * FROM s WHERE v >";
@@ -330,12 +332,12 @@ mod tests {
         };
         assert!(!replace(Some(no), 2));
         assert!(replace(Some(yes), 3));
-        assert!(replace(None, 4), "a script asks nobody");
+        assert!(replace(None, 4), "a non-interactive session needs no confirmation");
         let script = folder.path().join("replace.sql");
         std::fs::write(&script, format!("CREATE OR REPLACE {select} 5;")).unwrap();
         shell.confirm_by(no);
         let run = shell.run(&format!("run script '{}'", script.display()));
-        assert!(run.is_ok(), "nor does one that is run by whoever types: {run:?}");
+        assert!(run.is_ok(), "`run script` needs no confirmation: {run:?}");
         server.shutdown();
     }
 }

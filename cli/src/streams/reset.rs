@@ -1,4 +1,4 @@
-//! `tidemill streams reset`, as Kafka's `kafka-streams-application-reset`.
+//! `tidemill streams reset`: the equivalent of Kafka's `kafka-streams-application-reset`.
 
 use anyhow::{Context, ensure};
 use clap::Args;
@@ -13,14 +13,14 @@ use crate::output::{self, Row};
 /// Arguments of `tidemill streams reset`.
 #[derive(Debug, Args)]
 pub(super) struct Reset {
-    /// `application.id` of the application
+    /// The application.id
     application: String,
-    /// Input topics to move the positions in, NAME or NAME:PARTITION; without it all that it has read
+    /// Input topic or partition to reset; repeatable [default: all input partitions with a committed offset]
     #[arg(long = "input-topic", value_name = "NAME[:PARTITION]")]
     topics: Vec<String>,
     #[command(flatten)]
     target: TargetArguments,
-    /// Change the positions and delete the topics
+    /// Commit the new offsets and delete the internal topics
     #[arg(long)]
     execute: bool,
     /// Only show what would change (the default)
@@ -32,7 +32,7 @@ pub(super) struct Reset {
     connection: Connection,
 }
 
-/// What becomes of a topic.
+/// An offset reset or a topic deletion.
 #[derive(Debug, Serialize)]
 struct ChangeRow {
     topic: String,
@@ -53,30 +53,31 @@ impl Row for ChangeRow {
 pub(super) fn run(arguments: &Reset) -> anyhow::Result<()> {
     let (admin, application) = (arguments.connection.admin()?, &arguments.application);
     let target = arguments.target.target()?;
-    // The group of an application that stopped long ago is gone, its topics are not.
-    let (described, _) = output::part(admin.describe_groups(&[application])?);
+    // The group of a long-stopped application has expired, but its topics remain.
+    let (described, _) = output::split_results(admin.describe_groups(&[application])?);
     let threads = described.first().map_or(0, |(_, group)| group.members.len());
     ensure!(
         threads == 0,
-        "application {application} runs: NON_EMPTY_GROUP ({})",
+        "application {application} is still running: NON_EMPTY_GROUP ({})",
         output::counted(threads as u64, "thread")
     );
     let mut groups: Vec<String> = admin.list_groups()?.into_iter().map(|group| group.group_id).collect();
     groups.push(application.clone());
     let internal = internal_topics(&admin, &groups)?.remove(application).unwrap_or_default();
     let mut committed = admin.list_group_offsets(application, None)?;
-    // What it sent to itself goes away.
+    // Internal topics are deleted, so their offsets are not reset.
     committed.retain(|partition, _| !internal.iter().any(|topic| **topic == *partition.topic));
     let partitions = chosen(&admin, &arguments.topics, &committed)?;
     ensure!(
         !partitions.is_empty() || !internal.is_empty(),
-        "application {application} has neither positions nor topics; name what it reads with --input-topic"
+        "application {application} has neither committed offsets nor internal topics; specify its input \
+         topics with --input-topic"
     );
     let moves = moves(&admin, target, &partitions, &committed)?;
     if arguments.execute {
-        execute(&admin, application, &moves).context("positions were not moved, no topic was deleted")?;
+        execute(&admin, application, &moves).context("cannot reset the offsets; no topic was deleted")?;
         let names: Vec<&str> = internal.iter().map(String::as_str).collect();
-        output::all_worked(&output::part(admin.delete_topics(&names)?).1)?;
+        output::ensure_no_failures(&output::split_results(admin.delete_topics(&names)?).1)?;
     }
     let moved = moves.iter().map(|(partition, to)| ChangeRow {
         topic: partition.topic.to_string(),
@@ -88,9 +89,9 @@ pub(super) fn run(arguments: &Reset) -> anyhow::Result<()> {
         internal.into_iter().map(|topic| ChangeRow { topic, partition: None, change: "deleted", to: None });
     output::print(&moved.chain(deleted).collect::<Vec<_>>(), arguments.output.format)?;
     if arguments.execute {
-        eprintln!("local state is left: delete it with Application::clean_up, or the folder in state.dir");
+        eprintln!("local state remains: call Application::clean_up, or delete its directory in state.dir");
     } else {
-        eprintln!("dry run: nothing was changed; the same command with --execute does it");
+        eprintln!("dry run: nothing was changed; add --execute to apply the changes");
     }
     Ok(())
 }

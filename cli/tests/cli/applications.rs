@@ -1,4 +1,4 @@
-//! `tidemill streams` with a real application.
+//! Tests `tidemill streams` against a running Streams application.
 
 use std::path::Path;
 use std::time::Duration;
@@ -32,7 +32,7 @@ fn start(broker: &Broker, state_dir: &Path) -> Application {
 }
 
 #[test]
-fn an_application_is_listed_with_its_lag_and_begins_anew_after_a_reset() {
+fn an_application_is_listed_with_its_lag_and_reprocesses_after_a_reset() {
     let broker = Broker::start();
     let state = tempfile::tempdir().unwrap();
     broker.run(&["topic", "create", "words", "counted", "-p", "1"]).succeeded();
@@ -50,7 +50,7 @@ fn an_application_is_listed_with_its_lag_and_begins_anew_after_a_reset() {
     let running = &broker.rows(&["streams", "list"])[0];
     assert_eq!((&running["application"], &running["threads"]), (&"counting".into(), &1.into()));
     let reset = ["streams", "reset", "counting", "--to-earliest", "--execute"];
-    broker.run(&reset).failed(1, &["counting runs", "hint: stop the members of the group first"]);
+    broker.run(&reset).failed(1, &["counting is still running", "hint: stop the members of the group first"]);
     application.close(PATIENCE);
     drop(application);
     produce();
@@ -72,7 +72,7 @@ fn an_application_is_listed_with_its_lag_and_begins_anew_after_a_reset() {
 }
 
 #[test]
-fn an_application_that_nobody_knows_is_not_reset() {
+fn resetting_an_unknown_application_fails() {
     let broker = Broker::start();
     broker
         .run(&["streams", "reset", "counting", "--to-earliest"])

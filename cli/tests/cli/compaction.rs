@@ -1,10 +1,11 @@
-//! `kill -9` while the log is compacted: the last value of each key is right, offsets keep their records, nothing that
-//! was removed comes back, deleted keys go (V18).
+//! Kills the broker with `kill -9` during log compaction. Each key must keep its latest value, offsets must
+//! not change, removed records must not reappear, and deleted keys must eventually disappear (V18).
 //!
-//! Few keys are overwritten again and again with small segments, so that the cleaner always has work; some keys retire
-//! each round, every other one with a tombstone. The kill comes when the cleaner is at a stage that is drawn: copying,
-//! or changing the copy for the segments. What it met is read from the folder of the dead broker. At the end the log
-//! must shrink to what its keys need. `ROUNDS` scales it; `make faults` runs 50 kills.
+//! A few keys are overwritten repeatedly in small segments, so that the cleaner always has work. Some keys
+//! are retired in each round, half of them with a tombstone. The kill is timed for a randomly chosen stage of
+//! the cleaner: copying segments, or swapping the copy in. The stage that it hit is read from the dead
+//! broker's data directory. At the end the log must shrink to about one record per key. `ROUNDS` scales the
+//! test; `make faults` runs 50 kills.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -112,7 +113,7 @@ fn compaction_under_kill_9_keeps_the_last_value_of_each_key() {
     let in_pass = rounds - met.get(&Stage::Elsewhere).copied().unwrap_or(0);
     assert!(in_pass * 2 >= rounds, "{story}: too few kills met the cleaner at work: {met:?}");
     let kept = world.settle(&producer);
-    for complaint in ["is not compacted any more", "cannot compact", "panicked", "damaged"] {
+    for complaint in ["is uncleanable", "compaction failed", "panicked", "corrupt"] {
         assert!(!broker.log().contains(complaint), "{story}: {complaint}\n{}", broker.log());
     }
     println!(

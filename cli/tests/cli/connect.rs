@@ -1,4 +1,5 @@
-//! `tidemill connect` and `tidemill connector`: a worker starts and ends, connectors are applied, shown and deleted.
+//! Tests `tidemill connect` and `tidemill connector`: worker startup and shutdown, and the connector
+//! lifecycle.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -48,7 +49,7 @@ impl Drop for Worker {
 }
 
 #[test]
-fn a_worker_says_where_it_listens_and_ends_when_it_is_asked_to() {
+fn a_worker_prints_its_address_and_stops_on_sigterm() {
     let (broker, files) = (Broker::start(), tempfile::tempdir().unwrap());
     let mut worker = Worker::start(&broker, files.path());
     assert_eq!(worker.connector(&["list", "-o", "json"]), (true, "[]\n".to_owned()));
@@ -102,13 +103,13 @@ fn a_preview_shows_what_would_arrive_and_leaves_nothing_behind() {
     let (succeeded, text) = worker.connector(&["preview", file.to_str().unwrap(), "--limit", "2"]);
     assert!(succeeded, "{text}");
     let expected =
-        "TOPIC    KEY   VALUE\nnumbers  null  1\nnumbers  null  TRANSFORMATION: two is not a int32\n";
+        "TOPIC    KEY   VALUE\nnumbers  null  1\nnumbers  null  TRANSFORMATION: two is not a valid int32\n";
     assert_eq!(text, expected);
     assert_eq!(worker.connector(&["list", "-o", "json"]), (true, "[]\n".to_owned()));
 }
 
 #[test]
-fn a_standalone_worker_runs_the_connectors_of_files_and_goes_on_after_a_restart() {
+fn a_standalone_worker_runs_connectors_from_files_and_resumes_after_a_restart() {
     let (broker, files) = (Broker::start(), tempfile::tempdir().unwrap());
     let path = |name: &str| files.path().join(name).to_str().unwrap().to_owned();
     let write = |name: &str, text: &str| std::fs::write(path(name), text).unwrap();

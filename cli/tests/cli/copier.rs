@@ -1,8 +1,9 @@
-//! The transactional copier under `kill -9` of copiers and broker (Kafka's `transactions_test`): the output equals the
-//! input, in order, and a concurrent read_committed reader never sees anything else.
+//! Runs a transactional copier while copiers and the broker are killed with `kill -9`, like Kafka's
+//! `transactions_test`. The output must equal the input, in order, and a concurrent `read_committed` consumer
+//! must never see anything else.
 //!
-//! Each copier is a process of its own that moves one partition, 750 records a transaction, the group's offsets
-//! inside. `ROUNDS` scales the records; `make faults` copies 100,000.
+//! Each copier is a separate process that copies one partition, 750 records per transaction, and commits its
+//! offsets in the transaction. `ROUNDS` scales the record count; `make faults` copies 100,000.
 
 mod process;
 

@@ -1,4 +1,4 @@
-//! `tidemill demo`: the main job, and that it notices when the result is wrong.
+//! Tests `tidemill demo`: a verified run, detection of a wrong result, invalid input and cleanup.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -27,13 +27,13 @@ fn the_demo_verifies_every_window_twice_in_a_row_and_leaves_nothing_behind() {
             "{stdout}"
         );
         assert!(!stdout.contains('\u{1b}'), "no escape sequences where stdout is no terminal");
-        assert!(stdout.contains("flights a second"), "the rate is stated: {stdout}");
+        assert!(stdout.contains("flights per second"), "the rate is stated: {stdout}");
         assert_eq!(entries(scratch.path()), Vec::<PathBuf>::new());
     }
 }
 
 #[test]
-fn a_planted_difference_is_found_and_told() {
+fn an_injected_difference_is_reported() {
     let scratch = tempfile::tempdir().unwrap();
     let outcome = demo(scratch.path(), &["--plant-difference"]);
     assert_eq!(outcome.code, Some(1), "{outcome:?}");
@@ -48,7 +48,7 @@ fn a_file_that_holds_no_flights_is_refused_by_name() {
     let file = scratch.path().join("other.csv");
     std::fs::write(&file, "a,b\n1,2\n").unwrap();
     let path = file.to_str().unwrap();
-    demo(scratch.path(), &["--data", path]).failed(1, &[path, "names no column \"dep_delay\""]);
+    demo(scratch.path(), &["--data", path]).failed(1, &[path, "has no column \"dep_delay\""]);
     demo(scratch.path(), &["--data", "/nowhere.csv"]).failed(1, &["/nowhere.csv"]);
     assert_eq!(entries(scratch.path()), [file]);
 }

@@ -1,4 +1,4 @@
-//! `tidemill dev`: all servers in one process, with data to try them on.
+//! Tests `tidemill dev`: sample data, restarts, and errors for a locked directory or a port in use.
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
@@ -42,12 +42,12 @@ impl Dev {
         Self { process, kafka, connect, sql }
     }
 
-    /// Has the SQL server carry out a script.
+    /// Executes a script on the SQL server and returns its output as JSON lines.
     pub(crate) fn ask(&self, script: &str) -> String {
         run(&mut tidemill(&["sql", "--server", &self.sql, "-o", "jsonl", "-e", script]), b"").succeeded()
     }
 
-    /// Returns how many connectors make data up.
+    /// Returns the number of datagen connectors.
     fn generators(&self) -> usize {
         let url = format!("http://{}", self.connect);
         let connectors = run(&mut tidemill(&["connector", "list", "--connect-url", &url]), b"");
@@ -85,7 +85,7 @@ fn orders_page_views_and_users_are_there_at_once_and_after_a_restart() {
 }
 
 #[test]
-fn a_start_goes_on_with_data_that_another_was_killed_at_but_not_with_streams_of_ones_own() {
+fn interrupted_sample_setup_resumes_but_user_streams_suppress_samples() {
     let folder = tempfile::tempdir().unwrap();
     let orders = "CREATE STREAM orders (orderid INT KEY) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON', PARTITIONS=1);";
     let mut shell = tidemill(&["sql", "-e", orders]);
@@ -101,7 +101,7 @@ fn a_start_goes_on_with_data_that_another_was_killed_at_but_not_with_streams_of_
 }
 
 #[test]
-fn whoever_comes_second_to_a_folder_is_told_to_ask_the_server_that_is_there_or_to_go_elsewhere() {
+fn locked_data_dir_error_suggests_running_server_or_other_dir() {
     let folder = tempfile::tempdir().unwrap();
     let _dev = Dev::start(folder.path());
     let anywhere = "127.0.0.1:0";
@@ -109,7 +109,7 @@ fn whoever_comes_second_to_a_folder_is_told_to_ask_the_server_that_is_there_or_t
     for second in [&["sql", "-e", "SHOW STREAMS;"][..], &dev] {
         let mut command = tidemill(second);
         run(command.current_dir(folder.path()).env_remove("TIDEMILL_SQL_URL"), b"")
-            .failed(1, &["at work in .tidemill", "--server URL", "another folder"]);
+            .failed(1, &[".tidemill is in use", "--server URL", "another directory"]);
     }
 }
 

@@ -1,4 +1,4 @@
-//! `tidemill group` and reading as a member of a group.
+//! Tests `tidemill group` and `tidemill consume --group`.
 
 use std::time::Duration;
 
@@ -63,7 +63,7 @@ fn a_group_can_be_given_positions_before_it_reads() {
     let broker = broker_with_records();
     broker
         .run(&["group", "reset-offsets", "new", "--to-offset", "8", "--execute"])
-        .failed(1, &["new has no positions"]);
+        .failed(1, &["new has no committed offsets"]);
     broker.rows(&["group", "reset-offsets", "new", "--topic", "t:0", "--to-offset", "8", "--execute"]);
     assert_eq!(values(&broker.rows(&["consume", "t", "--group", "new"])), ["8", "9"]);
 }

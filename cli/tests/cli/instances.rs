@@ -1,7 +1,8 @@
-//! A Streams application on three processes that counts exactly once, while processes are killed and paused and the broker dies:
-//! every count of every key appears once and in order, and the stores equal the input.
+//! Runs an exactly-once Streams application on three processes while instances are killed or paused and the
+//! broker is killed. Every count of every key must appear once and in order, and the state stores must match
+//! the input.
 //!
-//! `ROUNDS` says how often something happens; `make faults` has 200 rounds.
+//! `ROUNDS` sets the number of faults; `make faults` runs 200.
 
 mod process;
 

@@ -1,7 +1,8 @@
-//! `kill -9` while four idempotent producers run with acks=all: what was acknowledged is still there, once, in order.
+//! Kills the broker with `kill -9` while four idempotent producers write with `acks=all`. Every acknowledged
+//! record must be in the log exactly once and in order.
 //!
-//! `ROUNDS` sets the number of kills (default 3; `make faults` runs 100). The moment of each kill is drawn from a
-//! seed and counted in acknowledgements, so that it falls into the middle of the producers' work.
+//! `ROUNDS` sets the number of kills (default 3; `make faults` runs 100). Each kill comes after a seeded
+//! random number of acknowledgements, so that it hits requests in flight.
 
 mod checker;
 mod producers;

@@ -1,23 +1,23 @@
-//! The binary from outside: real processes, real files, real sockets.
+//! End-to-end tests of the `tidemill` binary, with real processes, files and sockets.
 //!
 //! * `process`: starting a broker and running commands;
-//! * `serving`: a broker starts, says so, stops, and refuses what it cannot use;
+//! * `serving`: broker startup, shutdown and startup errors;
 //! * `topics`, `records`, `groups`, `applications`, `health`: each subcommand against a running broker;
 //! * `configuration`, `configuration_page`: files, profiles and `config`; docs/configuration.md is up to date;
 //! * `web_pages`: no HTTP endpoint serves a foreign origin or host name;
-//! * `connect`: a worker starts, says so, answers, stops;
+//! * `connect`: the Connect worker and `tidemill connector`;
 //! * `sql_shell`, `dev`: SQL without a server, and with all servers in one process;
-//! * `demo`: the main job, and that it notices a difference;
+//! * `demo`: `tidemill demo`, including its detection of a wrong result;
 //! * `readme`: every command of README.md works, and every example of the SQL reference;
 //! * `released`: the data, API, flags and routes of earlier releases still work;
 //! * `kill`: acknowledged records survive `kill -9`;
 //! * `compaction`: so does the last value of each key when the log is compacted;
-//! * `instances`: a Streams application counts once whoever is killed;
-//! * `sql_kills`: so do the queries of SQL servers;
-//! * `transactions`, `copier`, `workload`: transactions under late requests, zombies, kills; what clients saw is judged;
-//! * `rounds`, `wire`: how much the fault tests do, and requests without a client.
+//! * `instances`: a Streams application is exactly-once while its instances and the broker are killed;
+//! * `sql_kills`: so are persistent queries while SQL servers are killed;
+//! * `transactions`, `copier`, `workload`: transactions under delayed requests, zombies and kills;
+//! * `rounds`, `wire`: scaling of the fault tests, and raw protocol requests.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 mod applications;
 mod compaction;

@@ -1,4 +1,4 @@
-//! Starting a broker process and running commands against it.
+//! Test helpers that start a broker process and run commands against it.
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;

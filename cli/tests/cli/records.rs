@@ -72,7 +72,7 @@ fn each_line_is_a_record_with_every_codec() {
 }
 
 #[test]
-fn a_key_can_stand_in_the_line_and_a_null_value_is_null() {
+fn key_separator_and_tombstone_options_work() {
     let broker = Broker::start();
     broker.run(&["topic", "create", "t", "-p", "1"]).succeeded();
     let outcome =
@@ -106,7 +106,7 @@ fn reading_begins_at_an_offset_a_time_or_the_beginning_and_ends_at_a_count() {
     }
     broker
         .run(&["consume", "t", "--partition", "1"])
-        .failed(1, &["topic t has 1 partition, 1 is none of them"]);
+        .failed(1, &["partition 1 does not exist: topic t has 1 partition"]);
     broker.run(&["consume", "nothing"]).failed(1, &["nothing", "UNKNOWN_TOPIC_OR_PARTITION"]);
     broker.run(&["consume", "t", "--offset", "1", "--from-beginning"]).failed(2, &["cannot be used with"]);
 }

@@ -1,6 +1,7 @@
-//! How much the fault tests do: little by default, `ROUNDS` scales all of them (`make faults`).
+//! Round counts and seeds of the fault tests. They run few rounds by default; `ROUNDS` scales them (`make
+//! faults`).
 
-/// Rounds of a test: `small` if `ROUNDS` is not set, a share of it otherwise, at least `small`.
+/// Returns `ROUNDS / share`, but at least `small`, which is also the default.
 pub(crate) fn rounds(small: u64, share: u64) -> u64 {
     let wanted = std::env::var("ROUNDS").ok().map(|rounds| rounds.parse::<u64>().unwrap());
     wanted.map_or(small, |rounds| (rounds / share).max(small))

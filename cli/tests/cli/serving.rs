@@ -1,4 +1,4 @@
-//! `tidemill broker`: ready, stopped, and what it refuses by name.
+//! Tests `tidemill broker`: readiness, graceful shutdown, configuration precedence and startup errors.
 
 use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
@@ -91,7 +91,7 @@ fn an_unknown_key_is_warned_about_and_a_wrong_value_refused_by_name() {
 }
 
 #[test]
-fn a_flag_is_stronger_than_the_environment_and_that_than_the_file() {
+fn flags_override_the_environment_which_overrides_the_file() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("server.properties");
     std::fs::write(&file, "num.partitions=2\nlog.segment.bytes=1048576\nlog.retention.ms=3000000\n").unwrap();
@@ -107,7 +107,7 @@ fn a_flag_is_stronger_than_the_environment_and_that_than_the_file() {
 }
 
 #[test]
-fn all_memory_is_that_of_mimalloc() {
+fn mimalloc_is_the_allocator() {
     let outcome = run(tidemill(&["--version"]).env("MIMALLOC_SHOW_STATS", "1"), b"");
     assert!(outcome.stderr.contains("peak commit"), "{outcome:?}");
 }

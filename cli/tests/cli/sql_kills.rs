@@ -1,7 +1,9 @@
-//! Five queries over the flights of a month, exactly once, while their server is killed: every output equals what `batch` computes
-//! of the file. Two servers of one service share the work and survive the death of either.
+//! Runs five exactly-once persistent queries over a month of flights while their SQL server is killed. Every
+//! output must equal the reference computation in `batch`. With two servers in one service, either may be
+//! killed.
 //!
-//! `ROUNDS` says how often a server is killed, each time at a random moment with flights on their way; `make faults` has 200 rounds.
+//! `ROUNDS` sets the number of kills, each at a random time while records are being processed; `make faults`
+//! runs 200.
 
 mod batch;
 mod outputs;

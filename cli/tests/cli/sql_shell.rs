@@ -1,4 +1,4 @@
-//! `tidemill sql` as a shell: with a server of its own in a folder, or asking another.
+//! Tests the `tidemill sql` shell, with an embedded server and with a remote one.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -22,7 +22,7 @@ fn shell(folder: &Path, arguments: &[&str], input: &str) -> Outcome {
 }
 
 #[test]
-fn a_script_answers_with_tables() {
+fn a_script_prints_tables() {
     let folder = tempfile::tempdir().unwrap();
     let dear = "WITH dear AS (SELECT * FROM orders WHERE price > 5) SELECT item FROM dear";
     let script = format!("{ORDERS} SHOW STREAMS; SELECT * FROM orders; {dear}");
@@ -78,7 +78,7 @@ fn files_and_pipes_are_scripts_with_settings_and_commands() {
 }
 
 #[test]
-fn tables_are_there_and_go_on_when_a_shell_starts_again_in_its_folder() {
+fn tables_persist_and_queries_resume_when_the_shell_restarts() {
     let folder = tempfile::tempdir().unwrap();
     let create = format!(
         "SET 'auto.offset.reset' = 'earliest'; {ORDERS}
@@ -111,7 +111,7 @@ fn a_server_that_is_not_there_is_named() {
     let folder = tempfile::tempdir().unwrap();
     let address = format!("127.0.0.1:{}", super::process::free_port());
     shell(folder.path(), &["--server", &address, "-e", "SHOW STREAMS;"], "")
-        .failed(1, &["no SQL server answers at http://127.0.0.1", "hint: `tidemill dev`"]);
+        .failed(1, &["cannot connect to a SQL server at http://127.0.0.1", "hint: `tidemill dev`"]);
 }
 
 #[test]

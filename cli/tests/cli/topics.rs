@@ -59,7 +59,7 @@ fn columns_align_and_json_is_an_array() {
 }
 
 #[test]
-fn what_cannot_be_done_to_a_topic_is_said_with_the_name_and_a_hint() {
+fn topic_errors_include_the_name_and_a_hint() {
     let broker = Broker::start();
     broker.run(&["topic", "create", "orders", "-p", "2"]).succeeded();
     broker
@@ -91,7 +91,7 @@ fn without_a_broker_every_command_says_how_to_start_one() {
         [&["topic", "list"][..], &["produce", "t", "--value", "v"], &["consume", "t"], &["group", "list"]]
     {
         let outcome = run(tidemill(arguments).args(["-b", &address]), b"");
-        outcome.failed(1, &[&address, "no broker answers", "hint: start one with `tidemill broker`"]);
+        outcome.failed(1, &[&address, "cannot connect to a broker", "hint: start one with `tidemill broker`"]);
     }
 }
 

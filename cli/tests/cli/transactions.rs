@@ -1,7 +1,8 @@
-//! Transactions under faults that a well-behaved client cannot make: requests that come late, producers that should be
-//! dead, a coordinator that is killed in each of its states.
+//! Tests transactions under faults that a well-behaved client cannot cause: delayed requests, zombie
+//! producers, and a coordinator killed in each transaction state.
 //!
-//! `ROUNDS` scales them; `make faults` runs 200 delayed ends, 200 zombies, 20 kills in each state.
+//! `ROUNDS` scales them; `make faults` runs 200 delayed `EndTxn` requests, 200 zombies and 20 kills in each
+//! state.
 
 mod coordinator_kill;
 mod delayed_end;

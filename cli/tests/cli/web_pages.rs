@@ -1,4 +1,5 @@
-//! A web page cannot drive a local server: every HTTP listener has the same guard.
+//! Every HTTP listener rejects foreign origins and host names, so that a web page cannot control a local
+//! server.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

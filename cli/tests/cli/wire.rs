@@ -1,7 +1,7 @@
-//! Requests without a client: what no well-behaved client would send, when it would not send it.
+//! Sends raw Kafka protocol requests, for sequences that a well-behaved client would never send.
 //!
-//! * `transactional`: the requests of a transactional producer, one by one;
-//! * `reading`: what a read_committed consumer sees, filtered here and not by our client.
+//! * `transactional`: the individual requests of a transactional producer;
+//! * `reading`: `read_committed` fetches, filtered independently of Tidemill's client.
 
 pub(crate) mod reading;
 pub(crate) mod transactional;
@@ -156,13 +156,13 @@ impl Wire {
     }
 }
 
-/// Repeats a request as long as its answer says "try again".
+/// Retries a request while it returns a retriable error, and asserts success.
 pub(crate) fn until_done(mut call: impl FnMut() -> ErrorCode) {
     let code = until_settled(&mut call);
     assert_eq!(code, ErrorCode::None);
 }
 
-/// Repeats a request as long as its answer says "try again"; returns the first other answer.
+/// Retries a request while it returns a retriable error, and returns the first other code.
 pub(crate) fn until_settled(mut call: impl FnMut() -> ErrorCode) -> ErrorCode {
     let mut code = ErrorCode::None;
     for _ in 0..MAX_TRIES {

@@ -1,10 +1,11 @@
-//! Clients that send, poll and transact while the broker is killed; the history of it is judged by the checker of
-//! `history`.
+//! A Jepsen-style workload: clients send, poll and run transactions while the broker is killed, and
+//! `tidemill-history` checks the recorded history.
 //!
-//! Each client does one operation at a time: a transaction of one to four sends and polls (one of ten aborts), single
-//! sends and polls, changes between assigning and subscribing, crashes. The nemesis kills the broker with `kill -9`.
-//! At the end new clients fence the old ones and read everything. `ROUNDS` scales the kills; `make faults` runs 40.
-//! A history that is found wrong is kept, its name printed: `cargo run -p tidemill-history -- FILE`.
+//! Each client performs one operation at a time: a transaction of one to four sends and polls (one in ten
+//! aborts), a single send or poll, a switch between assign and subscribe, or a crash. The nemesis kills the
+//! broker with `kill -9`. At the end, new clients fence the old ones and read all partitions. `ROUNDS` scales
+//! the kills; `make faults` runs 40. A failing history is saved and its path printed; inspect it with `cargo
+//! run -p tidemill-history -- FILE`.
 
 mod client;
 mod session;

@@ -1,9 +1,9 @@
-//! What was applied, as ksql-migrations keeps it in the server itself.
+//! The migration history, stored on the SQL server in the format of ksql-migrations.
 //!
 //! ```text
-//! stream MIGRATION_EVENTS              each beginning and end of a migration, twice: for its version and for CURRENT
-//! table  MIGRATION_SCHEMA_VERSIONS     the last event of each
-//! type   MIGRATION_EVENTS_LOCK         there while somebody applies migrations
+//! stream MIGRATION_EVENTS              start and end events, each written under its version and under CURRENT
+//! table  MIGRATION_SCHEMA_VERSIONS     the latest event of each key
+//! type   MIGRATION_EVENTS_LOCK         exists while an `apply` is running
 //! ```
 
 use std::time::Duration;
@@ -15,24 +15,24 @@ use tidemill_environment::{Clock, SystemClock};
 use super::project::{Migration, Project};
 use super::service::Service;
 use crate::arguments::Pair;
-use crate::output::{Row, or_dash, printable, sentence};
+use crate::output::{Row, or_dash, printable, error_line};
 use crate::timestamp;
 
-/// The columns of an event, which are its fields.
+/// The columns of an event, in the order of the fields of `Event`.
 const COLUMNS: [&str; 8] =
     ["version", "name", "state", "checksum", "started_on", "completed_on", "previous", "error_reason"];
-/// The key of the last event of all.
+/// The key of the most recent event of any version.
 const CURRENT: &str = "CURRENT";
 const NO_VERSION: &str = "<none>";
 const NO_ERROR: &str = "N/A";
 const RUNNING: &str = "RUNNING";
 const MIGRATED: &str = "MIGRATED";
 
-/// How often the table is asked for an event that was just written, and the time in between.
-const QUESTIONS: u32 = 600;
+/// Number of times the table is polled for a new event, with `PAUSE` between polls.
+const MAX_POLLS: u32 = 600;
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// How a migration is. Times are milliseconds since 1970.
+/// A state change of a migration. Times are epoch milliseconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Event {
     version: String,
@@ -41,7 +41,7 @@ pub(super) struct Event {
     checksum: String,
     started_on: String,
     completed_on: String,
-    /// The version that was applied before.
+    /// The previously applied version.
     previous: String,
     error_reason: String,
 }
@@ -54,7 +54,7 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Returns how to reach the history of a project.
+    /// Returns the history of a project.
     pub(super) fn of(project: &Project) -> Self {
         let name = |key: &str, default: &str| project.property(key).unwrap_or(default).to_owned();
         let stream = name("ksql.migrations.stream.name", "MIGRATION_EVENTS");
@@ -69,7 +69,7 @@ impl History {
     /// Creates the stream and the table.
     ///
     /// # Errors
-    /// If they exist already.
+    /// Fails if they already exist.
     pub(super) fn initialize(&self, project: &Project) -> anyhow::Result<()> {
         let Self { service, stream, table, .. } = self;
         let service_id = service.service_id()?;
@@ -101,23 +101,24 @@ impl History {
         service.execute(&statements, &[])
     }
 
-    /// Keeps others from applying migrations: of all who create the same type, a service lets one.
+    /// Takes the migration lock by creating a type. Only one of several concurrent `CREATE TYPE` statements
+    /// succeeds.
     ///
     /// # Errors
-    /// If somebody else does.
+    /// Fails if another process holds the lock.
     pub(super) fn lock(&self) -> anyhow::Result<()> {
-        // Whoever has no metadata is told that, and leaves nothing behind.
+        // Report missing metadata before creating the lock, so that no lock is left behind.
         self.event(CURRENT)?;
         let Self { service, lock, .. } = self;
         service.execute(&format!("CREATE TYPE {lock} AS BOOLEAN;"), &[]).with_context(|| {
             format!(
-                "cannot lock the history: another `apply` may be at work; if it was killed, `DROP TYPE {lock};` lets \
-                 others begin"
+                "cannot lock the migration history: another `apply` may be running; if it was killed, \
+                 `DROP TYPE {lock};` releases the lock"
             )
         })
     }
 
-    /// Lets others apply migrations.
+    /// Releases the migration lock.
     pub(super) fn unlock(&self) -> anyhow::Result<()> {
         self.service.execute(&format!("DROP TYPE {};", self.lock), &[])
     }
@@ -138,20 +139,20 @@ impl History {
         Ok(version.parse().ok())
     }
 
-    /// Checks that the files of all versions that were applied are there and as they were.
+    /// Checks that the file of each applied version exists and has its recorded checksum.
     ///
     /// # Errors
-    /// For the newest that is not.
+    /// Fails for the newest version that is missing or changed.
     pub(super) fn validate(&self, migrations: &[Migration]) -> anyhow::Result<()> {
         let mut next = self.last_version()?;
         while let Some(version) = next {
             let event = self.event(&version.to_string())?;
             let event =
-                event.with_context(|| format!("version {version} was applied, but not remembered"))?;
-            ensure!(event.state == MIGRATED, "version {version} was applied, but is {}", event.state);
+                event.with_context(|| format!("version {version} was applied, but has no metadata"))?;
+            ensure!(event.state == MIGRATED, "version {version} was applied, but its state is {}", event.state);
             let migration = migrations.iter().find(|migration| migration.version == version);
             let migration =
-                migration.with_context(|| format!("version {version} was applied, but its file is gone"))?;
+                migration.with_context(|| format!("version {version} was applied, but its file is missing"))?;
             let (checksum, path) = (migration.checksum()?, migration.path.display());
             ensure!(
                 checksum == event.checksum,
@@ -163,10 +164,10 @@ impl History {
         Ok(())
     }
 
-    /// Executes a migration, and remembers how it went.
+    /// Executes a migration and records its outcome.
     ///
     /// # Errors
-    /// If a statement is refused. Those before it may have been executed.
+    /// Fails if the server rejects a statement. Earlier statements of the file may have been executed.
     pub(super) fn apply(&self, migration: &Migration, variables: &[Pair]) -> anyhow::Result<()> {
         let clock = SystemClock::new();
         let now = || clock.now().wall_ms.to_string();
@@ -183,11 +184,11 @@ impl History {
         let executed = self.service.execute(&migration.text()?, variables);
         let (state, error_reason) = match &executed {
             Ok(()) => (MIGRATED, begun.error_reason.clone()),
-            Err(error) => ("ERROR", sentence(error)),
+            Err(error) => ("ERROR", error_line(error)),
         };
         let ended = Event { state: state.to_owned(), completed_on: now(), error_reason, ..begun };
         let recorded = self.record(&ended);
-        // Why it failed matters more than that nobody could be told.
+        // The migration's error takes precedence over a failure to record it.
         executed.with_context(|| format!("version {} failed", migration.version))?;
         recorded
     }
@@ -200,19 +201,19 @@ impl History {
             format!("INSERT INTO {} (version_key, {columns}) VALUES ('{key}', {quoted});", self.stream)
         };
         self.service.execute(&(insert(CURRENT) + &insert(&event.version)), &[])?;
-        for _ in 0..QUESTIONS {
-            // A table that was just created may not answer yet.
+        for _ in 0..MAX_POLLS {
+            // A newly created table may not be queryable yet.
             if self.event(&event.version).is_ok_and(|found| found.as_ref() == Some(event)) {
                 return Ok(());
             }
             std::thread::sleep(PAUSE);
         }
-        bail!("{} does not show what {} says of version {}", self.table, self.stream, event.version)
+        bail!("timed out waiting for table {} to reflect the event in {} for version {}", self.table, self.stream, event.version)
     }
 }
 
 impl Event {
-    /// Says that a migration was not applied yet.
+    /// Returns the event shown for a migration that has not been applied.
     pub(super) fn pending(migration: &Migration) -> Self {
         let (version, name) = (migration.version.to_string(), migration.name.clone());
         Self { version, name, state: "PENDING".to_owned(), ..Self::default() }

@@ -1,7 +1,7 @@
-//! A project is a folder of numbered files.
+//! A migrations project: a configuration file and a directory of numbered SQL files.
 //!
 //! ```text
-//! ksql-migrations.properties                  which server, and names of the metadata
+//! ksql-migrations.properties                  server URL and metadata names
 //! migrations/V000001__create_orders.sql       version 1, "create orders"
 //! ```
 
@@ -14,7 +14,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use md5::{Digest, Md5};
 
-/// The name of a project's file.
+/// Name of the project configuration file.
 pub(super) const CONFIG_FILE: &str = "ksql-migrations.properties";
 const SERVER_URL: &str = "ksql.server.url";
 const FOLDER: &str = "migrations";
@@ -24,13 +24,13 @@ const MAX_VERSION: u32 = 999_999;
 #[derive(Debug)]
 pub(super) struct Project {
     properties: BTreeMap<String, String>,
-    /// Of its migrations.
+    /// The migrations directory.
     folder: PathBuf,
-    /// What goes along with each request.
+    /// HTTP headers for each request.
     pub(super) headers: BTreeMap<String, String>,
 }
 
-/// A file with statements.
+/// A migration file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Migration {
     pub(super) version: u32,
@@ -39,25 +39,25 @@ pub(super) struct Migration {
 }
 
 impl Project {
-    /// Makes a folder for the migrations of a server.
+    /// Creates a project in `folder`.
     ///
     /// # Errors
-    /// If there is a project already, or nothing can be written.
+    /// Fails if a project already exists there or the directory is not writable.
     pub(super) fn create(folder: &Path, server_url: &str) -> anyhow::Result<()> {
         let file = folder.join(CONFIG_FILE);
-        ensure!(!file.exists(), "{} exists already", file.display());
+        ensure!(!file.exists(), "{} already exists", file.display());
         let migrations = folder.join(FOLDER);
         fs::create_dir_all(&migrations).with_context(|| format!("cannot create {}", migrations.display()))?;
         write(&file, &format!("{SERVER_URL}={server_url}\n"))
     }
 
-    /// Opens the project of a file.
+    /// Opens the project that `file` configures.
     ///
     /// # Errors
-    /// If the file cannot be read, or does not say which server.
+    /// Fails if the file cannot be read or does not set the server URL.
     pub(super) fn open(file: &Path) -> anyhow::Result<Self> {
         let properties = tidemill_config::read_properties(file)?;
-        ensure!(properties.contains_key(SERVER_URL), "{} does not say {SERVER_URL}", file.display());
+        ensure!(properties.contains_key(SERVER_URL), "{} does not set {SERVER_URL}", file.display());
         let beside = || file.with_file_name(FOLDER);
         let folder = properties.get("ksql.migrations.dir.override").map_or_else(beside, PathBuf::from);
         let mut headers = BTreeMap::new();
@@ -75,7 +75,7 @@ impl Project {
         Ok(())
     }
 
-    /// Returns what the project's file says of a key.
+    /// Returns a property of the project configuration.
     pub(super) fn property(&self, key: &str) -> Option<&str> {
         self.properties.get(key).map(String::as_str)
     }
@@ -84,10 +84,10 @@ impl Project {
         self.property(SERVER_URL).unwrap_or_default()
     }
 
-    /// Returns the migrations, the oldest first.
+    /// Returns the migrations in version order.
     ///
     /// # Errors
-    /// If the folder cannot be read, or a file in it has no version of its own.
+    /// Fails if the directory cannot be read, a file name is invalid, or two files have the same version.
     pub(super) fn migrations(&self) -> anyhow::Result<Vec<Migration>> {
         let unreadable = || format!("cannot read {}", self.folder.display());
         let mut migrations: Vec<Migration> = Vec::new();
@@ -106,19 +106,19 @@ impl Project {
         Ok(migrations)
     }
 
-    /// Adds an empty migration, and returns where it is.
+    /// Creates an empty migration file and returns its path.
     ///
     /// # Errors
-    /// If its version is taken, or none.
+    /// Fails if the version is out of range or already used.
     pub(super) fn add(&self, version: Option<u32>, description: &str) -> anyhow::Result<PathBuf> {
         let known = self.migrations()?;
         let next = || known.last().map_or(1, |last| last.version + 1);
         let version = version.unwrap_or_else(next);
-        ensure!((1..=MAX_VERSION).contains(&version), "versions are numbers from 1 to {MAX_VERSION}");
+        ensure!((1..=MAX_VERSION).contains(&version), "the version must be between 1 and {MAX_VERSION}");
         let is_free = known.iter().all(|migration| migration.version != version);
-        ensure!(is_free, "there is a migration with version {version} already");
-        let is_no_letter = |sign: char| sign.is_whitespace() || "/\\:*?\"<>|".contains(sign);
-        let name = description.replace(is_no_letter, "_");
+        ensure!(is_free, "a migration with version {version} already exists");
+        let is_reserved = |sign: char| sign.is_whitespace() || "/\\:*?\"<>|".contains(sign);
+        let name = description.replace(is_reserved, "_");
         let path = self.folder.join(format!("V{version:06}__{name}.sql"));
         write(&path, "")?;
         Ok(path)
@@ -134,7 +134,7 @@ impl Migration {
             Some((version, name.replace('_', " ")))
         };
         let (version, name) =
-            parts().with_context(|| format!("{} has no name like V000001__name.sql", path.display()))?;
+            parts().with_context(|| format!("{} must be named like V000001__name.sql", path.display()))?;
         Ok(Self { version, name, path })
     }
 
@@ -142,7 +142,7 @@ impl Migration {
         fs::read_to_string(&self.path).with_context(|| format!("cannot read {}", self.path.display()))
     }
 
-    /// Returns the MD5 of the text, by which a change of it is found.
+    /// Returns the MD5 of the file, which is used to detect changes.
     pub(super) fn checksum(&self) -> anyhow::Result<String> {
         let hash = Md5::digest(self.text()?.as_bytes());
         Ok(hex::encode(hash))

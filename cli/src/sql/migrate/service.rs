@@ -1,4 +1,4 @@
-//! Requests to a SQL server: ours, or one of ksqlDB.
+//! The ksqlDB REST client of `migrate`, which adds the project's headers to each request.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use crate::arguments::Pair;
 use crate::hint::{StatementError, Unreachable};
 
 const KSQL_JSON: &str = "application/vnd.ksql.v1+json";
-/// A server answers when all statements of a file have been executed.
+/// The server responds only after it has executed all statements of a file.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// How to reach a server.
+/// A client for one server.
 #[derive(Debug)]
 pub(super) struct Service {
     url: String,
@@ -24,7 +24,7 @@ pub(super) struct Service {
 }
 
 impl Service {
-    /// Returns how to reach the server of a project.
+    /// Returns a client for the project's server.
     pub(super) fn of(project: &Project) -> Self {
         Self {
             url: project.server_url().trim_end_matches('/').to_owned(),
@@ -33,10 +33,10 @@ impl Service {
         }
     }
 
-    /// Executes statements that are no queries.
+    /// Executes statements other than queries.
     ///
     /// # Errors
-    /// If nobody answers, or the server refuses one: in its own words.
+    /// Fails if the server is unreachable, or with the server's message if it rejects a statement.
     pub(super) fn execute(&self, statements: &str, variables: &[Pair]) -> anyhow::Result<()> {
         let variables: BTreeMap<&str, &str> =
             variables.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
@@ -44,7 +44,7 @@ impl Service {
         self.send(Method::POST, "/ksql", &request.to_string()).map(drop)
     }
 
-    /// Returns the rows that a query answers with, each an array.
+    /// Runs a query and returns its rows as JSON arrays.
     ///
     /// # Errors
     /// As [`execute`](Self::execute).
@@ -54,10 +54,10 @@ impl Service {
         Ok(parts.filter_map(|part| part.pointer("/row/columns").cloned()).collect())
     }
 
-    /// Returns what the names of the server's own topics begin with.
+    /// Returns the server's `ksql.service.id`, which prefixes the names of the metadata topics.
     ///
     /// # Errors
-    /// If no SQL server answers.
+    /// Fails if no SQL server responds.
     pub(super) fn service_id(&self) -> anyhow::Result<String> {
         let answer = self.send(Method::GET, "/info", "")?;
         let id = answer.pointer("/KsqlServerInfo/ksqlServiceId").and_then(Json::as_str);
@@ -78,7 +78,7 @@ impl Service {
         }
         let message = json["message"].as_str().map(str::to_owned);
         Err(StatementError::new(
-            message.unwrap_or_else(|| format!("{} answered {}", self.url, answer.status)),
+            message.unwrap_or_else(|| format!("{} responded with {}", self.url, answer.status)),
         )
         .into())
     }

@@ -1,4 +1,4 @@
-//! Files and choices alone, and a project against a real server.
+//! Tests of migration files and their selection, and of whole projects against a real server.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,7 +18,7 @@ struct Line {
     arguments: MigrateArguments,
 }
 
-/// A project, and what is called with its file.
+/// A temporary project, on which it runs `migrate` commands.
 struct Caller {
     folder: TempDir,
 }
@@ -46,7 +46,7 @@ impl Caller {
         run(&Line::try_parse_from(line).unwrap().arguments)
     }
 
-    /// Writes the text of a migration that is there.
+    /// Overwrites an existing migration file.
     fn write(&self, file: &str, text: &str) {
         let path = self.folder.path().join("migrations").join(file);
         assert!(path.exists(), "{}", path.display());
@@ -99,11 +99,11 @@ fn files_get_the_next_version_and_are_read_in_order() {
     assert!(caller.call(&["create", "-v", "12", "again"]).is_err());
     fs::write(caller.folder.path().join("migrations/V2__short.sql"), "").unwrap();
     let error = caller.project().migrations().unwrap_err();
-    assert!(error.to_string().ends_with("V2__short.sql has no name like V000001__name.sql"), "{error}");
+    assert!(error.to_string().ends_with("V2__short.sql must be named like V000001__name.sql"), "{error}");
 }
 
 #[test]
-fn only_what_is_newer_than_the_last_version_is_chosen() {
+fn only_pending_migrations_are_selected() {
     let choose = |selection: Selection, last| {
         let chosen = selection.choose([1, 2, 4, 5].map(migration).to_vec(), last)?;
         anyhow::Ok(chosen.iter().map(|migration| migration.version).collect::<Vec<u32>>())
@@ -140,7 +140,7 @@ fn each_migration_is_applied_once_and_must_stay_as_it_was() {
     caller.call(&["apply", "--next", "--define", "name=ORDERS"]).unwrap();
     assert_eq!(caller.state("1"), "MIGRATED");
     let error = caller.call(&["apply", "--all"]).unwrap_err();
-    assert!(output::sentence(&error).starts_with("version 2 failed: "), "{error:?}");
+    assert!(output::error_line(&error).starts_with("version 2 failed: "), "{error:?}");
     assert_eq!(caller.state("2"), "ERROR");
 
     caller.write("V000002__large.sql", "CREATE STREAM LARGE AS SELECT * FROM ORDERS WHERE N > 10;");
@@ -159,7 +159,7 @@ fn each_migration_is_applied_once_and_must_stay_as_it_was() {
 }
 
 #[test]
-fn of_several_who_apply_migrations_at_once_one_does() {
+fn concurrent_applies_run_each_migration_once() {
     let folder = tempfile::tempdir().unwrap();
     let (_broker, server) = start(folder.path());
     let caller = Caller::new(&format!("http://{}", server.address()));
@@ -173,7 +173,7 @@ fn of_several_who_apply_migrations_at_once_one_does() {
     let history = History::of(&caller.project());
     history.lock().unwrap();
     let error = caller.call(&["apply", "--all"]).unwrap_err();
-    assert!(error.to_string().contains("`DROP TYPE MIGRATION_EVENTS_LOCK;` lets others begin"), "{error}");
+    assert!(error.to_string().contains("`DROP TYPE MIGRATION_EVENTS_LOCK;` releases the lock"), "{error}");
     history.unlock().unwrap();
     let results: Vec<_> = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..4).map(|_| scope.spawn(|| caller.call(&["apply", "--all"]))).collect();

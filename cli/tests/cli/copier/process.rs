@@ -1,5 +1,5 @@
-//! The copier: a process of its own, so that `kill -9` ends it. It is this test binary, started with one test and a
-//! variable that says what to copy.
+//! The copier, which runs as a child process so that it can be killed. The child is this test binary, running
+//! one test that reads its task from an environment variable.
 
 use std::collections::BTreeMap;
 use std::process::{Child, Command, Stdio};
@@ -25,7 +25,7 @@ const PATIENCE: u32 = 4;
 /// Starts a copier of one partition, which ends when it has copied `each` records.
 pub(super) fn start(bootstrap: &str, partition: i32, each: u64) -> Child {
     Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "copier::process::copies_if_it_is_told_what", "--nocapture"])
+        .args(["--exact", "copier::process::copier_child_process", "--nocapture"])
         .env(TASK, format!("{bootstrap} {partition} {each}"))
         .stdout(Stdio::null())
         .spawn()
@@ -33,8 +33,8 @@ pub(super) fn start(bootstrap: &str, partition: i32, each: u64) -> Child {
 }
 
 #[test]
-fn copies_if_it_is_told_what() {
-    // Among the other tests nobody tells it.
+fn copier_child_process() {
+    // In a normal test run the variable is not set.
     let Ok(task) = std::env::var(TASK) else { return };
     let words: Vec<&str> = task.split(' ').collect();
     let (partition, each) = (words[1].parse().unwrap(), words[2].parse().unwrap());
@@ -129,7 +129,7 @@ impl Copier {
     }
 }
 
-/// Calls again what timed out: that is how its outcome is learnt.
+/// Retries an operation after a timeout, which is the only way to learn its outcome.
 fn settle(mut operation: impl FnMut() -> Result<(), TransactionError>) -> Result<(), TransactionError> {
     loop {
         match operation() {

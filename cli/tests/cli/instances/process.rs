@@ -1,5 +1,5 @@
-//! An instance: a process of its own, so that `kill -9` ends it. It is this test binary, started with one test and a variable
-//! that says where.
+//! An application instance, which runs as a child process so that it can be killed. The child is this test
+//! binary, running one test that reads the broker address and state directory from an environment variable.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -20,7 +20,7 @@ const TASK: &str = "TIDEMILL_INSTANCE";
 /// Starts an instance that runs until it is killed.
 pub(super) fn start(bootstrap: &str, state_dir: &Path) -> Child {
     Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "instances::process::runs_if_it_is_told_where", "--nocapture"])
+        .args(["--exact", "instances::process::instance_child_process", "--nocapture"])
         .env(TASK, format!("{bootstrap} {}", state_dir.display()))
         .stdout(Stdio::null())
         .stderr(Stdio::null())
@@ -29,8 +29,8 @@ pub(super) fn start(bootstrap: &str, state_dir: &Path) -> Child {
 }
 
 #[test]
-fn runs_if_it_is_told_where() {
-    // Among the other tests nobody tells it.
+fn instance_child_process() {
+    // In a normal test run the variable is not set.
     let Ok(task) = std::env::var(TASK) else { return };
     let (bootstrap, state_dir) = task.split_once(' ').unwrap();
     let application = application(bootstrap, Path::new(state_dir));

@@ -1,4 +1,4 @@
-//! Decides whether what was acknowledged is still there.
+//! Compares acknowledged records with the log, and reports lost, duplicated, reordered and moved records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

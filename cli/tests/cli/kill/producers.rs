@@ -1,4 +1,4 @@
-//! Four idempotent producers that never stop sending, and what was acknowledged to them.
+//! Four idempotent producers that send continuously and record each acknowledgement.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex};

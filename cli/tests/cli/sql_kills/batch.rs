@@ -1,4 +1,4 @@
-//! The batch computation: what the queries come to, of the lines of the file alone.
+//! The reference computation: derives the expected query outputs directly from the input file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;

@@ -1,4 +1,4 @@
-//! What the queries have written, as consumers of committed records see it.
+//! Reads the output topics of the queries with a `read_committed` consumer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A `tidemill sql` process that counts exactly once, and is killed.
+//! A `tidemill sql` server process with exactly-once processing, which the test kills and restarts.
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};

@@ -1,9 +1,9 @@
-//! `kill -9` of the coordinator in each state of a transaction: it ends with one outcome, in all partitions and in the
-//! group's offsets.
+//! Kills the transaction coordinator with `kill -9` in each transaction state. The transaction must have the
+//! same outcome in all partitions and in the group's offsets.
 //!
-//! Which state it was killed in is read from its log on disk before it starts again: the last record of the
-//! transactional id in `__transaction_state`. Many partitions make the time between deciding and telling long enough
-//! to be met.
+//! The state at the kill is read from disk before the restart: the last record of the transactional id in
+//! `__transaction_state`. The transaction spans many partitions, so that writing its markers takes long
+//! enough for a kill to hit the prepare states.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,7 +1,7 @@
-//! An EndTxn that comes late must not end a later transaction (V10, KAFKA-17754; KIP-890 gives each transaction an
-//! epoch of its own), nor may a late write slip into one.
+//! A delayed `EndTxn` must not end a later transaction, and a delayed write must not become part of one (V10,
+//! KAFKA-17754; KIP-890 gives each transaction its own epoch).
 //!
-//! The network is played here: the late request goes over a connection of its own when a later transaction runs.
+//! The test simulates the delay by sending the old request on a second connection during a later transaction.
 
 use tidemill_environment::{Random, SeededRandom};
 use tidemill_protocol::ErrorCode;

@@ -1,4 +1,4 @@
-//! A producer that was replaced can do nothing any more (V1, V14; KIP-98 fencing).
+//! A fenced producer cannot write, commit offsets or end a transaction (V1, V14; KIP-98 fencing).
 
 use tidemill_environment::{Random, SeededRandom};
 use tidemill_protocol::ErrorCode;
@@ -83,7 +83,8 @@ fn a_replaced_producer_writes_commits_and_ends_nothing() {
     println!("zombies: {rounds} rounds, {refused} requests of replaced producers refused, 0 accepted");
 }
 
-/// Everything that a producer can ask for; returns how many requests were refused, which must be all.
+/// Sends every kind of transactional request as the zombie, asserts that each is rejected, and returns their
+/// number.
 fn haunt(zombie: &mut Incarnation, wire: &mut Wire, first_value: u64, story: &str) -> u64 {
     let mut refused = 0;
     let mut check = |what: &str, code: ErrorCode| {

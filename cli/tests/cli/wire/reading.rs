@@ -1,4 +1,5 @@
-//! What a read_committed consumer sees, filtered here and not by our client.
+//! Reads a partition as a `read_committed` consumer, filtering aborted records independently of Tidemill's
+//! client.
 
 use std::collections::BTreeSet;
 

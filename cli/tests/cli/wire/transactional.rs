@@ -1,4 +1,5 @@
-//! The requests of a transactional producer, one by one, in both protocol versions.
+//! Sends the individual requests of a transactional producer, in transaction protocol version 1 or 2
+//! (KIP-890).
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,4 +1,5 @@
-//! One client after the other in a slot: draws operations, does them, tells the history.
+//! One client slot of the workload: performs random operations, records them in the history, and replaces its
+//! clients after a crash.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;

@@ -149,7 +149,7 @@ fn transactional(world: &World, slot: u64) -> BlockingProducer {
     producer
 }
 
-/// Calls again what timed out: that is how its outcome is learnt.
+/// Retries an operation after a timeout, which is the only way to learn its outcome.
 pub(super) fn settle(
     mut operation: impl FnMut() -> Result<(), TransactionError>,
 ) -> Result<(), TransactionError> {
