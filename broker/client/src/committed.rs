@@ -1,7 +1,7 @@
-//! Committed offsets on the wire: what consumers and admins ask of a group's coordinator.
+//! Builds and parses OffsetCommit and OffsetFetch messages for the consumer and the admin client.
 //!
-//! Topics are named, not identified: versions 10 of both APIs, which take topic ids, are left alone so that
-//! offsets of topics that this client does not follow can be read and written as well.
+//! Topics are identified by name. Version 10 of both APIs, which requires topic ids, is not used, so that
+//! offsets can also be read and written for topics that are not in the client's metadata.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,14 +17,14 @@ use tidemill_protocol::{ErrorCode, Uuid};
 
 use crate::{OffsetAndMetadata, TopicPartition};
 
-/// Highest version of OffsetFetch that names topics.
+/// Highest version of OffsetFetch that identifies topics by name.
 pub(crate) const OFFSET_FETCH_LIMIT: i16 = 9;
-/// Highest version of OffsetCommit that names topics.
+/// Highest version of OffsetCommit that identifies topics by name.
 pub(crate) const OFFSET_COMMIT_LIMIT: i16 = 9;
-/// First version of OffsetFetch that asks for several groups.
+/// First version of OffsetFetch that takes several groups.
 const GROUPS_SINCE: i16 = 8;
 
-/// Who commits.
+/// The group member on whose behalf offsets are committed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CommitIdentity {
     pub(crate) group_id: String,
@@ -34,7 +34,7 @@ pub(crate) struct CommitIdentity {
 }
 
 impl CommitIdentity {
-    /// Somebody who is no member: accepted while the group has none.
+    /// The identity of a non-member, whose commits are accepted only while the group is empty.
     pub(crate) fn outside_group(group_id: &str) -> Self {
         Self {
             group_id: group_id.to_owned(),
@@ -55,7 +55,7 @@ fn by_topic<'a, T>(
     topics
 }
 
-/// Builds a commit.
+/// Builds an OffsetCommit request.
 pub(crate) fn offset_commit_request(
     identity: &CommitIdentity,
     offsets: &BTreeMap<TopicPartition, OffsetAndMetadata>,
@@ -81,7 +81,7 @@ pub(crate) fn offset_commit_request(
     }
 }
 
-/// Returns what became of each partition of a commit.
+/// Returns the error code of each partition of a commit.
 pub(crate) fn commit_results(answer: OffsetCommitResponse) -> Vec<(TopicPartition, ErrorCode)> {
     let mut results = Vec::new();
     for topic in answer.topics {
@@ -94,7 +94,7 @@ pub(crate) fn commit_results(answer: OffsetCommitResponse) -> Vec<(TopicPartitio
     results
 }
 
-/// Builds the question for the offsets of `group`; `None` asks for all it has.
+/// Builds an OffsetFetch request for `group`. `None` requests all partitions.
 pub(crate) fn offset_fetch_request(
     group: &str,
     partitions: Option<&[TopicPartition]>,
@@ -129,7 +129,7 @@ pub(crate) fn offset_fetch_request(
     OffsetFetchRequest { groups: vec![asked], require_stable, ..OffsetFetchRequest::default() }
 }
 
-/// Returns the error that concerns the whole answer.
+/// Returns the top-level or group-level error of a response.
 pub(crate) fn fetch_error(answer: &OffsetFetchResponse) -> ErrorCode {
     let of_group = answer.groups.first().map_or(0, |group| group.error_code);
     ErrorCode::from_code(if answer.error_code != 0 { answer.error_code } else { of_group })

@@ -1,9 +1,10 @@
 //! Native Kafka client: producer, consumer, admin.
 //!
-//! It speaks the public Kafka protocol to any broker of version 2.6 or later. The network runs on two threads of
-//! the process (`network`); every client has an async face that any executor can poll and a blocking face for
-//! plain threads. Logic that can be wrong (retries and sequences of a producer, group membership, fetching) is
-//! written as state machines without I/O, which the tests drive with a clock of their own.
+//! It uses the public Kafka protocol and works with any broker of version 2.6 or later. Network I/O runs on
+//! one to four threads per process (`network`). Each client has an async API that any executor can poll, and
+//! a blocking API for plain threads. The intricate logic (producer retries and sequence numbers, group
+//! membership, fetching) is written as state machines without I/O, which the tests drive with a simulated
+//! clock.
 
 mod admin;
 mod cluster;

@@ -1,4 +1,4 @@
-//! Offsets by time on the wire: what consumers and admins ask of a partition's leader.
+//! Builds and parses ListOffsets messages for the consumer and the admin client.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,22 +11,22 @@ use tidemill_protocol::messages::list_offsets::{
 use crate::config::IsolationLevel;
 use crate::{OffsetAndTimestamp, TopicPartition};
 
-/// Timestamp that asks for the end of the log.
+/// The special timestamp that requests the end offset.
 pub(crate) const LATEST: i64 = -1;
-/// Timestamp that asks for the start of the log.
+/// The special timestamp that requests the log start offset.
 pub(crate) const EARLIEST: i64 = -2;
 
-/// One question.
+/// The lookup for one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Wanted {
     pub(crate) partition: TopicPartition,
     /// Milliseconds since the Unix epoch, or one of Kafka's special values.
     pub(crate) timestamp: i64,
-    /// Epoch of the leader asked; -1 if unknown.
+    /// The current leader epoch; -1 if unknown.
     pub(crate) leader_epoch: i32,
 }
 
-/// Number of the isolation level in requests.
+/// Returns the protocol code of an isolation level.
 pub(crate) fn isolation_code(level: IsolationLevel) -> i8 {
     match level {
         IsolationLevel::ReadUncommitted => 0,
@@ -53,7 +53,7 @@ pub(crate) fn request(wanted: &[Wanted], isolation_level: IsolationLevel) -> Lis
     }
 }
 
-/// Returns the answer for each partition; no offset where no record is young enough.
+/// Returns the result for each partition, without an offset if no record is at or after the timestamp.
 pub(crate) fn answers(
     response: ListOffsetsResponse,
 ) -> Vec<(TopicPartition, ErrorCode, Option<OffsetAndTimestamp>)> {

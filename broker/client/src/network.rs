@@ -1,7 +1,7 @@
-//! The network runtime of the process: a few threads that own every connection of every client.
+//! The process-wide network runtime: a few threads that run the connections of all clients.
 //!
-//! Callers need no runtime of their own: [`within`] lets any executor poll a client's future, and
-//! [`block_on`] parks an ordinary thread until one is done.
+//! Callers need no runtime of their own. [`within`] lets any executor poll a client's future, and
+//! [`block_on`] parks a plain thread until the future completes.
 
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
@@ -15,8 +15,8 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 use crate::config::ConfigError;
 
-/// Cores for each network thread: where one thread keeps up, a second one costs wake-ups between the two.
-const CORES_FOR_A_THREAD: usize = 4;
+/// Cores per network thread. While one thread keeps up, a second one only adds cross-thread wake-ups.
+const CORES_PER_THREAD: usize = 4;
 const MAX_NETWORK_THREADS: usize = 4;
 
 static RUNTIME: OnceLock<Result<Runtime, String>> = OnceLock::new();
@@ -27,7 +27,7 @@ pub(crate) fn handle() -> Result<&'static Handle, ConfigError> {
     let runtime = RUNTIME.get_or_init(|| {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Builder::new_multi_thread()
-            .worker_threads((cores / CORES_FOR_A_THREAD).clamp(1, MAX_NETWORK_THREADS))
+            .worker_threads((cores / CORES_PER_THREAD).clamp(1, MAX_NETWORK_THREADS))
             .thread_name("tidemill-client")
             .enable_all()
             .build()
@@ -39,9 +39,9 @@ pub(crate) fn handle() -> Result<&'static Handle, ConfigError> {
     }
 }
 
-/// Returns the handle to code that runs on behalf of a connected client.
+/// Returns the runtime's handle, for code that runs only after a client was created.
 fn started() -> &'static Handle {
-    handle().expect("a client exists only once the runtime runs")
+    handle().expect("creating a client starts the runtime")
 }
 
 /// Runs `future` on the network threads.
@@ -52,27 +52,27 @@ where
     drop(started().spawn(future));
 }
 
-/// Reads the clocks: the edge at which time enters this package.
+/// Reads the clocks. The state machines receive time only as a parameter.
 pub(crate) fn now() -> Now {
     CLOCK.now()
 }
 
-/// Reads only the time of day, in milliseconds since the Unix epoch: what a record without timestamp gets.
+/// Reads only the wall clock, in milliseconds since the Unix epoch, for records without a timestamp.
 #[expect(
     clippy::disallowed_methods,
-    reason = "this is the edge where time enters; once per record, so only one clock"
+    reason = "this module owns the clocks; it is called per record, so it reads only the wall clock"
 )]
 pub(crate) fn wall_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(0, |since| i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }
 
-/// Makes a generator seeded by the operating system: the edge at which randomness enters this package.
+/// Creates a generator seeded by the operating system. It is the only source of randomness in this crate.
 pub(crate) fn random() -> SeededRandom {
     SeededRandom::new(rand::random())
 }
 
-/// A future whose timers belong to the network runtime, whoever polls it.
+/// A future that uses the network runtime's timers, regardless of the executor that polls it.
 pub(crate) struct Within<F> {
     future: Pin<Box<F>>,
 }
@@ -91,7 +91,7 @@ impl<F: Future> Future for Within<F> {
     }
 }
 
-/// Waits for `duration`, whoever polls the future: it needs no runtime of the caller.
+/// Waits for `duration` on any executor. The caller needs no Tokio runtime.
 pub async fn sleep(duration: Duration) {
     within(async move { tokio::time::sleep(duration).await }).await;
 }
@@ -105,7 +105,7 @@ impl Wake for Unpark {
     }
 }
 
-/// Waits on this thread until `future` is done, which needs no runtime.
+/// Blocks this thread until `future` completes. The future must not depend on a runtime context.
 pub fn park_until<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
     let waker = Waker::from(Arc::new(Unpark(std::thread::current())));
@@ -118,7 +118,7 @@ pub fn park_until<F: Future>(future: F) -> F::Output {
     }
 }
 
-/// Waits on this thread until `future` is done, whose timers belong to the network runtime.
+/// Blocks this thread until `future` completes, polling it in the context of the network runtime.
 pub(crate) fn block_on<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
     park_until(poll_fn(|context| {

@@ -1,4 +1,4 @@
-//! Plain data that producers, consumers and admins exchange with their callers.
+//! Data types shared by the producer, consumer and admin APIs: partitions, records and offsets.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ pub struct TopicPartition {
 }
 
 impl TopicPartition {
-    /// Names partition `partition` of `topic`.
+    /// Creates a reference to `partition` of `topic`.
     pub fn new(topic: impl Into<Arc<str>>, partition: i32) -> Self {
         Self { topic: topic.into(), partition }
     }
@@ -32,7 +32,7 @@ impl fmt::Display for TopicPartition {
 pub struct Header {
     /// Name of the header.
     pub key: String,
-    /// Its value; `None` is Kafka's null.
+    /// The value; `None` is Kafka's null.
     pub value: Option<Bytes>,
 }
 
@@ -49,12 +49,12 @@ pub struct ProducerRecord {
     pub value: Option<Bytes>,
     /// Headers in order.
     pub headers: Vec<Header>,
-    /// Milliseconds since the Unix epoch; `None` takes the time of sending.
+    /// Milliseconds since the Unix epoch; `None` selects the current time.
     pub timestamp: Option<i64>,
 }
 
 impl ProducerRecord {
-    /// Makes a record without key, value and headers.
+    /// Creates a record without key, value and headers.
     pub fn new(topic: impl Into<Arc<str>>) -> Self {
         Self {
             topic: topic.into(),
@@ -80,7 +80,7 @@ impl ProducerRecord {
         self
     }
 
-    /// Names the partition.
+    /// Sets the partition.
     #[must_use]
     pub fn partition(mut self, partition: i32) -> Self {
         self.partition = Some(partition);
@@ -102,57 +102,57 @@ impl ProducerRecord {
     }
 }
 
-/// Where an acknowledged record is.
+/// The location and timestamp of an acknowledged record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordMetadata {
-    /// Its topic.
+    /// The topic.
     pub topic: Arc<str>,
-    /// Its partition.
+    /// The partition.
     pub partition: i32,
-    /// Its offset; -1 with `acks=0`.
+    /// The offset; -1 if unknown, as with `acks=0`.
     pub offset: i64,
-    /// Its timestamp: the one it was sent with, or the broker's if the topic uses the time of appending.
+    /// The record's timestamp, or the broker's if the topic uses `LogAppendTime`.
     pub timestamp: i64,
 }
 
-/// A position to commit: the next offset to read, and what the application wants to remember with it.
+/// An offset to commit, with optional application metadata.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OffsetAndMetadata {
     /// The next offset to read.
     pub offset: i64,
     /// Leader epoch of the last record read, if known.
     pub leader_epoch: Option<i32>,
-    /// Free text, at most 4096 bytes on most brokers.
+    /// Application metadata, limited to 4096 bytes by default (`offset.metadata.max.bytes`).
     pub metadata: String,
 }
 
 impl OffsetAndMetadata {
-    /// Makes a position without leader epoch and text.
+    /// Creates an offset without a leader epoch or metadata.
     #[must_use]
     pub fn new(offset: i64) -> Self {
         Self { offset, leader_epoch: None, metadata: String::new() }
     }
 }
 
-/// The answer to a question for an offset by time.
+/// The result of an offset lookup by timestamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OffsetAndTimestamp {
-    /// Offset of the first record that is not older than asked.
+    /// Offset of the first record at or after the requested timestamp.
     pub offset: i64,
-    /// That record's timestamp; -1 for the ends of a log.
+    /// That record's timestamp; -1 for the earliest and latest offsets.
     pub timestamp: i64,
     /// Leader epoch of that record, if known.
     pub leader_epoch: Option<i32>,
 }
 
-/// What identifies a member of a group to a transactional producer (KIP-447).
+/// The identity of a group member, which a transactional producer sends with offsets (KIP-447).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerGroupMetadata {
     /// `group.id`.
     pub group_id: Arc<str>,
-    /// Generation of the group, -1 outside one.
+    /// Generation of the group; -1 for a non-member.
     pub generation_id: i32,
-    /// Member id, empty outside a group.
+    /// Member id; empty for a non-member.
     pub member_id: String,
     /// `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,

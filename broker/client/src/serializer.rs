@@ -1,36 +1,36 @@
-//! Between an application's types and bytes.
+//! Serialiser and deserialiser traits, with implementations for strings, bytes and 64-bit integers.
 
 use std::fmt;
 
 use bytes::Bytes;
 
-/// A value that has no bytes, or bytes that are no value.
+/// The failure to serialise or deserialise a value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub struct SerializationError {
-    /// What is wrong with the value or the bytes.
+    /// The error message.
     pub reason: String,
 }
 
-/// Turns values into bytes.
+/// Serialises values of type `T`.
 pub trait Serializer<T: ?Sized>: Send + Sync {
     /// Returns the bytes of `value` for `topic`; `None` is Kafka's null.
     ///
     /// # Errors
-    /// [`SerializationError`] if the value cannot be expressed.
+    /// [`SerializationError`] if the value cannot be serialised.
     fn serialize(&self, topic: &str, value: &T) -> Result<Option<Bytes>, SerializationError>;
 }
 
-/// Turns bytes into values.
+/// Deserialises values of type `T`.
 pub trait Deserializer<T>: Send + Sync {
     /// Returns the value of `bytes` from `topic`; `None` is Kafka's null.
     ///
     /// # Errors
-    /// [`SerializationError`] if the bytes are no such value.
+    /// [`SerializationError`] if the bytes are not a valid encoding.
     fn deserialize(&self, topic: &str, bytes: Option<&[u8]>) -> Result<T, SerializationError>;
 }
 
-/// UTF-8 text.
+/// Serialises strings as UTF-8.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StringSerializer;
 
@@ -53,7 +53,7 @@ impl Deserializer<String> for StringSerializer {
     }
 }
 
-/// Bytes as they are.
+/// Passes bytes through unchanged.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct BytesSerializer;
 
@@ -87,7 +87,7 @@ impl Deserializer<i64> for LongSerializer {
     }
 }
 
-/// Null stays null; everything else goes through the serialiser within.
+/// Maps `None` to Kafka's null, and delegates other values to the inner serialiser.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Nullable<S>(pub S);
 
@@ -104,5 +104,5 @@ impl<T, S: Deserializer<T>> Deserializer<Option<T>> for Nullable<S> {
 }
 
 fn absent(topic: impl fmt::Display) -> SerializationError {
-    SerializationError { reason: format!("a record of {topic} is null, which this type cannot be") }
+    SerializationError { reason: format!("unexpected null in a record of {topic}; use Nullable to accept nulls") }
 }

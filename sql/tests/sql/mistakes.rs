@@ -106,7 +106,7 @@ fn a_query_says_which_row_its_topic_refuses_and_goes_on_without_it_if_it_may() {
     ));
     // Microseconds, taken for milliseconds, are in the far future.
     server.execute("INSERT INTO S VALUES (1, 1767225600000000);");
-    let reason = "COPY-0 refused a batch with INVALID_TIMESTAMP";
+    let reason = "a batch for COPY-0 failed with INVALID_TIMESTAMP";
     server.wait_for("EXPLAIN CSAS_COPY_4;", |answer| {
         let query = &answer[0]["queryDescription"];
         let error = &query["queryErrors"][0];

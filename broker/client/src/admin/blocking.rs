@@ -1,4 +1,4 @@
-//! Administration for callers that do not await.
+//! The blocking wrapper of the admin client.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::cluster::TopicMetadata;
 use crate::network::block_on;
 use crate::{OffsetAndMetadata, OffsetAndTimestamp, TopicPartition};
 
-/// An [`Admin`] whose methods wait on the calling thread. Needs no runtime of the caller.
+/// An [`Admin`] whose methods block the calling thread. The caller needs no async runtime.
 #[derive(Debug, Clone)]
 pub struct BlockingAdmin {
     admin: Admin,
@@ -26,7 +26,7 @@ impl BlockingAdmin {
     /// See [`Admin::create_topics`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn create_topics(
         &self,
         topics: Vec<NewTopic>,
@@ -37,7 +37,7 @@ impl BlockingAdmin {
     /// See [`Admin::create_topics_with`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn create_topics_with(
         &self,
         topics: Vec<NewTopic>,
@@ -49,7 +49,7 @@ impl BlockingAdmin {
     /// See [`Admin::delete_topics`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn delete_topics(&self, names: &[&str]) -> Result<ItemResults<String, ()>, AdminError> {
         block_on(self.admin.delete_topics(names))
     }
@@ -57,7 +57,7 @@ impl BlockingAdmin {
     /// See [`Admin::list_topics`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn list_topics(&self) -> Result<Vec<TopicMetadata>, AdminError> {
         block_on(self.admin.list_topics())
     }
@@ -65,7 +65,7 @@ impl BlockingAdmin {
     /// See [`Admin::describe_topics`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn describe_topics(&self, names: &[&str]) -> Result<ItemResults<String, TopicMetadata>, AdminError> {
         block_on(self.admin.describe_topics(names))
     }
@@ -73,7 +73,7 @@ impl BlockingAdmin {
     /// See [`Admin::create_partitions`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn create_partitions(
         &self,
         topics: &[(&str, NewPartitions)],
@@ -84,7 +84,7 @@ impl BlockingAdmin {
     /// See [`Admin::delete_records`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn delete_records(
         &self,
         offsets: &BTreeMap<TopicPartition, i64>,
@@ -95,7 +95,7 @@ impl BlockingAdmin {
     /// See [`Admin::describe_configs`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn describe_configs(
         &self,
         resources: &[ConfigResource],
@@ -106,7 +106,7 @@ impl BlockingAdmin {
     /// See [`Admin::incremental_alter_configs`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn incremental_alter_configs(
         &self,
         alterations: &[(ConfigResource, Vec<ConfigAlteration>)],
@@ -117,7 +117,7 @@ impl BlockingAdmin {
     /// See [`Admin::describe_cluster`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn describe_cluster(&self) -> Result<ClusterDescription, AdminError> {
         block_on(self.admin.describe_cluster())
     }
@@ -125,7 +125,7 @@ impl BlockingAdmin {
     /// See [`Admin::describe_log_dirs`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn describe_log_dirs(
         &self,
         brokers: &[i32],
@@ -136,7 +136,7 @@ impl BlockingAdmin {
     /// See [`Admin::list_groups`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn list_groups(&self) -> Result<Vec<GroupListing>, AdminError> {
         block_on(self.admin.list_groups())
     }
@@ -144,7 +144,7 @@ impl BlockingAdmin {
     /// See [`Admin::describe_groups`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn describe_groups(
         &self,
         groups: &[&str],
@@ -155,7 +155,7 @@ impl BlockingAdmin {
     /// See [`Admin::delete_groups`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn delete_groups(&self, groups: &[&str]) -> Result<ItemResults<String, ()>, AdminError> {
         block_on(self.admin.delete_groups(groups))
     }
@@ -163,7 +163,7 @@ impl BlockingAdmin {
     /// See [`Admin::list_group_offsets`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn list_group_offsets(
         &self,
         group: &str,
@@ -175,7 +175,7 @@ impl BlockingAdmin {
     /// See [`Admin::alter_group_offsets`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn alter_group_offsets(
         &self,
         group: &str,
@@ -187,7 +187,7 @@ impl BlockingAdmin {
     /// See [`Admin::delete_group_offsets`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn delete_group_offsets(
         &self,
         group: &str,
@@ -199,7 +199,7 @@ impl BlockingAdmin {
     /// See [`Admin::list_offsets`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn list_offsets(
         &self,
         wanted: &BTreeMap<TopicPartition, OffsetSpec>,
@@ -210,7 +210,7 @@ impl BlockingAdmin {
     /// See [`Admin::list_transactions`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn list_transactions(
         &self,
         filter: &TransactionFilter,
@@ -221,7 +221,7 @@ impl BlockingAdmin {
     /// See [`Admin::describe_transactions`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn describe_transactions(
         &self,
         transactional_ids: &[&str],
@@ -232,7 +232,7 @@ impl BlockingAdmin {
     /// See [`Admin::fence_producers`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn fence_producers(
         &self,
         transactional_ids: &[&str],
@@ -243,7 +243,7 @@ impl BlockingAdmin {
     /// See [`Admin::describe_producers`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn describe_producers(
         &self,
         partitions: &[TopicPartition],
@@ -254,7 +254,7 @@ impl BlockingAdmin {
     /// See [`Admin::abort_transaction`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn abort_transaction(&self, hanging: &HangingTransaction) -> Result<(), AdminError> {
         block_on(self.admin.abort_transaction(hanging))
     }

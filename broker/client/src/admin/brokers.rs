@@ -1,4 +1,4 @@
-//! The cluster and what its brokers store.
+//! Admin calls that describe the cluster and the log directories of its brokers.
 
 use std::sync::Arc;
 
@@ -10,38 +10,38 @@ use crate::TopicPartition;
 use crate::cluster::{BrokerMetadata, Metadata};
 use crate::network::within;
 
-/// A cluster.
+/// The id, controller and brokers of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterDescription {
     /// `cluster.id`.
     pub cluster_id: String,
-    /// Broker that takes administrative requests; -1 if unknown.
+    /// Id of the broker that accepts administrative requests; -1 if unknown.
     pub controller_id: i32,
-    /// Its brokers.
+    /// The live brokers.
     pub brokers: Vec<BrokerMetadata>,
 }
 
-/// A directory of a broker.
+/// A log directory of a broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogDirDescription {
     /// Path on the broker.
     pub path: String,
-    /// Bytes of its volume; -1 if the broker does not say.
+    /// Size of the volume in bytes; -1 if the broker does not report it.
     pub total_bytes: i64,
-    /// Bytes free; -1 if the broker does not say.
+    /// Usable bytes on the volume; -1 if the broker does not report it.
     pub usable_bytes: i64,
-    /// What it stores.
+    /// The replicas stored in the directory.
     pub replicas: Vec<ReplicaSize>,
 }
 
-/// A partition in a directory.
+/// A partition replica in a log directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaSize {
     /// The partition.
     pub partition: TopicPartition,
-    /// Bytes of its segments.
+    /// Total size of the log segments, in bytes.
     pub size_bytes: i64,
-    /// Offsets it is behind.
+    /// Lag of the replica's log end offset, in offsets.
     pub offset_lag: i64,
 }
 
@@ -52,7 +52,7 @@ impl Admin {
     /// [`AdminError`] if the call failed.
     pub async fn describe_cluster(&self) -> Result<ClusterDescription, AdminError> {
         // Brokers before Kafka 2.8 lack DescribeCluster.
-        let answer = within(self.ask_any("describe cluster", |_| metadata_request(&[]))).await?;
+        let answer = within(self.request_any("describe cluster", |_| metadata_request(&[]))).await?;
         let view = Metadata::from_response(answer);
         Ok(ClusterDescription {
             cluster_id: view.cluster_id.unwrap_or_default(),
@@ -61,10 +61,10 @@ impl Admin {
         })
     }
 
-    /// Describes the directories of brokers.
+    /// Describes the log directories of the given brokers.
     ///
     /// # Errors
-    /// [`AdminError`] if a broker did not answer; what became of each directory is in its own result.
+    /// [`AdminError`] if a broker did not respond. Each directory has its own result.
     pub async fn describe_log_dirs(
         &self,
         brokers: &[i32],
@@ -72,8 +72,8 @@ impl Admin {
         within(async {
             let mut results = Vec::new();
             for node in brokers {
-                let subject = format!("directories of broker {node}");
-                self.know_node(*node).await;
+                let subject = format!("log directories of broker {node}");
+                self.ensure_node_known(*node).await;
                 let request = DescribeLogDirsRequest { topics: None };
                 let answer = self.cluster.call_node(*node, |_| request).await;
                 let answer = answer.map_err(|error| call_error(&subject, error))?;
@@ -87,7 +87,7 @@ impl Admin {
 }
 
 fn log_dir(dir: DescribeLogDirsResult) -> Result<LogDirDescription, AdminError> {
-    AdminError::check(&format!("directory {}", dir.log_dir), dir.error_code, None)?;
+    AdminError::check(&format!("log directory {}", dir.log_dir), dir.error_code, None)?;
     let mut replicas = Vec::new();
     for topic in dir.topics {
         let name: Arc<str> = Arc::from(topic.name);

@@ -1,4 +1,4 @@
-//! Configurations of topics and brokers.
+//! Admin calls that describe and alter the configuration of topics, brokers and groups.
 
 use tidemill_protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult,
@@ -11,16 +11,16 @@ use super::handle::call_error;
 use super::{Admin, AdminError, ItemResults};
 use crate::network::within;
 
-/// What a configuration belongs to.
+/// The type of a configurable resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResourceType {
     /// A topic, by name.
     Topic,
-    /// A broker, by id; an empty name is the default of all brokers.
+    /// A broker, by id. An empty name selects the cluster-wide default.
     Broker,
     /// A group, by name.
     Group,
-    /// Another kind, by its number in the protocol.
+    /// Any other type, by its protocol code.
     Other(i8),
 }
 
@@ -44,22 +44,22 @@ impl ResourceType {
     }
 }
 
-/// One thing that has a configuration.
+/// A resource that has a configuration.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConfigResource {
-    /// Its kind.
+    /// The resource type.
     pub resource_type: ResourceType,
-    /// Its name.
+    /// The topic name, broker id or group id.
     pub name: String,
 }
 
 impl ConfigResource {
-    /// Names a topic.
+    /// Creates the resource for a topic.
     pub fn topic(name: impl Into<String>) -> Self {
         Self { resource_type: ResourceType::Topic, name: name.into() }
     }
 
-    /// Names a broker.
+    /// Creates the resource for a broker.
     #[must_use]
     pub fn broker(node_id: i32) -> Self {
         Self { resource_type: ResourceType::Broker, name: node_id.to_string() }
@@ -71,25 +71,25 @@ impl ConfigResource {
             ResourceType::Broker if self.name.is_empty() => "configuration of the cluster".to_owned(),
             ResourceType::Broker => format!("configuration of broker {}", self.name),
             ResourceType::Group => format!("configuration of group {}", self.name),
-            ResourceType::Other(code) => format!("configuration of {} (kind {code})", self.name),
+            ResourceType::Other(code) => format!("configuration of {} (resource type {code})", self.name),
         }
     }
 }
 
-/// Where a value comes from.
+/// The source of a configuration value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConfigSource {
     /// Set on the topic.
     Topic,
-    /// Set on this broker while it runs.
+    /// Set dynamically on this broker.
     DynamicBroker,
-    /// Set on all brokers while they run.
+    /// Set dynamically as the default for all brokers.
     DynamicDefaultBroker,
-    /// In the broker's properties file.
+    /// Set in the broker's startup configuration.
     StaticBroker,
-    /// Kafka's default.
+    /// The built-in default.
     Default,
-    /// Another source, by its number in the protocol.
+    /// Any other source, by its protocol code.
     Other(i8),
 }
 
@@ -111,22 +111,22 @@ impl ConfigSource {
 pub struct ConfigEntry {
     /// The key.
     pub name: String,
-    /// Its value; `None` if it has none or is secret.
+    /// The value; `None` if it is unset or sensitive.
     pub value: Option<String>,
-    /// Where the value comes from.
+    /// The source of the value.
     pub source: ConfigSource,
-    /// Whether the value is secret.
+    /// Whether the value is sensitive, such as a password.
     pub is_sensitive: bool,
     /// Whether the value cannot be changed.
     pub is_read_only: bool,
-    /// What the key is for, if the broker says.
+    /// The description of the key, if the broker provides one.
     pub documentation: Option<String>,
 }
 
-/// A configuration.
+/// The configuration of a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigDescription {
-    /// Its keys, as the broker orders them.
+    /// The entries, in the order that the broker returned them.
     pub entries: Vec<ConfigEntry>,
 }
 
@@ -138,16 +138,16 @@ impl ConfigDescription {
     }
 }
 
-/// What to do with a key (KIP-339).
+/// The operation of an incremental configuration change (KIP-339).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AlterOperation {
-    /// Give it the value.
+    /// Set the value.
     Set,
-    /// Return it to its default.
+    /// Revert the key to its default.
     Delete,
-    /// Add the values to its list.
+    /// Append the values to a list-typed key.
     Append,
-    /// Take the values from its list.
+    /// Remove the values from a list-typed key.
     Subtract,
 }
 
@@ -156,9 +156,9 @@ pub enum AlterOperation {
 pub struct ConfigAlteration {
     /// The key.
     pub name: String,
-    /// What to do.
+    /// The operation.
     pub operation: AlterOperation,
-    /// The value, unless the key is deleted.
+    /// The value; `None` for a deletion.
     pub value: Option<String>,
 }
 
@@ -166,7 +166,7 @@ impl Admin {
     /// Describes configurations with all their keys.
     ///
     /// # Errors
-    /// [`AdminError`] if the call failed; what became of each resource is in its own result.
+    /// [`AdminError`] if the call failed. Each resource has its own result.
     pub async fn describe_configs(
         &self,
         resources: &[ConfigResource],
@@ -191,9 +191,9 @@ impl Admin {
                 include_documentation: true,
             };
             let answer = match node {
-                None => self.ask_any("describe configurations", |_| request.clone()).await?,
+                None => self.request_any("describe configurations", |_| request.clone()).await?,
                 Some(node) => {
-                    self.know_node(node).await;
+                    self.ensure_node_known(node).await;
                     let answer = self.cluster.call_node(node, |_| request).await;
                     answer.map_err(|error| call_error("describe configurations", error))?
                 }
@@ -210,10 +210,10 @@ impl Admin {
         Ok(results)
     }
 
-    /// Changes single keys of configurations.
+    /// Changes individual configuration keys and leaves the others unchanged.
     ///
     /// # Errors
-    /// [`AdminError`] if the call failed; what became of each resource is in its own result.
+    /// [`AdminError`] if the call failed. Each resource has its own result.
     pub async fn incremental_alter_configs(
         &self,
         alterations: &[(ConfigResource, Vec<ConfigAlteration>)],
@@ -244,7 +244,8 @@ impl Admin {
     }
 }
 
-/// A broker alone knows its configuration; everything else any broker can describe.
+/// Groups resources by the broker to query. A broker's configuration must be read from that broker; any
+/// broker can describe the other resources.
 fn by_node(resources: &[ConfigResource]) -> Vec<(Option<i32>, Vec<&ConfigResource>)> {
     let mut groups: Vec<(Option<i32>, Vec<&ConfigResource>)> = Vec::new();
     for resource in resources {

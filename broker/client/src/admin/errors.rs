@@ -1,4 +1,4 @@
-//! How administration fails.
+//! The error type of the admin client.
 
 use std::time::Duration;
 
@@ -7,35 +7,35 @@ use tidemill_recovery::{Recoverable, Recovery};
 
 use crate::connection::CallError;
 
-/// A call failed, or one of the things it was about did.
+/// The failure of an admin call, or of one of its items.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AdminError {
-    /// The cluster refused.
+    /// The cluster returned an error code.
     #[error("{subject}: {}{}", code.name(), detail(message.as_deref(), *code))]
     Refused {
-        /// What the call was about, for example `topic orders`.
+        /// The subject of the call, for example `topic orders`.
         subject: String,
-        /// The cluster's error.
+        /// The error code.
         code: ErrorCode,
-        /// The cluster's explanation.
+        /// The broker's error message.
         message: Option<String>,
     },
-    /// The request got no usable answer.
-    #[error("{subject}: the cluster gave no usable answer")]
+    /// The request failed without a valid response.
+    #[error("{subject}: the request to the cluster failed")]
     Call {
-        /// What the call was about.
+        /// The subject of the call.
         subject: String,
-        /// Why.
+        /// The underlying error.
         source: CallError,
     },
     /// The call did not succeed within `default.api.timeout.ms`.
-    #[error("{subject}: no success within {timeout:?}; last: {last}")]
+    #[error("{subject}: timed out after {timeout:?}; last error: {last}")]
     Timeout {
-        /// What the call was about.
+        /// The subject of the call.
         subject: String,
-        /// How long it was tried.
+        /// The timeout that expired.
         timeout: Duration,
-        /// What the last try ended with.
+        /// The error of the last attempt.
         last: String,
     },
 }
@@ -45,7 +45,7 @@ fn detail(message: Option<&str>, code: ErrorCode) -> String {
 }
 
 impl AdminError {
-    /// Returns the cluster's error code if the cluster refused.
+    /// Returns the error code, if the cluster returned one.
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
@@ -54,7 +54,7 @@ impl AdminError {
         }
     }
 
-    /// Makes `Ok` of no error and `Refused` of any other code.
+    /// Converts an error code into a result.
     pub(super) fn check(subject: &str, code: i16, message: Option<String>) -> Result<(), Self> {
         match ErrorCode::from_code(code) {
             ErrorCode::None => Ok(()),
@@ -62,7 +62,7 @@ impl AdminError {
         }
     }
 
-    /// Whether trying again can help.
+    /// Whether a retry can succeed.
     pub(super) fn is_retriable(&self) -> bool {
         matches!(self.recovery(), Recovery::Retry | Recovery::Refresh)
     }

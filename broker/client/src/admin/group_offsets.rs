@@ -1,4 +1,4 @@
-//! Committed offsets of groups: list, alter, delete.
+//! Admin calls that list, alter and delete the committed offsets of consumer groups.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,10 +17,10 @@ use crate::network::within;
 use crate::{OffsetAndMetadata, TopicPartition};
 
 impl Admin {
-    /// Lists the committed offsets of `group`: of `partitions`, or of all it has if that is `None`.
+    /// Lists the committed offsets of `group` for `partitions`, or for all partitions if it is `None`.
     ///
     /// # Errors
-    /// [`AdminError`] if the call failed, or the first partition whose offset cannot be read.
+    /// [`AdminError`] if the call failed, or for the first partition whose offset cannot be read.
     pub async fn list_group_offsets(
         &self,
         group: &str,
@@ -28,7 +28,7 @@ impl Admin {
     ) -> Result<BTreeMap<TopicPartition, OffsetAndMetadata>, AdminError> {
         let build = |version| committed::offset_fetch_request(group, partitions, version, false);
         let code = |answer: &<OffsetFetchRequest as Request>::Response| committed::fetch_error(answer).code();
-        let answer = within(self.ask_coordinator_of(
+        let answer = within(self.request_coordinator_of(
             (CoordinatorOf::Group, group),
             committed::OFFSET_FETCH_LIMIT,
             build,
@@ -47,10 +47,10 @@ impl Admin {
         Ok(offsets)
     }
 
-    /// Sets committed offsets of a group without members.
+    /// Sets the committed offsets of a group, which must have no members.
     ///
     /// # Errors
-    /// [`AdminError`] if the call failed; what became of each partition is in its own result.
+    /// [`AdminError`] if the call failed. Each partition has its own result.
     pub async fn alter_group_offsets(
         &self,
         group: &str,
@@ -61,7 +61,7 @@ impl Admin {
         let code = |answer: &<OffsetCommitRequest as Request>::Response| {
             answer.topics.first().and_then(|topic| topic.partitions.first()).map_or(0, |row| row.error_code)
         };
-        let answer = within(self.ask_coordinator_of(
+        let answer = within(self.request_coordinator_of(
             (CoordinatorOf::Group, group),
             committed::OFFSET_COMMIT_LIMIT,
             build,
@@ -78,7 +78,7 @@ impl Admin {
     /// Deletes committed offsets of topics that no member is subscribed to.
     ///
     /// # Errors
-    /// [`AdminError`] if the call failed; what became of each partition is in its own result.
+    /// [`AdminError`] if the call failed. Each partition has its own result.
     pub async fn delete_group_offsets(
         &self,
         group: &str,
@@ -96,7 +96,7 @@ impl Admin {
             topics: topics.into_iter().map(topic).collect(),
         };
         let code = |answer: &<OffsetDeleteRequest as Request>::Response| answer.error_code;
-        let answer = within(self.ask_coordinator(group, |_| request.clone(), code)).await?;
+        let answer = within(self.request_coordinator(group, |_| request.clone(), code)).await?;
         AdminError::check(&format!("group {group}"), answer.error_code, None)?;
         let mut results = Vec::new();
         for topic in answer.topics {

@@ -1,4 +1,4 @@
-//! Groups: list, describe, delete.
+//! Admin calls that list, describe and delete groups.
 
 use bytes::Bytes;
 use tidemill_protocol::messages::delete_groups::DeleteGroupsRequest;
@@ -10,27 +10,27 @@ use crate::TopicPartition;
 use crate::consumer::decode_assignment;
 use crate::network::within;
 
-/// A group in a list.
+/// A group as returned by [`Admin::list_groups`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupListing {
     /// `group.id`.
     pub group_id: String,
-    /// What the group does: `consumer`, `connect`, ...
+    /// The protocol type, such as `consumer` or `connect`.
     pub protocol_type: String,
-    /// State, for example `Stable`; empty if the broker does not say.
+    /// State, for example `Stable`; empty if the broker does not report it.
     pub state: String,
-    /// Type, for example `classic`; empty if the broker does not say.
+    /// Type, for example `classic`; empty if the broker does not report it.
     pub group_type: String,
 }
 
-/// A group.
+/// The state and members of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupDescription {
     /// `group.id`.
     pub group_id: String,
     /// State, for example `Stable` or `Dead`.
     pub state: String,
-    /// What the group does.
+    /// The protocol type, such as `consumer` or `connect`.
     pub protocol_type: String,
     /// Assignor in use.
     pub assignor: String,
@@ -47,19 +47,19 @@ pub struct GroupMember {
     pub group_instance_id: Option<String>,
     /// `client.id`.
     pub client_id: String,
-    /// Address it connects from.
+    /// The host that the member connects from.
     pub client_host: String,
-    /// What it was assigned; empty for groups that are no consumers'.
+    /// The assigned partitions; empty unless the protocol type is `consumer`.
     pub assignment: Vec<TopicPartition>,
-    /// Its assignment as stored.
+    /// The serialized assignment.
     pub assignment_bytes: Bytes,
 }
 
 impl Admin {
-    /// Lists the groups of all brokers, by id.
+    /// Lists the groups of all brokers, sorted by id.
     ///
     /// # Errors
-    /// [`AdminError`] if a broker did not answer.
+    /// [`AdminError`] if a broker did not respond.
     pub async fn list_groups(&self) -> Result<Vec<GroupListing>, AdminError> {
         within(self.list_groups_of_all()).await
     }
@@ -70,7 +70,7 @@ impl Admin {
         for broker in cluster.brokers {
             let subject = format!("groups of broker {}", broker.node_id);
             let answer = self
-                .ask_node(
+                .request_node(
                     &subject,
                     broker.node_id,
                     |_| ListGroupsRequest::default(),
@@ -93,7 +93,7 @@ impl Admin {
     /// Describes groups.
     ///
     /// # Errors
-    /// [`AdminError`] if a coordinator could not be asked; what became of each group is in its own result.
+    /// [`AdminError`] if a coordinator could not be reached. Each group has its own result.
     pub async fn describe_groups(
         &self,
         groups: &[&str],
@@ -109,7 +109,7 @@ impl Admin {
                     |answer: &<DescribeGroupsRequest as tidemill_protocol::Request>::Response| {
                         answer.groups.first().map_or(0, |group| group.error_code)
                     };
-                let answer = self.ask_coordinator(group, |_| request.clone(), first_code).await?;
+                let answer = self.request_coordinator(group, |_| request.clone(), first_code).await?;
                 results.extend(answer.groups.into_iter().map(|row| (row.group_id.clone(), described(row))));
             }
             Ok(results)
@@ -120,7 +120,7 @@ impl Admin {
     /// Deletes groups that have no members, with their offsets.
     ///
     /// # Errors
-    /// [`AdminError`] if a coordinator could not be asked; what became of each group is in its own result.
+    /// [`AdminError`] if a coordinator could not be reached. Each group has its own result.
     pub async fn delete_groups(&self, groups: &[&str]) -> Result<ItemResults<String, ()>, AdminError> {
         within(async {
             let mut results = Vec::with_capacity(groups.len());
@@ -129,7 +129,7 @@ impl Admin {
                 let first_code = |answer: &<DeleteGroupsRequest as tidemill_protocol::Request>::Response| {
                     answer.results.first().map_or(0, |group| group.error_code)
                 };
-                let answer = self.ask_coordinator(group, |_| request.clone(), first_code).await?;
+                let answer = self.request_coordinator(group, |_| request.clone(), first_code).await?;
                 results.extend(answer.results.into_iter().map(|row| {
                     let result = AdminError::check(&format!("group {}", row.group_id), row.error_code, None);
                     (row.group_id, result)

@@ -1,4 +1,5 @@
-//! The administrative client and the ways its calls take.
+//! The admin client, and the routing of its requests to any broker, the controller, a coordinator or a
+//! partition leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,10 +19,10 @@ use crate::connection::CallError;
 /// Time between two checks that a broker has applied a change.
 const PROPAGATION_POLL: Duration = Duration::from_millis(20);
 
-/// What became of each thing a call was about, in the order asked.
+/// The per-item results of an admin call.
 pub type ItemResults<K, T> = Vec<(K, Result<T, AdminError>)>;
 
-/// Administers a cluster. Clones share connections.
+/// A Kafka admin client. Clones share connections.
 #[derive(Debug, Clone)]
 pub struct Admin {
     pub(super) cluster: Cluster,
@@ -29,10 +30,10 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// Makes a client; connections are made when they are needed.
+    /// Creates an admin client. Connections are opened on demand.
     ///
     /// # Errors
-    /// [`ConfigError`] if the configuration contradicts itself.
+    /// [`ConfigError`] if the configuration is invalid or the network threads cannot be started.
     pub fn connect(config: AdminConfig) -> Result<Self, ConfigError> {
         for warning in &config.warnings {
             tidemill_config::warn(warning);
@@ -41,7 +42,7 @@ impl Admin {
         Ok(Self { cluster, config })
     }
 
-    /// Returns the face for callers that do not await.
+    /// Returns a blocking wrapper that shares this client.
     #[must_use]
     pub fn blocking(&self) -> BlockingAdmin {
         BlockingAdmin::new(self.clone())
@@ -51,13 +52,13 @@ impl Admin {
         Retry::new(subject, self.config.api_timeout, self.cluster.retry_backoff())
     }
 
-    /// Milliseconds a broker may take for a change.
+    /// The `timeout_ms` field of requests that change something.
     pub(super) fn timeout_ms(&self) -> i32 {
         i32::try_from(self.cluster.request_timeout().as_millis()).unwrap_or(i32::MAX)
     }
 
-    /// Sends a read-only request to any broker, until one answers.
-    pub(super) async fn ask_any<R: Request>(
+    /// Sends a read-only request to any broker, with retries.
+    pub(super) async fn request_any<R: Request>(
         &self,
         subject: &str,
         build: impl Fn(i16) -> R,
@@ -71,8 +72,9 @@ impl Admin {
         }
     }
 
-    /// Asks one broker, and asks again while it is unreachable or its coordinator is loading.
-    pub(super) async fn ask_node<R: Request>(
+    /// Sends a request to one broker, and retries while the broker is unreachable or its coordinator is
+    /// loading.
+    pub(super) async fn request_node<R: Request>(
         &self,
         subject: &str,
         node: i32,
@@ -81,7 +83,7 @@ impl Admin {
     ) -> Result<R::Response, AdminError> {
         let mut retry = self.retry(subject);
         loop {
-            self.know_node(node).await;
+            self.ensure_node_known(node).await;
             let error = match self.cluster.call_node(node, &build).await {
                 Ok(answer) => match ErrorCode::from_code(code_of(&answer)) {
                     code if is_busy(code) => {
@@ -109,9 +111,9 @@ impl Admin {
         loop {
             let node = match node {
                 Some(node) => node,
-                None => self.ask_any(subject, |_| metadata_request(&[])).await?.controller_id,
+                None => self.request_any(subject, |_| metadata_request(&[])).await?.controller_id,
             };
-            self.know_node(node).await;
+            self.ensure_node_known(node).await;
             let code = ErrorCode::NotController;
             let error = match self.cluster.call_node(node, &build).await {
                 Ok(answer) if first_code(&answer) != Some(code.code()) => return Ok(answer),
@@ -153,18 +155,19 @@ impl Admin {
         }
     }
 
-    /// Asks the coordinator of `group` until it answers with a code that trying again cannot change.
-    pub(super) async fn ask_coordinator<R: Request>(
+    /// Sends a request to the coordinator of `group`, and retries while the coordinator is moving or loading.
+    pub(super) async fn request_coordinator<R: Request>(
         &self,
         group: &str,
         build: impl Fn(i16) -> R,
         code_of: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, AdminError> {
-        self.ask_coordinator_of((CoordinatorOf::Group, group), i16::MAX, build, code_of).await
+        self.request_coordinator_of((CoordinatorOf::Group, group), i16::MAX, build, code_of).await
     }
 
-    /// Like [`Admin::ask_coordinator`], of a group or a transactional id, in no version above `limit`.
-    pub(super) async fn ask_coordinator_of<R: Request>(
+    /// Like [`Admin::request_coordinator`], for a group or a transactional id, with a request version of at most
+    /// `limit`.
+    pub(super) async fn request_coordinator_of<R: Request>(
         &self,
         coordinated: (CoordinatorOf, &str),
         limit: i16,
@@ -199,20 +202,21 @@ impl Admin {
         let build_find = |version| find_coordinator(of, key, version);
         let found = self.cluster.call_any(build_find).await;
         let node = coordinator_node(subject, found.map_err(|error| call_error(subject, error))?)?;
-        self.know_node(node).await;
+        self.ensure_node_known(node).await;
         self.cluster.call_node_up_to(node, limit, build).await.map_err(|error| call_error(subject, error))
     }
 
-    /// Refreshes the view of the cluster if it does not have `node`.
-    pub(super) async fn know_node(&self, node: i32) {
+    /// Refreshes the metadata if `node` is not in it.
+    pub(super) async fn ensure_node_known(&self, node: i32) {
         if !self.cluster.metadata().brokers.contains_key(&node) {
             let number = self.cluster.request_refresh();
-            // Without an answer the call that follows fails and is retried.
+            // After a timeout, the following call fails and is retried.
             drop(tokio::time::timeout(self.cluster.request_timeout(), self.cluster.refreshed(number)).await);
         }
     }
 
-    /// Groups partitions by their leaders, as the cluster sees them now. Each call asks for its own topics, whatever others ask meanwhile.
+    /// Groups partitions by leader. It sends its own Metadata request, so concurrent calls for other topics
+    /// do not interfere.
     pub(super) async fn by_leader(
         &self,
         partitions: &[TopicPartition],
@@ -238,7 +242,7 @@ impl Admin {
             unknown.push((partition.clone(), Err(error)));
         }
         for leader in by_leader.keys() {
-            self.know_node(*leader).await;
+            self.ensure_node_known(*leader).await;
         }
         (by_leader, unknown)
     }
@@ -257,7 +261,7 @@ pub(super) fn metadata_request(topics: &[&str]) -> MetadataRequest {
     }
 }
 
-/// Names the subject of a failed call.
+/// Wraps a transport error with the subject of the call.
 pub(super) fn call_error(subject: &str, source: CallError) -> AdminError {
     AdminError::Call { subject: subject.to_owned(), source }
 }
@@ -271,7 +275,7 @@ fn coordinator_node(subject: &str, answer: FindCoordinatorResponse) -> Result<i3
     Ok(node)
 }
 
-/// Whether the coordinator moves, or is busy with the same transactional id.
+/// Whether the coordinator is moving, loading, or still completing a transaction of the same id.
 fn is_busy(code: ErrorCode) -> bool {
     matches!(
         code,

@@ -1,7 +1,8 @@
-//! Administration: topics, configurations, groups, offsets and transactions.
+//! The admin client: topics, configurations, groups, offsets and transactions.
 //!
-//! `handle` is the client, `retry` its patience, `errors` how it fails; the calls are grouped by subject:
-//! `topics`, `configs`, `brokers`, `groups`, `group_offsets`, `offsets`, `transactions`. `blocking` is the other face.
+//! `handle` holds the client and routes requests, `retry` bounds retries, `errors` defines the error type and
+//! `blocking` is the blocking wrapper. The calls are grouped by subject in `topics`, `configs`, `brokers`,
+//! `groups`, `group_offsets`, `offsets` and `transactions`.
 
 mod blocking;
 mod brokers;

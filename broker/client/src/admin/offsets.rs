@@ -1,4 +1,4 @@
-//! Offsets of partitions, by time or by end.
+//! The admin call that looks up the earliest, latest or timestamp-based offsets of partitions (ListOffsets).
 
 use std::collections::BTreeMap;
 
@@ -11,16 +11,16 @@ use crate::list_offsets;
 use crate::network::within;
 use crate::{OffsetAndTimestamp, TopicPartition};
 
-/// Which offset of a partition is wanted.
+/// The offset to look up in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OffsetSpec {
-    /// The first one in the log.
+    /// The log start offset.
     Earliest,
-    /// The next one to be written that consumers can see.
+    /// The high watermark: the offset after the last record that consumers can read.
     Latest,
-    /// That of the record with the largest timestamp (KIP-734).
+    /// The offset of the record with the largest timestamp (KIP-734).
     MaxTimestamp,
-    /// The first record that is not older than this, in milliseconds since the Unix epoch.
+    /// The offset of the first record at or after this timestamp, in milliseconds since the Unix epoch.
     AtOrAfter(i64),
 }
 
@@ -36,10 +36,10 @@ impl OffsetSpec {
 }
 
 impl Admin {
-    /// Returns one offset of each partition; `None` where no record is young enough.
+    /// Returns one offset per partition, or `None` if no record is at or after the requested timestamp.
     ///
     /// # Errors
-    /// [`AdminError`] if a broker did not answer; what became of each partition is in its own result.
+    /// [`AdminError`] if a broker did not respond. Each partition has its own result.
     pub async fn list_offsets(
         &self,
         wanted: &BTreeMap<TopicPartition, OffsetSpec>,
@@ -109,6 +109,6 @@ impl Admin {
     }
 }
 
-/// A topic that does not exist is not worth waiting for.
+/// Not retried, although Kafka classifies it as retriable.
 const UNKNOWN: Option<tidemill_protocol::ErrorCode> =
     Some(tidemill_protocol::ErrorCode::UnknownTopicOrPartition);

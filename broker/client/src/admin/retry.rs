@@ -1,4 +1,4 @@
-//! The patience of one call: tries again until `default.api.timeout.ms` is over.
+//! Retries an admin call with backoff until `default.api.timeout.ms` expires.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use super::AdminError;
 use crate::connection::Backoff;
 use crate::network;
 
-/// Tries of one call.
+/// The retry state of one call.
 pub(super) struct Retry {
     subject: String,
     started: Duration,
@@ -19,7 +19,7 @@ pub(super) struct Retry {
 }
 
 impl Retry {
-    /// Starts the clock of a call about `subject`.
+    /// Starts the timeout of a call. `subject` is used in the error.
     pub(super) fn new(subject: &str, timeout: Duration, backoff: Backoff) -> Self {
         Self {
             subject: subject.to_owned(),
@@ -31,10 +31,10 @@ impl Retry {
         }
     }
 
-    /// Waits before the next try.
+    /// Waits for the backoff before the next attempt.
     ///
     /// # Errors
-    /// `error` itself if trying again cannot help, [`AdminError::Timeout`] if no time is left.
+    /// `error` itself if it is not retriable, or [`AdminError::Timeout`] if no time is left.
     pub(super) async fn after(&mut self, error: AdminError) -> Result<(), AdminError> {
         if !error.is_retriable() {
             return Err(error);

@@ -1,4 +1,4 @@
-//! Topics: create, delete, list, describe, grow, cut.
+//! Admin calls that create, delete, list and describe topics, add partitions and delete records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,18 +34,19 @@ const DELETION_PROPAGATION: Duration = Duration::from_secs(5);
 pub struct NewTopic {
     /// Name.
     pub name: String,
-    /// Partitions; -1 takes the broker's `num.partitions`.
+    /// Number of partitions; -1 selects the broker's `num.partitions`.
     pub partitions: i32,
-    /// Copies of each partition; -1 takes the broker's `default.replication.factor`.
+    /// Number of replicas of each partition; -1 selects the broker's `default.replication.factor`.
     pub replication_factor: i16,
-    /// Brokers of each partition, by hand; then the two counts must be -1. Empty leaves it to the cluster.
+    /// Explicit replica broker ids by partition, which require both counts to be -1. If empty, the cluster
+    /// assigns the replicas.
     pub assignments: BTreeMap<i32, Vec<i32>>,
     /// Configuration of the topic.
     pub configs: BTreeMap<String, String>,
 }
 
 impl NewTopic {
-    /// Makes a topic with the broker's default replication factor.
+    /// Creates a topic specification with the broker's default replication factor.
     pub fn new(name: impl Into<String>, partitions: i32) -> Self {
         Self {
             name: name.into(),
@@ -56,7 +57,7 @@ impl NewTopic {
         }
     }
 
-    /// Sets the number of copies.
+    /// Sets the replication factor.
     #[must_use]
     pub fn replication_factor(mut self, replication_factor: i16) -> Self {
         self.replication_factor = replication_factor;
@@ -71,7 +72,7 @@ impl NewTopic {
     }
 }
 
-/// How topics are created.
+/// Options of [`Admin::create_topics_with`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct CreateTopicsOptions {
     /// Only check whether the topics could be created.
@@ -81,20 +82,20 @@ pub struct CreateTopicsOptions {
 /// A topic that was created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CreatedTopic {
-    /// Its id; zero if the broker does not say.
+    /// The topic id; zero if the broker does not report it.
     pub id: Uuid,
-    /// Its partitions; -1 if the broker does not say.
+    /// Number of partitions; -1 if the broker does not report it.
     pub partitions: i32,
-    /// Copies of each; -1 if the broker does not say.
+    /// The replication factor; -1 if the broker does not report it.
     pub replication_factor: i16,
 }
 
-/// A topic to give more partitions.
+/// A request to add partitions to a topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewPartitions {
-    /// Partitions the topic has afterwards.
+    /// The new total number of partitions.
     pub total: i32,
-    /// Brokers of each new partition; empty leaves it to the cluster.
+    /// Replica broker ids of each new partition. If empty, the cluster assigns the replicas.
     pub assignments: Vec<Vec<i32>>,
 }
 
@@ -102,7 +103,7 @@ impl Admin {
     /// Creates topics, and waits until every reachable broker knows them.
     ///
     /// # Errors
-    /// [`AdminError`] if the call failed; what became of each topic is in its own result.
+    /// [`AdminError`] if the call failed. Each topic has its own result.
     pub async fn create_topics(
         &self,
         topics: Vec<NewTopic>,
@@ -110,7 +111,7 @@ impl Admin {
         self.create_topics_with(topics, CreateTopicsOptions::default()).await
     }
 
-    /// Creates topics, or only checks them.
+    /// Creates topics, or only validates the request.
     ///
     /// # Errors
     /// As [`Admin::create_topics`].
@@ -139,7 +140,7 @@ impl Admin {
     /// Deletes topics.
     ///
     /// # Errors
-    /// [`AdminError`] if the call failed; what became of each topic is in its own result.
+    /// [`AdminError`] if the call failed. Each topic has its own result.
     pub async fn delete_topics(&self, names: &[&str]) -> Result<ItemResults<String, ()>, AdminError> {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
         let build = |version| {
@@ -164,14 +165,14 @@ impl Admin {
         Ok(results.collect())
     }
 
-    /// Lists every topic of the cluster with its partitions, by name.
+    /// Lists all topics with their partitions, sorted by name.
     ///
     /// # Errors
     /// [`AdminError`] if the call failed.
     pub async fn list_topics(&self) -> Result<Vec<TopicMetadata>, AdminError> {
         let request =
             MetadataRequest { topics: None, allow_auto_topic_creation: false, ..MetadataRequest::default() };
-        let answer = within(self.ask_any("list topics", |_| request.clone())).await?;
+        let answer = within(self.request_any("list topics", |_| request.clone())).await?;
         let mut topics: Vec<TopicMetadata> = Metadata::from_response(answer)
             .topics
             .into_values()
@@ -184,12 +185,12 @@ impl Admin {
     /// Describes topics.
     ///
     /// # Errors
-    /// [`AdminError`] if the call failed; what became of each topic is in its own result.
+    /// [`AdminError`] if the call failed. Each topic has its own result.
     pub async fn describe_topics(
         &self,
         names: &[&str],
     ) -> Result<ItemResults<String, TopicMetadata>, AdminError> {
-        let answer = within(self.ask_any("describe topics", |_| metadata_request(names))).await?;
+        let answer = within(self.request_any("describe topics", |_| metadata_request(names))).await?;
         let mut view = Metadata::from_response(answer);
         let results = names.iter().map(|name| {
             let subject = format!("topic {name}");
@@ -204,10 +205,10 @@ impl Admin {
         Ok(results.collect())
     }
 
-    /// Gives topics more partitions.
+    /// Adds partitions to topics.
     ///
     /// # Errors
-    /// [`AdminError`] if the call failed; what became of each topic is in its own result.
+    /// [`AdminError`] if the call failed. Each topic has its own result.
     pub async fn create_partitions(
         &self,
         topics: &[(&str, NewPartitions)],
@@ -243,11 +244,11 @@ impl Admin {
         Ok(results.collect())
     }
 
-    /// Deletes the records before the given offsets (-1: all up to the high watermark); returns the new first
-    /// offset of each partition.
+    /// Deletes the records before the given offsets (-1 means the high watermark), and returns the new log
+    /// start offset of each partition.
     ///
     /// # Errors
-    /// [`AdminError`] if the call failed; what became of each partition is in its own result.
+    /// [`AdminError`] if the call failed. Each partition has its own result.
     pub async fn delete_records(
         &self,
         offsets: &BTreeMap<TopicPartition, i64>,

@@ -1,4 +1,5 @@
-//! Transactions: list, describe, fence their producers, abort one that hangs (KIP-664, KIP-588).
+//! Admin calls that list and describe transactions, fence producers and abort hanging transactions (KIP-664,
+//! KIP-588).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,34 +22,35 @@ use crate::TopicPartition;
 use crate::cluster::CoordinatorOf;
 use crate::network::within;
 
-/// Which transactions a list contains: those that meet every filter given.
+/// The filters of [`Admin::list_transactions`]. A transaction must match all of them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TransactionFilter {
     /// States, for example `Ongoing`; empty for all.
     pub states: Vec<String>,
     /// Producer ids; empty for all.
     pub producer_ids: Vec<i64>,
-    /// Open for longer than this; needs a broker of version 3.8 (KIP-994).
+    /// Only transactions that have been open for longer than this. Requires broker version 3.8 or later
+    /// (KIP-994).
     pub longer_than: Option<Duration>,
 }
 
-/// A transactional id in a list.
+/// A transactional id as returned by [`Admin::list_transactions`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionListing {
     /// `transactional.id`.
     pub transactional_id: String,
-    /// Id of the producer that used it last.
+    /// The most recent producer id.
     pub producer_id: i64,
     /// State, for example `Ongoing` or `CompleteCommit`.
     pub state: String,
 }
 
-/// A transactional id and its transaction.
+/// The state of a transactional id and its current transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionDescription {
     /// State, for example `Ongoing` or `CompleteCommit`.
     pub state: String,
-    /// Id of the producer that used it last.
+    /// The most recent producer id.
     pub producer_id: i64,
     /// Epoch of that producer.
     pub producer_epoch: i16,
@@ -56,7 +58,7 @@ pub struct TransactionDescription {
     pub timeout: Duration,
     /// When the transaction began, in milliseconds since the Unix epoch; `None` if none is open.
     pub start_time_ms: Option<i64>,
-    /// Partitions it has written to.
+    /// The partitions in the transaction.
     pub partitions: Vec<TopicPartition>,
 }
 
@@ -65,7 +67,7 @@ pub struct TransactionDescription {
 pub struct ProducerDescription {
     /// Producer id.
     pub producer_id: i64,
-    /// Its epoch.
+    /// Producer epoch.
     pub producer_epoch: i32,
     /// Sequence number of its last record; -1 if unknown.
     pub last_sequence: i32,
@@ -77,24 +79,24 @@ pub struct ProducerDescription {
     pub transaction_start_offset: Option<i64>,
 }
 
-/// A transaction of one partition that its coordinator no longer knows.
+/// A transaction that is open in a partition but unknown to its coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HangingTransaction {
-    /// The partition whose readers it holds up.
+    /// The partition whose last stable offset it blocks.
     pub partition: TopicPartition,
-    /// Producer that left it.
+    /// Id of the producer that opened it.
     pub producer_id: i64,
     /// Epoch of that producer.
     pub producer_epoch: i16,
-    /// Epoch of the coordinator that ended the producer's transaction before it; -1 if none has.
+    /// Coordinator epoch of the producer's previous transaction marker; -1 if there is none.
     pub coordinator_epoch: i32,
 }
 
 impl Admin {
-    /// Lists the transactional ids of all brokers that `filter` lets through, by name.
+    /// Lists the transactional ids of all brokers that match `filter`, sorted by id.
     ///
     /// # Errors
-    /// [`AdminError`] if a broker did not answer.
+    /// [`AdminError`] if a broker did not respond.
     pub async fn list_transactions(
         &self,
         filter: &TransactionFilter,
@@ -116,7 +118,7 @@ impl Admin {
         let mut found = Vec::new();
         for broker in self.describe_cluster().await?.brokers {
             let subject = format!("transactions of broker {}", broker.node_id);
-            self.know_node(broker.node_id).await;
+            self.ensure_node_known(broker.node_id).await;
             let mut retry = self.retry(&subject);
             let answer = loop {
                 let answer = self.cluster.call_node(broker.node_id, |_| request.clone()).await;
@@ -138,10 +140,10 @@ impl Admin {
         Ok(found)
     }
 
-    /// Describes what transactional ids are used for at the moment.
+    /// Describes the current state of transactional ids.
     ///
     /// # Errors
-    /// [`AdminError`] if a coordinator could not be asked; what became of each id is in its own result.
+    /// [`AdminError`] if a coordinator could not be reached. Each id has its own result.
     pub async fn describe_transactions(
         &self,
         transactional_ids: &[&str],
@@ -154,7 +156,7 @@ impl Admin {
                     answer.transaction_states.first().map_or(0, |row| row.error_code)
                 };
                 let coordinated = (CoordinatorOf::Transactions, *id);
-                let answer = self.ask_coordinator_of(coordinated, i16::MAX, build, first_code).await?;
+                let answer = self.request_coordinator_of(coordinated, i16::MAX, build, first_code).await?;
                 let rows = answer.transaction_states.into_iter();
                 results.extend(rows.map(|row| (row.transactional_id.clone(), described(row))));
             }
@@ -163,10 +165,11 @@ impl Admin {
         .await
     }
 
-    /// Fences the producers of transactional ids: what they have open is aborted, and they can write no more.
+    /// Fences the producers of transactional ids and aborts their open transactions. Returns the new producer
+    /// id and epoch of each.
     ///
     /// # Errors
-    /// [`AdminError`] if a coordinator could not be asked; each result is the producer id and epoch now in force.
+    /// [`AdminError`] if a coordinator could not be reached. Each id has its own result.
     pub async fn fence_producers(
         &self,
         transactional_ids: &[&str],
@@ -182,7 +185,7 @@ impl Admin {
                 };
                 let code = |answer: &InitProducerIdResponse| answer.error_code;
                 let coordinated = (CoordinatorOf::Transactions, *id);
-                let answer = self.ask_coordinator_of(coordinated, i16::MAX, build, code).await?;
+                let answer = self.request_coordinator_of(coordinated, i16::MAX, build, code).await?;
                 let result = AdminError::check(&format!("transactional id {id}"), answer.error_code, None);
                 let identity = (answer.producer_id, answer.producer_epoch);
                 results.push(((*id).to_owned(), result.map(|()| identity)));
@@ -192,10 +195,10 @@ impl Admin {
         .await
     }
 
-    /// Describes the producers that have written to partitions and may write on.
+    /// Describes the active producers of partitions.
     ///
     /// # Errors
-    /// [`AdminError`] if a broker did not answer; what became of each partition is in its own result.
+    /// [`AdminError`] if a broker did not respond. Each partition has its own result.
     pub async fn describe_producers(
         &self,
         partitions: &[TopicPartition],
@@ -228,13 +231,13 @@ impl Admin {
         .await
     }
 
-    /// Ends a transaction that hangs in one partition by writing an abort marker there.
+    /// Aborts a hanging transaction by writing an abort marker to its partition.
     ///
-    /// Only for what the coordinator no longer knows of: everything else ends by itself or by
-    /// [`Admin::fence_producers`].
+    /// Use it only for transactions that the coordinator no longer knows. Others time out, or can be aborted
+    /// with [`Admin::fence_producers`].
     ///
     /// # Errors
-    /// [`AdminError`] if the leader refuses or did not answer.
+    /// [`AdminError`] if the partition leader rejects the request or does not respond.
     pub async fn abort_transaction(&self, hanging: &HangingTransaction) -> Result<(), AdminError> {
         within(async {
             let partition = &hanging.partition;

@@ -1,7 +1,7 @@
-//! Connections to brokers, made when needed and kept.
+//! A client's connections to brokers, opened on demand and then reused.
 //!
-//! A broker answers the requests of one connection one after the other, so that a long poll would hold up
-//! everything behind it: records travel on a connection of their own ([`Lane::Data`]).
+//! A broker processes the requests of a connection in order, so a long poll would block every later request.
+//! Produce and Fetch therefore use a separate connection ([`Lane::Data`]).
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,25 +15,25 @@ use crate::config::ConnectionConfig;
 use crate::connection::{self, Backoff, BrokerAddress, CallError, Channel};
 use crate::network;
 
-/// What a connection is for.
+/// The purpose of a connection. Each broker has one connection per lane.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Lane {
-    /// Short questions: metadata, offsets, groups, administration.
+    /// Short requests: metadata, offsets, heartbeats and administration.
     Control,
-    /// Joining a group, which waits for the other members, and heartbeats.
+    /// JoinGroup and SyncGroup, which wait for the other members.
     Group,
     /// Produce and Fetch.
     Data,
 }
 
-/// Which connection.
+/// Identifies a connection.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct SlotKey {
     address: BrokerAddress,
     lane: Lane,
 }
 
-/// One connection, or the memory of why there is none.
+/// A connection, or its reconnect state.
 #[derive(Debug)]
 struct Slot {
     channel: Option<Arc<Channel>>,
@@ -53,14 +53,15 @@ pub(super) struct Brokers {
 }
 
 impl Brokers {
-    /// Makes an empty set of connections.
+    /// Creates an empty set of connections.
     pub(super) fn new(config: ConnectionConfig) -> Self {
         Self { config, slots: Mutex::new(HashMap::new()) }
     }
 
-    /// Returns an open connection to `address`, making one if there is none.
+    /// Returns an open connection to `address`, connecting if necessary.
     ///
-    /// After a failure the next try waits for the backoff, so callers need no wait of their own.
+    /// After a failure, the next attempt waits for the reconnect backoff, so callers need no backoff of their
+    /// own.
     pub(super) async fn channel(
         &self,
         address: &BrokerAddress,
@@ -90,7 +91,8 @@ impl Brokers {
                 tracing::debug!(%address, ?lane, "connected");
                 let channel = Arc::new(channel);
                 slot.failures = 0;
-                // A connection that is accepted and then ended at once must not be made in a tight loop.
+                // Avoids a tight reconnect loop if the broker accepts connections and closes them
+                // immediately.
                 slot.not_before = now + self.config.reconnect_backoff;
                 slot.last_used = now;
                 slot.channel = Some(Arc::clone(&channel));
@@ -107,7 +109,7 @@ impl Brokers {
         }
     }
 
-    /// Ends every connection.
+    /// Closes all connections.
     pub(super) fn close(&self) {
         let slots = std::mem::take(&mut *self.slots.lock());
         for slot in slots.into_values() {

@@ -1,4 +1,5 @@
-//! The handle that producers, consumers and admins share: calls to brokers by role.
+//! The cluster handle of producers, consumers and admin clients: metadata, and requests to a specific broker
+//! or to any.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +20,7 @@ use crate::connection::{Backoff, BrokerAddress, CallError, Channel};
 use crate::consumer::SharedFetches;
 use crate::network;
 
-/// How long a broker may take to answer before the same read-only request also goes to the next broker.
+/// How long a broker may take to respond before the same read-only request also goes to the next broker.
 const HEDGE_DELAY: Duration = Duration::from_secs(1);
 /// How often a pending request checks that its broker is still in the cluster's metadata.
 const REGISTRATION_CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -30,20 +31,20 @@ pub(crate) struct Cluster {
     shared: Arc<Shared>,
 }
 
-/// What the handle and the refreshing task share.
+/// State shared by the handle and the metadata refresh task.
 #[derive(Debug)]
 pub(super) struct Shared {
     config: ConnectionConfig,
     bootstrap: Vec<BrokerAddress>,
     /// The connections of this client alone.
     brokers: Brokers,
-    /// What it shares with others, if it does.
+    /// Present if the client shares connections with others.
     share: Option<Share>,
     pub(super) published: watch::Sender<Arc<Metadata>>,
     pub(super) interest: Mutex<Interest>,
     pub(super) wanted: Arc<Notify>,
     pub(super) last_error: Mutex<Option<String>>,
-    /// Since when metadata requests have gone unanswered.
+    /// The time since which metadata requests have had no response.
     pub(super) unanswered_since: Mutex<Option<Duration>>,
 }
 
@@ -55,7 +56,7 @@ impl Drop for Shared {
 }
 
 impl Cluster {
-    /// Starts to follow the cluster that `config` names; nothing is connected yet.
+    /// Starts the metadata refresh task. No connection is opened yet.
     pub(crate) fn start(config: ConnectionConfig, may_create: bool) -> Result<Self, ConfigError> {
         network::handle()?;
         config.validate()?;
@@ -82,22 +83,22 @@ impl Cluster {
         &self.shared.config
     }
 
-    /// Returns how long to wait between tries of a request.
+    /// Returns the backoff between retries of a request.
     pub(crate) fn retry_backoff(&self) -> Backoff {
         Backoff { first: self.shared.config.retry_backoff, max: self.shared.config.retry_backoff_max }
     }
 
-    /// Returns the newest view of the cluster.
+    /// Returns the latest metadata snapshot.
     pub(crate) fn metadata(&self) -> Arc<Metadata> {
         Arc::clone(&self.shared.published.borrow())
     }
 
-    /// Returns a receiver that is notified of each new view.
+    /// Returns a receiver that is notified of each new snapshot.
     pub(crate) fn subscribe(&self) -> watch::Receiver<Arc<Metadata>> {
         self.shared.published.subscribe()
     }
 
-    /// Returns what went wrong last while refreshing.
+    /// Returns the most recent error of a metadata refresh.
     pub(crate) fn last_error(&self) -> Option<String> {
         self.shared.last_error.lock().clone()
     }
@@ -108,7 +109,7 @@ impl Cluster {
         since.map_or(Duration::ZERO, |since| network::now().monotonic.saturating_sub(since))
     }
 
-    /// Asks for a newer view; returns the number of the request.
+    /// Requests a metadata refresh and returns the number of the request.
     pub(crate) fn request_refresh(&self) -> u64 {
         let number = {
             let mut interest = self.shared.interest.lock();
@@ -119,7 +120,7 @@ impl Cluster {
         number
     }
 
-    /// Waits for the view that answers request `number`.
+    /// Waits for a snapshot that was fetched after refresh request `number`.
     pub(crate) async fn refreshed(&self, number: u64) -> Arc<Metadata> {
         let mut views = self.subscribe();
         loop {
@@ -136,7 +137,7 @@ impl Cluster {
         }
     }
 
-    /// Adds topics to what is followed; asks for a refresh if one of them is new.
+    /// Adds topics to the tracked set, and requests a refresh if any is new.
     pub(crate) fn follow(&self, topics: impl IntoIterator<Item = Arc<str>>) -> Option<u64> {
         let mut added = false;
         {
@@ -148,7 +149,7 @@ impl Cluster {
         added.then(|| self.request_refresh())
     }
 
-    /// Replaces what is followed and asks for a refresh.
+    /// Replaces the tracked topics and requests a refresh.
     pub(crate) fn follow_only(&self, topics: impl IntoIterator<Item = Arc<str>>, all_topics: bool) -> u64 {
         {
             let mut interest = self.shared.interest.lock();
@@ -186,7 +187,7 @@ impl Cluster {
         }
     }
 
-    /// Returns a connection for a call that may wait, on which no other is made before [`Cluster::give_back`].
+    /// Returns a connection for a long-polling request, reserved until [`Cluster::give_back`].
     pub(crate) async fn lend(&self, node_id: i32, lane: Lane) -> Result<Arc<Channel>, CallError> {
         match &self.shared.share {
             Some(share) if lane != Lane::Control => {
@@ -197,19 +198,19 @@ impl Cluster {
         }
     }
 
-    /// Takes a connection back that was lent, once the answer is there.
+    /// Returns a lent connection after its response has arrived.
     pub(crate) fn give_back(&self, lane: Lane, channel: Arc<Channel>) {
         if let Some(share) = self.shared.share.as_ref().filter(|_| lane != Lane::Control) {
             share.cluster.give_back(channel);
         }
     }
 
-    /// Returns the fetches of all clients that share, if this one does.
+    /// Returns the shared fetch cache, if this client shares connections.
     pub(crate) fn shared_fetches(&self) -> Option<&SharedFetches> {
         self.shared.share.as_ref().map(|share| &share.cluster.fetches)
     }
 
-    /// Calls broker `node_id`; `build` makes the request for the version both sides speak.
+    /// Sends a request to broker `node_id`. `build` creates it for the negotiated version.
     pub(crate) async fn call_node<R: Request>(
         &self,
         node_id: i32,
@@ -218,7 +219,7 @@ impl Cluster {
         self.call_node_up_to(node_id, i16::MAX, build).await
     }
 
-    /// Like [`Cluster::call_node`], in no version above `limit`.
+    /// Like [`Cluster::call_node`], with a request version of at most `limit`.
     pub(crate) async fn call_node_up_to<R: Request>(
         &self,
         node_id: i32,
@@ -237,12 +238,12 @@ impl Cluster {
         self.shared.call_any(build).await
     }
 
-    /// Returns the time a request to a broker may take.
+    /// Returns `request.timeout.ms`.
     pub(crate) fn request_timeout(&self) -> Duration {
         self.shared.config.request_timeout
     }
 
-    /// Ends every connection.
+    /// Closes all connections.
     pub(crate) fn close(&self) {
         self.shared.brokers.close();
     }
@@ -278,7 +279,7 @@ impl Shared {
         channel.call(&build(version), version, self.config.request_timeout).await
     }
 
-    /// Tries each candidate once. The next one is asked when the previous one has failed or is slow.
+    /// Tries each candidate once, moving to the next when the previous one has failed or is slow.
     pub(super) async fn call_any<R: Request>(
         &self,
         build: impl Fn(i16) -> R,
@@ -286,7 +287,7 @@ impl Shared {
         let candidates = self.candidates();
         let mut untried = candidates.iter().enumerate();
         let mut pending = FuturesUnordered::new();
-        let mut last = "the cluster has no known broker".to_owned();
+        let mut last = "no broker address is known".to_owned();
         loop {
             if let Some((index, address)) = untried.next() {
                 let build = &build;

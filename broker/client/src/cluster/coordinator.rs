@@ -1,4 +1,4 @@
-//! The way to the coordinator of a group or of a transactional id: found when needed, forgotten when it moves.
+//! Finds and caches the coordinator of a group or transactional id, and rediscovers it when it moves.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tidemill_protocol::{ErrorCode, Request};
 use super::{Cluster, Lane};
 use crate::connection::{CallError, Channel};
 
-/// What is coordinated.
+/// The coordinator type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum CoordinatorOf {
     /// A group, by its `group.id`.
@@ -19,7 +19,7 @@ pub(crate) enum CoordinatorOf {
     Transactions,
 }
 
-/// A group or transactional id, and who coordinates it.
+/// A group or transactional id, and its cached coordinator.
 #[derive(Debug)]
 pub(crate) struct CoordinatorLink {
     /// `group.id` or `transactional.id`.
@@ -29,29 +29,29 @@ pub(crate) struct CoordinatorLink {
     node: Mutex<Option<i32>>,
 }
 
-/// How a call to the coordinator fails.
+/// The failure of a request to a coordinator.
 #[derive(Debug, Clone)]
 pub(crate) enum CoordinatorError {
-    /// There is none at the moment.
+    /// No coordinator is currently available.
     Unavailable { reason: String },
-    /// Nobody coordinates the group or transactional id for this client.
+    /// FindCoordinator failed with a non-retriable error.
     Refused(ErrorCode),
-    /// The coordinator gave no usable answer.
+    /// The request failed without a valid response.
     Call(CallError),
 }
 
 impl std::fmt::Display for CoordinatorError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Unavailable { reason } => write!(f, "no coordinator: {reason}"),
-            Self::Refused(code) => write!(f, "the coordinator is not told: {}", code.name()),
+            Self::Unavailable { reason } => write!(f, "the coordinator is not available: {reason}"),
+            Self::Refused(code) => write!(f, "cannot find the coordinator: {}", code.name()),
             Self::Call(error) => error.fmt(f),
         }
     }
 }
 
 impl CoordinatorError {
-    /// Whether trying again can help.
+    /// Whether a retry can succeed.
     pub(crate) fn is_retriable(&self) -> bool {
         match self {
             Self::Unavailable { .. } => true,
@@ -61,24 +61,24 @@ impl CoordinatorError {
     }
 }
 
-/// A call to the coordinator.
+/// Options of a request to the coordinator.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CoordinatorCall {
-    /// Highest version to speak.
+    /// Highest request version to use.
     pub(crate) limit: i16,
-    /// How long the answer may take.
+    /// Timeout of the response.
     pub(crate) timeout: Duration,
-    /// Whether the call may wait for other members, so that nothing else must queue behind it.
+    /// The connection to use. A request that waits for other members must not block the control lane.
     pub(crate) lane: Lane,
 }
 
 impl CoordinatorLink {
-    /// Makes the link of the group or transactional id `key`.
+    /// Creates a link for the group or transactional id `key`.
     pub(crate) fn new(of: CoordinatorOf, key: String, cluster: Cluster) -> Self {
         Self { key, of, cluster, node: Mutex::new(None) }
     }
 
-    /// Returns an ordinary call.
+    /// Returns the options for a short request.
     pub(crate) fn ordinary(&self, limit: i16) -> CoordinatorCall {
         CoordinatorCall { limit, timeout: self.cluster.request_timeout(), lane: Lane::Control }
     }
@@ -113,14 +113,14 @@ impl CoordinatorLink {
         result.map_err(CoordinatorError::Call)
     }
 
-    /// Forgets the coordinator if `code` says that it is another broker now.
+    /// Discards the cached coordinator if `code` indicates that it has moved.
     pub(crate) fn notice(&self, code: ErrorCode) {
         if matches!(code, ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) {
             self.forget();
         }
     }
 
-    /// Forgets the coordinator.
+    /// Discards the cached coordinator.
     pub(crate) fn forget(&self) {
         *self.node.lock() = None;
     }
@@ -143,7 +143,7 @@ impl CoordinatorLink {
             let number = self.cluster.request_refresh();
             let timeout = self.cluster.request_timeout();
             if tokio::time::timeout(timeout, self.cluster.refreshed(number)).await.is_err() {
-                return Err(CoordinatorError::Unavailable { reason: format!("broker {node} is not known") });
+                return Err(CoordinatorError::Unavailable { reason: format!("broker {node} is not in the cluster metadata") });
             }
         }
         tracing::debug!(of = ?self.of, key = %self.key, node, "found the coordinator");
@@ -159,7 +159,7 @@ fn first_row(answer: &FindCoordinatorResponse) -> (ErrorCode, i32) {
     }
 }
 
-/// Builds the question for the coordinator of the group or transactional id `key`.
+/// Builds the FindCoordinator request for the group or transactional id `key`.
 pub(crate) fn find_coordinator(of: CoordinatorOf, key: &str, version: i16) -> FindCoordinatorRequest {
     let batched = version >= 4;
     FindCoordinatorRequest {

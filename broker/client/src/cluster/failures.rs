@@ -1,6 +1,7 @@
-//! The brokers that recently failed to answer, shared by all clients of the process.
+//! Tracks the brokers that recently failed to respond, for all clients of the process.
 //!
-//! Requests that any broker can answer go to these brokers last. The first failure and the recovery are logged once each.
+//! Requests that any broker can serve go to these brokers last. The first failure and the recovery are logged
+//! once each.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -22,7 +23,7 @@ struct Failure {
     is_logged: bool,
 }
 
-/// Returns when the broker last failed, unless it has answered since.
+/// Returns when the broker last failed, unless it has responded since.
 pub(super) fn last(address: &BrokerAddress) -> Option<Duration> {
     let at = FAILURES.lock().get(address)?.at;
     (network::now().monotonic.saturating_sub(at) < RETENTION).then_some(at)
@@ -45,7 +46,7 @@ pub(super) fn record<T>(address: &BrokerAddress, outcome: &Result<T, CallError>)
     }
 }
 
-/// Records that another broker answered first although it was asked later.
+/// Records that a broker was slower than another that received the request later.
 pub(super) fn record_slow(address: &BrokerAddress) {
     insert(address, false);
 }

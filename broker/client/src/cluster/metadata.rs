@@ -1,4 +1,4 @@
-//! One view of the cluster, built from Metadata responses. Immutable; a newer view replaces it as a whole.
+//! An immutable snapshot of the cluster metadata, built from a Metadata response and replaced as a whole.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -21,20 +21,20 @@ pub struct BrokerMetadata {
     pub rack: Option<String>,
 }
 
-/// A partition and who holds it.
+/// A partition with its leader and replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionMetadata {
     /// Number of the partition.
     pub partition: i32,
-    /// Id of the leading broker; `None` while there is none.
+    /// Id of the leader; `None` while there is none.
     pub leader: Option<i32>,
-    /// Epoch of that leader; -1 if the broker does not say.
+    /// The leader epoch; -1 if the broker does not report it.
     pub leader_epoch: i32,
-    /// Ids of the brokers that hold a copy.
+    /// Broker ids of the replicas.
     pub replicas: Vec<i32>,
-    /// Ids of those that are in sync.
+    /// Broker ids of the in-sync replicas.
     pub in_sync_replicas: Vec<i32>,
-    /// Ids of those that are offline.
+    /// Broker ids of the offline replicas.
     pub offline_replicas: Vec<i32>,
 }
 
@@ -43,11 +43,11 @@ pub struct PartitionMetadata {
 pub struct TopicMetadata {
     /// Name of the topic.
     pub name: Arc<str>,
-    /// Id of the topic; zero if the broker does not say.
+    /// Id of the topic; zero if the broker does not report it.
     pub id: Uuid,
-    /// Whether the topic belongs to the cluster itself.
+    /// Whether it is an internal topic, such as `__consumer_offsets`.
     pub is_internal: bool,
-    /// Why the topic cannot be used, `None` if it can.
+    /// The error that the broker returned for the topic, if any.
     pub error: Option<ErrorCode>,
     /// Its partitions in ascending order.
     pub partitions: Vec<PartitionMetadata>,
@@ -66,19 +66,19 @@ impl TopicMetadata {
     }
 }
 
-/// What is known of a cluster at one moment.
+/// A snapshot of the cluster metadata.
 #[derive(Debug, Clone, Default)]
 pub struct Metadata {
     /// `cluster.id`.
     pub cluster_id: Option<String>,
-    /// Broker that takes administrative requests; -1 if unknown.
+    /// Id of the broker that accepts administrative requests; -1 if unknown.
     pub controller_id: i32,
     /// Brokers by id.
     pub brokers: BTreeMap<i32, BrokerMetadata>,
-    /// Topics by name: those the client asked for.
+    /// The topics that the client requested, by name.
     pub topics: HashMap<Arc<str>, TopicMetadata>,
     names: HashMap<Uuid, Arc<str>>,
-    /// The newest request for a refresh that this view answers.
+    /// Number of the latest refresh request that this snapshot satisfies.
     pub(super) answers: u64,
 }
 
@@ -101,18 +101,18 @@ impl Metadata {
         self.topics.get(topic).map_or(Uuid::ZERO, |topic| topic.id)
     }
 
-    /// Whether the view answers request `number` for a refresh.
+    /// Whether the snapshot satisfies refresh request `number`.
     pub(crate) fn answers(&self, number: u64) -> bool {
         self.answers >= number
     }
 
-    /// Makes a view of one response.
+    /// Creates a snapshot from one response.
     pub(crate) fn from_response(response: MetadataResponse) -> Self {
         Self::default().succeeded_by(response, 0)
     }
 
-    /// Makes the view that follows this one. A partition's leader never goes back to an older epoch of the
-    /// same topic: answers of brokers that lag behind arrive late.
+    /// Creates the next snapshot. Within one topic id, a partition's leader epoch never decreases, because a
+    /// lagging broker may return stale metadata.
     pub(super) fn succeeded_by(&self, response: MetadataResponse, answers: u64) -> Self {
         let brokers = response.brokers.into_iter().filter_map(|broker| {
             let port = u16::try_from(broker.port).ok()?;
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_with_an_older_leader_epoch_does_not_replace_the_leader() {
+    fn an_older_leader_epoch_does_not_replace_the_leader() {
         let first = Metadata::default().succeeded_by(response(1, 5, 9), 1);
         let late = first.succeeded_by(response(2, 4, 9), 2);
         assert_eq!(late.partition("t", 0).unwrap().leader, Some(1));
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_created_anew_starts_over_with_its_epochs() {
+    fn a_recreated_topic_resets_its_leader_epochs() {
         let first = Metadata::default().succeeded_by(response(1, 5, 9), 1);
         let again = first.succeeded_by(response(2, 0, 7), 2);
         assert_eq!(again.partition("t", 0).unwrap().leader, Some(2));

@@ -1,8 +1,10 @@
-//! The cluster as a client sees it: who its brokers are, who leads what, and connections to them.
+//! The client's view of the cluster: metadata, connections and coordinators.
 //!
-//! `metadata` is one view of the cluster, `brokers` keeps the connections, `shared` those that several clients use, `refresh`
-//! renews the view in the background, `calls` is what producers, consumers and admins hold, `coordinator` finds who
-//! coordinates a group or a producer's transactions, `failures` remembers unreachable brokers.
+//! * `calls`: the handle that producers, consumers and admin clients hold;
+//! * `metadata`, `refresh`: the metadata snapshot and its background refresh;
+//! * `brokers`, `shared`: the connections of one client, and those shared between clients;
+//! * `coordinator`: discovery of group and transaction coordinators;
+//! * `failures`: recently unreachable brokers.
 
 mod brokers;
 mod calls;

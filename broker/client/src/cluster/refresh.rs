@@ -1,7 +1,7 @@
-//! Renews the view of the cluster: on request, and when it is older than `metadata.max.age.ms`.
+//! Refreshes the cluster metadata on request, and when it is older than `metadata.max.age.ms`.
 //!
-//! Requests are numbered. A view names the newest request it answers, so that whoever asked knows whether an
-//! answer that arrives was already under way when it asked.
+//! Refresh requests are numbered, and each snapshot records the latest request that it satisfies. A caller
+//! can thus ignore a response that was already in flight when it requested the refresh.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -13,7 +13,7 @@ use super::calls::Shared;
 use crate::connection::{Backoff, CallError};
 use crate::network;
 
-/// What a client wants to know about.
+/// The metadata that a client needs.
 #[derive(Debug, Default)]
 pub(super) struct Interest {
     /// Topics by name.
@@ -22,11 +22,11 @@ pub(super) struct Interest {
     pub(super) all_topics: bool,
     /// Whether the broker may create the topics that do not exist.
     pub(super) may_create: bool,
-    /// Number of the newest request.
+    /// Number of the latest refresh request.
     pub(super) requests: u64,
 }
 
-/// Runs until the client is gone.
+/// Runs until the client is dropped.
 pub(super) async fn keep_fresh(shared: Weak<Shared>, max_age: Duration, backoff: Backoff) {
     let mut failures = 0;
     let mut random = network::random();
@@ -50,12 +50,12 @@ pub(super) async fn keep_fresh(shared: Weak<Shared>, max_age: Duration, backoff:
         let refreshed = refresh(&client).await;
         drop(client);
         failures = if refreshed { 0 } else { failures + 1 };
-        // At most one refresh each backoff, however many ask.
+        // Limits refreshes to one per backoff interval, however many are requested.
         tokio::time::sleep(backoff.delay(failures.max(1), &mut random)).await;
     }
 }
 
-/// Asks once and publishes the answer.
+/// Fetches the metadata once and publishes it. Returns whether that succeeded.
 async fn refresh(client: &Shared) -> bool {
     let (request, number) = {
         let interest = client.interest.lock();

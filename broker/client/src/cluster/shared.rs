@@ -1,8 +1,8 @@
-//! What the clients of a process share if they are told to: connections to brokers, and what is fetched over them.
+//! Optional sharing of broker connections and fetched records between the clients of a process.
 //!
-//! Short questions of many clients go over a few connections. A call that waits, for records or for the other members of a
-//! group, holds up what is behind it: it has a connection to itself, and the next such call gets it once the answer is there.
-//! What producers send stays on connections of their own, since it may wait for replicas.
+//! Short requests from all clients are multiplexed over a few connections. A long-polling request (Fetch,
+//! JoinGroup, SyncGroup) would block later requests, so it borrows a connection exclusively and returns it to
+//! a pool afterwards. Produce requests are not shared, because they may wait for replication.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,27 +17,27 @@ use crate::connection::{self, BrokerAddress, CallError, Channel};
 use crate::consumer::SharedFetches;
 use crate::network;
 
-/// How many connections to a broker take the short questions of all clients.
+/// Number of connections per broker for the short requests of all clients.
 const CONTROL_CONNECTIONS: usize = 16;
-/// How long a connection is kept that no call waits on.
+/// How long an idle connection stays in the pool.
 const MAX_IDLE: Duration = Duration::from_secs(30);
 
-/// Has the clients that are given it share connections, and what consumers of groups fetch from the same place.
+/// Lets clients share connections, and lets group consumers share fetches from the same offsets.
 ///
-/// Each client stays what it is: positions, groups, commits and transactions are its own. Clients share with those that reach
-/// their cluster in the same way.
+/// Positions, group membership, commits and transactions remain separate for each client. Only clients with
+/// equal connection configurations share.
 ///
 /// ```
 /// use tidemill_client::{ConsumerConfig, SharedConnections};
 ///
 /// let mut config = ConsumerConfig::new("localhost:9092");
 /// config.connection.shared = Some(SharedConnections::default());
-/// // Clones of the configuration are for consumers that share.
+/// // Consumers created from clones of this configuration share connections.
 /// assert_eq!(config.connection, config.clone().connection);
 /// ```
 #[derive(Debug, Clone, Default)]
 pub struct SharedConnections {
-    /// One for each way to reach a cluster, as long as it has clients.
+    /// One entry per distinct connection configuration, alive while it has clients.
     clusters: Arc<Mutex<Vec<Weak<SharedCluster>>>>,
 }
 
@@ -49,7 +49,7 @@ impl PartialEq for SharedConnections {
 
 impl Eq for SharedConnections {}
 
-/// What the clients of one cluster share.
+/// The connections and fetches that the clients of one cluster share.
 #[derive(Debug)]
 pub(super) struct SharedCluster {
     config: ConnectionConfig,
@@ -60,23 +60,23 @@ pub(super) struct SharedCluster {
     pub(super) fetches: SharedFetches,
 }
 
-/// A connection that no call waits on.
+/// A connection in the idle pool.
 #[derive(Debug)]
 struct IdleChannel {
     channel: Arc<Channel>,
     last_used: Duration,
 }
 
-/// The share of one client.
+/// One client's reference to the shared state.
 #[derive(Debug)]
 pub(super) struct Share {
     pub(super) cluster: Arc<SharedCluster>,
-    /// Those that take its short questions.
+    /// The connections that carry this client's short requests.
     pub(super) control: Arc<Brokers>,
 }
 
 impl SharedConnections {
-    /// Gives another client its share.
+    /// Registers a client.
     pub(super) fn join(&self, config: &ConnectionConfig) -> Share {
         let config = ConnectionConfig { shared: None, ..config.clone() };
         let mut clusters = self.clusters.lock();
@@ -103,7 +103,7 @@ impl SharedCluster {
         }
     }
 
-    /// Returns a connection that nobody else uses before it is given back.
+    /// Returns a connection for exclusive use until it is given back.
     pub(super) async fn lend(&self, address: &BrokerAddress) -> Result<Arc<Channel>, CallError> {
         match self.take_idle(&address.to_string(), network::now().monotonic) {
             Some(channel) => Ok(channel),
@@ -114,7 +114,8 @@ impl SharedCluster {
     fn take_idle(&self, address: &str, now: Duration) -> Option<Arc<Channel>> {
         let mut idle = self.idle.lock();
         let idle = idle.get_mut(address)?;
-        // The one that was used last, so that the others can age. One that is too old may have no other end any more.
+        // Take the most recently used one, so that the others expire. The peer may have closed an expired
+        // one.
         while let Some(IdleChannel { channel, last_used }) = idle.pop() {
             if !channel.is_closed() && now.saturating_sub(last_used) < MAX_IDLE {
                 return Some(channel);
@@ -123,7 +124,7 @@ impl SharedCluster {
         None
     }
 
-    /// Takes a connection back on which no call waits any more.
+    /// Returns a connection with no request in flight to the pool.
     pub(super) fn give_back(&self, channel: Arc<Channel>) {
         let last_used = network::now().monotonic;
         let mut idle = self.idle.lock();
@@ -140,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_connection_is_lent_again_until_nobody_has_used_it_for_long() {
+    fn an_idle_connection_is_reused_until_it_expires() {
         network::handle().unwrap();
         let cluster = SharedCluster::new(ConnectionConfig::new("b:9092"));
         // The other end stays open.

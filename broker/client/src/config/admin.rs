@@ -1,4 +1,4 @@
-//! Keys of the admin client.
+//! Configuration of the admin client (Java's `AdminClientConfig`).
 
 use std::time::Duration;
 
@@ -8,16 +8,16 @@ use super::{ConfigError, ConfigWarning, ConnectionConfig, Properties, keys};
 /// Configuration of an [`Admin`](crate::Admin).
 #[derive(Debug, Clone)]
 pub struct AdminConfig {
-    /// How the cluster is reached.
+    /// The connection settings.
     pub connection: ConnectionConfig,
     /// `default.api.timeout.ms`: how long one call may take, retries included. Default 60 s.
     pub api_timeout: Duration,
-    /// Keys that were given and had no influence.
+    /// Keys that were set but ignored.
     pub warnings: Vec<ConfigWarning>,
 }
 
 impl AdminConfig {
-    /// Makes the default configuration for the comma-separated `bootstrap` servers.
+    /// Returns the default configuration for the comma-separated `bootstrap` servers.
     #[must_use]
     pub fn new(bootstrap: &str) -> Self {
         Self {
@@ -30,7 +30,7 @@ impl AdminConfig {
     /// Reads Java's `AdminClientConfig` keys.
     ///
     /// # Errors
-    /// [`ConfigError`] names the first key that is missing or cannot be read.
+    /// [`ConfigError`] for the first key that is missing or invalid.
     pub fn from_properties(properties: &Properties) -> Result<Self, ConfigError> {
         let settings = keys::ADMIN.read(properties)?;
         Ok(Self {

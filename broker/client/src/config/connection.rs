@@ -1,4 +1,4 @@
-//! Keys every client has: where the cluster is and how patient to be with it.
+//! Connection settings common to all clients: bootstrap servers, timeouts and backoffs.
 
 use std::time::Duration;
 
@@ -8,37 +8,37 @@ use super::ConfigError;
 use super::properties::invalid;
 use crate::cluster::SharedConnections;
 
-/// How a client reaches its cluster.
+/// Connection settings of a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConnectionConfig {
-    /// `bootstrap.servers`: `host:port` pairs tried in turn until one answers. At least one.
+    /// `bootstrap.servers`: `host:port` pairs, tried in order until one responds. Must not be empty.
     pub bootstrap_servers: Vec<String>,
-    /// `client.id`: the name the broker sees. Default `tidemill`.
+    /// `client.id`: the client name sent with each request. Default `tidemill`.
     pub client_id: String,
-    /// `request.timeout.ms`: how long an answer may take. Default 30 s.
+    /// `request.timeout.ms`: timeout of a response. Default 30 s.
     pub request_timeout: Duration,
-    /// `reconnect.backoff.ms`: wait after the first failed connection. Default 50 ms.
+    /// `reconnect.backoff.ms`: backoff after the first failed connection attempt. Default 50 ms.
     pub reconnect_backoff: Duration,
-    /// `reconnect.backoff.max.ms`: longest wait between connections. Default 1 s.
+    /// `reconnect.backoff.max.ms`: maximum backoff between connection attempts. Default 1 s.
     pub reconnect_backoff_max: Duration,
-    /// `retry.backoff.ms`: wait before the first retry of a request. Default 100 ms.
+    /// `retry.backoff.ms`: backoff before the first retry of a request. Default 100 ms.
     pub retry_backoff: Duration,
-    /// `retry.backoff.max.ms`: longest wait between retries. Default 1 s.
+    /// `retry.backoff.max.ms`: maximum backoff between retries. Default 1 s.
     pub retry_backoff_max: Duration,
-    /// `socket.connection.setup.timeout.ms`: how long connecting may take. Default 10 s.
+    /// `socket.connection.setup.timeout.ms`: timeout for establishing a connection. Default 10 s.
     pub connection_setup_timeout: Duration,
     /// `connections.max.idle.ms`: an unused connection is closed after this time. Default 9 minutes.
     pub connections_max_idle: Duration,
-    /// `metadata.max.age.ms`: metadata is read again after this time. Default 5 minutes.
+    /// `metadata.max.age.ms`: metadata is refreshed after this time. Default 5 minutes.
     pub metadata_max_age: Duration,
-    /// `receive.message.max.bytes` (librdkafka's key): longest frame accepted from a broker. Bytes; default 100 MiB.
+    /// `receive.message.max.bytes` (a librdkafka key): maximum response size in bytes. Default 100 MiB.
     pub max_response_bytes: u32,
-    /// Whom connections are shared with, and what consumers fetch. No key of Kafka's; default nobody.
+    /// Shares connections and fetches with other clients. Kafka has no such key. Default `None`.
     pub shared: Option<SharedConnections>,
 }
 
 impl ConnectionConfig {
-    /// Makes the default configuration for the comma-separated `bootstrap` servers.
+    /// Returns the default configuration for the comma-separated `bootstrap` servers.
     #[must_use]
     pub fn new(bootstrap: &str) -> Self {
         Self {
@@ -62,7 +62,7 @@ impl ConnectionConfig {
         }
     }
 
-    /// Reads the keys of this group.
+    /// Reads the connection keys.
     pub(crate) fn read(settings: &Settings<'_>) -> Result<Self, ConfigError> {
         let bootstrap = settings
             .optional("bootstrap.servers")
@@ -87,7 +87,7 @@ impl ConnectionConfig {
         Ok(config)
     }
 
-    /// Checks what must hold however the configuration was made.
+    /// Validates the configuration, whether it was parsed or built in code.
     pub(crate) fn validate(&self) -> Result<(), ConfigError> {
         if self.bootstrap_servers.is_empty() {
             return Err(ConfigError::Missing { key: "bootstrap.servers" });

@@ -1,4 +1,4 @@
-//! Keys of the consumer (Java's `ConsumerConfig`, Kafka 4.x defaults).
+//! Configuration of the consumer (Java's `ConsumerConfig`, with Kafka 4.x defaults).
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tidemill_config::Settings;
 use super::properties::{invalid, warnings};
 use super::{ConfigError, ConfigWarning, ConnectionConfig, Properties, keys};
 
-/// `auto.offset.reset`: where to begin without a valid offset.
+/// `auto.offset.reset`: the start position when there is no valid offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AutoOffsetReset {
     /// `earliest`: the first offset of the log.
@@ -25,37 +25,37 @@ pub enum AutoOffsetReset {
 pub enum IsolationLevel {
     /// Every record.
     ReadUncommitted,
-    /// Only records of committed transactions, and records outside any.
+    /// Only records of committed transactions, and non-transactional records.
     ReadCommitted,
 }
 
 /// One entry of `partition.assignment.strategy`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AssignorChoice {
-    /// `range`: neighbouring partitions of each topic.
+    /// `range`: a contiguous range of each topic's partitions.
     Range,
-    /// `roundrobin`: all partitions dealt in turn.
+    /// `roundrobin`: all partitions distributed round-robin.
     RoundRobin,
-    /// `sticky`: balanced, keeping what members had; stops the group while it rebalances.
+    /// `sticky`: balanced, preserving previous assignments, with eager rebalancing.
     Sticky,
-    /// `cooperative-sticky`: like sticky, and only moved partitions stop (KIP-429).
+    /// `cooperative-sticky`: like `sticky`, but only the partitions that move are revoked (KIP-429).
     CooperativeSticky,
 }
 
 /// Configuration of a [`Consumer`](crate::Consumer).
 #[derive(Debug, Clone)]
 pub struct ConsumerConfig {
-    /// How the cluster is reached.
+    /// The connection settings.
     pub connection: ConnectionConfig,
     /// `group.id`: needed for subscriptions and commits. Default none.
     pub group_id: Option<String>,
     /// `group.instance.id`: the name of a static member (KIP-345). Default none.
     pub group_instance_id: Option<String>,
-    /// `partition.assignment.strategy`, most wanted first. Default range, cooperative-sticky.
+    /// `partition.assignment.strategy`, in order of preference. Default range, cooperative-sticky.
     pub assignors: Vec<AssignorChoice>,
     /// `auto.offset.reset`. Default latest.
     pub auto_offset_reset: AutoOffsetReset,
-    /// `enable.auto.commit`: commit what was polled now and then. Default true.
+    /// `enable.auto.commit`: commit polled offsets periodically. Default true.
     pub enable_auto_commit: bool,
     /// `auto.commit.interval.ms`. Default 5 s.
     pub auto_commit_interval: Duration,
@@ -63,16 +63,16 @@ pub struct ConsumerConfig {
     pub isolation_level: IsolationLevel,
     /// `fetch.min.bytes`: the broker waits until it has this much. Default 1.
     pub fetch_min_bytes: u32,
-    /// `fetch.max.bytes`: most one answer carries. Default 50 MiB.
+    /// `fetch.max.bytes`: maximum size of a fetch response. Default 50 MiB.
     pub fetch_max_bytes: u32,
     /// `fetch.max.wait.ms`: longest wait for `fetch.min.bytes`. Default 500 ms.
     pub fetch_max_wait: Duration,
-    /// `max.partition.fetch.bytes`: most one partition adds to an answer. Default 1 MiB.
+    /// `max.partition.fetch.bytes`: maximum bytes per partition in a fetch response. Default 1 MiB.
     pub max_partition_fetch_bytes: u32,
-    /// `tidemill.fetch.buffer.bytes`: fetched bytes that may wait to be polled; no fetch is sent beyond.
-    /// Default 64 MiB.
+    /// `tidemill.fetch.buffer.bytes`: limit on fetched bytes that have not been polled. Above it, only
+    /// partitions with an empty buffer are fetched. Default 64 MiB.
     pub fetch_buffer_bytes: u64,
-    /// `max.poll.records`: most records one poll returns. Default 500.
+    /// `max.poll.records`: maximum number of records per poll. Default 500.
     pub max_poll_records: u32,
     /// `max.poll.interval.ms`: without a poll for this long the member leaves its group. Default 5 minutes.
     pub max_poll_interval: Duration,
@@ -86,14 +86,15 @@ pub struct ConsumerConfig {
     pub api_timeout: Duration,
     /// `allow.auto.create.topics`: let the broker create subscribed topics that do not exist. Default true.
     pub allow_auto_create_topics: bool,
-    /// `exclude.internal.topics`: a pattern does not match `__consumer_offsets` and its like. Default true.
+    /// `exclude.internal.topics`: patterns do not match internal topics such as `__consumer_offsets`. Default
+    /// true.
     pub exclude_internal_topics: bool,
-    /// Keys that were given and had no influence.
+    /// Keys that were set but ignored.
     pub warnings: Vec<ConfigWarning>,
 }
 
 impl ConsumerConfig {
-    /// Makes the default configuration for the comma-separated `bootstrap` servers.
+    /// Returns the default configuration for the comma-separated `bootstrap` servers.
     #[must_use]
     pub fn new(bootstrap: &str) -> Self {
         Self {
@@ -125,7 +126,7 @@ impl ConsumerConfig {
     /// Reads Java's `ConsumerConfig` keys.
     ///
     /// # Errors
-    /// [`ConfigError`] names the first key that is missing, cannot be read, or contradicts another.
+    /// [`ConfigError`] for the first key that is missing, invalid or in conflict with another.
     pub fn from_properties(properties: &Properties) -> Result<Self, ConfigError> {
         let settings = keys::CONSUMER.read(properties)?;
         let connection = ConnectionConfig::read(&settings)?;
@@ -163,15 +164,15 @@ impl ConsumerConfig {
         Ok(config)
     }
 
-    /// Checks what must hold however the configuration was made.
+    /// Validates the configuration, whether it was parsed or built in code.
     pub(crate) fn validate(&self) -> Result<(), ConfigError> {
         self.connection.validate()?;
         if self.heartbeat_interval.is_zero() || self.heartbeat_interval >= self.session_timeout {
-            let conflict = "must be above 0 and below session.timeout.ms".to_owned();
+            let conflict = "must be greater than 0 and less than session.timeout.ms".to_owned();
             return Err(ConfigError::Conflict { key: "heartbeat.interval.ms", conflict });
         }
         if self.fetch_max_wait >= self.connection.request_timeout {
-            let conflict = "must be below request.timeout.ms".to_owned();
+            let conflict = "must be less than request.timeout.ms".to_owned();
             return Err(ConfigError::Conflict { key: "fetch.max.wait.ms", conflict });
         }
         Ok(())

@@ -13,7 +13,7 @@ pub static PRODUCER: LazyLock<Catalog> = LazyLock::new(|| client(include_str!("p
 pub static CONSUMER: LazyLock<Catalog> = LazyLock::new(|| client(include_str!("consumer_keys.txt")));
 /// The keys of an admin client.
 pub static ADMIN: LazyLock<Catalog> = LazyLock::new(|| client(include_str!("admin_keys.txt")));
-/// The keys of at least one kind of client.
+/// The union of the keys of all clients.
 pub static ANY_CLIENT: LazyLock<Catalog> = LazyLock::new(|| {
     Catalog::new("").including("", &PRODUCER).including("", &CONSUMER).including("", &ADMIN)
 });

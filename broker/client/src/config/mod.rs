@@ -1,6 +1,7 @@
-//! Client configuration under Java's key names: text is parsed once, here, into typed values.
+//! Client configuration with Java's key names, parsed here into typed values.
 //!
-//! `keys` declares them, `properties` has errors and warnings, `connection` holds what every client needs, then one file per client.
+//! `keys` declares the keys, `properties` loads files and defines errors and warnings, and `connection` holds
+//! the settings common to all clients. `producer`, `consumer` and `admin` hold the settings of each client.
 
 mod admin;
 mod connection;

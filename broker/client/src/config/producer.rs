@@ -1,4 +1,4 @@
-//! Keys of the producer (Java's `ProducerConfig`, Kafka 4.x defaults).
+//! Configuration of the producer (Java's `ProducerConfig`, with Kafka 4.x defaults).
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use tidemill_protocol::records::Compression;
 use super::properties::{invalid, warnings};
 use super::{ConfigError, ConfigWarning, ConnectionConfig, Properties, keys};
 
-/// `acks`: who must have a record before it counts as written.
+/// `acks`: the replicas that must store a record before it is acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Acks {
-    /// `0`: nobody; no answer is awaited and offsets stay unknown.
+    /// `0`: do not wait for acknowledgement. Records may be lost, and their offsets are unknown.
     None,
     /// `1`: the leader.
     Leader,
@@ -20,7 +20,7 @@ pub enum Acks {
 }
 
 impl Acks {
-    /// Returns the number the Produce request carries.
+    /// Returns the value of the `acks` field in a Produce request.
     #[must_use]
     pub fn wire_value(self) -> i16 {
         match self {
@@ -31,25 +31,25 @@ impl Acks {
     }
 }
 
-/// `partitioner.class`: who chooses the partition of a record that names none.
+/// `partitioner.class`: the partitioner for records without an explicit partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PartitionerChoice {
     /// Kafka's default: murmur2 of the key; without a key one partition per batch (KIP-794).
     Default,
-    /// One partition after the other, whatever the key.
+    /// Round-robin over the partitions, ignoring the key.
     RoundRobin,
-    /// One partition per batch, whatever the key.
+    /// One partition per batch, ignoring the key.
     UniformSticky,
 }
 
 /// Configuration of a [`Producer`](crate::Producer).
 #[derive(Debug, Clone)]
 pub struct ProducerConfig {
-    /// How the cluster is reached.
+    /// The connection settings.
     pub connection: ConnectionConfig,
     /// `acks`. Default `all`.
     pub acks: Acks,
-    /// `enable.idempotence`: retries are neither duplicated nor reordered. Default true.
+    /// `enable.idempotence`: retries neither duplicate nor reorder records. Default true.
     pub enable_idempotence: bool,
     /// `batch.size`: a batch is sent when it has this size. Bytes; default 16384.
     pub batch_size: u32,
@@ -59,36 +59,36 @@ pub struct ProducerConfig {
     pub buffer_memory: u64,
     /// `max.block.ms`: how long sending waits for buffer memory and metadata. Default 60 s.
     pub max_block: Duration,
-    /// `max.request.size`: longest record and longest request. Bytes; default 1 MiB.
+    /// `max.request.size`: maximum size of a record and of a request, in bytes. Default 1 MiB.
     pub max_request_size: u32,
     /// `max.in.flight.requests.per.connection`: 1 to 5 with idempotence. Default 5.
     pub max_in_flight: u32,
     /// `delivery.timeout.ms`: a record is acknowledged or has failed after this time. Default 2 minutes.
     pub delivery_timeout: Duration,
-    /// `retries`: tries after the first one. Default: as many as `delivery.timeout.ms` allows.
+    /// `retries`: attempts after the first one. Default: as many as `delivery.timeout.ms` allows.
     pub retries: u32,
     /// `compression.type`: none, gzip, snappy, lz4 or zstd. Default none.
     pub compression: Compression,
-    /// `compression.<codec>.level`: `None` leaves it to the codec.
+    /// `compression.<codec>.level`: `None` selects the codec's default.
     pub compression_level: Option<i32>,
     /// `partitioner.class`. Java's class names are accepted.
     pub partitioner: PartitionerChoice,
-    /// `partitioner.ignore.keys`: treat every record as one without key. Default false.
+    /// `partitioner.ignore.keys`: partition every record as if it had no key. Default false.
     pub partitioner_ignore_keys: bool,
-    /// `transactional.id`: the name under which transactions survive a restart. Default none.
+    /// `transactional.id`: identifies a transactional producer across restarts. Default none.
     pub transactional_id: Option<String>,
     /// `transaction.timeout.ms`: an open transaction is aborted after this time. Default 1 minute.
     pub transaction_timeout: Duration,
-    /// Highest level of the cluster feature `transaction.version` to use: 1 keeps to the protocol before KIP-890.
-    /// No key of Kafka's; for tests of both protocols.
+    /// Highest level of the cluster feature `transaction.version` to use; 1 selects the protocol before
+    /// KIP-890. Kafka has no such key; it exists to test both protocols.
     #[doc(hidden)]
     pub max_transaction_version: i16,
-    /// Keys that were given and had no influence.
+    /// Keys that were set but ignored.
     pub warnings: Vec<ConfigWarning>,
 }
 
 impl ProducerConfig {
-    /// Makes the default configuration for the comma-separated `bootstrap` servers.
+    /// Returns the default configuration for the comma-separated `bootstrap` servers.
     #[must_use]
     pub fn new(bootstrap: &str) -> Self {
         Self {
@@ -117,7 +117,7 @@ impl ProducerConfig {
     /// Reads Java's `ProducerConfig` keys.
     ///
     /// # Errors
-    /// [`ConfigError`] names the first key that is missing, cannot be read, or contradicts another.
+    /// [`ConfigError`] for the first key that is missing, invalid or in conflict with another.
     pub fn from_properties(properties: &Properties) -> Result<Self, ConfigError> {
         let settings = keys::PRODUCER.read(properties)?;
         let connection = ConnectionConfig::read(&settings)?;
@@ -128,7 +128,8 @@ impl ProducerConfig {
         };
         let max_in_flight = settings.integer("max.in.flight.requests.per.connection");
         let retries = settings.integer("retries");
-        // As in Java: a default gives way to an explicit key it contradicts, two explicit keys are an error.
+        // As in Java: the default yields to a conflicting explicit key, and two conflicting explicit keys are
+        // an error.
         let wanted = settings.is_set("enable.idempotence")
             || settings.optional("transactional.id").is_some()
             || (acks == Acks::All && max_in_flight <= 5 && retries > 0);
@@ -159,28 +160,28 @@ impl ProducerConfig {
         Ok(config)
     }
 
-    /// Checks what must hold however the configuration was made.
+    /// Validates the configuration, whether it was parsed or built in code.
     pub(crate) fn validate(&self) -> Result<(), ConfigError> {
         self.connection.validate()?;
         let conflict =
             |key, conflict: &str| Err(ConfigError::Conflict { key, conflict: conflict.to_owned() });
         if self.enable_idempotence && self.acks != Acks::All {
-            return conflict("acks", "must be all with enable.idempotence, which transactions need");
+            return conflict("acks", "must be all with enable.idempotence, which transactions require");
         }
         if self.enable_idempotence && !(1..=5).contains(&self.max_in_flight) {
             return conflict(
                 "max.in.flight.requests.per.connection",
-                "must be 1 to 5 with enable.idempotence",
+                "must be between 1 and 5 with enable.idempotence",
             );
         }
         if self.enable_idempotence && self.retries == 0 {
             return conflict("retries", "must not be 0 with enable.idempotence");
         }
         if self.transactional_id.is_some() && !self.enable_idempotence {
-            return conflict("transactional.id", "needs enable.idempotence");
+            return conflict("transactional.id", "requires enable.idempotence=true");
         }
         if self.delivery_timeout < self.linger + self.connection.request_timeout {
-            return conflict("delivery.timeout.ms", "must not be below linger.ms + request.timeout.ms");
+            return conflict("delivery.timeout.ms", "must be at least linger.ms + request.timeout.ms");
         }
         Ok(())
     }
@@ -189,7 +190,7 @@ impl ProducerConfig {
 fn read_delivery_timeout(settings: &Settings<'_>, connection: &ConnectionConfig) -> Duration {
     let timeout = settings.millis("delivery.timeout.ms");
     let least = settings.millis("linger.ms") + connection.request_timeout;
-    // As in Java: the default grows with what it must contain, an explicit value is checked.
+    // As in Java: the default is raised to the minimum, while an explicit value is validated.
     if settings.is_set("delivery.timeout.ms") { timeout } else { timeout.max(least) }
 }
 
@@ -240,7 +241,7 @@ mod tests {
     fn default_idempotence_gives_way_to_explicit_acks_but_explicit_idempotence_does_not() {
         assert!(!read(&[("acks", "1")]).unwrap().enable_idempotence);
         let error = read(&[("acks", "1"), ("enable.idempotence", "true")]).unwrap_err();
-        assert_eq!(error.to_string(), "acks: must be all with enable.idempotence, which transactions need");
+        assert_eq!(error.to_string(), "acks: must be all with enable.idempotence, which transactions require");
     }
 
     #[test]

@@ -9,40 +9,40 @@ use tidemill_recovery::{Recoverable, Recovery};
 
 use super::keys::ANY_CLIENT;
 
-/// Keys and values as Java's clients name them.
+/// Configuration properties, with the key names of the Java clients.
 pub type Properties = BTreeMap<String, String>;
 
-/// A configuration that cannot be used.
+/// An invalid configuration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// A key without a default is absent.
+    /// A required key is missing.
     #[error("{key} is required")]
     Missing {
-        /// The absent key.
+        /// The missing key.
         key: &'static str,
     },
-    /// A value cannot be read or is out of its range.
+    /// A value cannot be parsed or is out of range.
     #[error("{key}={value}: expected {expected}")]
     Invalid {
         /// The key.
         key: String,
         /// The value found.
         value: String,
-        /// What would have been accepted.
+        /// A description of the valid values.
         expected: String,
     },
-    /// Two values that exclude each other.
+    /// Two values conflict.
     #[error("{key}: {conflict}")]
     Conflict {
         /// The key to change.
         key: &'static str,
-        /// What it contradicts.
+        /// The constraint that the value violates.
         conflict: String,
     },
     /// The network runtime of the process could not be started.
     #[error("cannot start the network threads: {reason}")]
     Runtime {
-        /// What the operating system said.
+        /// The operating system's error.
         reason: String,
     },
 }
@@ -53,21 +53,21 @@ impl Recoverable for ConfigError {
     }
 }
 
-/// Why a key had no influence.
+/// The reason why a key was ignored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WarningReason {
     /// No Kafka client knows this key.
     Unknown,
-    /// Java's client knows the key, this one has no use for it.
+    /// The key is known, but has no effect on this client.
     NoEffect,
 }
 
-/// A key that was given and had no influence.
+/// A key that was set but ignored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigWarning {
     /// The key as given.
     pub key: String,
-    /// Why it had no influence.
+    /// The reason why it was ignored.
     pub reason: WarningReason,
 }
 
@@ -103,7 +103,7 @@ pub fn load_properties(path: impl AsRef<Path>) -> Result<Properties, ConfigError
     Ok(resolved)
 }
 
-/// Returns the keys that were given and have no effect.
+/// Returns a warning for each key that was set but has no effect.
 pub(super) fn warnings(settings: &Settings<'_>) -> Vec<ConfigWarning> {
     let warning = |warning: &Warning| {
         let is_known = ANY_CLIENT.find(&warning.key).is_some();
@@ -113,7 +113,7 @@ pub(super) fn warnings(settings: &Settings<'_>) -> Vec<ConfigWarning> {
     settings.warnings().iter().map(warning).collect()
 }
 
-/// Makes the error of a value that cannot be used.
+/// Creates the error for an invalid value.
 pub(crate) fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
     InvalidSetting::new(key, value, expected).into()
 }

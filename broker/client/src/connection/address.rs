@@ -1,4 +1,4 @@
-//! Where a broker listens.
+//! Parses and formats broker addresses.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ pub(crate) struct BrokerAddress {
 }
 
 impl BrokerAddress {
-    /// Reads `host:port`; an IPv6 address stands in brackets.
+    /// Parses `host:port`. An IPv6 address must be in brackets.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (host, port) = text.rsplit_once(':')?;
         let host = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(host);

@@ -1,10 +1,10 @@
-//! How long to wait before the next try (KIP-144, KIP-580): doubling, bounded, with 20 percent of jitter.
+//! Bounded exponential backoff with 20 percent jitter (KIP-144, KIP-580).
 
 use std::time::Duration;
 
 use tidemill_environment::Random;
 
-/// Share of the delay that jitter adds or takes away, in percent.
+/// Maximum jitter in either direction, in percent of the delay.
 const JITTER_PERCENT: u64 = 20;
 
 /// A delay that doubles with each failure.
@@ -17,7 +17,7 @@ pub(crate) struct Backoff {
 }
 
 impl Backoff {
-    /// Returns the delay after `failures` failures in a row; none before the first.
+    /// Returns the delay after `failures` consecutive failures, which is zero for 0.
     pub(crate) fn delay(&self, failures: u32, random: &mut dyn Random) -> Duration {
         if failures == 0 {
             return Duration::ZERO;

@@ -1,31 +1,32 @@
-//! How one request to one broker fails.
+//! Transport-level errors of a request to a broker.
 
 use std::time::Duration;
 
 use tidemill_protocol::{ApiKey, DecodeError, EncodeError};
 use tidemill_recovery::{Recoverable, Recovery};
 
-/// A request got no usable answer. What the broker answered as an error is not in here.
+/// A request that failed without a valid response. Error codes inside a response are not reported by this
+/// type.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum CallError {
-    /// No connection could be made.
+    /// The connection could not be established.
     #[error("cannot connect to {address}: {reason}")]
     Connect {
         /// `host:port` of the broker.
         address: String,
-        /// What the operating system or the handshake said.
+        /// The socket or handshake error.
         reason: String,
     },
-    /// The connection ended before the answer came.
-    #[error("the connection to {address} ended before it answered {api:?}")]
+    /// The connection closed before the response arrived.
+    #[error("the connection to {address} closed before the {api:?} response arrived")]
     Disconnected {
         /// `host:port` of the broker.
         address: String,
         /// The API called.
         api: ApiKey,
     },
-    /// No answer came in time; the connection was given up.
-    #[error("{address} did not answer {api:?} within {timeout:?}")]
+    /// The request timed out, and the connection was closed.
+    #[error("the {api:?} request to {address} timed out after {timeout:?}")]
     Timeout {
         /// `host:port` of the broker.
         address: String,
@@ -34,42 +35,42 @@ pub enum CallError {
         /// How long the call waited.
         timeout: Duration,
     },
-    /// Broker and client share no version of the API.
-    #[error("{address} speaks no version of {api:?} that this client speaks")]
+    /// The broker and the client have no version of the API in common.
+    #[error("{address} supports no version of {api:?} that this client supports")]
     Unsupported {
         /// `host:port` of the broker.
         address: String,
-        /// The API wanted.
+        /// The API called.
         api: ApiKey,
     },
-    /// The request cannot be expressed in the version both sides speak.
+    /// The request cannot be encoded in the negotiated version.
     #[error("cannot encode {api:?}")]
     Encode {
         /// The API called.
         api: ApiKey,
-        /// The field and why.
+        /// The encoding error.
         source: EncodeError,
     },
-    /// The answer is not what the API's version says.
-    #[error("cannot read what {address} answered to {api:?}")]
+    /// The response is malformed.
+    #[error("cannot decode the {api:?} response from {address}")]
     Decode {
         /// `host:port` of the broker.
         address: String,
         /// The API called.
         api: ApiKey,
-        /// The field and why.
+        /// The decoding error.
         source: DecodeError,
     },
-    /// The metadata names no such broker.
-    #[error("broker {node_id} is not part of the cluster as last seen")]
+    /// The broker is not in the cluster metadata.
+    #[error("broker {node_id} is not in the cluster metadata")]
     UnknownNode {
         /// Id of the broker.
         node_id: i32,
     },
-    /// No broker of the cluster answered.
-    #[error("no broker could be reached, the last error: {last}")]
+    /// No broker of the cluster responded.
+    #[error("no broker is reachable; last error: {last}")]
     NoBroker {
-        /// What the last one tried said.
+        /// The error of the last attempt.
         last: String,
     },
 }
@@ -89,7 +90,7 @@ impl Recoverable for CallError {
 }
 
 impl CallError {
-    /// Whether trying again, perhaps elsewhere, can help.
+    /// Whether a retry, possibly on another broker, can succeed.
     pub(crate) fn is_retriable(&self) -> bool {
         matches!(self.recovery(), Recovery::Retry | Recovery::Refresh)
     }

@@ -1,8 +1,8 @@
-//! Requests and responses over one connection, pipelined.
+//! Pipelined requests and responses over one connection.
 //!
-//! A writer task and a reader task share the list of calls that await an answer. Kafka answers in the order
-//! asked, so the list is a queue; an answer out of order ends the connection. Each call holds a permit, which
-//! bounds the queue.
+//! A writer task and a reader task share the queue of in-flight requests. Kafka responds in request order, so
+//! a response with an unexpected correlation id closes the connection. Each request holds a semaphore permit,
+//! which bounds the queue.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,14 +22,14 @@ use super::unsent::Unsent;
 use super::{CallError, SupportedVersions};
 use crate::network;
 
-/// Calls that may await their answers on one connection.
+/// Maximum number of in-flight requests per connection.
 const MAX_PIPELINED: usize = 256;
-/// Bytes read ahead of a frame.
+/// Size of the socket's read buffer.
 const READ_AHEAD_BYTES: usize = 16 * 1024;
-/// Bytes allocated for a frame before any of it has arrived.
+/// Limit on the allocation for a frame before its bytes have arrived.
 const FIRST_ALLOCATION_BYTES: usize = 4 * 1024 * 1024;
 
-/// An open connection. Dropping the last clone of its `Arc` ends it.
+/// An open connection. Dropping it closes the socket.
 #[derive(Debug)]
 pub(crate) struct Channel {
     address: String,
@@ -70,7 +70,7 @@ pub(crate) struct PendingCall {
 }
 
 impl Shared {
-    /// Ends the connection: both tasks stop and every call that awaits an answer fails.
+    /// Closes the connection, which stops both tasks and fails all in-flight requests.
     fn close(&self) {
         self.closed.store(true, Ordering::Release);
         self.closing.notify_waiters();
@@ -86,7 +86,7 @@ impl Drop for Channel {
 }
 
 impl Channel {
-    /// Starts the tasks of a connection whose peer is called `address`.
+    /// Starts the reader and writer tasks. `address` is used in errors and logs.
     pub(crate) fn start(
         stream: TcpStream,
         address: String,
@@ -109,7 +109,7 @@ impl Channel {
         }
     }
 
-    /// Records what the broker speaks.
+    /// Stores the API versions that the broker supports.
     pub(super) fn set_versions(&mut self, versions: SupportedVersions) {
         self.versions = versions;
     }
@@ -119,17 +119,17 @@ impl Channel {
         &self.address
     }
 
-    /// Whether the connection has ended.
+    /// Whether the connection is closed.
     pub(crate) fn is_closed(&self) -> bool {
         self.shared.closed.load(Ordering::Acquire)
     }
 
-    /// Ends the connection.
+    /// Closes the connection.
     pub(crate) fn close(&self) {
         self.shared.close();
     }
 
-    /// Returns the highest version of `R` both sides speak, at most `limit`.
+    /// Returns the highest version of `R` that both sides support, at most `limit`.
     pub(crate) fn version<R: Request>(&self, limit: i16) -> Result<i16, CallError> {
         self.versions
             .pick::<R>(limit)
@@ -141,7 +141,7 @@ impl Channel {
         self.versions.transaction_version()
     }
 
-    /// Sends `request` in `version` and waits for its answer.
+    /// Sends `request` in `version` and waits for the response.
     pub(crate) async fn call<R: Request>(
         &self,
         request: &R,
@@ -155,14 +155,14 @@ impl Channel {
         match tokio::time::timeout(timeout, call).await {
             Ok(answered) => answered,
             Err(_) => {
-                // Answers come in order: behind one that does not come, none will.
+                // Responses arrive in order, so a missing one blocks all later ones.
                 self.close();
                 Err(CallError::Timeout { address: self.address.clone(), api: R::API_KEY, timeout })
             }
         }
     }
 
-    /// Hands `request` to the connection; requests go out in the order of these calls.
+    /// Queues `request`. Requests are written in the order of these calls.
     pub(crate) async fn send<R: Request>(&self, request: &R, version: i16) -> Result<PendingCall, CallError> {
         let disconnected = || self.disconnected(R::API_KEY);
         let (frame, correlation_id) = self.encode(request, version)?;
@@ -173,7 +173,7 @@ impl Channel {
         Ok(PendingCall { version, api: R::API_KEY, reply: received })
     }
 
-    /// Hands over a request that the broker never answers (Produce with `acks=0`).
+    /// Queues a request that has no response (Produce with `acks=0`).
     pub(crate) async fn send_unanswered<R: Request>(
         &self,
         request: &R,
@@ -183,19 +183,19 @@ impl Channel {
         self.hand_over(Outgoing { frame, awaiting: None }, R::API_KEY).await
     }
 
-    /// Waits for the answer to a request that was sent.
+    /// Waits for the response to a sent request.
     pub(crate) async fn answer<R: Request>(&self, pending: PendingCall) -> Result<R::Response, CallError> {
         let version = pending.version;
         let frame = self.frame(pending).await?;
         self.decode::<R>(frame, version)
     }
 
-    /// Waits for the undecoded answer to a request that was sent.
+    /// Waits for the undecoded response to a sent request.
     pub(super) async fn frame(&self, pending: PendingCall) -> Result<Bytes, CallError> {
         pending.reply.await.map_err(|_| self.disconnected(pending.api))
     }
 
-    /// Reads the answer to `R` in `version`.
+    /// Decodes a response to `R` in `version`.
     pub(super) fn decode<R: Request>(&self, frame: Bytes, version: i16) -> Result<R::Response, CallError> {
         let mut reader = Reader::new(frame);
         ResponseHeader::decode(&mut reader, R::API_KEY, version)
@@ -280,11 +280,11 @@ async fn read_frames(socket: OwnedReadHalf, shared: Arc<Shared>, max_bytes: usiz
         match frame {
             Ok(frame) if deliver(&shared, &frame) => {}
             Ok(_) => {
-                tracing::warn!(%address, "the broker answered out of order; closing the connection");
+                tracing::warn!(%address, "the response has an unexpected correlation id; closing the connection");
                 break;
             }
             Err(reason) => {
-                tracing::debug!(%address, %reason, "connection ended");
+                tracing::debug!(%address, %reason, "connection closed");
                 break;
             }
         }
@@ -292,7 +292,7 @@ async fn read_frames(socket: OwnedReadHalf, shared: Arc<Shared>, max_bytes: usiz
     shared.close();
 }
 
-/// Hands an answer to the call at the head of the queue; false if the two do not belong together.
+/// Delivers a response to the oldest in-flight request. Returns false if the correlation ids do not match.
 fn deliver(shared: &Shared, frame: &Bytes) -> bool {
     let Some(id) = frame.first_chunk::<4>().map(|bytes| i32::from_be_bytes(*bytes)) else {
         return false;
@@ -302,13 +302,13 @@ fn deliver(shared: &Shared, frame: &Bytes) -> bool {
     };
     let matches = awaiting.correlation_id == id;
     if matches {
-        // The caller may have given up; its answer is of no use to anybody else.
+        // The caller may have cancelled the request.
         drop(awaiting.reply.send(frame.clone()));
     }
     matches
 }
 
-/// Reads one frame without its size.
+/// Reads one frame and strips its size prefix.
 async fn read_frame(
     socket: &mut BufReader<OwnedReadHalf>,
     max_bytes: usize,

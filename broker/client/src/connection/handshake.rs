@@ -1,7 +1,8 @@
-//! Opening a connection: TCP, then ApiVersions.
+//! Opens a connection: TCP, then ApiVersions.
 //!
-//! KIP-511: ApiVersions is asked in our highest version. A broker that does not speak it answers with
-//! UNSUPPORTED_VERSION in the layout of version 0 and names what it speaks; the question is repeated in that.
+//! KIP-511: ApiVersions is sent in the client's highest version. A broker that does not support it returns
+//! UNSUPPORTED_VERSION in the version 0 layout, with its own version range, and the request is repeated in
+//! that range.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
@@ -11,14 +12,14 @@ use tokio::net::TcpStream;
 use super::{BrokerAddress, CallError, Channel, SupportedVersions};
 use crate::config::ConnectionConfig;
 
-/// Connects to `address` and learns what the broker speaks.
+/// Connects to `address` and fetches the API versions that the broker supports.
 pub(crate) async fn open(address: &BrokerAddress, config: &ConnectionConfig) -> Result<Channel, CallError> {
     let setup = config.connection_setup_timeout;
     match tokio::time::timeout(setup, connect_and_ask(address, config)).await {
         Ok(opened) => opened,
         Err(_) => Err(CallError::Connect {
             address: address.to_string(),
-            reason: format!("no answer within {setup:?}"),
+            reason: format!("timed out after {setup:?}"),
         }),
     }
 }
@@ -50,7 +51,7 @@ async fn ask_versions(channel: &Channel) -> Result<SupportedVersions, CallError>
         }
         error => Err(CallError::Connect {
             address: channel.address().to_owned(),
-            reason: format!("ApiVersions was answered with {}", error.name()),
+            reason: format!("ApiVersions failed with {}", error.name()),
         }),
     }
 }
@@ -62,7 +63,7 @@ async fn ask(channel: &Channel, version: i16) -> Result<ApiVersionsResponse, Cal
     };
     let pending = channel.send(&request, version).await?;
     let frame = channel.frame(pending).await?;
-    // Correlation id, then the error code: the same place in every version.
+    // The error code follows the correlation id in every version.
     let code = frame.get(4..6).and_then(|code| code.try_into().ok()).map(i16::from_be_bytes);
     let refused = code.map(ErrorCode::from_code) == Some(ErrorCode::UnsupportedVersion);
     channel.decode::<ApiVersionsRequest>(frame, if refused { 0 } else { version })
@@ -73,7 +74,7 @@ fn transaction_version(answer: &ApiVersionsResponse) -> i16 {
     feature.map_or(0, |feature| feature.max_version_level)
 }
 
-/// Returns the version in which to repeat the question.
+/// Returns the version in which to repeat the request.
 fn fallback_version(answer: &ApiVersionsResponse) -> i16 {
     let row = answer.api_keys.iter().find(|row| row.api_key == ApiKey::ApiVersions.code());
     let theirs = row.map_or(0, |row| row.max_version);

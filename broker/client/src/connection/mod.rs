@@ -1,8 +1,10 @@
-//! One connection to one broker.
+//! A connection to one broker.
 //!
-//! `address` and `backoff` say where and how often to try, `versions` what both sides speak, `call_error` how
-//! a call fails, `channel` carries requests and responses, `unsent` is a frame of several parts, `handshake` opens
-//! a channel.
+//! * `address`, `backoff`: broker addresses and retry delays;
+//! * `handshake`, `versions`: connection setup and API version negotiation;
+//! * `channel`: pipelined requests and responses;
+//! * `unsent`: a frame in several buffers, for vectored writes;
+//! * `call_error`: transport errors.
 
 mod address;
 mod backoff;

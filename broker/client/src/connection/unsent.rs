@@ -1,4 +1,5 @@
-//! A frame on its way to the socket, in the parts it was encoded in: batches are not copied behind each other.
+//! A request frame as a list of buffers, so that record batches are written with vectored I/O instead of
+//! being copied.
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
@@ -38,7 +39,7 @@ impl Buf for Unsent {
                 self.0.pop_front();
             }
         }
-        assert_eq!(count, 0, "advanced behind the end");
+        assert_eq!(count, 0, "advanced past the end");
     }
 }
 

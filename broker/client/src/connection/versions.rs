@@ -1,4 +1,4 @@
-//! Which version of each API both sides of a connection speak.
+//! Negotiates the version of each API between the client and a broker.
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
@@ -13,7 +13,7 @@ pub(crate) struct SupportedVersions {
 }
 
 impl SupportedVersions {
-    /// Makes the table of `(api key, first, last)` rows; keys this client does not know are left out.
+    /// Creates the table from `(api key, min version, max version)` rows, skipping unknown API keys.
     pub(crate) fn new(rows: impl IntoIterator<Item = (i16, i16, i16)>) -> Self {
         let known = rows.into_iter().filter_map(|(key, first, last)| {
             let key = ApiKey::from_code(key)?;
@@ -22,7 +22,7 @@ impl SupportedVersions {
         Self { ranges: known.collect(), transaction_version: 0 }
     }
 
-    /// Notes the level of `transaction.version` that the cluster has finalised (KIP-890); 0 if it names none.
+    /// Sets the finalised level of `transaction.version` (KIP-890); 0 if the broker reports none.
     pub(crate) fn with_transaction_version(self, transaction_version: i16) -> Self {
         Self { transaction_version, ..self }
     }
@@ -32,7 +32,7 @@ impl SupportedVersions {
         self.transaction_version
     }
 
-    /// Returns the highest version of `R` that both sides speak and that is not above `limit`.
+    /// Returns the highest version of `R` that both sides support, at most `limit`.
     pub(crate) fn pick<R: Request>(&self, limit: i16) -> Option<i16> {
         let theirs = self.ranges.get(&R::API_KEY)?;
         let highest = (*theirs.end()).min(*R::VERSIONS.end()).min(limit);

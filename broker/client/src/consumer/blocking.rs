@@ -1,4 +1,4 @@
-//! The consumer for callers that do not await.
+//! The blocking wrapper of the consumer.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -10,10 +10,10 @@ use super::polled::Polled;
 use crate::network::block_on;
 use crate::{OffsetAndMetadata, OffsetAndTimestamp, TopicPartition};
 
-/// A [`Consumer`] whose methods wait on the calling thread. Needs no runtime of the caller.
+/// A [`Consumer`] whose methods block the calling thread. The caller needs no async runtime.
 ///
-/// What does not wait is found on [`Consumer`], to which this dereferences; methods of the same name that wait
-/// are defined here.
+/// It dereferences to [`Consumer`] for the synchronous methods, and shadows the async methods with blocking
+/// ones.
 #[derive(Debug, Clone)]
 pub struct BlockingConsumer {
     consumer: Consumer,
@@ -35,7 +35,7 @@ impl BlockingConsumer {
     /// See [`Consumer::poll`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn poll(&self, timeout: Duration) -> Result<Polled, PollError> {
         block_on(self.consumer.poll(timeout))
     }
@@ -43,7 +43,7 @@ impl BlockingConsumer {
     /// See [`Consumer::commit_sync`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn commit_sync(
         &self,
         offsets: Option<BTreeMap<TopicPartition, OffsetAndMetadata>>,
@@ -54,7 +54,7 @@ impl BlockingConsumer {
     /// See [`Consumer::position`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn position(&self, partition: &TopicPartition) -> Result<i64, OffsetError> {
         block_on(self.consumer.position(partition))
     }
@@ -62,7 +62,7 @@ impl BlockingConsumer {
     /// See [`Consumer::committed`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn committed(
         &self,
         partitions: &[TopicPartition],
@@ -73,7 +73,7 @@ impl BlockingConsumer {
     /// See [`Consumer::offsets_for_times`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn offsets_for_times(
         &self,
         timestamps: &BTreeMap<TopicPartition, i64>,
@@ -84,7 +84,7 @@ impl BlockingConsumer {
     /// See [`Consumer::beginning_offsets`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn beginning_offsets(
         &self,
         partitions: &[TopicPartition],
@@ -95,7 +95,7 @@ impl BlockingConsumer {
     /// See [`Consumer::end_offsets`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn end_offsets(
         &self,
         partitions: &[TopicPartition],

@@ -1,4 +1,4 @@
-//! What was fetched of one partition and not yet polled, and how it becomes batches.
+//! Buffers the fetched records of one partition until they are polled, and filters out aborted transactions.
 
 use std::collections::{HashSet, VecDeque};
 
@@ -9,7 +9,7 @@ use super::polled::ConsumedBatch;
 use crate::TopicPartition;
 use crate::config::IsolationLevel;
 
-/// Bytes a batch may grow to when it is decompressed.
+/// Limit on the decompressed size of a batch.
 const MAX_DECOMPRESSED_BYTES: usize = 256 * 1024 * 1024;
 
 /// A transaction that was aborted.
@@ -19,7 +19,7 @@ pub(super) struct Aborted {
     pub(super) first_offset: i64,
 }
 
-/// The records of one Fetch answer.
+/// The records of one Fetch response.
 #[derive(Debug)]
 struct Fetched {
     rest: Bytes,
@@ -28,9 +28,9 @@ struct Fetched {
     high_watermark: i64,
 }
 
-/// A batch of which a part was polled.
+/// The remainder of a partially polled batch.
 #[derive(Debug)]
-struct Cut {
+struct PartialBatch {
     set: RecordSet,
     end_offset: i64,
     leader_epoch: i32,
@@ -48,13 +48,13 @@ pub(super) struct ReadOptions {
 #[derive(Debug, Default)]
 pub(super) struct Buffered {
     fetched: VecDeque<Fetched>,
-    cut: Option<Cut>,
+    partial: Option<PartialBatch>,
     size_bytes: usize,
     /// Producers whose current transaction is known to be aborted.
     aborting: HashSet<i64>,
 }
 
-/// Where the whole batches of a Fetch answer end.
+/// The end of the complete batches in a Fetch response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct FetchedEnd {
     pub(super) next_offset: i64,
@@ -62,7 +62,7 @@ pub(super) struct FetchedEnd {
     pub(super) size_bytes: usize,
 }
 
-/// Reads only the headers of `records`; a batch that is cut short at the end does not count.
+/// Finds the end of the complete batches from their headers alone, ignoring a truncated batch at the end.
 pub(super) fn fetched_end(records: &Bytes) -> Result<Option<FetchedEnd>, BatchError> {
     let mut end = None;
     let mut position = 0;
@@ -84,22 +84,22 @@ pub(super) fn fetched_end(records: &Bytes) -> Result<Option<FetchedEnd>, BatchEr
 }
 
 impl Buffered {
-    /// Returns the bytes that wait.
+    /// Returns the number of buffered bytes.
     pub(super) fn size_bytes(&self) -> usize {
         self.size_bytes
     }
 
-    /// Whether nothing waits.
+    /// Whether the buffer is empty.
     pub(super) fn is_empty(&self) -> bool {
-        self.fetched.is_empty() && self.cut.is_none()
+        self.fetched.is_empty() && self.partial.is_none()
     }
 
-    /// Forgets everything.
+    /// Discards all records and transaction state.
     pub(super) fn clear(&mut self) {
         *self = Self::default();
     }
 
-    /// Adds the whole batches of a Fetch answer.
+    /// Adds the complete batches of a Fetch response.
     pub(super) fn push(&mut self, records: Bytes, aborted: Vec<Aborted>, high_watermark: i64) {
         self.size_bytes += records.len();
         let mut aborted = aborted;
@@ -117,14 +117,14 @@ impl Buffered {
         max_records: usize,
         options: ReadOptions,
     ) -> Result<Option<ConsumedBatch>, BatchError> {
-        let cut = match self.cut.take() {
-            Some(cut) => cut,
+        let partial = match self.partial.take() {
+            Some(partial) => partial,
             None => match self.next_batch(position, options)? {
                 Some(batch) => batch,
                 None => return Ok(None),
             },
         };
-        let Cut { set, end_offset, leader_epoch, high_watermark } = cut;
+        let PartialBatch { set, end_offset, leader_epoch, high_watermark } = partial;
         let set = from(set, position)?;
         let mut batch =
             ConsumedBatch { partition: partition.clone(), set, end_offset, high_watermark, leader_epoch };
@@ -132,7 +132,7 @@ impl Buffered {
             let (taken, rest) = batch.set.split_at(max_records)?;
             batch.end_offset = first_offset(&rest)?.unwrap_or(end_offset);
             batch.set = taken;
-            self.cut = Some(Cut { set: rest, end_offset, leader_epoch, high_watermark });
+            self.partial = Some(PartialBatch { set: rest, end_offset, leader_epoch, high_watermark });
         } else if self.fetched.front().is_some_and(|fetched| fetched.rest.is_empty()) {
             self.fetched.pop_front();
         }
@@ -140,7 +140,7 @@ impl Buffered {
     }
 
     /// Reads the next batch that is not entirely before `position`.
-    fn next_batch(&mut self, position: i64, options: ReadOptions) -> Result<Option<Cut>, BatchError> {
+    fn next_batch(&mut self, position: i64, options: ReadOptions) -> Result<Option<PartialBatch>, BatchError> {
         while let Some(fetched) = self.fetched.front_mut() {
             let before = fetched.rest.len();
             let decoded = RecordBatch::decode_next(&mut fetched.rest);
@@ -160,7 +160,7 @@ impl Buffered {
             let hidden = aborted || batch.is_control();
             let header = *batch.header();
             let set = if hidden { empty_set(&batch)? } else { batch.records(MAX_DECOMPRESSED_BYTES)? };
-            return Ok(Some(Cut {
+            return Ok(Some(PartialBatch {
                 set,
                 end_offset: header.end_offset(),
                 leader_epoch: header.partition_leader_epoch,
@@ -171,7 +171,7 @@ impl Buffered {
     }
 }
 
-/// Follows the aborted transactions up to `batch`; whether the batch belongs to one.
+/// Advances the set of aborted transactions to `batch`, and returns whether the batch must be hidden.
 fn note_aborted(
     aborting: &mut HashSet<i64>,
     aborted: &mut VecDeque<Aborted>,
@@ -198,7 +198,7 @@ fn note_aborted(
     Ok(batch.is_transactional() && aborting.contains(&producer_id))
 }
 
-/// The records of a batch that the caller must not see.
+/// Returns an empty record set for a batch that the caller must not see.
 fn empty_set(batch: &RecordBatch) -> Result<RecordSet, BatchError> {
     let mut header = *batch.header();
     header.record_count = 0;

@@ -1,4 +1,4 @@
-//! What readers of committed data see of several producers whose transactions interleave.
+//! Tests `read_committed` filtering of interleaved transactions, and polling a batch in parts.
 
 use bytes::{Bytes, BytesMut};
 use tidemill_protocol::records::{BatchBuilder, BatchOptions, EndTransactionMarker, ProducerIdentity};
@@ -121,7 +121,7 @@ fn of_interleaved_transactions_only_the_aborted_ones_are_hidden_each_up_to_its_m
 }
 
 #[test]
-fn an_aborted_transaction_that_spans_two_answers_is_hidden_in_both_and_no_longer() {
+fn an_aborted_transaction_is_hidden_across_fetches_until_its_marker() {
     let mut log = Log::default().data(1, ["1a", "1b"]).data(2, ["2a", "2b"]);
     let first = log.answer();
     let mut log = log.data(1, ["1c", "1d"]).end(1, false).data(1, ["1e", "1f"]).end(2, true).end(1, true);

@@ -1,4 +1,4 @@
-//! Committing offsets: one commit after the other, so that an older one never overwrites a younger.
+//! Commits offsets sequentially, so that an older commit never overwrites a newer one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,26 +16,26 @@ use crate::committed::{self, CommitIdentity};
 use crate::network;
 use crate::{OffsetAndMetadata, TopicPartition};
 
-/// Commits that may wait for their turn.
+/// Capacity of the commit queue.
 pub(super) const COMMIT_QUEUE: usize = 1_024;
 
-/// What is committed: the next offset to read of each partition.
+/// Offsets to commit: the next offset to read in each partition.
 pub(super) type Offsets = BTreeMap<TopicPartition, OffsetAndMetadata>;
 
-/// A commit that waits for its turn.
+/// A queued commit.
 pub(super) struct CommitJob {
     offsets: Offsets,
-    /// In whose name: what the member was when the commit was asked for. It must not count for a later generation.
+    /// The member's identity when the commit was requested, so that it cannot apply to a later generation.
     identity: Option<CommitIdentity>,
-    /// How long to try; once if zero.
-    patience: Duration,
+    /// How long to retry. Zero means a single attempt.
+    timeout: Duration,
     done: Box<dyn FnOnce(Result<(), CommitError>) + Send>,
 }
 
-/// Carries out commits until the consumer is gone.
+/// Executes queued commits until the consumer is closed.
 pub(super) async fn run(shared: Arc<Shared>, mut jobs: mpsc::Receiver<CommitJob>) {
-    while let Some(CommitJob { offsets, identity, patience, done }) = jobs.recv().await {
-        done(commit(&shared, offsets, identity.as_ref(), patience).await);
+    while let Some(CommitJob { offsets, identity, timeout, done }) = jobs.recv().await {
+        done(commit(&shared, offsets, identity.as_ref(), timeout).await);
         if shared.is_closed() && jobs.is_empty() {
             return;
         }
@@ -46,7 +46,7 @@ async fn commit(
     shared: &Shared,
     mut offsets: Offsets,
     identity: Option<&CommitIdentity>,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<(), CommitError> {
     let Some(group) = &shared.group else {
         return Err(CommitError::NoGroup);
@@ -55,7 +55,7 @@ async fn commit(
         return Ok(());
     }
     let Some(identity) = identity else {
-        // As the coordinator would say: others may have committed more by now.
+        // The coordinator would reject it too, because other members may have committed later offsets.
         let (group_id, code) = (group.key.clone(), ErrorCode::UnknownMemberId);
         return Err(CommitError::Fenced { group_id, code });
     };
@@ -79,15 +79,15 @@ async fn commit(
         };
         failures += 1;
         let delay = backoff.delay(failures, &mut random);
-        if network::now().monotonic.saturating_sub(started) + delay >= patience {
-            return Err(CommitError::Timeout { timeout: patience, last: error });
+        if network::now().monotonic.saturating_sub(started) + delay >= timeout {
+            return Err(CommitError::Timeout { timeout, last: error });
         }
         tokio::time::sleep(delay).await;
     }
     Ok(())
 }
 
-/// Says whether a topic is read no more that a pattern had matched: nobody misses its offsets.
+/// Whether a topic has dropped out of a pattern subscription, so that its offsets can be skipped.
 fn is_gone(shared: &Shared, topic: &str) -> bool {
     let state = shared.state.lock();
     let reads_others = |member: &Membership| !member.topics().contains(topic);
@@ -97,7 +97,7 @@ fn is_gone(shared: &Shared, topic: &str) -> bool {
 
 enum Attempt {
     Again(String),
-    /// The coordinator has not heard of it yet, or it was deleted.
+    /// The topic was deleted, or is not yet in the coordinator's metadata.
     UnknownTopic(Arc<str>),
     Final(CommitError),
 }
@@ -137,11 +137,12 @@ async fn try_commit(
 }
 
 impl Shared {
-    /// Makes a commit in the name that the consumer has now: none if it subscribed and is no member.
+    /// Creates a commit with the consumer's current identity, which is `None` if it is subscribed but not a
+    /// member.
     fn commit_job(
         &self,
         offsets: Offsets,
-        patience: Duration,
+        timeout: Duration,
         done: Box<dyn FnOnce(Result<(), CommitError>) + Send>,
     ) -> CommitJob {
         let group_id = self.config.group_id.clone().unwrap_or_default();
@@ -155,36 +156,36 @@ impl Shared {
                 group_instance_id: self.config.group_instance_id.clone(),
             }),
         };
-        CommitJob { offsets, identity, patience, done }
+        CommitJob { offsets, identity, timeout, done }
     }
 
-    /// Lets the task that carries out commits notice that the consumer is closed.
+    /// Wakes the commit task, so that it notices that the consumer is closed.
     pub(super) fn end_commits(&self) {
         let nothing = self.commit_job(Offsets::new(), Duration::ZERO, Box::new(drop));
-        // A full queue has others that do.
+        // If the queue is full, the queued commits wake it.
         drop(self.commits.try_send(nothing));
     }
 
-    /// Queues a commit that waits for its outcome.
+    /// Queues a commit and waits for its result.
     pub(super) async fn commit_and_wait(
         &self,
         offsets: Offsets,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<(), CommitError> {
         if self.group.is_none() {
             return Err(CommitError::NoGroup);
         }
         let (answer, answered) = oneshot::channel();
         let done = Box::new(move |result| drop(answer.send(result)));
-        let late = |last: &str| CommitError::Timeout { timeout: patience, last: last.to_owned() };
+        let late = |last: &str| CommitError::Timeout { timeout, last: last.to_owned() };
         self.commits
-            .send(self.commit_job(offsets, patience, done))
+            .send(self.commit_job(offsets, timeout, done))
             .await
             .map_err(|_| late("the consumer is closed"))?;
         answered.await.unwrap_or_else(|_| Err(late("the consumer is closed")))
     }
 
-    /// Commits what was polled, if `enable.auto.commit` says so and it is time.
+    /// Commits the polled offsets if `enable.auto.commit` is set and the interval has elapsed.
     pub(super) fn auto_commit(&self, now: Duration) {
         if !self.config.enable_auto_commit || self.group.is_none() {
             return;
@@ -202,25 +203,27 @@ impl Shared {
                 tracing::warn!(%error, "auto-commit failed; the next one includes its offsets");
             }
         });
-        // A full queue holds younger commits than this one would be once it came to its turn.
+        // If the queue is full, skip this commit; the next auto-commit includes its offsets.
         drop(self.commits.try_send(self.commit_job(offsets, Duration::ZERO, done)));
     }
 }
 
 impl Consumer {
-    /// Commits `offsets`, or with `None` what was polled; waits up to `default.api.timeout.ms`. Those of a topic that a pattern
-    /// matched and that was deleted are left out.
+    /// Commits `offsets`, or the current positions if it is `None`, and waits up to `default.api.timeout.ms`.
+    /// Offsets of a deleted topic that a pattern had matched are skipped.
     ///
     /// # Errors
-    /// [`CommitError`]; after [`CommitError::Rebalancing`] poll and commit again what is still assigned.
+    /// [`CommitError`]. After [`CommitError::Rebalancing`], poll and then commit the partitions that are
+    /// still assigned.
     pub async fn commit_sync(&self, offsets: Option<Offsets>) -> Result<(), CommitError> {
         let offsets = offsets.unwrap_or_else(|| self.shared.state.lock().fetcher.consumed());
         network::within(self.shared.commit_and_wait(offsets, self.shared.config.api_timeout)).await
     }
 
-    /// Commits `offsets`, or with `None` what was polled, without waiting; commits keep their order.
+    /// Commits `offsets`, or the current positions if it is `None`, without waiting. Commits are executed in
+    /// order.
     ///
-    /// `done` is run on a network thread and must not block. A commit that fails is not repeated.
+    /// `done` runs on a network thread and must not block. A failed commit is not retried.
     pub fn commit_async(
         &self,
         offsets: Option<Offsets>,
@@ -229,7 +232,7 @@ impl Consumer {
         let offsets = offsets.unwrap_or_else(|| self.shared.state.lock().fetcher.consumed());
         let job = self.shared.commit_job(offsets, Duration::ZERO, Box::new(done));
         if let Err(refused) = self.shared.commits.try_send(job) {
-            let last = "too many commits wait for the coordinator".to_owned();
+            let last = "too many commits are queued for the coordinator".to_owned();
             let (mpsc::error::TrySendError::Full(job) | mpsc::error::TrySendError::Closed(job)) = refused;
             (job.done)(Err(CommitError::Timeout { timeout: Duration::ZERO, last }));
         }

@@ -1,4 +1,4 @@
-//! The consumer's task on the network runtime: asks the state machines what to do and does it.
+//! The consumer's background task: drains the fetch and membership state machines and executes their effects.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             state.follow_view(&view, shared.config.exclude_internal_topics);
             let (effects, wake_at) = state.fetcher.drain(now, &view);
             let (member_effects, member_at) = match &mut state.membership {
-                None => (Vec::new(), now.monotonic + shared.longest_nap()),
+                None => (Vec::new(), now.monotonic + shared.idle_interval()),
                 Some(member) => member.drain(now.monotonic),
             };
             if state.membership.as_ref().is_some_and(|member| member.has_work()) {
@@ -37,7 +37,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             (effects, member_effects, wake_at.map_or(member_at, |at| at.min(member_at)))
         };
         for effect in member_effects {
-            network::spawn(membership_calls::carry_out(Arc::clone(&shared), effect));
+            network::spawn(membership_calls::execute(Arc::clone(&shared), effect));
         }
         for effect in effects {
             match effect {
@@ -89,7 +89,7 @@ async fn reset(shared: Arc<Shared>, node: i32, targets: Vec<ResetTarget>) {
     let mut answers: HashMap<TopicPartition, Result<Option<OffsetAndTimestamp>, ErrorCode>> =
         match shared.cluster.call_node(node, |_| request).await {
             Err(error) if error.is_retriable() => {
-                tracing::debug!(node, %error, "offsets not listed");
+                tracing::debug!(node, %error, "cannot list offsets");
                 HashMap::new()
             }
             Err(error) => {
@@ -117,7 +117,7 @@ async fn read_committed(shared: Arc<Shared>, partitions: Vec<(TopicPartition, u6
     let answered = group.call(group.ordinary(committed::OFFSET_FETCH_LIMIT), build).await;
     let (whole, rows) = match answered {
         Err(error) => {
-            tracing::debug!(group_id = %group.key, %error, "committed offsets not read");
+            tracing::debug!(group_id = %group.key, %error, "cannot fetch the committed offsets");
             (
                 if error.is_retriable() {
                     ErrorCode::NetworkException

@@ -1,4 +1,4 @@
-//! How consuming fails.
+//! The error types of the consumer.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use tidemill_recovery::{Recoverable, Recovery};
 use crate::TopicPartition;
 use crate::connection::CallError;
 
-/// Polling found something the caller must know. Positions stay where they were.
+/// An error from `poll`. Positions are unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum PollError {
-    /// A position is outside the log and `auto.offset.reset=none`.
-    #[error("position {offset} of {partition} is outside the log and auto.offset.reset is none")]
+    /// A position is out of range and `auto.offset.reset=none`.
+    #[error("position {offset} of {partition} is out of range and auto.offset.reset is none")]
     OffsetOutOfRange {
         /// The partition.
         partition: TopicPartition,
@@ -26,51 +26,51 @@ pub enum PollError {
         /// The partition.
         partition: TopicPartition,
     },
-    /// The log was cut below the position and `auto.offset.reset=none`.
+    /// The log was truncated below the position and `auto.offset.reset=none`.
     #[error("the log of {partition} was truncated to {end_offset}, below position {offset}")]
     Truncated {
         /// The partition.
         partition: TopicPartition,
         /// The position.
         offset: i64,
-        /// Where the logs diverge.
+        /// The offset at which the logs diverge.
         end_offset: i64,
     },
-    /// A batch is damaged. Seek behind it to go on.
-    #[error("a batch of {partition} at or after offset {offset} is damaged")]
+    /// A batch is corrupt. Seek past it to continue.
+    #[error("a batch of {partition} at or after offset {offset} is corrupt")]
     Corrupt {
         /// The partition.
         partition: TopicPartition,
         /// The position.
         offset: i64,
-        /// What is wrong.
+        /// The decoding error.
         source: BatchError,
     },
-    /// The broker refuses to serve a partition.
-    #[error("{partition} cannot be read: {}", code.name())]
+    /// The broker returned an error for a partition.
+    #[error("cannot read {partition}: {}", code.name())]
     Refused {
         /// The partition.
         partition: TopicPartition,
         /// The broker's error.
         code: ErrorCode,
     },
-    /// The coordinator refuses the member.
-    #[error("group {group_id} refused this member: {} ({})", code.name(), code.message())]
+    /// The coordinator rejected the member.
+    #[error("group {group_id} rejected this member: {} ({})", code.name(), code.message())]
     Group {
         /// `group.id`.
         group_id: String,
         /// The coordinator's error.
         code: ErrorCode,
     },
-    /// The chosen assignor could not assign.
-    #[error("group {group_id} could not be assigned: {reason}")]
+    /// The assignor failed.
+    #[error("cannot assign the partitions of group {group_id}: {reason}")]
     Assignor {
         /// `group.id`.
         group_id: String,
-        /// What the assignor said.
+        /// The assignor's error message.
         reason: String,
     },
-    /// Nothing is subscribed to or assigned.
+    /// The consumer has no subscription and no assignment.
     #[error("the consumer has neither a subscription nor assigned partitions")]
     NothingToPoll,
     /// The consumer was closed.
@@ -90,24 +90,24 @@ impl Recoverable for PollError {
     }
 }
 
-/// A subscription or assignment that contradicts the consumer's state.
+/// A subscription or assignment that conflicts with the consumer's state or configuration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SubscribeError {
-    /// Subscriptions need a group.
-    #[error("a subscription needs group.id")]
+    /// Subscribing requires `group.id`.
+    #[error("subscribing requires group.id")]
     NoGroup,
-    /// Manual assignment and subscription exclude each other.
-    #[error("partitions cannot be assigned by hand while the consumer is subscribed; unsubscribe first")]
+    /// `assign` was called while the consumer is subscribed.
+    #[error("cannot assign partitions manually while the consumer is subscribed; unsubscribe first")]
     Subscribed,
-    /// As above, the other way round.
-    #[error("the consumer has partitions assigned by hand; unsubscribe first")]
+    /// `subscribe` was called while the consumer has a manual assignment.
+    #[error("cannot subscribe while partitions are assigned manually; unsubscribe first")]
     Assigned,
-    /// The pattern is no regular expression.
-    #[error("{pattern} is no regular expression: {reason}")]
+    /// The pattern is not a valid regular expression.
+    #[error("{pattern} is not a valid regular expression: {reason}")]
     Pattern {
         /// The pattern given.
         pattern: String,
-        /// What is wrong.
+        /// The parser's error message.
         reason: String,
     },
     /// The consumer was closed.
@@ -121,16 +121,16 @@ impl Recoverable for SubscribeError {
     }
 }
 
-/// A question about offsets, or a change of position, failed.
+/// The failure of an offset lookup, seek, pause or resume.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum OffsetError {
-    /// The consumer does not have the partition.
+    /// The partition is not assigned to the consumer.
     #[error("{partition} is not assigned to this consumer")]
     NotAssigned {
         /// The partition.
         partition: TopicPartition,
     },
-    /// An offset below zero.
+    /// The offset is negative.
     #[error("offset {offset} of {partition} is negative")]
     Negative {
         /// The partition.
@@ -138,7 +138,7 @@ pub enum OffsetError {
         /// The offset given.
         offset: i64,
     },
-    /// The broker refused.
+    /// The broker returned an error.
     #[error("{partition}: {} ({})", code.name(), code.message())]
     Refused {
         /// The partition.
@@ -146,22 +146,22 @@ pub enum OffsetError {
         /// The broker's error.
         code: ErrorCode,
     },
-    /// No answer came in time.
-    #[error("no answer within {timeout:?}: {last}")]
+    /// The call did not succeed within `default.api.timeout.ms`.
+    #[error("the offset lookup timed out after {timeout:?}: {last}")]
     Timeout {
-        /// How long it was tried.
+        /// The timeout that expired.
         timeout: Duration,
-        /// What the last try ended with.
+        /// The error of the last attempt.
         last: String,
     },
-    /// The request got no usable answer.
-    #[error("the cluster gave no usable answer")]
+    /// The request failed without a valid response.
+    #[error("the offset request failed")]
     Call {
-        /// Why.
+        /// The underlying error.
         source: CallError,
     },
-    /// The question needs a group.
-    #[error("committed offsets need group.id")]
+    /// Reading committed offsets requires `group.id`.
+    #[error("reading committed offsets requires group.id")]
     NoGroup,
 }
 
@@ -179,44 +179,47 @@ impl Recoverable for OffsetError {
 /// Committing offsets failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum CommitError {
-    /// The group has moved on: the partitions may belong to another member now.
-    #[error("group {group_id} has moved on ({}): the partitions may belong to another member", code.name())]
+    /// The member is not in the group's current generation, so its partitions may belong to another member.
+    #[error(
+        "not a current member of group {group_id} ({}): the partitions may have been reassigned",
+        code.name()
+    )]
     Fenced {
         /// `group.id`.
         group_id: String,
         /// The coordinator's error.
         code: ErrorCode,
     },
-    /// The group is rebalancing: poll, then commit again what is still assigned.
+    /// The group is rebalancing. Poll, then commit the partitions that are still assigned.
     #[error("group {group_id} is rebalancing")]
     Rebalancing {
         /// `group.id`.
         group_id: String,
     },
-    /// The coordinator refused a partition's offset.
-    #[error("offset of {partition} not committed: {} ({})", code.name(), code.message())]
+    /// The coordinator rejected a partition's offset.
+    #[error("cannot commit the offset of {partition}: {} ({})", code.name(), code.message())]
     Refused {
         /// The partition.
         partition: TopicPartition,
         /// The coordinator's error.
         code: ErrorCode,
     },
-    /// No success in time.
-    #[error("offsets not committed within {timeout:?}: {last}")]
+    /// The commit did not succeed in time.
+    #[error("the offset commit timed out after {timeout:?}: {last}")]
     Timeout {
-        /// How long it was tried.
+        /// The timeout that expired.
         timeout: Duration,
-        /// What the last try ended with.
+        /// The error of the last attempt.
         last: String,
     },
-    /// The request got no usable answer.
-    #[error("the coordinator gave no usable answer")]
+    /// The request failed without a valid response.
+    #[error("the offset commit request failed")]
     Call {
-        /// Why.
+        /// The underlying error.
         source: CallError,
     },
-    /// Commits need a group.
-    #[error("commits need group.id")]
+    /// Committing requires `group.id`.
+    #[error("committing offsets requires group.id")]
     NoGroup,
 }
 

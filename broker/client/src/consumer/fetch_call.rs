@@ -1,4 +1,5 @@
-//! Fetch on the wire: sessionless requests (KIP-227 allows them), topics by id where the broker can.
+//! Sends Fetch requests, without fetch sessions (KIP-227 allows that) and with topic ids where the broker
+//! supports them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -14,8 +15,8 @@ use tidemill_protocol::{ErrorCode, Uuid};
 
 use super::buffered::Aborted;
 use super::fetch_plan::FetchTarget;
-use super::fetcher::FetchAnswer;
-use super::shared_fetches::Question;
+use super::fetcher::FetchResult;
+use super::shared_fetches::FetchKey;
 use crate::TopicPartition;
 use crate::cluster::{Cluster, Lane, Metadata};
 use crate::config::ConsumerConfig;
@@ -23,18 +24,19 @@ use crate::connection::CallError;
 use crate::list_offsets::isolation_code;
 use crate::network;
 
-/// First version of Fetch that names topics by id.
+/// First version of Fetch that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 13;
 /// First version of Fetch that carries the epoch of the last fetched record.
 const LAST_FETCHED_EPOCH_SINCE: i16 = 12;
 /// Epoch of a request outside any session.
 const NO_SESSION: i32 = -1;
 
-/// What a broker said about each partition.
-pub(super) type Answers = HashMap<TopicPartition, FetchAnswer>;
+/// The result for each partition of a Fetch response.
+pub(super) type Answers = HashMap<TopicPartition, FetchResult>;
 
-/// Asks `node` for `targets`, and lets it wait for records for `max_wait`. Consumers of groups that share connections share the
-/// answers, too; others, that restore state for example, read what nobody else does.
+/// Fetches `targets` from `node`, waiting up to `max_wait` for records. Group consumers that share
+/// connections also share responses. Consumers without a group, such as restore consumers, read data that no
+/// other consumer reads.
 pub(super) async fn fetch(
     cluster: &Cluster,
     config: &ConsumerConfig,
@@ -44,9 +46,9 @@ pub(super) async fn fetch(
 ) -> Result<Answers, CallError> {
     let ask = ask(cluster, config, (node, targets), max_wait);
     let shared = cluster.shared_fetches().filter(|_| config.group_id.is_some());
-    let question = shared.and_then(|_| Question::new(config, &cluster.metadata(), (node, targets), max_wait));
-    match shared.zip(question) {
-        Some((shared, question)) => shared.fetch(question, ask).await,
+    let fetch_key = shared.and_then(|_| FetchKey::new(config, &cluster.metadata(), (node, targets), max_wait));
+    match shared.zip(fetch_key) {
+        Some((shared, fetch_key)) => shared.fetch(fetch_key, ask).await,
         None => ask.await,
     }
 }
@@ -161,10 +163,10 @@ fn read_response(response: FetchResponse, view: &Metadata) -> Answers {
     answers
 }
 
-fn answer(row: PartitionData, whole: ErrorCode) -> FetchAnswer {
+fn answer(row: PartitionData, whole: ErrorCode) -> FetchResult {
     let code = ErrorCode::from_code(row.error_code);
     let aborted = row.aborted_transactions.unwrap_or_default().into_iter();
-    FetchAnswer {
+    FetchResult {
         code: if whole == ErrorCode::None { code } else { whole },
         high_watermark: row.high_watermark,
         last_stable_offset: row.last_stable_offset,

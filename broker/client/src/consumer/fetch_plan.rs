@@ -1,4 +1,4 @@
-//! The questions a fetcher has at one moment, grouped by the broker to ask.
+//! Collects the fetcher's next requests, grouped by broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,10 +25,10 @@ pub(super) struct ResetTarget {
     pub(super) leader_epoch: i32,
 }
 
-/// What to ask.
+/// A request for the driver to send.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum FetchEffect {
-    /// The broker may keep the request for `max_wait`.
+    /// The broker may hold the request for up to `max_wait`.
     Fetch {
         node: i32,
         targets: Vec<FetchTarget>,
@@ -44,7 +44,7 @@ pub(super) enum FetchEffect {
     RefreshMetadata,
 }
 
-/// The questions of one drain.
+/// The requests collected by one call of `drain`.
 #[derive(Default)]
 pub(super) struct Plan {
     pub(super) now_ms: i64,
@@ -57,12 +57,12 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// Has the driver ask again at `at` at the latest.
+    /// Makes the driver drain again no later than `at`.
     pub(super) fn wake_no_later_than(&mut self, at: Duration) {
         self.wake_at = Some(self.wake_at.map_or(at, |known| known.min(at)));
     }
 
-    /// Adds the question of one partition.
+    /// Adds the next request of one partition.
     pub(super) fn add(
         &mut self,
         partition: &TopicPartition,
@@ -80,7 +80,7 @@ impl Plan {
             self.leaderless = true;
             return;
         };
-        // After a failure the leader may be another one by now.
+        // After a failure the leader may have changed.
         self.leaderless |= state.failures > 0;
         match state.phase {
             Phase::AwaitReset(to) => self.resets.entry(leader).or_default().push(ResetTarget {
@@ -107,7 +107,7 @@ impl Plan {
         }
     }
 
-    /// Returns the questions.
+    /// Returns the collected requests.
     pub(super) fn effects(&self) -> Vec<FetchEffect> {
         let mut effects = Vec::new();
         if self.leaderless {

@@ -1,4 +1,4 @@
-//! What to fetch from whom: the consumer's state machine for positions and records.
+//! The consumer's state machine for positions, offset resets and fetching.
 //!
 //! ```text
 //!              committed offset          reset to an end or a time
@@ -7,12 +7,14 @@
 //!                    └────────────> Fetching <────────┘        OFFSET_OUT_OF_RANGE: back to AwaitReset
 //! ```
 //!
-//! Each broker has at most one Fetch under way, with every partition it leads whose buffer has room. Fetching
-//! runs ahead of polling: a partition has the position of its poller and, behind what is buffered, the offset to
-//! fetch next. Answers name the partition's generation; a seek starts another one and drops what is late.
+//! Each broker has at most one Fetch in flight, which includes every partition that it leads and whose buffer
+//! has room. Fetching runs ahead of polling, so a partition has a poll position and, after the buffered
+//! records, a fetch position. Requests carry the partition's generation; a seek starts a new generation, and
+//! stale responses are dropped.
 //!
-//! A quiet partition keeps a Fetch at the broker until it has a record. So that one with a full buffer, which is left out,
-//! does not run dry meanwhile, such a Fetch waits for [`MAX_WAIT_BESIDE_FULL`] only.
+//! An idle partition makes the broker hold the Fetch until a record arrives. A partition that was omitted
+//! because its buffer is full could run empty meanwhile, so such a Fetch waits only for
+//! [`MAX_WAIT_WITH_FULL_BUFFERS`].
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -32,18 +34,18 @@ use crate::connection::Backoff;
 use crate::list_offsets::{EARLIEST, LATEST};
 use crate::{OffsetAndMetadata, TopicPartition};
 
-/// How long a Fetch may wait that leaves out partitions with records in their buffers.
-const MAX_WAIT_BESIDE_FULL: Duration = Duration::from_millis(10);
-/// Errors that may wait for the next poll.
+/// Maximum wait of a Fetch that omits partitions with buffered records.
+const MAX_WAIT_WITH_FULL_BUFFERS: Duration = Duration::from_millis(10);
+/// Maximum number of errors queued for `poll`.
 const MAX_WAITING_ERRORS: usize = 1_000;
 
-/// What a broker said about one partition of a Fetch.
+/// The result for one partition of a Fetch response.
 #[derive(Debug, Clone)]
-pub(super) struct FetchAnswer {
+pub(super) struct FetchResult {
     pub(super) code: ErrorCode,
     pub(super) high_watermark: i64,
     pub(super) last_stable_offset: i64,
-    /// End offset of the epoch of our position, if the log was cut below it.
+    /// End offset of the position's leader epoch, if the log was truncated below the fetch position.
     pub(super) diverging_end: Option<i64>,
     pub(super) aborted: Vec<Aborted>,
     pub(super) records: Bytes,
@@ -61,7 +63,7 @@ pub(super) struct FetcherSettings {
 }
 
 impl FetcherSettings {
-    /// Takes the settings out of a consumer's configuration.
+    /// Extracts the settings from a consumer configuration.
     pub(super) fn of(config: &ConsumerConfig, backoff: Backoff) -> Self {
         Self {
             reset: config.auto_offset_reset,
@@ -88,7 +90,7 @@ pub(super) struct Fetcher {
 }
 
 impl Fetcher {
-    /// Makes a fetcher without partitions.
+    /// Creates a fetcher without partitions.
     pub(super) fn new(settings: FetcherSettings, random: SeededRandom) -> Self {
         Self {
             settings,
@@ -112,13 +114,13 @@ impl Fetcher {
         self.partitions.insert(partition, Partition::new(generation, phase, held));
     }
 
-    /// Takes a partition away.
+    /// Removes a partition.
     pub(super) fn remove(&mut self, partition: &TopicPartition) {
         self.partitions.remove(partition);
         self.turn.retain(|known| known != partition);
     }
 
-    /// Lets the partitions the owner now knows of be fetched.
+    /// Allows fetching of newly assigned partitions, after the rebalance listener has seen them.
     pub(super) fn release_held(&mut self) {
         self.partitions.values_mut().for_each(|partition| partition.held = false);
     }
@@ -155,13 +157,13 @@ impl Fetcher {
         Some((state.position.offset >= 0).then_some(state.position))
     }
 
-    /// Returns what to commit for everything that was polled.
+    /// Returns the offsets to commit for all polled records.
     pub(super) fn consumed(&self) -> BTreeMap<TopicPartition, OffsetAndMetadata> {
         let known = self.partitions.iter().filter(|(_, state)| state.position.offset >= 0);
         known.map(|(partition, state)| (partition.clone(), state.position.committable())).collect()
     }
 
-    /// Returns the end of the partition as far as consumers see, as last fetched.
+    /// Returns the high watermark or, with `read_committed`, the last stable offset, as of the last fetch.
     pub(super) fn visible_end(&self, partition: &TopicPartition) -> Option<i64> {
         let state = self.partitions.get(partition)?;
         match self.settings.read.isolation_level {
@@ -170,31 +172,32 @@ impl Fetcher {
         }
     }
 
-    /// Takes an error for the caller.
+    /// Removes the oldest queued error.
     pub(super) fn take_error(&mut self) -> Option<PollError> {
         self.errors.pop_front()
     }
 
-    /// Notes an error for the caller.
+    /// Queues an error for `poll`.
     pub(super) fn report(&mut self, error: PollError) {
         if self.errors.len() < MAX_WAITING_ERRORS {
             self.errors.push_back(error);
         }
     }
 
-    /// Decides what to ask now; also returns when to ask again if nothing happens before.
+    /// Returns the requests to send now, and the time at which to drain again at the latest.
     pub(super) fn drain(&mut self, now: Now, view: &Metadata) -> (Vec<FetchEffect>, Option<Duration>) {
         let max_wait = self.settings.max_wait;
         let mut plan = Plan { now_ms: now.wall_ms, max_wait, ..Plan::default() };
         let buffered: usize = self.partitions.values().map(|state| state.buffered.size_bytes()).sum();
         let has_room = buffered < self.settings.buffer_bytes;
         for (partition, state) in &mut self.partitions {
-            // What others have waiting, be they paused, must not keep a partition from its first records.
+            // Buffered records of other partitions, which may be paused, must not starve a partition with an
+            // empty buffer.
             let may_fetch =
                 (has_room || state.buffered.is_empty()) && state.has_room(self.settings.partition_bytes);
             if !state.may_ask(may_fetch) {
                 if !state.asking && !state.buffered.is_empty() {
-                    plan.max_wait = max_wait.min(MAX_WAIT_BESIDE_FULL);
+                    plan.max_wait = max_wait.min(MAX_WAIT_WITH_FULL_BUFFERS);
                 }
                 continue;
             }
@@ -215,7 +218,7 @@ impl Fetcher {
         (plan.effects(), plan.wake_at)
     }
 
-    /// Takes what was fetched, at most `max_records` records and whole batches where possible.
+    /// Takes at most `max_records` buffered records, in whole batches where possible.
     pub(super) fn take(&mut self, max_records: usize) -> Result<Vec<ConsumedBatch>, PollError> {
         let mut batches = Vec::new();
         let mut left = max_records;
@@ -256,11 +259,11 @@ impl Fetcher {
                     }
                 }
                 Err(source) => {
-                    // What is under way would come from behind the damage.
+                    // Invalidate the in-flight fetch, which would return records after the corrupt batch.
                     let position = state.position;
                     self.restart(partition, Phase::Fetching, position);
                     if !batches.is_empty() {
-                        // What was read so far comes first; the next poll meets the damage again.
+                        // Return the valid records first. The next poll reports the corruption.
                         return Ok(());
                     }
                     let (partition, offset) = (partition.clone(), position.offset);
@@ -300,7 +303,7 @@ impl Fetcher {
         })
     }
 
-    /// Returns where `auto.offset.reset` leads, `None` if nowhere.
+    /// Returns the phase that `auto.offset.reset` selects, or `None` for `none`.
     pub(super) fn initial_reset_phase(&self) -> Option<Phase> {
         match self.settings.reset {
             AutoOffsetReset::Earliest => Some(Phase::AwaitReset(ResetTo::Timestamp(EARLIEST))),

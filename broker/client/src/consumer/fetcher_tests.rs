@@ -1,4 +1,4 @@
-//! What a fetcher asks and learns, with a clock of its own.
+//! Tests the fetcher state machine with a simulated clock.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use super::assignors::fixtures::{cluster, of_t};
 use super::buffered::ReadOptions;
 use super::errors::PollError;
 use super::fetch_plan::{FetchEffect, FetchTarget, ResetTarget};
-use super::fetcher::{FetchAnswer, Fetcher, FetcherSettings};
+use super::fetcher::{FetchResult, Fetcher, FetcherSettings};
 use super::partition_state::Position;
 use crate::config::{AutoOffsetReset, IsolationLevel};
 use crate::connection::Backoff;
@@ -50,8 +50,8 @@ fn batch(base_offset: i64, records: usize) -> Bytes {
     builder.build().unwrap()
 }
 
-fn answer(code: ErrorCode, records: Bytes) -> FetchAnswer {
-    FetchAnswer {
+fn answer(code: ErrorCode, records: Bytes) -> FetchResult {
+    FetchResult {
         code,
         high_watermark: 100,
         last_stable_offset: 100,
@@ -87,7 +87,7 @@ fn fetching() -> (Fetcher, Vec<FetchTarget>) {
     (fetcher, targets)
 }
 
-fn answered(fetcher: &mut Fetcher, targets: Vec<FetchTarget>, answer: FetchAnswer) {
+fn answered(fetcher: &mut Fetcher, targets: Vec<FetchTarget>, answer: FetchResult) {
     let answers = HashMap::from([(targets[0].partition.clone(), answer)]);
     fetcher.on_fetch(1, targets, Some(answers), Duration::ZERO);
 }
@@ -120,7 +120,7 @@ fn a_committed_offset_is_where_fetching_begins() {
 }
 
 #[test]
-fn one_fetch_is_under_way_for_each_broker_and_it_runs_ahead_of_the_poller_up_to_the_limit() {
+fn one_fetch_per_broker_prefetches_up_to_the_buffer_limit() {
     let (mut fetcher, targets) = fetching();
     let view = cluster(&[("t", 2)]);
     fetcher.add(only(1), false, false);
@@ -138,7 +138,7 @@ fn one_fetch_is_under_way_for_each_broker_and_it_runs_ahead_of_the_poller_up_to_
 }
 
 #[test]
-fn what_one_partition_has_waiting_keeps_no_other_from_its_first_records() {
+fn a_full_buffer_does_not_starve_an_empty_partition() {
     let (mut fetcher, targets) = fetching();
     answered(&mut fetcher, targets, answer(ErrorCode::None, batch(10, 50)));
     fetcher.add(only(1), false, false);
@@ -148,7 +148,7 @@ fn what_one_partition_has_waiting_keeps_no_other_from_its_first_records() {
 }
 
 #[test]
-fn a_quiet_partition_does_not_keep_the_broker_from_one_that_has_room_soon() {
+fn max_wait_is_short_while_a_full_partition_is_omitted() {
     let (mut fetcher, targets) = fetching();
     answered(&mut fetcher, targets, answer(ErrorCode::None, batch(10, 50)));
     fetcher.add(only(1), false, false);
@@ -165,7 +165,7 @@ fn a_quiet_partition_does_not_keep_the_broker_from_one_that_has_room_soon() {
 }
 
 #[test]
-fn a_seek_drops_what_is_buffered_and_what_is_under_way() {
+fn a_seek_discards_buffered_and_in_flight_records() {
     let (mut fetcher, targets) = fetching();
     fetcher.seek(&only(0), Position { offset: 77, epoch: -1 });
     answered(&mut fetcher, targets, answer(ErrorCode::None, batch(10, 1)));
@@ -175,7 +175,7 @@ fn a_seek_drops_what_is_buffered_and_what_is_under_way() {
 }
 
 #[test]
-fn a_leader_that_moved_is_asked_for_and_the_partition_waits() {
+fn a_leader_change_backs_off_and_refreshes_metadata() {
     let (mut fetcher, targets) = fetching();
     let view = cluster(&[("t", 1)]);
     answered(&mut fetcher, targets, answer(ErrorCode::NotLeaderOrFollower, Bytes::new()));
@@ -206,13 +206,13 @@ fn an_offset_out_of_range_is_reset_or_reported() {
 #[test]
 fn a_truncated_log_is_read_again_from_where_it_diverges() {
     let (mut fetcher, targets) = fetching();
-    let diverging = FetchAnswer { diverging_end: Some(7), ..answer(ErrorCode::None, Bytes::new()) };
+    let diverging = FetchResult { diverging_end: Some(7), ..answer(ErrorCode::None, Bytes::new()) };
     answered(&mut fetcher, targets, diverging);
     assert_eq!(fetches(&fetcher.drain(at(0), &cluster(&[("t", 1)])).0)[0].position.offset, 7);
 }
 
 #[test]
-fn a_damaged_batch_is_reported_and_met_again_until_somebody_seeks() {
+fn a_corrupt_batch_is_reported_and_refetched_until_a_seek() {
     let (mut fetcher, targets) = fetching();
     let mut bytes = batch(10, 2).to_vec();
     *bytes.last_mut().unwrap() ^= 1;
@@ -222,7 +222,7 @@ fn a_damaged_batch_is_reported_and_met_again_until_somebody_seeks() {
 }
 
 #[test]
-fn what_is_fetched_from_behind_damage_does_not_cover_it_up() {
+fn prefetched_records_do_not_skip_a_corrupt_batch() {
     let (mut fetcher, targets) = fetching();
     let view = cluster(&[("t", 1)]);
     let mut bytes = batch(10, 2).to_vec();
@@ -237,18 +237,18 @@ fn what_is_fetched_from_behind_damage_does_not_cover_it_up() {
 }
 
 #[test]
-fn a_truncated_log_is_read_on_from_where_the_owner_is() {
+fn truncation_resumes_from_the_poll_position() {
     let (mut fetcher, targets) = fetching();
     let view = cluster(&[("t", 1)]);
     answered(&mut fetcher, targets, answer(ErrorCode::None, batch(10, 10)));
     let ahead = fetches(&fetcher.drain(at(0), &view).0);
-    let diverging = FetchAnswer { diverging_end: Some(15), ..answer(ErrorCode::None, Bytes::new()) };
+    let diverging = FetchResult { diverging_end: Some(15), ..answer(ErrorCode::None, Bytes::new()) };
     answered(&mut fetcher, ahead, diverging);
     assert_eq!(fetches(&fetcher.drain(at(0), &view).0)[0].position.offset, 10);
 }
 
 #[test]
-fn partitions_the_owner_does_not_know_of_are_not_fetched() {
+fn held_partitions_are_not_fetched() {
     let mut fetcher = fetcher(AutoOffsetReset::Earliest);
     fetcher.add(only(0), false, true);
     assert!(fetcher.drain(at(0), &cluster(&[("t", 1)])).0.is_empty());

@@ -1,4 +1,5 @@
-//! What members of a consumer group tell each other through the coordinator, which does not read it.
+//! Encodes and decodes the consumer protocol: the subscriptions and assignments that the coordinator relays
+//! as opaque bytes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,16 +13,16 @@ use tidemill_protocol::{DecodeError, EncodeError, Message, Reader, Writer};
 
 use crate::TopicPartition;
 
-/// Version of what is written; readers take any and ignore what they do not know.
+/// The version that is written. Readers accept any version and ignore unknown trailing fields.
 const WRITTEN_VERSION: i16 = 3;
 
-/// What a member says of itself when it joins.
+/// The subscription that a member sends in JoinGroup.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Subscription {
     pub(super) topics: Vec<String>,
     pub(super) user_data: Option<Bytes>,
     pub(super) owned: Vec<TopicPartition>,
-    /// Generation in which it came to own them; -1 if none.
+    /// The generation in which it was assigned `owned`; -1 if none.
     pub(super) generation: i32,
     pub(super) rack: Option<String>,
 }
@@ -45,7 +46,7 @@ fn flatten(topics: impl IntoIterator<Item = (String, Vec<i32>)>) -> Vec<TopicPar
     all
 }
 
-/// Puts a version in front of a message.
+/// Encodes a message with its version prefix.
 fn versioned(message: &impl Message) -> Result<Bytes, EncodeError> {
     let mut writer = Writer::new();
     message.encode(&mut writer, WRITTEN_VERSION)?;
@@ -56,8 +57,8 @@ fn versioned(message: &impl Message) -> Result<Bytes, EncodeError> {
     Ok(bytes.freeze())
 }
 
-/// Takes the version off the front and picks the one to read the rest in. Bytes that are too short are left to
-/// the reader of the message, which finds nothing to read.
+/// Strips the version prefix and returns the version in which to decode the rest. Input that is too short
+/// yields an empty reader, so that decoding the message fails.
 fn split_version(bytes: &Bytes, newest: i16) -> (i16, Reader) {
     match bytes.first_chunk::<2>() {
         Some(version) => (i16::from_be_bytes(*version).clamp(0, newest), Reader::new(bytes.slice(2..))),
@@ -103,7 +104,7 @@ pub(super) fn encode_assignment(
     versioned(&ConsumerProtocolAssignment { assigned_partitions: assigned.collect(), user_data })
 }
 
-/// Reads an assignment; empty bytes are an empty one.
+/// Decodes an assignment. Empty input is an empty assignment.
 pub(crate) fn decode_assignment(bytes: Bytes) -> Result<(Vec<TopicPartition>, Option<Bytes>), DecodeError> {
     if bytes.is_empty() {
         return Ok((Vec::new(), None));

@@ -1,4 +1,4 @@
-//! What callers hold.
+//! The public consumer: creation, manual assignment, polling and closing.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,16 +16,17 @@ use crate::cluster::Cluster;
 use crate::config::{ConfigError, ConsumerConfig};
 use crate::network;
 
-/// Reads records. One owner polls; the other methods may be called from any thread. Clones are the same consumer.
+/// A Kafka consumer. Only one thread or task may poll; the other methods may be called from any thread.
+/// Clones refer to the same consumer.
 ///
-/// Dropping the last clone ends its connections; [`Consumer::close`] also commits and leaves the group.
+/// Dropping the last clone closes its connections. [`Consumer::close`] also commits and leaves the group.
 #[derive(Debug, Clone)]
 pub struct Consumer {
     pub(super) shared: Arc<Shared>,
     _open: Arc<Open>,
 }
 
-/// Ends the driver when the last clone is gone.
+/// Stops the driver when the last clone is dropped.
 #[derive(Debug)]
 struct Open {
     shared: Arc<Shared>,
@@ -38,21 +39,21 @@ impl Drop for Open {
 }
 
 impl Consumer {
-    /// Makes a consumer that reads nothing yet; connections are made when they are needed.
+    /// Creates a consumer without a subscription. Connections are opened on demand.
     ///
     /// # Errors
-    /// [`ConfigError`] if the configuration contradicts itself.
+    /// [`ConfigError`] if the configuration is invalid or the network threads cannot be started.
     pub fn connect(config: ConsumerConfig) -> Result<Self, ConfigError> {
         let assignors = config.assignors.iter().map(|choice| assignors::of_choice(*choice)).collect();
         Self::connect_with_assignors(config, assignors)
     }
 
-    /// Makes a consumer whose group may use `assignors`, most wanted first, instead of the configured ones.
+    /// Creates a consumer that uses `assignors`, in order of preference, instead of the configured ones.
     ///
     /// Partitions are kept through rebalances only if every assignor is cooperative.
     ///
     /// # Errors
-    /// [`ConfigError`] if the configuration contradicts itself.
+    /// [`ConfigError`] if the configuration is invalid or the network threads cannot be started.
     pub fn connect_with_assignors(
         config: ConsumerConfig,
         assignors: Vec<Arc<dyn Assignor>>,
@@ -69,24 +70,25 @@ impl Consumer {
         Ok(Self { _open: Arc::new(Open { shared: Arc::clone(&shared) }), shared })
     }
 
-    /// Returns the face for callers that do not await.
+    /// Returns a blocking wrapper that shares this client.
     #[must_use]
     pub fn blocking(&self) -> BlockingConsumer {
         BlockingConsumer::new(self.clone())
     }
 
-    /// Returns the face that listeners get.
-    pub(super) fn face(&self) -> BlockingConsumer {
+    /// Returns the handle that is passed to rebalance listeners.
+    pub(super) fn handle(&self) -> BlockingConsumer {
         BlockingConsumer::new(self.clone())
     }
 
-    /// Reads exactly these partitions from now on, outside the group's care.
+    /// Assigns exactly these partitions manually, without group management.
     ///
-    /// Partitions that were assigned before keep their positions. With a `group.id` the others begin at their
-    /// committed offsets, else where `auto.offset.reset` says; [`Consumer::seek`] overrides both.
+    /// Partitions that were already assigned keep their positions. The others start at their committed
+    /// offsets if `group.id` is set, and otherwise according to `auto.offset.reset`. [`Consumer::seek`]
+    /// overrides both.
     ///
     /// # Errors
-    /// [`SubscribeError::Subscribed`] while a subscription lasts.
+    /// [`SubscribeError::Subscribed`] if the consumer is subscribed.
     pub fn assign(&self, partitions: Vec<TopicPartition>) -> Result<(), SubscribeError> {
         if self.shared.is_closed() {
             return Err(SubscribeError::Closed);
@@ -113,13 +115,14 @@ impl Consumer {
         Ok(())
     }
 
-    /// Waits up to `timeout` for records; returns at once what has been fetched already.
+    /// Waits up to `timeout` for records, and returns immediately if any are buffered.
     ///
-    /// At most `max.poll.records` records are returned. The position of a partition moves past what is returned.
-    /// Rebalances happen in here: with a subscription, poll at least every `max.poll.interval.ms`.
+    /// Returns at most `max.poll.records` records and advances the positions past them. Rebalances run inside
+    /// this method, so a subscribed consumer must poll at least every `max.poll.interval.ms`.
     ///
     /// # Errors
-    /// [`PollError`] if a partition cannot be read, the group refuses this member or nothing is assigned.
+    /// [`PollError`] if a partition cannot be read, the group rejects this member, or there is no
+    /// subscription or assignment.
     pub async fn poll(&self, timeout: Duration) -> Result<Polled, PollError> {
         let now = network::now().monotonic;
         self.shared.auto_commit(now);
@@ -133,7 +136,7 @@ impl Consumer {
         network::within(self.wait_for_records(timeout)).await
     }
 
-    /// Tells the member that its owner is alive; whether it has work for the owner.
+    /// Resets the `max.poll.interval.ms` timer. Returns whether rebalance work is pending.
     fn note_poll(&self, now: Duration) -> bool {
         let mut state = self.shared.state.lock();
         let Some(member) = &mut state.membership else {
@@ -156,7 +159,7 @@ impl Consumer {
         let deadline = tokio::time::sleep(timeout);
         let mut deadline = std::pin::pin!(deadline);
         loop {
-            // Whoever waits for records is there.
+            // Waiting for records counts as polling.
             if let Some(member) = &mut self.shared.state.lock().membership {
                 member.on_poll(network::now().monotonic);
             }
@@ -172,7 +175,8 @@ impl Consumer {
         }
     }
 
-    /// Like [`close`](Self::close), but a static member leaves its group too (KIP-1092): others have its partitions at once.
+    /// Like [`close`](Self::close), but a static member also leaves its group (KIP-1092), so that its
+    /// partitions are reassigned immediately.
     pub async fn close_and_leave(&self, timeout: Duration) {
         if let Some(member) = &mut self.shared.state.lock().membership {
             member.become_dynamic();
@@ -180,8 +184,8 @@ impl Consumer {
         self.close(timeout).await;
     }
 
-    /// Commits what was polled (with `enable.auto.commit`), leaves the group, ends the connections. A static
-    /// member stays known to its group until its session ends.
+    /// Commits the positions if `enable.auto.commit` is set, leaves the group and closes the connections. A
+    /// static member remains in its group until its session expires.
     pub async fn close(&self, timeout: Duration) {
         let closing = async {
             let owned: Vec<TopicPartition> = {
@@ -195,15 +199,15 @@ impl Consumer {
             if owned.is_empty() && self.shared.config.enable_auto_commit && self.shared.group.is_some() {
                 let offsets = self.shared.state.lock().fetcher.consumed();
                 if let Err(error) = self.shared.commit_and_wait(offsets, timeout).await {
-                    tracing::warn!(%error, "offsets not committed while closing");
+                    tracing::warn!(%error, "cannot commit offsets while closing");
                 }
             }
             self.give_up(&owned, true).await;
-            membership_calls::say_goodbye(&self.shared).await;
+            membership_calls::leave_group(&self.shared).await;
         };
         let closed = network::within(async { tokio::time::timeout(timeout, closing).await }).await;
         if closed.is_err() {
-            tracing::warn!(?timeout, "the consumer was closed before everything was said");
+            tracing::warn!(?timeout, "closing the consumer timed out while committing or leaving the group");
         }
         self.shared.close();
         self.shared.cluster.close();

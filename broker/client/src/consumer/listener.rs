@@ -1,25 +1,26 @@
-//! What an application hears of its group's rebalances.
+//! The rebalance listener trait.
 
 use super::BlockingConsumer;
 use crate::TopicPartition;
 
-/// Hears of rebalances, on the polling thread, inside poll (and close).
+/// Rebalance callbacks, like Java's `ConsumerRebalanceListener`. They run on the polling thread, inside
+/// `poll` and `close`.
 ///
-/// The consumer may be asked, sought and committed from here; polling it would wait for itself.
+/// A callback may query the consumer, seek and commit. It must not poll, which would deadlock.
 pub trait RebalanceListener: Send + Sync {
-    /// Partitions were added; positions may be set before the first record is fetched.
+    /// Called after partitions were assigned. Positions may be set here before the first record is fetched.
     fn on_assigned(&self, _consumer: &BlockingConsumer, _partitions: &[TopicPartition]) {}
 
-    /// Partitions are about to be given up; offsets can still be committed.
+    /// Called before partitions are revoked. Offsets can still be committed.
     fn on_revoked(&self, _consumer: &BlockingConsumer, _partitions: &[TopicPartition]) {}
 
-    /// Partitions are gone, another member may have them: too late to commit.
+    /// Called after partitions were lost. Another member may own them, so it is too late to commit.
     fn on_lost(&self, consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
         self.on_revoked(consumer, partitions);
     }
 }
 
-/// Hears nothing.
+/// A listener that does nothing.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct NoListener;
 

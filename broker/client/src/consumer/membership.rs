@@ -1,17 +1,18 @@
-//! A member of a group, by the classic protocol: the state machine.
+//! The state machine of a group member in the classic rebalance protocol.
 //!
 //! ```text
 //!            first poll                 JoinGroup        SyncGroup
 //! Waiting ─────────────> Preparing ──> Joining ──┬────> Syncing ──> Adopting ──> Stable
-//!                          ^  owner gives up     └─> Leading ─^       owner takes    │
-//!                          │  partitions             owner assigns    over           │
+//!                          ^  owner revokes      └─> Leading ─^       owner applies  │
+//!                          │  partitions             owner assigns    assignment     │
 //!                          └──────── rebalance, lost membership, new topics ─────────┘
 //! ```
 //!
-//! Heartbeats and the calls to the coordinator run without the owner; what touches partitions, listeners and
-//! assignors waits for the owner's poll ([`OwnerWork`]). An owner that does not poll for `max.poll.interval.ms`
-//! leaves the group and is told at its next poll that its partitions are lost. Answers carry the number of their
-//! question; those to questions that no longer matter are dropped.
+//! The *owner* is the application thread or task that polls. Heartbeats and other coordinator requests run in
+//! the background; work that involves partitions, listeners or assignors waits for the owner's poll
+//! ([`OwnerWork`]). If the owner does not poll for `max.poll.interval.ms`, the member leaves the group, and
+//! the next poll reports its partitions as lost. Requests are numbered, and responses to obsolete requests
+//! are dropped.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,10 +37,10 @@ pub(super) struct MembershipSettings {
     pub(super) backoff: Backoff,
 }
 
-/// Where a member is.
+/// The state of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// The owner has not polled since it subscribed or was told of a failure.
+    /// The owner has not polled since it subscribed or since a failure was reported.
     Waiting,
     Preparing,
     Joining,
@@ -47,11 +48,11 @@ pub(super) enum Phase {
     Syncing,
     Adopting,
     Stable,
-    /// Refused for good.
+    /// Rejected with a non-retriable error.
     Failed(ErrorCode),
 }
 
-/// A member as JoinGroup names it to the leader.
+/// A member as listed in the leader's JoinGroup response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct JoinedMember {
     pub(super) member_id: String,
@@ -73,13 +74,13 @@ pub(super) struct Joined {
 /// Why a call to the coordinator failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum MemberError {
-    /// The coordinator's answer; JoinGroup may come with a member id to use.
+    /// An error code from the coordinator. JoinGroup may also return the member id to use.
     Code { code: ErrorCode, member_id: Option<String> },
-    /// No answer.
+    /// No response.
     Unreachable,
 }
 
-/// What to ask the coordinator.
+/// A request to send to the coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum MemberEffect {
     Join { number: u64, member_id: String, generation: i32, owned: Vec<TopicPartition> },
@@ -88,23 +89,23 @@ pub(super) enum MemberEffect {
     Leave { member_id: String },
 }
 
-/// Who the member is in its generation.
+/// The member's id and generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Identity {
     pub(super) generation: i32,
     pub(super) member_id: String,
 }
 
-/// What only the owner can do, in its poll. The number comes back with the result.
+/// Work that must run in the owner's poll. The number is passed back with the result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum OwnerWork {
-    /// Give partitions up, after committing.
+    /// Commit and revoke partitions.
     Revoke { number: u64, partitions: Vec<TopicPartition> },
-    /// Give partitions up that others may own by now.
+    /// Drop partitions that other members may already own.
     Lose { number: u64, partitions: Vec<TopicPartition> },
-    /// Distribute the group's partitions.
+    /// Run the assignor as the group leader.
     Assign { number: u64, protocol: String, members: Vec<JoinedMember> },
-    /// Take over what was assigned.
+    /// Apply the new assignment.
     Adopt { number: u64, assignment: Bytes },
 }
 
@@ -125,24 +126,25 @@ pub(super) struct Membership {
     pub(super) settings: MembershipSettings,
     pub(super) phase: Phase,
     pub(super) identity: Identity,
-    /// Who it was when it joined last: transactions of a member that was thrown out must name it, to be refused.
+    /// The identity of the last join. Transactions of an evicted member must send it, so that they are
+    /// fenced.
     pub(super) joined_as: Identity,
     pub(super) protocol: String,
     pub(super) topics: Option<BTreeSet<Arc<str>>>,
     pub(super) owned: BTreeSet<TopicPartition>,
     pub(super) work: Option<OwnerWork>,
-    /// Number of the work the owner is busy with.
+    /// Number of the work that the owner is executing.
     pub(super) busy: Option<u64>,
     pub(super) leading: bool,
     pub(super) assignments: Vec<(String, Bytes)>,
     pub(super) rejoin: bool,
-    /// Number of the newest question or work; older ones do not matter any more.
+    /// Number of the latest request or work. Earlier numbers are obsolete.
     pub(super) number: u64,
     pub(super) heartbeat: Option<u64>,
     pub(super) heartbeats: u64,
     pub(super) last_poll: Duration,
     pub(super) last_beat: Duration,
-    /// When the coordinator last knew it as a member, for sure.
+    /// The latest time at which the coordinator is known to have considered it a member.
     pub(super) confirmed: Duration,
     pub(super) not_before: Duration,
     pub(super) failures: u32,
@@ -151,7 +153,7 @@ pub(super) struct Membership {
 }
 
 impl Membership {
-    /// Makes a member that joins at its first poll.
+    /// Creates a member that joins at its first poll.
     pub(super) fn new(settings: MembershipSettings, random: SeededRandom) -> Self {
         Self {
             settings,
@@ -179,7 +181,7 @@ impl Membership {
         }
     }
 
-    /// Sets what to subscribe to; joins anew if that changes.
+    /// Sets the subscribed topics, and rejoins if they changed.
     pub(super) fn set_topics(&mut self, topics: BTreeSet<Arc<str>>) {
         if self.topics.as_ref() != Some(&topics) {
             self.topics = Some(topics);
@@ -187,17 +189,17 @@ impl Membership {
         }
     }
 
-    /// Returns what is subscribed to.
+    /// Returns the subscribed topics.
     pub(super) fn topics(&self) -> BTreeSet<Arc<str>> {
         self.topics.clone().unwrap_or_default()
     }
 
-    /// Returns who the member is, if it is one.
+    /// Returns the current identity, or `None` if it is not a member.
     pub(super) fn identity(&self) -> Option<&Identity> {
         (self.identity.generation >= 0).then_some(&self.identity)
     }
 
-    /// Returns who the member was when it joined last.
+    /// Returns the identity of the last join.
     pub(super) fn joined_as(&self) -> &Identity {
         &self.joined_as
     }
@@ -212,12 +214,12 @@ impl Membership {
         &self.protocol
     }
 
-    /// Whether it is a member with nothing left to do.
+    /// Whether it is a member with no rebalance work pending.
     pub(super) fn is_stable(&self) -> bool {
         self.phase == Phase::Stable && self.work.is_none()
     }
 
-    /// Returns why the coordinator refused the member.
+    /// Returns the error with which the coordinator rejected the member.
     pub(super) fn failure(&self) -> Option<ErrorCode> {
         match self.phase {
             Phase::Failed(code) => Some(code),
@@ -225,7 +227,7 @@ impl Membership {
         }
     }
 
-    /// Asks for a rebalance as soon as that is possible.
+    /// Requests a rebalance as soon as possible.
     pub(super) fn request_rejoin(&mut self) {
         match self.phase {
             Phase::Waiting | Phase::Preparing | Phase::Failed(_) => {}
@@ -234,7 +236,7 @@ impl Membership {
         }
     }
 
-    /// Notes that the owner polls.
+    /// Records a poll.
     pub(super) fn on_poll(&mut self, now: Duration) {
         self.last_poll = now;
         if self.phase == Phase::Waiting {
@@ -242,21 +244,21 @@ impl Membership {
         }
     }
 
-    /// Forgets a failure, so that the next poll joins again. Being fenced by a namesake stays.
-    pub(super) fn forgive(&mut self) {
+    /// Clears a failure, so that the next poll rejoins. FENCED_INSTANCE_ID is permanent.
+    pub(super) fn clear_failure(&mut self) {
         if matches!(self.phase, Phase::Failed(code) if code != ErrorCode::FencedInstanceId) {
             self.phase = Phase::Waiting;
         }
     }
 
-    /// Takes what the owner has to do now.
+    /// Takes the pending work for the owner.
     pub(super) fn take_work(&mut self) -> Option<OwnerWork> {
         let work = self.work.take()?;
         self.busy = Some(self.number);
         Some(work)
     }
 
-    /// Takes work back that the owner did not finish.
+    /// Puts back work that the owner did not finish.
     pub(super) fn return_work(&mut self, work: OwnerWork) {
         if work.number() == self.number && self.busy == Some(self.number) {
             self.busy = None;
@@ -264,17 +266,17 @@ impl Membership {
         }
     }
 
-    /// Whether something waits for the owner.
+    /// Whether work is pending for the owner.
     pub(super) fn has_work(&self) -> bool {
         self.work.is_some()
     }
 
-    /// Whether the member leads its generation.
+    /// Whether the member is the group leader.
     pub(super) fn is_leader(&self) -> bool {
         self.leading
     }
 
-    /// The owner gave the partitions of work `number` up.
+    /// Called when the owner has revoked or dropped the partitions of work `number`.
     pub(super) fn on_given_up(&mut self, number: u64, partitions: &[TopicPartition]) {
         for partition in partitions {
             self.owned.remove(partition);
@@ -285,7 +287,7 @@ impl Membership {
         }
     }
 
-    /// The owner distributed the partitions.
+    /// Called when the owner has computed the group's assignments.
     pub(super) fn on_distributed(&mut self, number: u64, assignments: Vec<(String, Bytes)>) {
         if number == self.number && self.phase == Phase::Leading {
             self.assignments = assignments;
@@ -293,7 +295,7 @@ impl Membership {
         }
     }
 
-    /// The owner could not distribute the partitions.
+    /// Called when the assignor has failed.
     pub(super) fn on_not_distributed(&mut self, number: u64, now: Duration) {
         if number == self.number && self.phase == Phase::Leading {
             self.back_off(now);
@@ -301,7 +303,8 @@ impl Membership {
         }
     }
 
-    /// The owner took its partitions over; some were given up on the way if `gave_up`.
+    /// Called when the owner has applied its assignment. `gave_up` means that it revoked partitions, which
+    /// requires a rejoin.
     pub(super) fn on_adopted(&mut self, number: u64, owned: BTreeSet<TopicPartition>, gave_up: bool) {
         self.owned = owned;
         if number == self.number && self.phase == Phase::Adopting {
@@ -312,12 +315,12 @@ impl Membership {
         }
     }
 
-    /// Decides what to ask now; also returns when to ask again if nothing happens before.
+    /// Returns the requests to send now, and the time at which to drain again at the latest.
     pub(super) fn drain(&mut self, now: Duration) -> (Vec<MemberEffect>, Duration) {
         let active = !matches!(self.phase, Phase::Waiting | Phase::Failed(_));
         let poll_deadline = self.last_poll + self.settings.max_poll_interval;
         if active && now >= poll_deadline {
-            self.on_owner_absent();
+            self.on_poll_timeout();
         }
         let mut wake_at = if active { poll_deadline } else { now + self.settings.heartbeat_interval };
         let ready = self.work.is_none() && self.busy != Some(self.number) && self.topics.is_some();
@@ -340,12 +343,12 @@ impl Membership {
         (std::mem::take(&mut self.effects), wake_at)
     }
 
-    /// Has a static member leave as others do.
+    /// Makes a static member leave like a dynamic one.
     pub(super) fn become_dynamic(&mut self) {
         self.settings.instance_id = None;
     }
 
-    /// Leaves the group for good; a static member stays known to it.
+    /// Leaves the group. A static member sends no LeaveGroup and remains registered.
     pub(super) fn leave(&mut self) -> Option<MemberEffect> {
         let member_id = std::mem::take(&mut self.identity.member_id);
         self.abandon();
@@ -379,7 +382,7 @@ impl Membership {
     }
 
     fn beat(&mut self, now: Duration) {
-        // Heartbeats run beside the rebalance, so they do not make other questions obsolete.
+        // Heartbeats have their own numbers, so that they do not make rebalance requests obsolete.
         self.heartbeats += 1;
         self.heartbeat = Some(self.heartbeats);
         self.last_beat = now;
@@ -387,7 +390,7 @@ impl Membership {
         self.effects.push(MemberEffect::Heartbeat { number: self.heartbeats, identity });
     }
 
-    /// Has the owner give up what it must before the member joins.
+    /// Starts a rejoin, first scheduling any partitions that the owner must revoke or has lost.
     pub(super) fn prepare(&mut self) {
         self.phase = Phase::Preparing;
         self.number += 1;
@@ -409,8 +412,8 @@ impl Membership {
         });
     }
 
-    /// The owner has not polled for too long: leaves, and has it told at its next poll.
-    fn on_owner_absent(&mut self) {
+    /// Leaves the group after `max.poll.interval.ms`. The next poll reports the partitions as lost.
+    fn on_poll_timeout(&mut self) {
         tracing::warn!(
             max_poll_interval = ?self.settings.max_poll_interval,
             "no poll within max.poll.interval.ms; leaving the group"
@@ -419,7 +422,7 @@ impl Membership {
         self.effects.extend(left);
     }
 
-    /// Stops being a member; what is owned is lost at the next poll.
+    /// Discards the membership. The next poll reports the owned partitions as lost.
     pub(super) fn abandon(&mut self) {
         self.identity = Identity { generation: -1, member_id: String::new() };
         self.number += 1;

@@ -1,4 +1,4 @@
-//! Joining, syncing, heartbeats and leaving on the wire.
+//! Sends the JoinGroup, SyncGroup, Heartbeat and LeaveGroup requests of a member.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,11 +19,11 @@ use crate::TopicPartition;
 use crate::cluster::{CoordinatorCall, CoordinatorError, CoordinatorLink, Lane};
 use crate::network;
 
-/// Time a coordinator gets to answer beyond what it waits for the members.
+/// Time that the coordinator gets to respond, in addition to the rebalance timeout.
 const JOIN_GRACE: Duration = Duration::from_secs(5);
 
-/// Carries out one decision of the member.
-pub(super) async fn carry_out(shared: Arc<Shared>, effect: MemberEffect) {
+/// Executes one effect of the membership state machine.
+pub(super) async fn execute(shared: Arc<Shared>, effect: MemberEffect) {
     let Some(group) = &shared.group else { return };
     match effect {
         MemberEffect::Join { number, member_id, generation, owned } => {
@@ -43,7 +43,7 @@ pub(super) async fn carry_out(shared: Arc<Shared>, effect: MemberEffect) {
     shared.ready.notify_one();
 }
 
-/// What waits for other members must not hold up other requests to the coordinator.
+/// JoinGroup and SyncGroup wait for other members, so they use their own connection.
 fn member_call(shared: &Shared, timeout: Duration) -> CoordinatorCall {
     CoordinatorCall {
         limit: i16::MAX,
@@ -98,7 +98,7 @@ fn protocol_type(shared: &Shared) -> String {
     shared.assignors.first().map_or("consumer", |assignor| assignor.protocol_type()).to_owned()
 }
 
-/// What each assignor wants the leader to know.
+/// Returns the subscription for each assignor.
 fn protocols(shared: &Shared, generation: i32, owned: &[TopicPartition]) -> Vec<JoinGroupRequestProtocol> {
     let topics = shared.state.lock().membership.as_ref().map(|member| member.topics()).unwrap_or_default();
     let protocol = |assignor: &Arc<dyn super::Assignor>| {
@@ -110,7 +110,7 @@ fn protocols(shared: &Shared, generation: i32, owned: &[TopicPartition]) -> Vec<
             rack: None,
         };
         let metadata = encode_subscription(&subscription).inspect_err(|error| {
-            tracing::warn!(assignor = assignor.name(), %error, "a subscription cannot be encoded");
+            tracing::warn!(assignor = assignor.name(), %error, "cannot encode the subscription");
         });
         Some(JoinGroupRequestProtocol { name: assignor.name().to_owned(), metadata: metadata.ok()? })
     };
@@ -152,7 +152,7 @@ async fn heartbeat(shared: &Shared, group: &CoordinatorLink, identity: Identity)
     check(group, answer.error_code, None)
 }
 
-/// Tells the coordinator that the member is gone. It would find out by itself, only later.
+/// Sends LeaveGroup. If it fails, the coordinator removes the member after the session timeout.
 pub(super) async fn leave(shared: &Shared, group: &CoordinatorLink, member_id: String) {
     let build = |version| {
         let batched = version >= 3;
@@ -168,7 +168,7 @@ pub(super) async fn leave(shared: &Shared, group: &CoordinatorLink, member_id: S
         }
     };
     if let Err(error) = group.call(group.ordinary(i16::MAX), build).await {
-        tracing::debug!(group_id = %group.key, %error, "the coordinator was not told that a member leaves");
+        tracing::debug!(group_id = %group.key, %error, "the LeaveGroup request failed");
     }
 }
 
@@ -183,7 +183,7 @@ fn check(group: &CoordinatorLink, code: i16, member_id: Option<String>) -> Resul
 }
 
 fn unreachable(error: &CoordinatorError) -> MemberError {
-    tracing::debug!(%error, "the coordinator did not answer a member");
+    tracing::debug!(%error, "a request to the group coordinator failed");
     match error {
         CoordinatorError::Refused(code) => MemberError::Code { code: *code, member_id: None },
         _ if error.is_retriable() => MemberError::Unreachable,
@@ -195,14 +195,14 @@ fn millis(duration: Duration) -> i32 {
     i32::try_from(duration.as_millis()).unwrap_or(i32::MAX)
 }
 
-/// Sends what a member that is being closed still has to say, without waiting for its driver.
-pub(super) async fn say_goodbye(shared: &Shared) {
+/// Leaves the group directly, without waiting for the driver.
+pub(super) async fn leave_group(shared: &Shared) {
     let leave_effect = shared.state.lock().membership.as_mut().and_then(|member| member.leave());
     if let (Some(MemberEffect::Leave { member_id }), Some(group)) = (leave_effect, &shared.group) {
         let timeout = shared.cluster.request_timeout();
         let leaving = leave(shared, group, member_id);
         if tokio::time::timeout(timeout, leaving).await.is_err() {
-            tracing::debug!(waited = ?timeout, now = ?network::now().monotonic, "left without an answer");
+            tracing::debug!(waited = ?timeout, now = ?network::now().monotonic, "the LeaveGroup request timed out");
         }
     }
 }

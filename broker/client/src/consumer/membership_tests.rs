@@ -1,4 +1,4 @@
-//! A member's life, step by step, with a clock of its own.
+//! Tests the membership state machine with a simulated clock.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -171,7 +171,7 @@ fn a_member_that_is_not_known_any_more_has_lost_its_partitions() {
 }
 
 #[test]
-fn an_owner_that_does_not_poll_leaves_and_is_told_at_its_next_poll() {
+fn a_poll_timeout_leaves_the_group_and_loses_the_partitions() {
     let mut world = stable(false);
     world.now += MAX_POLL;
     assert_eq!(world.drain(), [MemberEffect::Leave { member_id: "m".to_owned() }]);
@@ -181,7 +181,7 @@ fn an_owner_that_does_not_poll_leaves_and_is_told_at_its_next_poll() {
 }
 
 #[test]
-fn a_static_member_never_says_that_it_leaves() {
+fn a_static_member_sends_no_leave_group() {
     let mut world = World::new(false, Some("instance"));
     world.member.on_poll(world.now);
     world.settle(1, &[0]);
@@ -193,11 +193,11 @@ fn a_fenced_member_stays_fenced_and_others_may_try_again() {
     let mut world = stable(false);
     world.beat(Err(refused(ErrorCode::FencedInstanceId)));
     assert_eq!(world.member.failure(), Some(ErrorCode::FencedInstanceId));
-    world.member.forgive();
+    world.member.clear_failure();
     assert_eq!(world.member.failure(), Some(ErrorCode::FencedInstanceId));
     let mut world = stable(false);
     world.beat(Err(refused(ErrorCode::GroupAuthorizationFailed)));
-    world.member.forgive();
+    world.member.clear_failure();
     world.member.on_poll(world.now);
     assert!(matches!(world.member.take_work(), Some(OwnerWork::Lose { .. })));
 }
@@ -224,7 +224,7 @@ fn a_heartbeat_whose_coordinator_moves_does_not_disturb_the_member() {
 }
 
 #[test]
-fn answers_to_questions_that_no_longer_matter_are_dropped() {
+fn stale_responses_are_dropped() {
     let mut world = World::new(false, None);
     world.member.on_poll(world.now);
     let (old, _) = world.expect_join();
@@ -252,7 +252,7 @@ fn new_topics_while_joining_lead_to_another_join_afterwards() {
 }
 
 #[test]
-fn a_member_that_was_thrown_out_stays_who_it_was_until_it_joins_again() {
+fn an_evicted_member_keeps_its_identity_until_it_rejoins() {
     let mut world = World::new(false, None);
     world.member.on_poll(world.now);
     world.settle(4, &[0]);

@@ -1,13 +1,13 @@
-//! The consumer: records in order, positions, groups.
+//! The consumer: fetching, positions, offset commits and group membership.
 //!
-//! In reading order: `handle` is what callers hold, `positions` its questions about offsets, `polled` what a poll
-//! returns; `fetcher` decides what to fetch (a state machine), `partition_state` is one partition in its eyes, `fetch_plan`
-//! what it asks, `fetch_answers` what it learns, `buffered` what was fetched; `fetch_call` puts it on the wire, unless `shared_fetches`
-//! has the answer. `membership` decides when to join, sync, beat and leave (a state machine)
-//! with what it learns in `membership_answers`, `membership_calls` puts that on the wire, `rebalance` is the owner's part in it with its `listener` and the
-//! `assignors`; `group_protocol` is what members tell each other, `commits`
-//! stores offsets there. `state` holds the machines together and `driver` carries out what they decide; `errors`
-//! is how it fails, `blocking` and `typed` are other faces.
+//! * Public API: `handle`, `subscribe`, `positions`, `offsets`, `commits`, `polled`, `listener`, `errors`,
+//!   and the wrappers `blocking` and `typed`.
+//! * Fetching: `fetcher` is the state machine, with `partition_state`, `fetch_plan`, `fetch_responses` and
+//!   `buffered`. `fetch_call` sends the requests, unless `shared_fetches` can serve them.
+//! * Groups: `membership` is the state machine, with `membership_responses`. `membership_calls` sends the
+//!   requests, `rebalance` runs the listener and the `assignors` inside `poll`, and `group_protocol` encodes
+//!   subscriptions and assignments.
+//! * `state` holds both state machines, and `driver` executes their effects.
 
 mod assignors;
 mod blocking;
@@ -17,7 +17,7 @@ mod buffered_tests;
 mod commits;
 mod driver;
 mod errors;
-mod fetch_answers;
+mod fetch_responses;
 mod fetch_call;
 mod fetch_plan;
 mod fetcher;
@@ -27,7 +27,7 @@ mod group_protocol;
 mod handle;
 mod listener;
 mod membership;
-mod membership_answers;
+mod membership_responses;
 mod membership_calls;
 #[cfg(test)]
 mod membership_tests;

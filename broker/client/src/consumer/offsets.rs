@@ -1,4 +1,5 @@
-//! Questions about offsets: committed, by time, at the ends, lag.
+//! The consumer's offset lookups: position, committed offsets, offsets by time, beginning and end offsets,
+//! and lag.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use crate::list_offsets::{self, EARLIEST, LATEST};
 use crate::network;
 use crate::{OffsetAndMetadata, OffsetAndTimestamp, TopicPartition};
 
-/// Why a question was not answered: for now, or for good.
+/// A retriable or permanent failure of a lookup.
 enum Attempt {
     Again(String),
     Final(OffsetError),
@@ -42,21 +43,21 @@ impl Consumer {
         network::within(async { tokio::time::timeout(timeout, wait).await.unwrap_or(Err(late)) }).await
     }
 
-    /// Returns the committed offsets; partitions without one are left out.
+    /// Returns the committed offsets, omitting partitions that have none.
     ///
     /// # Errors
-    /// [`OffsetError`] if the coordinator refuses or does not answer in time.
+    /// [`OffsetError`] if the coordinator returns an error or does not respond in time.
     pub async fn committed(
         &self,
         partitions: &[TopicPartition],
     ) -> Result<BTreeMap<TopicPartition, OffsetAndMetadata>, OffsetError> {
         network::within(async {
-            let mut patience = self.patience();
+            let mut retry = self.retry();
             loop {
                 match self.try_committed(partitions).await {
                     Ok(found) => return Ok(found),
                     Err(Attempt::Final(error)) => return Err(error),
-                    Err(Attempt::Again(last)) => patience.wait(last).await?,
+                    Err(Attempt::Again(last)) => retry.wait(last).await?,
                 }
             }
         })
@@ -82,22 +83,22 @@ impl Consumer {
         group.notice(whole);
         let mut found = BTreeMap::new();
         for (partition, code, offset) in committed::fetched_offsets(answer) {
-            judge(&partition, if whole == ErrorCode::None { code } else { whole })?;
+            classify(&partition, if whole == ErrorCode::None { code } else { whole })?;
             if let Some(offset) = offset {
                 found.insert(partition, offset);
             }
         }
         match (whole, partitions.first()) {
             (ErrorCode::None, _) | (_, None) => Ok(found),
-            (code, Some(first)) => judge(first, code).map(|()| found),
+            (code, Some(first)) => classify(first, code).map(|()| found),
         }
     }
 
-    /// Returns the first offset of each partition whose record is not older than its timestamp (milliseconds since
-    /// the Unix epoch); partitions without such a record are left out.
+    /// Returns, for each partition, the offset of the first record at or after the timestamp (milliseconds
+    /// since the Unix epoch). Partitions without such a record are omitted.
     ///
     /// # Errors
-    /// [`OffsetError`] if a leader refuses or does not answer in time.
+    /// [`OffsetError`] if a leader returns an error or does not respond in time.
     pub async fn offsets_for_times(
         &self,
         timestamps: &BTreeMap<TopicPartition, i64>,
@@ -105,7 +106,7 @@ impl Consumer {
         network::within(self.list_offsets(timestamps)).await
     }
 
-    /// Returns the first offset of each partition.
+    /// Returns the log start offset of each partition.
     ///
     /// # Errors
     /// As [`Consumer::offsets_for_times`].
@@ -116,7 +117,8 @@ impl Consumer {
         self.ends(partitions, EARLIEST).await
     }
 
-    /// Returns the end of each partition as consumers of this isolation level see it.
+    /// Returns the end offset of each partition: the high watermark or, with `read_committed`, the last
+    /// stable offset.
     ///
     /// # Errors
     /// As [`Consumer::offsets_for_times`].
@@ -127,7 +129,8 @@ impl Consumer {
         self.ends(partitions, LATEST).await
     }
 
-    /// Returns how many offsets the position is behind the end as last fetched; `None` before the first fetch.
+    /// Returns the distance from the position to the end offset as of the last fetch, or `None` before the
+    /// first fetch.
     #[must_use]
     pub fn lag(&self, partition: &TopicPartition) -> Option<i64> {
         let state = self.shared.state.lock();
@@ -149,11 +152,11 @@ impl Consumer {
         &self,
         wanted: &BTreeMap<TopicPartition, i64>,
     ) -> Result<BTreeMap<TopicPartition, OffsetAndTimestamp>, OffsetError> {
-        let mut patience = self.patience();
+        let mut retry = self.retry();
         let topics = wanted.keys().map(|partition| std::sync::Arc::clone(&partition.topic));
         if let Some(number) = self.shared.cluster.follow(topics) {
             let refreshed = self.shared.cluster.refreshed(number);
-            // Without an answer the leaders stay unknown, which the loop below reports.
+            // After a timeout the leaders stay unknown, which the loop below reports.
             drop(tokio::time::timeout(self.shared.cluster.request_timeout(), refreshed).await);
         }
         loop {
@@ -162,7 +165,7 @@ impl Consumer {
                 Err(Attempt::Final(error)) => return Err(error),
                 Err(Attempt::Again(last)) => {
                     self.shared.cluster.request_refresh();
-                    patience.wait(last).await?;
+                    retry.wait(last).await?;
                 }
             }
         }
@@ -197,7 +200,7 @@ impl Consumer {
                 Err(source) => return Err(Attempt::Final(OffsetError::Call { source })),
             };
             for (partition, code, found) in list_offsets::answers(answer) {
-                judge(&partition, code)?;
+                classify(&partition, code)?;
                 if let Some(found) = found {
                     offsets.insert(partition, found);
                 }
@@ -206,8 +209,8 @@ impl Consumer {
         Ok(offsets)
     }
 
-    fn patience(&self) -> Patience {
-        Patience {
+    fn retry(&self) -> Retry {
+        Retry {
             started: network::now().monotonic,
             timeout: self.shared.config.api_timeout,
             delay: self.shared.cluster.config().retry_backoff,
@@ -215,8 +218,8 @@ impl Consumer {
     }
 }
 
-/// Sorts errors into those that pass and those that stay.
-fn judge(partition: &TopicPartition, code: ErrorCode) -> Result<(), Attempt> {
+/// Classifies an error code as retriable or permanent.
+fn classify(partition: &TopicPartition, code: ErrorCode) -> Result<(), Attempt> {
     match code {
         ErrorCode::None => Ok(()),
         code if code.is_retriable() => Err(Attempt::Again(format!("{partition}: {}", code.name()))),
@@ -224,14 +227,14 @@ fn judge(partition: &TopicPartition, code: ErrorCode) -> Result<(), Attempt> {
     }
 }
 
-/// Tries of one question, until `default.api.timeout.ms` is over.
-struct Patience {
+/// The retry state of one lookup, bounded by `default.api.timeout.ms`.
+struct Retry {
     started: Duration,
     timeout: Duration,
     delay: Duration,
 }
 
-impl Patience {
+impl Retry {
     async fn wait(&mut self, last: String) -> Result<(), OffsetError> {
         let waited = network::now().monotonic.saturating_sub(self.started);
         if waited + self.delay >= self.timeout {

@@ -1,11 +1,11 @@
-//! One partition of a consumer: where it stands, what it waits for, what is buffered.
+//! The fetcher's state for one partition: positions, phase and buffered records.
 
 use std::time::Duration;
 
 use super::buffered::Buffered;
 use crate::OffsetAndMetadata;
 
-/// Where a partition stands.
+/// A position in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Position {
     /// Offset of the next record.
@@ -14,46 +14,46 @@ pub(super) struct Position {
     pub(super) epoch: i32,
 }
 
-/// Where a reset leads.
+/// The target of an offset reset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ResetTo {
-    /// The first record not older than this, or one of Kafka's special values.
+    /// The first record at or after this timestamp, or `EARLIEST` or `LATEST`.
     Timestamp(i64),
-    /// The first record that is at most this old when it is asked for.
+    /// The first record that is at most this old when the request is sent.
     Age(Duration),
 }
 
-/// What a partition waits for.
+/// The result that a partition is waiting for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     /// The group's committed offset.
     AwaitCommitted,
-    /// The offset a reset leads to.
+    /// The target offset of a reset.
     AwaitReset(ResetTo),
     /// Records.
     Fetching,
-    /// The caller was told of an error; a seek starts the partition again.
+    /// An error was reported to the caller. A seek restarts the partition.
     Stopped,
 }
 
 /// One partition.
 #[derive(Debug)]
 pub(super) struct Partition {
-    /// Changes with each change of position; answers to questions of an older one are dropped.
+    /// Changes with each seek. Responses to requests of an older generation are dropped.
     pub(super) generation: u64,
     pub(super) phase: Phase,
-    /// Next record to hand to the poller.
+    /// The next record to return from `poll`.
     pub(super) position: Position,
-    /// Next record to fetch, behind what is buffered.
+    /// The next record to fetch, after the buffered ones.
     pub(super) fetch: Position,
-    /// A question is under way.
+    /// A request is in flight.
     pub(super) asking: bool,
     /// The next fetch must wait until the buffer is empty.
     pub(super) only_when_drained: bool,
     pub(super) not_before: Duration,
     pub(super) failures: u32,
     pub(super) paused: bool,
-    /// Assigned, but the owner has not been told yet.
+    /// Assigned, but the rebalance listener has not been called yet.
     pub(super) held: bool,
     pub(super) buffered: Buffered,
     pub(super) high_watermark: Option<i64>,
@@ -64,7 +64,7 @@ impl Position {
     /// No position yet.
     pub(super) const UNKNOWN: Self = Self { offset: -1, epoch: -1 };
 
-    /// Returns what to commit for everything before this position.
+    /// Converts the position into an offset to commit.
     pub(super) fn committable(self) -> OffsetAndMetadata {
         OffsetAndMetadata {
             offset: self.offset,
@@ -75,7 +75,7 @@ impl Position {
 }
 
 impl Partition {
-    /// Makes a partition without a position.
+    /// Creates a partition without a position.
     pub(super) fn new(generation: u64, phase: Phase, held: bool) -> Self {
         Self {
             generation,
@@ -94,14 +94,14 @@ impl Partition {
         }
     }
 
-    /// Whether more may be fetched with at most `limit` bytes waiting.
+    /// Whether the partition may be fetched, given a buffer limit of `limit` bytes.
     pub(super) fn has_room(&self, limit: usize) -> bool {
         !self.paused
             && self.buffered.size_bytes() < limit
             && (!self.only_when_drained || self.buffered.is_empty())
     }
 
-    /// Whether there is something to ask; records only if `may_fetch`.
+    /// Whether the partition needs a request now. A Fetch is allowed only if `may_fetch`.
     pub(super) fn may_ask(&self, may_fetch: bool) -> bool {
         let waits = match self.phase {
             Phase::Stopped => false,
@@ -120,7 +120,7 @@ impl Partition {
         self.only_when_drained = false;
     }
 
-    /// Forgets what was fetched and asked, and begins anew.
+    /// Discards buffered records and in-flight requests, and restarts at `position`.
     pub(super) fn restart(&mut self, generation: u64, phase: Phase, position: Position) {
         self.start_at(position);
         self.generation = generation;

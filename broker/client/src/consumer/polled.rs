@@ -1,4 +1,4 @@
-//! What a poll returns: batches whose records are read in place.
+//! The result of a poll: batches whose records are read without copying.
 
 use std::sync::Arc;
 
@@ -42,13 +42,14 @@ impl ConsumedBatch {
         usize::try_from(self.set.stated_count()).unwrap_or(0)
     }
 
-    /// Whether there are no records: the batch only moves the position, past offsets that compaction removed.
+    /// Whether the batch has no records. Such a batch only advances the position, past offsets that
+    /// compaction removed.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// Returns the offset behind which the batch ends: the position after it, and what to commit for it.
+    /// Returns the offset after the batch, which is the offset to commit for it.
     #[must_use]
     pub fn next_offset(&self) -> i64 {
         self.end_offset
@@ -60,7 +61,7 @@ impl ConsumedBatch {
         self.end_offset - 1
     }
 
-    /// Returns the end of what consumers could see when the batch was fetched.
+    /// Returns the partition's high watermark at the time of the fetch.
     #[must_use]
     pub fn high_watermark(&self) -> i64 {
         self.high_watermark
@@ -72,7 +73,7 @@ impl ConsumedBatch {
         self.leader_epoch
     }
 
-    /// Iterates over the records in place. The first damaged record ends the iteration.
+    /// Iterates over the records without copying. The first corrupt record ends the iteration.
     #[must_use]
     pub fn records(&self) -> RecordIter<'_> {
         self.set.iter()
@@ -86,7 +87,7 @@ impl ConsumedBatch {
     }
 }
 
-/// What a poll returned. Empty if nothing arrived in time.
+/// The result of a poll. Empty if no records arrived in time.
 #[derive(Debug, Clone, Default)]
 pub struct Polled {
     pub(super) batches: Vec<ConsumedBatch>,

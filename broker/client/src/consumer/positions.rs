@@ -1,4 +1,4 @@
-//! Positions and offsets: seek, pause, ask.
+//! The consumer's methods for seeking, pausing and resuming assigned partitions.
 
 use crate::TopicPartition;
 
@@ -16,15 +16,16 @@ impl Consumer {
         self.shared.state.lock().fetcher.assignment().cloned().collect()
     }
 
-    /// Reads `partition` from `offset` on.
+    /// Sets the position of `partition` to `offset`.
     ///
     /// # Errors
-    /// [`OffsetError`] if the partition is not assigned or the offset negative.
+    /// [`OffsetError`] if the partition is not assigned or the offset is negative.
     pub fn seek(&self, partition: &TopicPartition, offset: i64) -> Result<(), OffsetError> {
         self.seek_with(partition, &OffsetAndMetadata::new(offset))
     }
 
-    /// Reads `partition` from a committed position on; its leader epoch lets the broker notice a truncated log.
+    /// Sets the position of `partition` to a committed offset, whose leader epoch lets the broker detect log
+    /// truncation.
     ///
     /// # Errors
     /// As [`Consumer::seek`].
@@ -41,7 +42,7 @@ impl Consumer {
         self.on_assigned(partition, |state| state.fetcher.seek(partition, Position { offset, epoch }))
     }
 
-    /// Reads each partition from the first offset of its log on.
+    /// Seeks each partition to its log start offset.
     ///
     /// # Errors
     /// [`OffsetError::NotAssigned`] for the first partition that is not assigned.
@@ -49,7 +50,7 @@ impl Consumer {
         self.seek_each(partitions, EARLIEST)
     }
 
-    /// Reads each partition from its end on.
+    /// Seeks each partition to its end offset.
     ///
     /// # Errors
     /// [`OffsetError::NotAssigned`] for the first partition that is not assigned.
@@ -71,7 +72,7 @@ impl Consumer {
         self.set_paused(partitions, true)
     }
 
-    /// Takes up again what was paused.
+    /// Resumes paused partitions.
     ///
     /// # Errors
     /// [`OffsetError::NotAssigned`] for the first partition that is not assigned.

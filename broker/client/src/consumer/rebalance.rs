@@ -1,4 +1,5 @@
-//! The owner's part of a rebalance, done inside its poll: listeners, assignors, taking over and giving up.
+//! The part of a rebalance that runs inside `poll`: listeners, assignors, and revoking and applying
+//! assignments.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::cluster::Metadata;
 use crate::network;
 use crate::{ConsumerGroupMetadata, TopicPartition};
 
-/// Work that the next poll begins anew if this one is dropped before its end.
+/// Puts work back for the next poll if this poll's future is dropped before the work completes.
 struct Unfinished<'a> {
     shared: &'a Shared,
     work: Option<OwnerWork>,
@@ -30,7 +31,7 @@ impl Drop for Unfinished<'_> {
 }
 
 impl Consumer {
-    /// Does what the member waits for; returns when nothing is left.
+    /// Executes pending rebalance work until none is left.
     pub(super) async fn do_owner_work(&self) {
         loop {
             let work = self.shared.state.lock().membership.as_mut().and_then(Membership::take_work);
@@ -54,31 +55,32 @@ impl Consumer {
         }
     }
 
-    /// Gives partitions up; those still owned are committed and revoked, the others were lost.
+    /// Removes partitions. If `still_owned`, they are auto-committed and revoked; otherwise they are reported
+    /// as lost.
     pub(super) async fn give_up(&self, partitions: &[TopicPartition], still_owned: bool) {
         if partitions.is_empty() {
             return;
         }
-        tracing::info!(partitions = partitions.len(), still_owned, "giving partitions up");
-        let face = self.face();
+        tracing::info!(partitions = partitions.len(), still_owned, "revoking partitions");
+        let handle = self.handle();
         let listener = self.shared.listener();
         if still_owned {
             if self.shared.config.enable_auto_commit {
                 let mut offsets = self.shared.state.lock().fetcher.consumed();
                 offsets.retain(|partition, _| partitions.contains(partition));
-                let patience = self.shared.cluster.request_timeout();
-                if let Err(error) = self.shared.commit_and_wait(offsets, patience).await {
-                    tracing::warn!(%error, "offsets of partitions given up were not committed");
+                let timeout = self.shared.cluster.request_timeout();
+                if let Err(error) = self.shared.commit_and_wait(offsets, timeout).await {
+                    tracing::warn!(%error, "cannot commit the offsets of revoked partitions");
                 }
             }
-            listener.on_revoked(&face, partitions);
+            listener.on_revoked(&handle, partitions);
         } else {
-            listener.on_lost(&face, partitions);
+            listener.on_lost(&handle, partitions);
         }
         self.shared.change(|state| partitions.iter().for_each(|partition| state.fetcher.remove(partition)));
     }
 
-    /// Runs the assignor: this member leads the generation.
+    /// Runs the assignor as the group leader.
     async fn distribute(&self, number: u64, protocol: &str, members: Vec<JoinedMember>) {
         let assigned = match self.shared.assignor(protocol) {
             None => Err(AssignError { reason: format!("this member has no assignor {protocol}") }),
@@ -117,7 +119,7 @@ impl Consumer {
         assigned.into_iter().map(encode).collect()
     }
 
-    /// Returns a view that knows the topics, or the newest one if the cluster does not answer.
+    /// Refreshes the metadata of `topics`. After a timeout it returns the latest snapshot.
     async fn view_of(&self, topics: &BTreeSet<Arc<str>>) -> Arc<Metadata> {
         let cluster = &self.shared.cluster;
         let number = match cluster.follow(topics.iter().map(Arc::clone)) {
@@ -128,10 +130,10 @@ impl Consumer {
         refreshed.unwrap_or_else(|_| cluster.metadata())
     }
 
-    /// Takes over what was assigned, giving up what was not.
+    /// Applies a new assignment, revoking owned partitions that are not in it.
     async fn adopt(&self, number: u64, assignment: Bytes) {
         let (partitions, user_data) = decode_assignment(assignment).unwrap_or_else(|error| {
-            tracing::warn!(%error, "the leader's assignment cannot be read; taking it as empty");
+            tracing::warn!(%error, "cannot decode the leader's assignment; treating it as empty");
             (Vec::new(), None)
         });
         let assigned: BTreeSet<TopicPartition> = partitions.iter().cloned().collect();
@@ -153,9 +155,9 @@ impl Consumer {
             owned = assigned.len(),
             added = added.len(),
             gave_up = gone.len(),
-            "took the assignment over"
+            "applied the assignment"
         );
-        self.shared.listener().on_assigned(&self.face(), &added);
+        self.shared.listener().on_assigned(&self.handle(), &added);
         self.shared.change(|state| {
             state.fetcher.release_held();
             let followed: BTreeSet<Arc<str>> =
@@ -169,8 +171,8 @@ impl Consumer {
         });
     }
 
-    /// Returns what identifies this member to a transactional producer; `None` without a group. A member that was thrown out
-    /// stays who it was until it joins again, so that the offsets it sends are refused.
+    /// Returns the group metadata to pass to a transactional producer, or `None` without `group.id`. An
+    /// evicted member keeps its old identity until it rejoins, so that the coordinator rejects its offsets.
     #[must_use]
     pub fn group_metadata(&self) -> Option<ConsumerGroupMetadata> {
         let group_id = Arc::from(self.shared.config.group_id.as_deref()?);
@@ -190,17 +192,17 @@ pub(super) fn partition_count(view: &Metadata, topic: &str) -> usize {
     view.topics.get(topic).map_or(0, |topic| topic.partitions.len())
 }
 
-/// Whether a topic has other partitions than the leader distributed.
+/// Whether the partition count of a topic has changed since the leader's assignment.
 pub(super) fn has_changed(view: &Metadata, counts: &BTreeMap<Arc<str>, usize>) -> bool {
     counts.iter().any(|(topic, count)| {
-        // A topic that is missing in a view may just not have been asked for.
+        // A topic may be missing from a snapshot only because it was not requested.
         view.topics.get(topic).is_some_and(|found| found.error.is_none() && found.partitions.len() != *count)
     })
 }
 
 fn subscription(member: JoinedMember) -> Result<MemberSubscription, AssignError> {
     let read = decode_subscription(member.metadata).map_err(|error| AssignError {
-        reason: format!("the subscription of member {} cannot be read: {error}", member.member_id),
+        reason: format!("cannot decode the subscription of member {}: {error}", member.member_id),
     })?;
     Ok(MemberSubscription {
         member_id: member.member_id,

@@ -1,4 +1,4 @@
-//! What the owner of a consumer and its driver share.
+//! The state shared by the consumer handle and its driver task.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -23,32 +23,33 @@ use crate::cluster::{Cluster, CoordinatorLink, CoordinatorOf, Metadata};
 use crate::config::ConsumerConfig;
 use crate::network;
 
-/// What the consumer reads.
+/// How the consumer's partitions are selected.
 #[derive(Debug, Clone)]
 pub(super) enum Subscription {
     /// Nothing.
     None,
-    /// Partitions assigned by hand.
+    /// Manually assigned partitions.
     Manual,
     /// Topics by name, partitions assigned by the group.
     Topics,
-    /// Topics whose names match, in views that answer at least this request for metadata.
+    /// Topics whose names match, evaluated on metadata from refresh request `since` or later.
     Pattern { pattern: Regex, since: u64 },
 }
 
-/// Everything that changes.
+/// The mutable state of a consumer.
 pub(super) struct State {
     pub(super) fetcher: Fetcher,
     pub(super) subscription: Subscription,
     pub(super) membership: Option<Membership>,
     pub(super) listener: Arc<dyn RebalanceListener>,
-    /// Partitions of the topics that this member distributed as a leader.
+    /// The partition counts that this member used when it ran the assignor as leader.
     pub(super) assigned_counts: BTreeMap<Arc<str>, usize>,
     pub(super) next_auto_commit: Duration,
 }
 
 impl State {
-    /// Has the member follow a new view of the cluster.
+    /// Updates a pattern subscription from new metadata, and rejoins if the leader sees a changed partition
+    /// count.
     pub(super) fn follow_view(&mut self, view: &Metadata, exclude_internal: bool) {
         let Some(member) = &mut self.membership else {
             return;
@@ -65,7 +66,8 @@ impl State {
             member.set_topics(names);
         }
         if self.assigned_counts.is_empty() && member.is_leader() && member.is_stable() {
-            // A static member that came back leads a generation that it did not distribute.
+            // A restarted static member can be the leader of a generation for which it did not run the
+            // assignor.
             let known =
                 |topic: &Arc<str>| Some((Arc::clone(topic), view.topics.get(topic)?.partitions.len()));
             self.assigned_counts = member.topics().iter().filter_map(known).collect();
@@ -92,17 +94,17 @@ pub(super) struct Shared {
     pub(super) assignors: Vec<Arc<dyn Assignor>>,
     pub(super) commits: mpsc::Sender<CommitJob>,
     pub(super) state: Mutex<State>,
-    /// Notified when there is something for the driver.
+    /// Wakes the driver.
     pub(super) wake: Notify,
-    /// Notified when there may be something for the owner.
+    /// Wakes a waiting poll.
     pub(super) ready: Notify,
     closed: AtomicBool,
-    /// Tells others with whom it shares fetches that there is somebody to keep them for.
+    /// Registers this consumer with the shared fetch cache.
     _reader: Option<Arc<()>>,
 }
 
 impl Shared {
-    /// Makes a consumer that reads nothing.
+    /// Creates the state of a consumer without a subscription.
     pub(super) fn new(
         config: ConsumerConfig,
         cluster: Cluster,
@@ -159,12 +161,12 @@ impl Shared {
         self.assignors.iter().find(|assignor| assignor.name() == name).map(Arc::clone)
     }
 
-    /// Returns who hears of rebalances.
+    /// Returns the rebalance listener.
     pub(super) fn listener(&self) -> Arc<dyn RebalanceListener> {
         Arc::clone(&self.state.lock().listener)
     }
 
-    /// Ends the driver.
+    /// Stops the driver and the commit task.
     pub(super) fn close(&self) {
         self.closed.store(true, Ordering::Release);
         self.end_commits();
@@ -177,7 +179,7 @@ impl Shared {
         self.closed.load(Ordering::Acquire)
     }
 
-    /// Takes what was fetched, or the error the owner must know first.
+    /// Takes the buffered records, unless an error must be reported first.
     pub(super) fn take(&self) -> Result<Polled, PollError> {
         if self.is_closed() {
             return Err(PollError::Closed);
@@ -190,7 +192,7 @@ impl Shared {
             return Err(error);
         }
         if let Some(code) = state.membership.as_ref().and_then(Membership::failure) {
-            state.membership.iter_mut().for_each(Membership::forgive);
+            state.membership.iter_mut().for_each(Membership::clear_failure);
             return Err(PollError::Group {
                 group_id: self.config.group_id.clone().unwrap_or_default(),
                 code,
@@ -205,7 +207,7 @@ impl Shared {
     }
 
     /// Returns how long the driver sleeps when nothing is due.
-    pub(super) fn longest_nap(&self) -> Duration {
+    pub(super) fn idle_interval(&self) -> Duration {
         self.config.heartbeat_interval
     }
 }

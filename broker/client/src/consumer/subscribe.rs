@@ -1,4 +1,4 @@
-//! Subscriptions: the group assigns the partitions.
+//! Topic and pattern subscriptions, for which the group assigns the partitions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,18 +16,18 @@ use crate::TopicPartition;
 use crate::network;
 
 impl Consumer {
-    /// Reads `topics` together with the other members of the group; replaces an earlier subscription.
+    /// Subscribes to `topics` as a member of the group, replacing any previous subscription.
     ///
     /// # Errors
-    /// [`SubscribeError`] without a group, or while partitions are assigned by hand.
+    /// [`SubscribeError`] if `group.id` is not set or partitions are assigned manually.
     pub fn subscribe(&self, topics: &[&str]) -> Result<(), SubscribeError> {
         self.subscribe_with(topics, Arc::new(NoListener))
     }
 
-    /// Like [`Consumer::subscribe`]; `listener` hears of rebalances.
+    /// Like [`Consumer::subscribe`], with a rebalance listener.
     ///
     /// # Errors
-    /// As there.
+    /// As [`Consumer::subscribe`].
     pub fn subscribe_with(
         &self,
         topics: &[&str],
@@ -40,9 +40,9 @@ impl Consumer {
         Ok(())
     }
 
-    /// Reads every topic whose whole name matches the regular expression, now and later.
+    /// Subscribes to all current and future topics whose whole name matches the regular expression.
     ///
-    /// New topics are noticed within `metadata.max.age.ms`.
+    /// New topics are discovered within `metadata.max.age.ms`.
     ///
     /// # Errors
     /// As [`Consumer::subscribe`], and [`SubscribeError::Pattern`].
@@ -50,10 +50,10 @@ impl Consumer {
         self.subscribe_pattern_with(pattern, Arc::new(NoListener))
     }
 
-    /// Like [`Consumer::subscribe_pattern`]; `listener` hears of rebalances.
+    /// Like [`Consumer::subscribe_pattern`], with a rebalance listener.
     ///
     /// # Errors
-    /// As there.
+    /// As [`Consumer::subscribe_pattern`].
     pub fn subscribe_pattern_with(
         &self,
         pattern: &str,
@@ -98,7 +98,7 @@ impl Consumer {
         })
     }
 
-    /// Gives every partition up and leaves the group.
+    /// Revokes all partitions and leaves the group.
     pub async fn unsubscribe(&self) {
         network::within(async {
             let owned: Vec<TopicPartition> = {
@@ -110,7 +110,7 @@ impl Consumer {
                     .unwrap_or_default()
             };
             self.give_up(&owned, true).await;
-            membership_calls::say_goodbye(&self.shared).await;
+            membership_calls::leave_group(&self.shared).await;
             self.shared.change(|state| {
                 let left: Vec<TopicPartition> = state.fetcher.assignment().cloned().collect();
                 left.iter().for_each(|partition| state.fetcher.remove(partition));
@@ -122,27 +122,28 @@ impl Consumer {
         .await;
     }
 
-    /// Returns the topics subscribed to; those that match, for a pattern.
+    /// Returns the subscribed topics or, for a pattern, the topics that currently match.
     #[must_use]
     pub fn subscription(&self) -> BTreeSet<Arc<str>> {
         self.shared.state.lock().membership.as_ref().map(Membership::topics).unwrap_or_default()
     }
 
-    /// Returns for how long the group's coordinator has not confirmed that this is a member; nothing without a subscription.
-    /// After `session.timeout.ms` others may have what it owns.
+    /// Returns the time since the coordinator last confirmed the membership, or `None` without a
+    /// subscription. After `session.timeout.ms`, the partitions may have been reassigned.
     #[must_use]
     pub fn unconfirmed_for(&self) -> Option<Duration> {
         let state = self.shared.state.lock();
         Some(network::now().monotonic.saturating_sub(state.membership.as_ref()?.confirmed))
     }
 
-    /// Returns how long no broker has answered this consumer's metadata requests; zero while the cluster is reachable.
+    /// Returns how long no broker has responded to this consumer's metadata requests; zero while the cluster
+    /// is reachable.
     #[must_use]
     pub fn cluster_unreachable_for(&self) -> Duration {
         self.shared.cluster.unreachable_for()
     }
 
-    /// Has the group rebalance soon, for example because what the assignor looks at has changed.
+    /// Triggers a rebalance, for example because the input of a custom assignor has changed.
     pub fn enforce_rebalance(&self) {
         self.shared.change_member(|member, _| member.request_rejoin());
     }

@@ -1,4 +1,4 @@
-//! Records as an application's own types.
+//! Deserialises the records of a batch into application types.
 
 use tidemill_protocol::records::{BatchError, RecordIter};
 
@@ -18,26 +18,26 @@ pub struct TypedRecord<K, V> {
     pub value: V,
 }
 
-/// A record that cannot be had as the types wanted.
+/// The failure to read a record as the requested types.
 #[derive(Debug, thiserror::Error)]
 pub enum TypedRecordError {
-    /// The batch is damaged.
-    #[error("the batch is damaged")]
+    /// The batch is corrupt.
+    #[error("the batch is corrupt")]
     Batch {
-        /// What is wrong.
+        /// The decoding error.
         source: BatchError,
     },
-    /// Key or value are not what the deserialiser expects; the next record may be.
-    #[error("the record at offset {offset} cannot be read as the type wanted")]
+    /// The key or value cannot be deserialised. Iteration can continue with the next record.
+    #[error("cannot deserialise the record at offset {offset}")]
     Deserialise {
-        /// The record.
+        /// Offset of the record.
         offset: i64,
-        /// What the deserialiser said.
+        /// The deserialiser's error.
         source: SerializationError,
     },
 }
 
-/// Iterates over the records of a batch as typed ones.
+/// An iterator that deserialises the records of a batch.
 pub struct TypedRecords<'a, K, V> {
     records: RecordIter<'a>,
     topic: &'a str,

@@ -1,8 +1,8 @@
-//! Collects records into batches, one open batch per partition.
+//! Collects records into batches, with one open batch per partition.
 //!
-//! Sending threads append straight into the open batch under the partition's lock; nothing is allocated per
-//! record. A batch is closed when the next record does not fit, when somebody flushes, or when the sender takes
-//! it; the sending task is woken for new batches only, not for each record.
+//! Application threads append directly to the open batch under the partition's lock, without allocating per
+//! record. A batch is closed when the next record does not fit, on a flush, or when the sender takes it. The
+//! sending task is woken for each new batch, not for each record.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
@@ -20,10 +20,10 @@ use super::delivery::{BatchDelivery, Delivery, Place};
 use super::effects::{BatchSource, Readiness, SlotId, TakenBatch};
 use crate::TopicPartition;
 
-/// Most bytes a record adds beyond key, value and headers.
+/// Upper bound on a record's size in addition to its key, value and headers.
 pub(super) const RECORD_OVERHEAD_BYTES: usize = 32;
 
-/// What the accumulator needs to know of the configuration.
+/// The accumulator's part of the configuration.
 #[derive(Debug, Clone)]
 pub(super) struct AccumulatorOptions {
     pub(super) batch_size: usize,
@@ -38,7 +38,7 @@ pub(super) struct Appended<'a> {
     pub(super) key: Option<&'a [u8]>,
     pub(super) value: Option<&'a [u8]>,
     pub(super) headers: &'a [HeaderRef<'a>],
-    /// Most bytes the record can take in a batch.
+    /// Upper bound on the record's encoded size.
     pub(super) size: usize,
 }
 
@@ -47,7 +47,7 @@ pub(super) struct Appended<'a> {
 pub(super) enum NotAppended {
     /// The buffer has no room for another batch of this size.
     NoMemory { size: usize },
-    /// The record would open another batch although its partition has had its share.
+    /// The record needs a new batch, and the sticky partition has already received `batch.size` bytes.
     SwitchPartition,
     /// The producer was closed.
     Closed,
@@ -92,7 +92,7 @@ pub(super) struct TopicSlots {
     sticky: Arc<Sticky>,
 }
 
-/// The partition that records without key go to, and the bytes it has had.
+/// The current partition for keyless records, and the bytes that it has received.
 #[derive(Debug)]
 struct Sticky {
     partition: AtomicUsize,
@@ -106,7 +106,7 @@ impl TopicSlots {
         self.sticky.partition.load(Ordering::Relaxed).min(self.slots.len().saturating_sub(1))
     }
 
-    /// Chooses another sticky partition than `current`, unless another thread did so already.
+    /// Switches to a sticky partition other than `current`, unless another thread already has.
     pub(super) fn switch_sticky(&self, current: usize) {
         let mut random = self.sticky.random.lock();
         self.sticky.bytes.store(0, Ordering::Relaxed);
@@ -119,26 +119,26 @@ impl TopicSlots {
     }
 }
 
-/// Everything that was accepted and not yet taken by the sender.
+/// All accepted records that the sender has not taken yet.
 #[derive(Debug)]
 pub(super) struct Accumulator {
     options: AccumulatorOptions,
     pub(super) memory: Arc<BufferMemory>,
-    /// By name: a producer has few.
+    /// By topic name. A producer has few topics.
     topics: RwLock<BTreeMap<Arc<str>, Arc<TopicSlots>>>,
     slots: RwLock<Vec<Arc<Slot>>>,
     woken: Mutex<Vec<SlotId>>,
-    /// Notified when there is something for the sending task.
+    /// Wakes the sending task.
     pub(super) wake: Notify,
     unfinished: Mutex<HashMap<u64, Arc<BatchDelivery>>>,
     closed: AtomicBool,
-    /// No transaction is open in which records could be accepted.
+    /// Set while a transactional producer has no open transaction.
     held: AtomicBool,
     random_seed: Mutex<SeededRandom>,
 }
 
 impl Accumulator {
-    /// Makes an empty accumulator.
+    /// Creates an empty accumulator.
     pub(super) fn new(options: AccumulatorOptions, memory: Arc<BufferMemory>, random: SeededRandom) -> Self {
         Self {
             options,
@@ -159,7 +159,7 @@ impl Accumulator {
         self.topics.read().get(topic).map(Arc::clone)
     }
 
-    /// Makes room for `count` partitions of `topic`; partitions are never taken away.
+    /// Grows `topic` to `count` partitions. Partitions are never removed.
     pub(super) fn set_partitions(&self, topic: &Arc<str>, count: usize) {
         let mut topics = self.topics.write();
         let known = topics.get(topic);
@@ -187,7 +187,7 @@ impl Accumulator {
         topics.insert(Arc::clone(topic), Arc::new(TopicSlots { slots, sticky }));
     }
 
-    /// Returns every partition, by number.
+    /// Returns all partitions, indexed by slot id.
     pub(super) fn slots(&self) -> Vec<Arc<Slot>> {
         self.slots.read().clone()
     }
@@ -207,9 +207,9 @@ impl Accumulator {
         now: impl Fn() -> Duration,
     ) -> Result<Delivery, NotAppended> {
         let mut queue = slot.queue.lock();
-        let (delivery, is_news) = match self.append_to_open(&mut queue, record)? {
+        let (delivery, wakes_sender) = match self.append_to_open(&mut queue, record)? {
             Some(delivery) => (delivery, false),
-            None if sticky.is_some_and(|topic| self.has_had_its_share(topic, record.size)) => {
+            None if sticky.is_some_and(|topic| self.is_sticky_quota_used(topic, record.size)) => {
                 return Err(NotAppended::SwitchPartition);
             }
             None => self.append_to_new(&mut queue, slot, record, now)?,
@@ -218,14 +218,14 @@ impl Accumulator {
         if let Some(topic) = sticky {
             topic.sticky.bytes.fetch_add(record.size, Ordering::Relaxed);
         }
-        if is_news {
+        if wakes_sender {
             self.announce(slot);
         }
         Ok(delivery)
     }
 
-    /// Appends records to `slot`, one after the other and with nothing in between, until one is refused. Returns how many
-    /// were appended and the refusal; `deliveries` gets that of the last record of each batch.
+    /// Appends records to `slot` contiguously until one is rejected. Returns the number appended and the
+    /// rejection. `deliveries` receives the delivery of the last record of each batch.
     pub(super) fn append_run<'a>(
         &self,
         slot: &Slot,
@@ -233,7 +233,7 @@ impl Accumulator {
         deliveries: &mut Vec<Delivery>,
         now: impl Fn() -> Duration,
     ) -> (usize, Result<(), NotAppended>) {
-        let (mut count, mut is_news, mut outcome) = (0, false, Ok(()));
+        let (mut count, mut wakes_sender, mut outcome) = (0, false, Ok(()));
         let mut queue = slot.queue.lock();
         for record in records {
             let appended = self.append_to_open(&mut queue, &record).and_then(|in_open| match in_open {
@@ -242,7 +242,7 @@ impl Accumulator {
             });
             match appended {
                 Ok((delivery, news)) => {
-                    (count, is_news) = (count + 1, is_news || news);
+                    (count, wakes_sender) = (count + 1, wakes_sender || news);
                     match deliveries.last_mut() {
                         Some(last) if last.shares_batch(&delivery) => *last = delivery,
                         _ => deliveries.push(delivery),
@@ -255,19 +255,20 @@ impl Accumulator {
             }
         }
         drop(queue);
-        if is_news {
+        if wakes_sender {
             self.announce(slot);
         }
         (count, outcome)
     }
 
-    /// Appends a record to the open batch; returns nothing if there is none that has room.
+    /// Appends a record to the open batch. Returns `None` if there is no open batch with room.
     fn append_to_open(
         &self,
         queue: &mut SlotQueue,
         record: &Appended<'_>,
     ) -> Result<Option<Delivery>, NotAppended> {
-        // Looked at under the lock: what is accepted is seen by `is_empty`, which decides that sending may end.
+        // Checked under the lock, so that `is_empty`, which decides when the sending task ends, sees every
+        // accepted record.
         if self.is_closed() {
             return Err(NotAppended::Closed);
         }
@@ -277,7 +278,7 @@ impl Accumulator {
         Ok(queue.open.as_mut().and_then(|open| open.append(record)))
     }
 
-    /// Opens a batch with a record and says whether the sender has to be told.
+    /// Opens a batch with a record. Also returns whether the sender must be woken.
     fn append_to_new(
         &self,
         queue: &mut SlotQueue,
@@ -287,19 +288,19 @@ impl Accumulator {
     ) -> Result<(Delivery, bool), NotAppended> {
         let size = self.options.batch_size.max(record.size + HEADER_BYTES);
         let memory = self.memory.try_reserve(size).ok_or(NotAppended::NoMemory { size })?;
-        // Behind a closed batch that waits already, another one is no news to the sender.
-        let is_news = queue.closed.is_empty();
+        // If a closed batch is already queued, the sender knows about this partition.
+        let wakes_sender = queue.closed.is_empty();
         if let Some(full) = queue.open.take() {
             queue.closed.push_back(full.close());
         }
         let mut open = self.open(slot, memory, now());
-        let delivery = open.append(record).expect("the first record fits whatever its size");
+        let delivery = open.append(record).expect("an empty batch accepts a record of any size");
         self.unfinished.lock().insert(delivery_key(&open.delivery), Arc::clone(&open.delivery));
         queue.open = Some(open);
-        Ok((delivery, is_news))
+        Ok((delivery, wakes_sender))
     }
 
-    /// Tells the sender that `slot` has a new batch.
+    /// Notifies the sender that `slot` has a new batch.
     fn announce(&self, slot: &Slot) {
         self.woken.lock().push(slot.id);
         self.wake.notify_one();
@@ -314,21 +315,21 @@ impl Accumulator {
         }
     }
 
-    fn has_had_its_share(&self, topic: &TopicSlots, size: usize) -> bool {
+    fn is_sticky_quota_used(&self, topic: &TopicSlots, size: usize) -> bool {
         topic.slots.len() > 1
             && topic.sticky.bytes.load(Ordering::Relaxed) + size + HEADER_BYTES >= self.options.batch_size
     }
 
-    /// Forgets a batch whose callers were told.
+    /// Removes a completed batch from the unacknowledged set.
     pub(super) fn finished(&self, delivery: &Arc<BatchDelivery>) {
         self.unfinished.lock().remove(&delivery_key(delivery));
-        // A batch that was divided is done when both its parts are.
+        // A split batch is complete when both halves are.
         if let Some(whole) = delivery.whole().filter(|whole| whole.is_finished()) {
             self.finished(&whole);
         }
     }
 
-    /// Closes every open batch so that it is due at once; returns what is unacknowledged now.
+    /// Closes all open batches so that they are sent immediately, and returns the unacknowledged batches.
     pub(super) fn flush(&self) -> Vec<Arc<BatchDelivery>> {
         for slot in self.slots() {
             let mut queue = slot.queue.lock();
@@ -341,12 +342,12 @@ impl Accumulator {
         self.unfinished.lock().values().map(Arc::clone).collect()
     }
 
-    /// Says whether records are accepted, for producers of transactions; what was refused never becomes a batch.
+    /// Enables or disables appends for a transactional producer. A rejected record never enters a batch.
     pub(super) fn accept(&self, accepted: bool) {
         self.held.store(!accepted, Ordering::Release);
     }
 
-    /// Refuses further records.
+    /// Rejects all further records.
     pub(super) fn close(&self) {
         self.closed.store(true, Ordering::Release);
         self.wake.notify_one();
@@ -357,7 +358,7 @@ impl Accumulator {
         self.closed.load(Ordering::Acquire)
     }
 
-    /// Whether nothing waits to be taken. Once this is so after [`Self::close`], it stays so.
+    /// Whether all batches have been taken. Once this is true after [`Self::close`], it stays true.
     pub(super) fn is_empty(&self) -> bool {
         self.slots.read().iter().all(|slot| {
             let queue = slot.queue.lock();

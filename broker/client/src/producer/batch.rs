@@ -1,4 +1,4 @@
-//! A batch from its first record to its acknowledgement.
+//! A closed producer batch: encoding, stamping with sequence numbers, and splitting.
 
 use std::sync::Arc;
 
@@ -12,13 +12,14 @@ use super::buffer_memory::BufferReservation;
 use super::delivery::BatchDelivery;
 use super::effects::Divisible;
 
-/// A closed batch: no record is added any more. Compressed and numbered when it is first sent.
+/// A batch that accepts no more records. It is compressed and gets its sequence numbers when it is first
+/// sent.
 #[derive(Debug)]
 pub(super) struct ClosedBatch {
     content: Mutex<Content>,
-    /// Tells the callers; also names the partition.
+    /// Reports the result to the callers, and identifies the partition.
     pub(super) delivery: Arc<BatchDelivery>,
-    /// Given back when the batch, or its last part, is dropped.
+    /// Released when the batch, or the last part of a split batch, is dropped.
     memory: Arc<BufferReservation>,
 }
 
@@ -29,7 +30,7 @@ enum Content {
         batch: RecordBatch,
         identity: Option<ProducerIdentity>,
     },
-    /// Compression failed; the batch is about to be given up.
+    /// Compression failed, so the batch is about to fail.
     Lost,
 }
 
@@ -43,7 +44,7 @@ impl ClosedBatch {
         Self { content: Mutex::new(Content::Collected(builder)), delivery, memory: Arc::new(memory) }
     }
 
-    /// Returns the batch as bytes that carry `identity`.
+    /// Encodes the batch with the producer id, epoch and base sequence in `identity`.
     ///
     /// # Errors
     /// [`CompressionError`] if the codec fails.
@@ -94,7 +95,7 @@ impl Divisible for Arc<ClosedBatch> {
     }
 }
 
-/// Collects records of another batch.
+/// Builds a batch from records of another batch.
 fn collect(records: &[RecordRef<'_>], options: BatchOptions) -> BatchBuilder {
     let mut builder = BatchBuilder::new(options);
     for record in records {
@@ -105,14 +106,14 @@ fn collect(records: &[RecordRef<'_>], options: BatchOptions) -> BatchBuilder {
     builder
 }
 
-/// Reads back what the builder built.
+/// Decodes the builder's output.
 fn decode_own(bytes: Bytes) -> RecordBatch {
     let mut input = bytes;
     let decoded = RecordBatch::decode_next(&mut input).expect("the builder writes valid batches");
     decoded.expect("the builder writes one batch")
 }
 
-/// Writes other sequence numbers into a batch that was encoded before.
+/// Rewrites the producer id, epoch, base sequence and checksum of an encoded batch.
 fn stamp(batch: &RecordBatch, identity: Option<ProducerIdentity>) -> RecordBatch {
     let mut header = *batch.header();
     if let Some(identity) = identity {

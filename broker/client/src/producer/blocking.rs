@@ -1,4 +1,4 @@
-//! The producer for callers that do not await.
+//! The blocking wrapper of the producer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use super::{BorrowedRecord, Delivery, DeliveryError, Producer, SendError, Transa
 use crate::network::block_on;
 use crate::{ConsumerGroupMetadata, OffsetAndMetadata, ProducerRecord, RecordMetadata, TopicPartition};
 
-/// A [`Producer`] whose methods wait on the calling thread. Needs no runtime of the caller.
+/// A [`Producer`] whose methods block the calling thread. The caller needs no async runtime.
 #[derive(Debug, Clone)]
 pub struct BlockingProducer {
     producer: Producer,
@@ -21,7 +21,7 @@ impl BlockingProducer {
     /// See [`Producer::send`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn send(&self, record: ProducerRecord) -> Result<Delivery, SendError> {
         match self.producer.send_now(&record) {
             Some(sent) => sent,
@@ -32,7 +32,7 @@ impl BlockingProducer {
     /// See [`Producer::send_borrowed`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn send_borrowed(&self, record: &BorrowedRecord<'_>) -> Result<Delivery, SendError> {
         match self.producer.send_borrowed_now(record) {
             Some(sent) => sent,
@@ -43,7 +43,7 @@ impl BlockingProducer {
     /// See [`Producer::send_with`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn send_with(
         &self,
         record: ProducerRecord,
@@ -55,7 +55,7 @@ impl BlockingProducer {
     /// See [`Producer::flush`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn flush(&self) -> Result<(), DeliveryError> {
         block_on(self.producer.flush())
     }
@@ -63,7 +63,7 @@ impl BlockingProducer {
     /// See [`Producer::close`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn close(&self, timeout: Duration) -> Result<(), DeliveryError> {
         block_on(self.producer.close(timeout))
     }
@@ -71,7 +71,7 @@ impl BlockingProducer {
     /// See [`Producer::partition_count`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn partition_count(&self, topic: &str) -> Result<usize, SendError> {
         block_on(self.producer.partition_count(topic))
     }
@@ -79,7 +79,7 @@ impl BlockingProducer {
     /// See [`Producer::init_transactions`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn init_transactions(&self) -> Result<(), TransactionError> {
         block_on(self.producer.init_transactions())
     }
@@ -87,7 +87,7 @@ impl BlockingProducer {
     /// See [`Producer::begin_transaction`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn begin_transaction(&self) -> Result<(), TransactionError> {
         self.producer.begin_transaction()
     }
@@ -95,7 +95,7 @@ impl BlockingProducer {
     /// See [`Producer::send_offsets_to_transaction`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn send_offsets_to_transaction(
         &self,
         offsets: BTreeMap<TopicPartition, OffsetAndMetadata>,
@@ -107,7 +107,7 @@ impl BlockingProducer {
     /// See [`Producer::commit_transaction`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn commit_transaction(&self) -> Result<(), TransactionError> {
         block_on(self.producer.commit_transaction())
     }
@@ -115,12 +115,12 @@ impl BlockingProducer {
     /// See [`Producer::abort_transaction`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn abort_transaction(&self) -> Result<(), TransactionError> {
         block_on(self.producer.abort_transaction())
     }
 
-    /// Returns the awaiting face.
+    /// Returns the async producer.
     #[must_use]
     pub fn producer(&self) -> &Producer {
         &self.producer

@@ -1,4 +1,4 @@
-//! `buffer.memory`: bytes of records that wait for their acknowledgement.
+//! Enforces `buffer.memory`, the limit on bytes of unacknowledged records.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,7 +14,7 @@ pub(super) struct BufferMemory {
     waiting: AtomicUsize,
 }
 
-/// Bytes of the buffer; given back when dropped.
+/// Reserved buffer memory, released on drop.
 #[derive(Debug)]
 pub(super) struct BufferReservation {
     reservation: Option<Reservation>,
@@ -30,7 +30,7 @@ impl Drop for BufferReservation {
     }
 }
 
-/// Counts a waiter for as long as it waits.
+/// Counts a waiter until it is dropped.
 struct Waiting<'a>(&'a AtomicUsize);
 
 impl Drop for Waiting<'_> {
@@ -40,7 +40,7 @@ impl Drop for Waiting<'_> {
 }
 
 impl BufferMemory {
-    /// Makes a buffer of `limit_bytes`.
+    /// Creates a buffer of `limit_bytes`.
     pub(super) fn new(limit_bytes: usize) -> Arc<Self> {
         let budget = MemoryBudget::new(limit_bytes);
         Arc::new(Self { budget, freed: Notify::new(), waiting: AtomicUsize::new(0) })
@@ -51,20 +51,20 @@ impl BufferMemory {
         self.budget.limit_bytes()
     }
 
-    /// Whether somebody waits for memory: then no batch waits for company.
+    /// Whether a caller is waiting for memory. If so, batches are sent without lingering.
     pub(super) fn is_short(&self) -> bool {
         self.waiting.load(Ordering::SeqCst) > 0
     }
 
-    /// Takes `size` bytes if they are free.
+    /// Reserves `size` bytes if they are available.
     pub(super) fn try_reserve(self: &Arc<Self>, size: usize) -> Option<BufferReservation> {
         let reservation = self.budget.try_reserve(size)?;
         Some(BufferReservation { reservation: Some(reservation), memory: Arc::clone(self) })
     }
 
-    /// Waits until `size` bytes are free, then leaves them free: the caller tries again.
+    /// Waits until `size` bytes are available, without reserving them; the caller then retries.
     ///
-    /// `waits` is called once the waiter counts, so that the sender can be woken to drain.
+    /// `waits` is called after the waiter has been counted, so that it can wake the sender to drain batches.
     pub(super) async fn wait_for(&self, size: usize, waits: impl Fn()) {
         self.waiting.fetch_add(1, Ordering::SeqCst);
         let _waiting = Waiting(&self.waiting);

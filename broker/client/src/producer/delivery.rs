@@ -1,4 +1,5 @@
-//! What became of a record: one shared cell per batch, a place in it per record.
+//! Delivery results: the records of a batch share one result cell, and each record knows its index in the
+//! batch.
 
 use std::fmt;
 use std::future::Future;
@@ -12,23 +13,23 @@ use parking_lot::{Condvar, Mutex};
 use super::DeliveryError;
 use crate::{RecordMetadata, TopicPartition};
 
-/// Where a batch was written.
+/// The result of a successful write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Written {
     /// Offset of its first record; -1 if unknown.
     pub(super) base_offset: i64,
-    /// The broker's timestamp for all records; -1 if they keep their own.
+    /// The log append time; -1 if the records keep their create time.
     pub(super) append_time: i64,
 }
 
 type Callback = Box<dyn FnOnce(Result<RecordMetadata, DeliveryError>) + Send>;
 
-/// The outcome of a batch, and who waits for it.
+/// The result of a batch, and its waiters.
 pub(super) struct BatchDelivery {
     partition: TopicPartition,
     outcome: Mutex<Outcome>,
     finished: Condvar,
-    /// The batch of which this is a part.
+    /// The batch from which this one was split.
     whole: Weak<BatchDelivery>,
 }
 
@@ -37,20 +38,20 @@ enum Outcome {
         wakers: Vec<Waker>,
         callbacks: Vec<(Place, Callback)>,
     },
-    /// Callbacks are running: whoever waits goes on waiting, so that all of them have run when a flush returns.
-    Telling {
+    /// Callbacks are running. Waiters keep waiting, so that all callbacks have run when a flush returns.
+    RunningCallbacks {
         wakers: Vec<Waker>,
         result: Result<Written, DeliveryError>,
     },
     Finished(Result<Written, DeliveryError>),
-    /// The broker found the batch too large: each part has an outcome of its own.
+    /// The batch was split after MESSAGE_TOO_LARGE. Each part has its own result.
     Divided {
         first_records: i32,
         parts: [Arc<BatchDelivery>; 2],
     },
 }
 
-/// A record's place in its batch.
+/// A record's position in its batch.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Place {
     /// Offset relative to the batch's first record.
@@ -66,7 +67,7 @@ impl fmt::Debug for BatchDelivery {
 }
 
 impl BatchDelivery {
-    /// Makes the cell of a batch that goes to `partition`.
+    /// Creates the result cell of a batch for `partition`.
     pub(super) fn new(partition: TopicPartition) -> Self {
         Self::part(partition, Weak::new())
     }
@@ -76,8 +77,8 @@ impl BatchDelivery {
         Self { partition, outcome, finished: Condvar::new(), whole }
     }
 
-    /// Makes two parts, the first of which takes over the first `first_records` records; `None` if the outcome is
-    /// known.
+    /// Splits the cell after the first `first_records` records. Returns `None` if the batch has already
+    /// completed.
     pub(super) fn divide(self: &Arc<Self>, first_records: i32) -> Option<[Arc<Self>; 2]> {
         let mut outcome = self.outcome.lock();
         let Outcome::Pending { wakers, callbacks } = &mut *outcome else { return None };
@@ -94,7 +95,7 @@ impl BatchDelivery {
         Some(parts)
     }
 
-    /// Returns the batch of which this is a part.
+    /// Returns the batch from which this one was split.
     pub(super) fn whole(&self) -> Option<Arc<Self>> {
         self.whole.upgrade()
     }
@@ -102,24 +103,24 @@ impl BatchDelivery {
     /// Whether the outcome of every part is known.
     pub(super) fn is_finished(&self) -> bool {
         match &*self.outcome.lock() {
-            Outcome::Pending { .. } | Outcome::Telling { .. } => false,
+            Outcome::Pending { .. } | Outcome::RunningCallbacks { .. } => false,
             Outcome::Finished(_) => true,
             Outcome::Divided { parts, .. } => parts.iter().all(|part| part.is_finished()),
         }
     }
 
-    /// Returns where the batch goes.
+    /// Returns the batch's partition.
     pub(super) fn partition(&self) -> &TopicPartition {
         &self.partition
     }
 
-    /// Runs the callbacks, then tells everyone who waits. The first outcome stays.
+    /// Runs the callbacks, then wakes the waiters. Only the first result counts.
     pub(super) fn finish(&self, result: Result<Written, DeliveryError>) {
         let callbacks = {
             let mut outcome = self.outcome.lock();
             let Outcome::Pending { wakers, callbacks } = &mut *outcome else { return };
             let (wakers, callbacks) = (std::mem::take(wakers), std::mem::take(callbacks));
-            *outcome = Outcome::Telling { wakers, result: result.clone() };
+            *outcome = Outcome::RunningCallbacks { wakers, result: result.clone() };
             callbacks
         };
         for (place, callback) in callbacks {
@@ -130,7 +131,7 @@ impl BatchDelivery {
         }
         let before = std::mem::replace(&mut *self.outcome.lock(), Outcome::Finished(result));
         self.finished.notify_all();
-        if let Outcome::Telling { wakers, .. } = before {
+        if let Outcome::RunningCallbacks { wakers, .. } = before {
             wakers.into_iter().for_each(Waker::wake);
         }
     }
@@ -146,12 +147,12 @@ impl BatchDelivery {
                 let (part, place) = part_of(parts, *first_records, place);
                 return part.on_finish(place, callback);
             }
-            Outcome::Telling { result, .. } | Outcome::Finished(result) => result.clone(),
+            Outcome::RunningCallbacks { result, .. } | Outcome::Finished(result) => result.clone(),
         };
         callback(self.metadata(&result, place));
     }
 
-    /// Waits on this thread for the record at `place`.
+    /// Blocks until the record at `place` has a result.
     fn wait(&self, place: Place) -> Result<RecordMetadata, DeliveryError> {
         let mut outcome = self.outcome.lock();
         loop {
@@ -163,19 +164,19 @@ impl BatchDelivery {
                     drop(outcome);
                     return part.wait(place);
                 }
-                Outcome::Pending { .. } | Outcome::Telling { .. } => self.finished.wait(&mut outcome),
+                Outcome::Pending { .. } | Outcome::RunningCallbacks { .. } => self.finished.wait(&mut outcome),
             }
         }
     }
 
-    /// Waits on this thread until the outcome of every record is known.
+    /// Blocks until all records have a result.
     fn wait_for_all(&self) -> Result<(), DeliveryError> {
         let mut outcome = self.outcome.lock();
         let parts = loop {
             match &*outcome {
                 Outcome::Finished(result) => return result.as_ref().map(|_| ()).map_err(Clone::clone),
                 Outcome::Divided { parts, .. } => break parts.clone(),
-                Outcome::Pending { .. } | Outcome::Telling { .. } => self.finished.wait(&mut outcome),
+                Outcome::Pending { .. } | Outcome::RunningCallbacks { .. } => self.finished.wait(&mut outcome),
             }
         };
         drop(outcome);
@@ -183,7 +184,7 @@ impl BatchDelivery {
         first.and(second)
     }
 
-    /// Returns the outcome of the record at `place`, or leaves a waker.
+    /// Returns the result of the record at `place`, or registers the waker.
     fn poll_record(
         &self,
         place: Place,
@@ -202,18 +203,18 @@ impl BatchDelivery {
         }
     }
 
-    /// Returns the outcome, or leaves a waker.
+    /// Returns the result of the batch, or registers the waker.
     pub(super) fn poll(&self, context: &Context<'_>) -> Poll<Result<Written, DeliveryError>> {
         match &mut *self.outcome.lock() {
             Outcome::Finished(result) => Poll::Ready(result.clone()),
-            Outcome::Pending { wakers, .. } | Outcome::Telling { wakers, .. } => {
+            Outcome::Pending { wakers, .. } | Outcome::RunningCallbacks { wakers, .. } => {
                 if !wakers.iter().any(|known| known.will_wake(context.waker())) {
                     wakers.push(context.waker().clone());
                 }
                 Poll::Pending
             }
             Outcome::Divided { parts, .. } => {
-                // Each is asked, so that each knows the waker.
+                // Poll both parts, so that both register the waker.
                 let [first, second] = parts.each_ref().map(|part| part.poll(context));
                 match (first, second) {
                     (Poll::Ready(first), Poll::Ready(second)) => Poll::Ready(second.and(first)),
@@ -239,7 +240,7 @@ impl BatchDelivery {
     }
 }
 
-/// Returns the part of a divided batch that holds the record at `place`, and its place there.
+/// Returns the part of a split batch that holds the record at `place`, and the record's position in it.
 fn part_of(
     parts: &[Arc<BatchDelivery>; 2],
     first_records: i32,
@@ -252,9 +253,9 @@ fn part_of(
     (second, Place { offset_delta: place.offset_delta - first_records, ..place })
 }
 
-/// The coming acknowledgement of one record. Dropping it does not take the record back.
+/// The pending acknowledgement of one record, as a future. Dropping it does not cancel the send.
 #[derive(Debug, Clone)]
-#[must_use = "a record counts as written only once its delivery says so"]
+#[must_use = "a record is not known to be written until its delivery succeeds"]
 pub struct Delivery {
     batch: Arc<BatchDelivery>,
     place: Place,
@@ -265,23 +266,25 @@ impl Delivery {
         Self { batch, place }
     }
 
-    /// Waits on this thread for the acknowledgement.
+    /// Blocks until the record is acknowledged.
     ///
     /// # Errors
-    /// [`DeliveryError`] if the record was refused or not acknowledged in time.
+    /// [`DeliveryError`] if the record was rejected or not acknowledged in time.
     pub fn wait(&self) -> Result<RecordMetadata, DeliveryError> {
         self.batch.wait(self.place)
     }
 
-    /// Waits on this thread until all records of the batch are acknowledged.
+    /// Blocks until all records of the batch are acknowledged.
     ///
     /// # Errors
-    /// [`DeliveryError`] if one of them was not: a batch that is too large is divided, and its parts have outcomes of their own.
+    /// [`DeliveryError`] if any of them failed. An oversized batch is split, and its parts succeed or fail
+    /// separately.
     pub fn wait_for_batch(&self) -> Result<(), DeliveryError> {
         self.batch.wait_for_all()
     }
 
-    /// Says whether both records are in the same batch: they are acknowledged or refused together, unless it is too large.
+    /// Whether both records are in the same batch. They then succeed or fail together, unless the batch is
+    /// split.
     #[must_use]
     pub fn shares_batch(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.batch, &other.batch)

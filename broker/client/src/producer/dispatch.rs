@@ -1,4 +1,4 @@
-//! The sending task: feeds the state machine and carries out what it decides.
+//! The producer's sending task: drives the sender and transaction state machines and executes their effects.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use crate::Metadata;
 use crate::cluster::Cluster;
 use crate::network;
 
-/// Outcomes that may wait for the task.
+/// Capacity of the queue of request outcomes.
 const OUTCOME_QUEUE: usize = 64;
 
-/// The end of an attempt to get a producer id: the id, a refusal, or neither (try again).
+/// The result of an InitProducerId attempt.
 #[derive(Debug)]
 enum Acquired {
     Identity(i64, i16),
@@ -39,7 +39,7 @@ pub(super) struct Dispatch {
     pub(super) delivery_timeout: Duration,
     /// Set if the producer has a `transactional.id`.
     pub(super) transactions: Option<Arc<Coordination>>,
-    /// The view and the number of partitions that were brought up to date last.
+    /// The metadata snapshot and the slot count of the last update.
     pub(super) followed: Option<(Arc<Metadata>, usize)>,
 }
 
@@ -64,7 +64,7 @@ impl Dispatch {
             let now = network::now().monotonic;
             let (effects, mut wake_at) = self.sender.drain(now, &mut &*self.accumulator);
             for effect in effects {
-                self.carry_out(effect, &mut queues).await;
+                self.execute(effect, &mut queues).await;
             }
             if let Some(transactions) = self.transactions.clone() {
                 let is_settled = || self.sender.is_idle() && self.accumulator.is_empty();
@@ -72,7 +72,7 @@ impl Dispatch {
                 wake_at = [wake_at, at].into_iter().flatten().min();
                 let acted = !effects.is_empty();
                 for effect in effects {
-                    self.carry_out_of_transactions(effect, &mut queues).await;
+                    self.execute_transaction_effect(effect, &mut queues).await;
                 }
                 if acted {
                     continue;
@@ -85,9 +85,9 @@ impl Dispatch {
             tokio::select! {
                 () = self.accumulator.wake.notified() => {}
                 Some(outcome) = outcome_queue.recv() => {
-                    self.take_in(outcome);
+                    self.on_outcome(outcome);
                     while let Ok(outcome) = outcome_queue.try_recv() {
-                        self.take_in(outcome);
+                        self.on_outcome(outcome);
                     }
                 }
                 Some(acquired) = identity_queue.recv() => self.on_acquired(acquired, &mut queues).await,
@@ -97,7 +97,7 @@ impl Dispatch {
         }
     }
 
-    /// Has the sender look at the partitions with new batches.
+    /// Notifies the sender of the partitions that have new batches.
     fn take_woken(&mut self) {
         let woken = self.accumulator.take_woken();
         if let Some(transactions) = &self.transactions {
@@ -116,7 +116,7 @@ impl Dispatch {
         self.accumulator.is_closed()
             && self.sender.is_idle()
             && self.accumulator.is_empty()
-            && self.transactions.as_ref().is_none_or(|transactions| transactions.is_at_rest(now))
+            && self.transactions.as_ref().is_none_or(|transactions| transactions.is_finished(now))
     }
 
     /// Brings partitions and leaders up to date.
@@ -137,7 +137,7 @@ impl Dispatch {
         self.followed = Some((Arc::clone(view), self.accumulator.slot_count()));
     }
 
-    async fn carry_out(&mut self, effect: Effect<Arc<ClosedBatch>>, queues: &mut Queues) {
+    async fn execute(&mut self, effect: Effect<Arc<ClosedBatch>>, queues: &mut Queues) {
         match effect {
             Effect::Finish { payload, outcome } => self.finish(&payload, outcome),
             Effect::RefreshMetadata => drop(self.cluster.request_refresh()),
@@ -145,7 +145,7 @@ impl Dispatch {
                 let (cluster, identities) = (self.cluster.clone(), queues.identities.clone());
                 network::spawn(async move {
                     let acquired = acquire(&cluster).await;
-                    // The receiver is gone only when the producer is.
+                    // The receiver is dropped only with the producer.
                     drop(identities.send(acquired).await);
                 });
             }
@@ -162,13 +162,13 @@ impl Dispatch {
                     network::spawn(node_link::run(cluster, node, self.link.clone(), queue, outcomes));
                     jobs
                 });
-                // A link ends only with this task; its queue is longer than requests may be under way.
+                // A link lives as long as this task, and its queue is longer than the in-flight limit.
                 drop(link.send(ProduceJob { request, batches, version_limit }).await);
             }
         }
     }
 
-    async fn carry_out_of_transactions(&mut self, effect: TransactionEffect, queues: &mut Queues) {
+    async fn execute_transaction_effect(&mut self, effect: TransactionEffect, queues: &mut Queues) {
         let dropped = match effect {
             TransactionEffect::Call(call) => {
                 if let Some(transactions) = self.transactions.clone() {
@@ -187,7 +187,7 @@ impl Dispatch {
             }
         };
         for effect in dropped {
-            self.carry_out(effect, queues).await;
+            self.execute(effect, queues).await;
         }
     }
 
@@ -212,7 +212,7 @@ impl Dispatch {
         self.accumulator.finished(&batch.delivery);
     }
 
-    fn take_in(&mut self, outcome: ProduceOutcome) {
+    fn on_outcome(&mut self, outcome: ProduceOutcome) {
         let now = network::now().monotonic;
         match outcome {
             ProduceOutcome::Answered { request, answers, throttle } => {
@@ -234,18 +234,18 @@ impl Dispatch {
             }
             Acquired::TryAgain => self.sender.set_identity(None),
             Acquired::Refused(code) => {
-                tracing::warn!(error = code.name(), "the cluster refuses a producer id");
+                tracing::warn!(error = code.name(), "the cluster rejected the request for a producer id");
                 self.sender.set_identity(None);
                 let failure = Failure::Refused { code, message: None };
                 for effect in self.sender.give_up_all(&failure, &mut &*self.accumulator) {
-                    self.carry_out(effect, queues).await;
+                    self.execute(effect, queues).await;
                 }
             }
         }
     }
 }
 
-/// Asks any broker for a producer id; waits before it returns empty-handed.
+/// Requests a producer id from any broker. After a retriable failure it backs off before returning.
 async fn acquire(cluster: &Cluster) -> Acquired {
     let request = InitProducerIdRequest {
         transactional_id: None,

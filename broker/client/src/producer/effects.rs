@@ -1,4 +1,4 @@
-//! What goes into the sender and what comes out of it.
+//! The inputs and effects of the sender state machine.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,14 +10,15 @@ use tidemill_protocol::records::ProducerIdentity;
 use super::delivery::Written;
 use crate::connection::Backoff;
 
-/// Number of a partition within one producer.
+/// Index of a topic partition within one producer.
 pub(super) type SlotId = usize;
 
-/// What the sender needs to know of the configuration.
+/// The sender's part of the configuration.
 #[derive(Debug, Clone)]
 pub(super) struct SenderSettings {
     pub(super) idempotent: bool,
-    /// The producer id and its epochs come from the transactions, and a lost sequence ends the transaction.
+    /// The transaction state machine supplies the producer id and epoch, and a sequence error fails the
+    /// transaction.
     pub(super) transactional: bool,
     pub(super) max_in_flight: usize,
     pub(super) max_request_size: usize,
@@ -26,7 +27,7 @@ pub(super) struct SenderSettings {
     pub(super) backoff: Backoff,
 }
 
-/// Which partitions may begin new batches; what was sent once is repeated in any case.
+/// The partitions that may send new batches. Retries are always allowed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Gate {
     Open,
@@ -35,7 +36,7 @@ pub(super) enum Gate {
 }
 
 impl Gate {
-    /// Whether `slot` may begin a batch.
+    /// Whether `slot` may send a new batch.
     pub(super) fn admits(&self, slot: SlotId) -> bool {
         match self {
             Self::Open => true,
@@ -50,7 +51,7 @@ impl Gate {
 pub(super) enum Readiness {
     /// There is none.
     Empty,
-    /// It may collect records until then.
+    /// It lingers until this time.
     At(Duration),
     /// It is due.
     Ready,
@@ -64,9 +65,9 @@ pub(super) struct TakenBatch<B> {
     pub(super) created: Duration,
 }
 
-/// Where batches come from.
+/// The source of batches: the accumulator, or a test double.
 pub(super) trait BatchSource<B> {
-    /// Says when the next batch of `slot` is due.
+    /// Returns when the next batch of `slot` is due.
     fn readiness(&mut self, slot: SlotId, now: Duration) -> Readiness;
     /// Bytes of the next batch of `slot`, and when its first record was accepted.
     fn peek(&mut self, slot: SlotId) -> Option<(usize, Duration)>;
@@ -82,7 +83,7 @@ pub(super) struct OutgoingBatch<B> {
     pub(super) identity: Option<ProducerIdentity>,
 }
 
-/// Why a batch is given up.
+/// The reason why a batch failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Failure {
     Refused {
@@ -95,40 +96,40 @@ pub(super) enum Failure {
     Encode {
         reason: Arc<str>,
     },
-    /// Its transaction ends without it.
+    /// Its transaction was aborted or has failed.
     Dropped {
         reason: Arc<str>,
     },
 }
 
-/// A batch that can be cut in two, for a broker that finds it too large.
+/// A batch that can be split in two after MESSAGE_TOO_LARGE.
 pub(super) trait Divisible: Sized {
-    /// Returns both halves with their records, in order; `None` if there is nothing to divide.
+    /// Returns both halves with their record counts, in order, or `None` if the batch cannot be split.
     fn divide(&self) -> Option<[(Self, i32); 2]>;
 }
 
-/// What to do.
+/// An action for the sending task.
 #[derive(Debug)]
 pub(super) enum Effect<B> {
     /// Send these batches to the broker, in order.
     Produce { request: u64, node: i32, batches: Vec<OutgoingBatch<B>> },
-    /// Ask for a producer id.
+    /// Request a producer id.
     AcquireIdentity,
-    /// The view of the cluster is stale.
+    /// Refresh the stale metadata.
     RefreshMetadata,
-    /// Tell the batch's callers.
+    /// Complete the batch's deliveries.
     Finish { payload: B, outcome: Result<Written, Failure> },
 }
 
-/// What a broker said about one batch.
+/// The result for one batch of a Produce request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum BatchAnswer {
+pub(super) enum BatchResult {
     Written(Written),
     Error {
         code: ErrorCode,
         message: Option<Arc<str>>,
     },
-    /// The batch never left: its payload cannot be encoded.
+    /// The batch was not sent, because it cannot be encoded.
     Unencodable {
         reason: Arc<str>,
     },

@@ -1,4 +1,4 @@
-//! How sending fails: before a record is accepted, and after.
+//! The error types of the producer: `SendError` before a record is accepted, and `DeliveryError` afterwards.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,17 +12,17 @@ use crate::TopicPartition;
 /// A record was not accepted.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum SendError {
-    /// The topic's partitions did not become known in time.
-    #[error("no metadata of topic {topic} within {waited:?}: {reason}")]
+    /// The topic's metadata did not arrive in time.
+    #[error("timed out after {waited:?} waiting for the metadata of topic {topic}: {reason}")]
     NoMetadata {
         /// The topic.
         topic: Arc<str>,
         /// How long sending waited (`max.block.ms`).
         waited: Duration,
-        /// What the cluster said last.
+        /// The last error of a metadata request.
         reason: String,
     },
-    /// The cluster refuses the topic.
+    /// The cluster returned a non-retriable error for the topic.
     #[error("topic {topic} cannot be used: {}", code.name())]
     Topic {
         /// The topic.
@@ -31,51 +31,51 @@ pub enum SendError {
         code: ErrorCode,
     },
     /// The topic has no such partition.
-    #[error("topic {topic} has {count} partitions, partition {partition} is none of them")]
+    #[error("partition {partition} does not exist: topic {topic} has {count} partitions")]
     UnknownPartition {
         /// The topic.
         topic: Arc<str>,
-        /// The partition asked for.
+        /// The requested partition.
         partition: i32,
-        /// Partitions of the topic.
+        /// Number of partitions of the topic.
         count: usize,
     },
     /// No buffer memory became free in time.
-    #[error("no {size} bytes of buffer.memory became free within {waited:?}")]
+    #[error("timed out after {waited:?} waiting for {size} bytes of buffer.memory")]
     BufferFull {
-        /// Bytes wanted.
+        /// The number of bytes needed.
         size: usize,
         /// How long sending waited (`max.block.ms`).
         waited: Duration,
     },
-    /// The record alone is larger than a request or the whole buffer may be.
+    /// The record exceeds `max.request.size` or `buffer.memory`.
     #[error("a record of {size} bytes is larger than {limit} ({key})")]
     TooLarge {
-        /// Bytes of the record.
+        /// Size of the record, in bytes.
         size: usize,
-        /// Bytes allowed.
+        /// The limit, in bytes.
         limit: usize,
         /// The key that sets the limit.
         key: &'static str,
     },
-    /// A timestamp below zero.
+    /// The timestamp is negative.
     #[error("timestamp {timestamp} is negative")]
     InvalidTimestamp {
         /// The timestamp given.
         timestamp: i64,
     },
-    /// A serialiser refused the key or the value.
+    /// The key or the value could not be serialised.
     #[error("cannot serialise a record for {topic}: {reason}")]
     Serialise {
         /// The topic.
         topic: Arc<str>,
-        /// What the serialiser said.
+        /// The serialiser's error message.
         reason: String,
     },
-    /// A producer of transactions takes records only while a transaction is open and has not failed.
-    #[error("the record belongs to no transaction")]
+    /// A transactional producer accepts records only while a transaction is open and has not failed.
+    #[error("cannot add the record to a transaction")]
     Transaction {
-        /// What the producer is doing, or how the transaction failed.
+        /// The producer's state, or the failure of the transaction.
         source: TransactionError,
     },
     /// The producer was closed.
@@ -101,46 +101,47 @@ impl Recoverable for SendError {
 /// An accepted record was not acknowledged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DeliveryError {
-    /// The broker refused the batch, so it is not in the log. With NETWORK_EXCEPTION or REQUEST_TIMED_OUT it may be.
-    #[error("{partition} refused a batch with {}{}", code.name(), detail(message.as_ref()))]
+    /// The broker rejected the batch, so it is not in the log. After NETWORK_EXCEPTION or REQUEST_TIMED_OUT
+    /// it may be.
+    #[error("a batch for {partition} failed with {}{}", code.name(), detail(message.as_ref()))]
     Refused {
-        /// Where the batch was to go.
+        /// The batch's partition.
         partition: TopicPartition,
         /// The broker's error.
         code: ErrorCode,
-        /// The broker's explanation.
+        /// The broker's error message.
         message: Option<Arc<str>>,
     },
     /// The batch was not acknowledged within `delivery.timeout.ms`; it may or may not be in the log.
-    #[error("{partition} did not acknowledge a batch within {timeout:?}{}", detail(last.as_ref()))]
+    #[error("a batch for {partition} was not acknowledged within {timeout:?}{}", detail(last.as_ref()))]
     Timeout {
-        /// Where the batch was to go.
+        /// The batch's partition.
         partition: TopicPartition,
         /// `delivery.timeout.ms`.
         timeout: Duration,
-        /// What the last try ended with.
+        /// The error of the last attempt.
         last: Option<Arc<str>>,
     },
-    /// The batch could not be put into a request.
+    /// The batch could not be encoded.
     #[error("a batch for {partition} cannot be encoded: {reason}")]
     Encode {
-        /// Where the batch was to go.
+        /// The batch's partition.
         partition: TopicPartition,
-        /// Why.
+        /// The encoding error.
         reason: Arc<str>,
     },
     /// The batch was never sent: its transaction was aborted or has failed.
     #[error("a batch for {partition} was dropped: {reason}")]
     Dropped {
-        /// Where the batch was to go.
+        /// The batch's partition.
         partition: TopicPartition,
-        /// Why the transaction ends without it.
+        /// The reason why the transaction ended.
         reason: Arc<str>,
     },
-    /// The producer was closed before the acknowledgement came; the record may or may not be in the log.
-    #[error("the producer was closed before {partition} acknowledged a batch")]
+    /// The producer was closed before the acknowledgement arrived; the record may or may not be in the log.
+    #[error("the producer was closed before a batch for {partition} was acknowledged")]
     Closed {
-        /// Where the batch was to go.
+        /// The batch's partition.
         partition: TopicPartition,
     },
 }

@@ -1,4 +1,4 @@
-//! What callers hold.
+//! The public producer: creation, sending, flushing and closing.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::config::{ConfigError, PartitionerChoice, ProducerConfig};
 use crate::network;
 use crate::{ProducerRecord, RecordMetadata};
 
-/// A record whose fields the caller keeps: sending it allocates nothing.
+/// A record that borrows its fields, so that sending it does not allocate.
 #[derive(Debug, Clone, Copy)]
 pub struct BorrowedRecord<'a> {
     /// Topic to write to.
@@ -37,13 +37,15 @@ pub struct BorrowedRecord<'a> {
     pub value: Option<&'a [u8]>,
     /// Headers in order.
     pub headers: &'a [HeaderRef<'a>],
-    /// Milliseconds since the Unix epoch; `None` takes the time of sending.
+    /// Milliseconds since the Unix epoch; `None` selects the current time.
     pub timestamp: Option<i64>,
 }
 
-/// Sends records. Clones share buffer, connections and producer id; any number of threads may send.
+/// A Kafka producer. Clones share the buffer, connections and producer id, and any number of threads may
+/// send.
 ///
-/// Dropping the last clone sends what was accepted and then ends; [`Producer::close`] also waits for it.
+/// Dropping the last clone sends the accepted records in the background. [`Producer::close`] also waits for
+/// them.
 #[derive(Debug, Clone)]
 pub struct Producer {
     pub(super) core: Arc<ProducerCore>,
@@ -64,7 +66,7 @@ impl Drop for ProducerCore {
     }
 }
 
-/// Why a record could not be appended at once.
+/// The reason why a record could not be appended immediately.
 pub(super) enum NotYet {
     UnknownTopic,
     UnknownPartition { partition: i32, count: usize },
@@ -73,10 +75,10 @@ pub(super) enum NotYet {
 }
 
 impl Producer {
-    /// Starts a producer; connections are made when the first record is sent.
+    /// Creates a producer. Connections are opened when the first record is sent.
     ///
     /// # Errors
-    /// [`ConfigError`] if the configuration contradicts itself.
+    /// [`ConfigError`] if the configuration is invalid or the network threads cannot be started.
     pub fn connect(config: ProducerConfig) -> Result<Self, ConfigError> {
         let partitioner: Box<dyn Partitioner> = match config.partitioner {
             PartitionerChoice::Default if config.partitioner_ignore_keys => Box::new(StickyPartitioner),
@@ -87,10 +89,10 @@ impl Producer {
         Self::connect_with_partitioner(config, partitioner)
     }
 
-    /// Starts a producer whose records go where `partitioner` says.
+    /// Creates a producer with a custom partitioner.
     ///
     /// # Errors
-    /// [`ConfigError`] if the configuration contradicts itself.
+    /// [`ConfigError`] if the configuration is invalid or the network threads cannot be started.
     pub fn connect_with_partitioner(
         config: ProducerConfig,
         partitioner: Box<dyn Partitioner>,
@@ -124,16 +126,17 @@ impl Producer {
         Ok(Self { core: Arc::new(ProducerCore { config, cluster, accumulator, partitioner, transactions }) })
     }
 
-    /// Accepts a record; waits up to `max.block.ms` for buffer memory and for the topic's metadata.
+    /// Appends a record to the send buffer, waiting up to `max.block.ms` for buffer memory and topic
+    /// metadata.
     ///
     /// # Errors
-    /// [`SendError`] if the record was not accepted. What becomes of an accepted one, its [`Delivery`] tells.
+    /// [`SendError`] if the record was not accepted. The returned [`Delivery`] reports later failures.
     pub async fn send(&self, record: ProducerRecord) -> Result<Delivery, SendError> {
         let headers: Vec<HeaderRef<'_>> = record.headers.iter().map(header_ref).collect();
         self.send_borrowed(&borrow(&record, &headers)).await
     }
 
-    /// Like [`Producer::send`], without taking the fields: the fastest way to send.
+    /// Like [`Producer::send`], but borrows the fields. This is the fastest way to send a single record.
     ///
     /// # Errors
     /// As [`Producer::send`].
@@ -145,13 +148,13 @@ impl Producer {
         }
     }
 
-    /// Accepts or refuses a record at once; `None` if that takes waiting.
+    /// Accepts or rejects a record immediately, or returns `None` if it would have to wait.
     pub(super) fn send_now(&self, record: &ProducerRecord) -> Option<Result<Delivery, SendError>> {
         let headers: Vec<HeaderRef<'_>> = record.headers.iter().map(header_ref).collect();
         self.send_borrowed_now(&borrow(record, &headers))
     }
 
-    /// Like [`Producer::send_now`], without taking the fields.
+    /// Like [`Producer::send_now`], but borrows the fields.
     pub(super) fn send_borrowed_now(
         &self,
         record: &BorrowedRecord<'_>,
@@ -163,7 +166,8 @@ impl Producer {
         }
     }
 
-    /// Accepts a record and runs `callback` on a network thread once its outcome is known; it must not block.
+    /// Like [`Producer::send`], but reports the result to `callback`, which runs on a network thread and must
+    /// not block.
     ///
     /// # Errors
     /// As [`Producer::send`]; then `callback` is not run.
@@ -176,7 +180,7 @@ impl Producer {
         Ok(())
     }
 
-    /// Sends everything that was accepted and waits until all of it is acknowledged or has failed.
+    /// Sends all accepted records and waits until each is acknowledged or has failed.
     ///
     /// # Errors
     /// The first failed batch that was still unacknowledged when flushing began.
@@ -190,8 +194,8 @@ impl Producer {
         first_error.map_or(Ok(()), Err)
     }
 
-    /// Refuses further records, waits up to `timeout` for those accepted, fails the rest, ends the connections. A
-    /// transaction that is open is aborted.
+    /// Rejects further records, waits up to `timeout` for the accepted ones, fails the rest and closes the
+    /// connections. An open transaction is aborted.
     ///
     /// # Errors
     /// The first batch that failed.
@@ -218,31 +222,31 @@ impl Producer {
         result
     }
 
-    /// Returns the face for callers that do not await.
+    /// Returns a blocking wrapper that shares this client.
     #[must_use]
     pub fn blocking(&self) -> BlockingProducer {
         BlockingProducer::new(self.clone())
     }
 
-    /// Returns the transactions, if there is a `transactional.id`.
+    /// Returns the transaction state, if `transactional.id` is set.
     pub(super) fn transactions(&self) -> Option<&Arc<Coordination>> {
         self.core.transactions.as_ref()
     }
 
-    /// Returns how long a call may wait.
+    /// Returns `max.block.ms`.
     pub(super) fn max_block(&self) -> Duration {
         self.core.config.max_block
     }
 
-    /// Closes the batches that collect records; returns what is unacknowledged.
+    /// Closes the open batches and returns all unacknowledged batches.
     pub(super) fn close_batches(&self) -> Vec<Arc<BatchDelivery>> {
         self.core.accumulator.flush()
     }
 
-    /// Returns the partitions of `topic`, waiting for its metadata up to `max.block.ms`.
+    /// Returns the number of partitions of `topic`, waiting up to `max.block.ms` for its metadata.
     ///
     /// # Errors
-    /// [`SendError`] if the topic cannot be used or did not become known in time.
+    /// [`SendError`] if the cluster returns an error for the topic or its metadata does not arrive in time.
     pub async fn partition_count(&self, topic: &str) -> Result<usize, SendError> {
         if self.core.accumulator.topic(topic).is_none() {
             let topic: Arc<str> = Arc::from(topic);
@@ -296,14 +300,15 @@ fn borrow<'a>(record: &'a ProducerRecord, headers: &'a [HeaderRef<'a>]) -> Borro
 }
 
 impl ProducerCore {
-    /// Refuses further records and aborts an open transaction.
+    /// Rejects further records and aborts an open transaction.
     fn refuse_records(&self) {
-        // The sending task ends once the accumulator is closed and no transaction is being ended: that comes first.
+        // Start the abort first: the sending task ends once the accumulator is closed and no transaction is
+        // completing.
         self.transactions.iter().for_each(|transactions| transactions.close());
         self.accumulator.close();
     }
 
-    /// Appends the record if topic and memory allow it at once.
+    /// Appends the record if the topic's metadata and buffer memory are available.
     fn try_append(&self, record: &BorrowedRecord<'_>) -> Result<Delivery, NotYet> {
         if self.accumulator.is_closed() {
             return Err(NotYet::Never(SendError::Closed));
@@ -337,7 +342,7 @@ impl ProducerCore {
         }
     }
 
-    /// Says what has to be waited for after a refusal.
+    /// Converts a failed append into the condition to wait for, or into an error.
     pub(super) fn not_yet(&self, refusal: NotAppended) -> NotYet {
         match refusal {
             NotAppended::NoMemory { size } => NotYet::NoMemory { size },
@@ -379,7 +384,7 @@ impl ProducerCore {
         Ok(Appended { timestamp, key, value, headers, size })
     }
 
-    /// Waits for what was missing, up to `max.block.ms`, and appends.
+    /// Waits up to `max.block.ms` for metadata or memory, and appends.
     async fn append_when_possible(
         &self,
         record: &BorrowedRecord<'_>,
@@ -397,7 +402,7 @@ impl ProducerCore {
         }
     }
 
-    /// Waits until what was missing may be there, up to `max.block.ms` after `started`.
+    /// Waits for the missing metadata or memory, up to `max.block.ms` after `started`.
     pub(super) async fn wait_for(
         &self,
         missing: NotYet,
@@ -449,7 +454,7 @@ impl ProducerCore {
         }
     }
 
-    /// Looks once more whether the topic has grown to contain the partition.
+    /// Refreshes the metadata once, to check whether partitions were added.
     async fn learn_partition(
         &self,
         topic: &Arc<str>,
@@ -474,7 +479,7 @@ impl ProducerCore {
         let code = view.topics.get(topic).and_then(|topic| topic.error);
         let reason = match code {
             Some(code) => code.name().to_owned(),
-            None => self.cluster.last_error().unwrap_or_else(|| "no answer".to_owned()),
+            None => self.cluster.last_error().unwrap_or_else(|| "no response".to_owned()),
         };
         SendError::NoMetadata { topic: Arc::clone(topic), waited: self.config.max_block, reason }
     }

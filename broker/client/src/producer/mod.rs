@@ -1,10 +1,11 @@
-//! The producer: records in, acknowledged offsets out.
+//! The producer: batching, idempotent retries and transactions.
 //!
-//! In reading order: `handle` is what callers hold; `partitioner` chooses partitions; `accumulator` collects
-//! records into batches, `buffer_memory` bounds them, `delivery` tells callers what became of them; `sender`
-//! decides what to send when (a state machine), `sender_answers` what it learns, `effects` is what goes in and out of it, `tracked` one partition in
-//! its eyes; `transactions` makes records and offsets visible together; `dispatch` does the sending, over a `node_link` to each broker; `errors` is how it fails, `run` sends many records
-//! at once, `blocking` and `typed` are other faces.
+//! * Public API: `handle`, `run` (many records for one partition), `partitioner`, `delivery`, `errors`, and
+//!   the wrappers `blocking` and `typed`.
+//! * Batching: `accumulator` collects records into a `batch`, within `buffer_memory`.
+//! * Sending: `sender` is the state machine, with `sender_responses`, `tracked` and `effects`. `dispatch`
+//!   executes its effects, over one `node_link` per broker.
+//! * `transactions` commits records and offsets atomically.
 
 mod accumulator;
 mod batch;
@@ -19,7 +20,7 @@ mod node_link;
 mod partitioner;
 mod run;
 mod sender;
-mod sender_answers;
+mod sender_responses;
 #[cfg(test)]
 mod sender_repeat_tests;
 #[cfg(test)]

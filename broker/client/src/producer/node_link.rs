@@ -1,4 +1,4 @@
-//! The way to one broker: requests go out in the order in which the sender formed them.
+//! Sends the Produce requests for one broker, in the order in which the sender created them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,34 +13,34 @@ use tokio::sync::mpsc;
 
 use super::batch::ClosedBatch;
 use super::delivery::Written;
-use super::effects::{BatchAnswer, OutgoingBatch, SlotId};
+use super::effects::{BatchResult, OutgoingBatch, SlotId};
 use crate::TopicPartition;
 use crate::cluster::{Cluster, Lane};
 use crate::config::Acks;
 use crate::connection::CallError;
 use crate::network;
 
-/// First version of Produce that names topics by id.
+/// First version of Produce that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 13;
 
-/// A request on its way.
+/// A Produce request to send.
 #[derive(Debug)]
 pub(super) struct ProduceJob {
     pub(super) request: u64,
     pub(super) batches: Vec<OutgoingBatch<Arc<ClosedBatch>>>,
-    /// Highest version of Produce to speak.
+    /// Highest version of Produce to use.
     pub(super) version_limit: i16,
 }
 
 /// How a request ended.
 #[derive(Debug)]
 pub(super) enum ProduceOutcome {
-    Answered { request: u64, answers: Vec<(SlotId, BatchAnswer)>, throttle: Duration },
+    Answered { request: u64, answers: Vec<(SlotId, BatchResult)>, throttle: Duration },
     Failed { request: u64, reason: String },
     Unsent { request: u64, reason: String },
 }
 
-/// What every request has in common.
+/// Settings common to all requests.
 #[derive(Debug, Clone)]
 pub(super) struct LinkOptions {
     pub(super) acks: Acks,
@@ -48,7 +48,7 @@ pub(super) struct LinkOptions {
     pub(super) transactional_id: Option<String>,
 }
 
-/// Where a batch of a request goes.
+/// The partition of a batch in a request.
 #[derive(Debug, Clone)]
 struct Destination {
     slot: SlotId,
@@ -56,7 +56,7 @@ struct Destination {
     topic_id: Uuid,
 }
 
-/// Sends the jobs of one broker until the producer is gone.
+/// Sends the jobs of one broker until the producer is dropped.
 pub(super) async fn run(
     cluster: Cluster,
     node: i32,
@@ -95,7 +95,7 @@ async fn send(
         channel.send_unanswered(&request, version).await?;
         let answers = unanswered(answers, &destinations);
         let answered = ProduceOutcome::Answered { request: number, answers, throttle: Duration::ZERO };
-        // The receiver is gone only when the producer is.
+        // The receiver is dropped only with the producer.
         drop(outcomes.send(answered).await);
         return Ok(());
     }
@@ -112,30 +112,31 @@ async fn send(
                 ProduceOutcome::Answered { request: number, answers, throttle }
             }
             Ok(Err(error)) => {
-                // Requests behind this one must not overtake its retry.
+                // Close the connection, so that later requests cannot overtake this one's retry.
                 channel.close();
                 ProduceOutcome::Failed { request: number, reason: error.to_string() }
             }
             Err(_) => {
                 channel.close();
-                let reason = format!("{} did not answer Produce within {timeout:?}", channel.address());
+                let reason = format!("the Produce request to {} timed out after {timeout:?}", channel.address());
                 ProduceOutcome::Failed { request: number, reason }
             }
         };
-        // As above.
+        // The receiver is dropped only with the producer.
         drop(outcomes.send(outcome).await);
     });
     Ok(())
 }
 
-/// What is known of a request that the broker does not answer: everything that could be encoded was sent.
+/// Returns the results for `acks=0`: every batch that could be encoded counts as written, at an unknown
+/// offset.
 fn unanswered(
-    mut answers: Vec<(SlotId, BatchAnswer)>,
+    mut answers: Vec<(SlotId, BatchResult)>,
     destinations: &[Destination],
-) -> Vec<(SlotId, BatchAnswer)> {
+) -> Vec<(SlotId, BatchResult)> {
     let refused: Vec<SlotId> = answers.iter().map(|(slot, _)| *slot).collect();
     let sent = destinations.iter().filter(|destination| !refused.contains(&destination.slot));
-    let unknown = BatchAnswer::Written(Written { base_offset: -1, append_time: -1 });
+    let unknown = BatchResult::Written(Written { base_offset: -1, append_time: -1 });
     answers.extend(sent.map(|destination| (destination.slot, unknown.clone())));
     answers
 }
@@ -146,12 +147,12 @@ fn destination(batch: &OutgoingBatch<Arc<ClosedBatch>>, view: &crate::Metadata) 
     Destination { slot: batch.slot, partition, topic_id }
 }
 
-/// Builds the request; batches that cannot be encoded are answered at once.
+/// Builds the request. Also returns the results of batches that cannot be encoded.
 fn produce_request(
     job: &ProduceJob,
     destinations: &[Destination],
     options: &LinkOptions,
-) -> (ProduceRequest, Vec<(SlotId, BatchAnswer)>) {
+) -> (ProduceRequest, Vec<(SlotId, BatchResult)>) {
     let mut topics: Vec<TopicProduceData> = Vec::new();
     let mut unencodable = Vec::new();
     for (batch, destination) in job.batches.iter().zip(destinations) {
@@ -159,7 +160,7 @@ fn produce_request(
             Ok(bytes) => Some(Records::Inline(bytes)),
             Err(error) => {
                 let reason = Arc::from(error.to_string());
-                unencodable.push((batch.slot, BatchAnswer::Unencodable { reason }));
+                unencodable.push((batch.slot, BatchResult::Unencodable { reason }));
                 continue;
             }
         };
@@ -183,7 +184,7 @@ fn produce_request(
     (request, unencodable)
 }
 
-fn read_response(response: ProduceResponse, destinations: &[Destination]) -> Vec<(SlotId, BatchAnswer)> {
+fn read_response(response: ProduceResponse, destinations: &[Destination]) -> Vec<(SlotId, BatchResult)> {
     let mut answers = Vec::with_capacity(destinations.len());
     for topic in response.responses {
         for partition in topic.partition_responses {
@@ -203,16 +204,16 @@ fn read_response(response: ProduceResponse, destinations: &[Destination]) -> Vec
     answers
 }
 
-fn batch_answer(partition: PartitionProduceResponse) -> BatchAnswer {
+fn batch_answer(partition: PartitionProduceResponse) -> BatchResult {
     match ErrorCode::from_code(partition.error_code) {
-        ErrorCode::None => BatchAnswer::Written(Written {
+        ErrorCode::None => BatchResult::Written(Written {
             base_offset: partition.base_offset,
             append_time: partition.log_append_time_ms,
         }),
         code => {
             let first = partition.record_errors.into_iter().find_map(|error| error.batch_index_error_message);
             let message = first.or(partition.error_message).map(Arc::from);
-            BatchAnswer::Error { code, message }
+            BatchResult::Error { code, message }
         }
     }
 }

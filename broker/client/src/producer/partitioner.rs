@@ -1,13 +1,13 @@
-//! Who chooses the partition of a record that names none.
+//! Partitioners, which choose the partition of a record that does not specify one.
 //!
-//! Records with a key go by Kafka's murmur2, so that every client of the cluster puts a key in the same
-//! partition. Records without one go to a sticky partition that changes with each `batch.size` bytes (KIP-794;
-//! its adaptive part, which prefers fast brokers, is not implemented).
+//! Keyed records are hashed with Kafka's murmur2, so that all clients map a key to the same partition.
+//! Keyless records go to a sticky partition that changes every `batch.size` bytes (KIP-794; its adaptive
+//! part, which prefers fast brokers, is not implemented).
 
 use std::fmt;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// What a partitioner may look at.
+/// The record fields and the partition count that are passed to a partitioner.
 #[derive(Debug, Clone, Copy)]
 pub struct PartitionerInput<'a> {
     /// Topic of the record.
@@ -16,13 +16,13 @@ pub struct PartitionerInput<'a> {
     pub key: Option<&'a [u8]>,
     /// Value of the record.
     pub value: Option<&'a [u8]>,
-    /// Partitions of the topic, at least 1.
+    /// Number of partitions of the topic, at least 1.
     pub partitions: i32,
 }
 
-/// Chooses partitions; called by every sending thread.
+/// Chooses the partition of a record. It is called concurrently by all sending threads.
 pub trait Partitioner: fmt::Debug + Send + Sync {
-    /// Returns the partition, or `None` to leave the record to the sticky partition.
+    /// Returns the partition, or `None` to use the sticky partition.
     fn partition(&self, input: &PartitionerInput<'_>) -> Option<i32>;
 }
 
@@ -36,7 +36,7 @@ impl Partitioner for KeyPartitioner {
     }
 }
 
-/// Always the sticky partition, whatever the key.
+/// Always uses the sticky partition, ignoring the key.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StickyPartitioner;
 
@@ -46,7 +46,7 @@ impl Partitioner for StickyPartitioner {
     }
 }
 
-/// One partition after the other, whatever the key and topic.
+/// Distributes records round-robin, ignoring the key. All topics share one counter.
 #[derive(Debug, Default)]
 pub struct RoundRobinPartitioner {
     next: AtomicU32,

@@ -1,4 +1,4 @@
-//! Sending many records to one partition at once: what costs time for each call is paid once for all of them.
+//! Sends many records to one partition in a single call, which amortizes the per-call overhead.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::{BlockingProducer, Delivery, Producer, SendError};
 use crate::TopicPartition;
 use crate::network::{self, block_on};
 
-/// A record of a run: what is not the same for all of them.
+/// A record for [`Producer::send_run`], which supplies the topic and partition.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RunRecord<'a> {
     /// Key; `None` is Kafka's null.
@@ -18,19 +18,19 @@ pub struct RunRecord<'a> {
     pub value: Option<&'a [u8]>,
     /// Headers in order.
     pub headers: &'a [HeaderRef<'a>],
-    /// Milliseconds since the Unix epoch; `None` takes the time of sending.
+    /// Milliseconds since the Unix epoch; `None` selects the current time.
     pub timestamp: Option<i64>,
 }
 
-/// How far a run has come.
+/// The progress of one `send_run` call.
 struct Progress {
     sent: usize,
     deliveries: Vec<Delivery>,
 }
 
 impl Producer {
-    /// Accepts records for one partition, in their order; waits up to `max.block.ms` whenever the buffer is full. Returns a
-    /// delivery for each batch that took some of them, that of its last record, in their order.
+    /// Appends records to one partition in order, waiting up to `max.block.ms` each time the buffer is full.
+    /// Returns one delivery per batch, in order: that of the last record appended to the batch.
     ///
     /// # Errors
     /// [`SendError`] if a record was not accepted; those before it were.
@@ -54,7 +54,7 @@ impl BlockingProducer {
     /// See [`Producer::send_run`].
     ///
     /// # Errors
-    /// As there.
+    /// The same as for the async method.
     pub fn send_run(
         &self,
         partition: &TopicPartition,
@@ -70,7 +70,7 @@ impl BlockingProducer {
 }
 
 impl ProducerCore {
-    /// Appends what is left of the run until something is missing, and says what.
+    /// Appends the remaining records until one cannot be appended, and returns the reason.
     fn append_run(
         self: &Arc<Self>,
         partition: &TopicPartition,

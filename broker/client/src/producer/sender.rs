@@ -1,8 +1,8 @@
-//! What to send when: the producer's state machine.
+//! The producer's state machine, which decides which batches to send and when.
 //!
-//! It sees partitions by number ([`SlotId`]), batches as opaque payloads, answers as values, and time as a
-//! parameter. It decides which batches form which request, keeps what is under way, retries, renumbers and
-//! expires. It opens no batch: those that still collect records stay in the [`BatchSource`] until they are due.
+//! It does no I/O: partitions are indexes ([`SlotId`]), batches are opaque payloads, and responses and time
+//! are parameters. It groups batches into requests, tracks in-flight batches, retries, reassigns sequence
+//! numbers and expires batches. Open batches stay in the [`BatchSource`] until they are due.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::effects::{
 };
 use super::tracked::{Next, Numbering, Tracked, TrackedPartition};
 
-/// Batches of one partition that may be under way; brokers remember five per producer.
+/// Limit on in-flight batches per partition. Brokers deduplicate the last five batches of each producer.
 const MAX_IN_FLIGHT_PER_PARTITION: usize = 5;
 
 /// One broker.
@@ -45,7 +45,7 @@ pub(super) struct Sender<B> {
 }
 
 impl<B: Clone + Divisible> Sender<B> {
-    /// Makes a sender that has nothing to send.
+    /// Creates a sender that has nothing to send.
     pub(super) fn new(settings: SenderSettings, random: SeededRandom) -> Self {
         let gate = if settings.transactional { Gate::Shut } else { Gate::Open };
         Self {
@@ -64,46 +64,46 @@ impl<B: Clone + Divisible> Sender<B> {
         }
     }
 
-    /// Notes that the source may have batches for `slot`.
+    /// Marks that the source may have batches for `slot`.
     pub(super) fn wake(&mut self, slot: SlotId) {
         self.partition(slot);
         self.active.insert(slot);
     }
 
-    /// Notes who leads `slot`.
+    /// Sets the leader of `slot`.
     pub(super) fn set_leader(&mut self, slot: SlotId, leader: Option<i32>) {
         self.partition(slot).leader = leader;
     }
 
-    /// Notes the producer id that was acquired; `None` if acquiring failed and is to be tried again.
+    /// Sets the acquired producer id and epoch. `None` means that the attempt failed and must be retried.
     pub(super) fn set_identity(&mut self, identity: Option<(i64, i16)>) {
         self.acquiring = false;
         self.identity = identity;
     }
 
-    /// Says which partitions may begin new batches.
+    /// Sets which partitions may send new batches.
     pub(super) fn set_gate(&mut self, gate: Gate) {
         self.gate = gate;
     }
 
-    /// Numbers what every partition sends from now on anew; only while nothing is unacknowledged.
+    /// Restarts the sequence numbers of all partitions under a new epoch. No batch may be unacknowledged.
     pub(super) fn begin_epoch(&mut self, id: i64, epoch: i16) {
         self.identity = Some((id, epoch));
         for partition in &mut self.partitions {
             debug_assert!(
                 partition.batches.is_empty(),
-                "an epoch begins when nothing of the last one is open"
+                "all batches of the previous epoch must be complete"
             );
             partition.numbering = None;
         }
     }
 
-    /// Whether nothing is unacknowledged and nothing waits.
+    /// Whether no batch is queued or unacknowledged.
     pub(super) fn is_idle(&self) -> bool {
         self.active.is_empty()
     }
 
-    /// Decides what to do now; also returns when to ask again if nothing happens before.
+    /// Returns the effects to execute now, and the time at which to drain again at the latest.
     pub(super) fn drain(
         &mut self,
         now: Duration,
@@ -132,7 +132,7 @@ impl<B: Clone + Divisible> Sender<B> {
         (std::mem::take(&mut self.effects), self.wake_at)
     }
 
-    /// Gives up everything that is not under way.
+    /// Fails all batches that are not in flight.
     pub(super) fn give_up_all(
         &mut self,
         failure: &Failure,
@@ -156,7 +156,7 @@ impl<B: Clone + Divisible> Sender<B> {
         std::mem::take(&mut self.effects)
     }
 
-    /// Gives up what was never sent in any of the first `slots` partitions.
+    /// Fails the unsent batches of the first `slots` partitions.
     pub(super) fn drop_unsent(
         &mut self,
         slots: usize,
@@ -183,7 +183,7 @@ impl<B: Clone + Divisible> Sender<B> {
         self.wake_at = Some(self.wake_at.map_or(at, |known| known.min(at)));
     }
 
-    /// Gives up what is older than `delivery.timeout.ms`, sent or not.
+    /// Fails batches older than `delivery.timeout.ms`, whether or not they were sent.
     fn expire(&mut self, now: Duration, source: &mut dyn BatchSource<B>) {
         let timeout = self.settings.delivery_timeout;
         for slot in self.active.iter().copied().collect::<Vec<_>>() {
@@ -212,7 +212,7 @@ impl<B: Clone + Divisible> Sender<B> {
         }
     }
 
-    /// Groups the partitions that can send now by their leader; also says whether one lacks a leader.
+    /// Groups the partitions that can send now by leader. Also returns whether any partition has no leader.
     fn sendable(
         &mut self,
         now: Duration,
@@ -238,7 +238,7 @@ impl<B: Clone + Divisible> Sender<B> {
                 leaderless = true;
                 continue;
             };
-            if self.is_under_way_elsewhere(slot, leader) {
+            if self.is_in_flight_elsewhere(slot, leader) {
                 continue;
             }
             match readiness {
@@ -247,7 +247,7 @@ impl<B: Clone + Divisible> Sender<B> {
             }
             by_node.entry(leader).or_default().push(slot);
         }
-        // A request that goes out anyway takes along what still lingers.
+        // A request that is sent anyway also carries the broker's lingering batches.
         by_node.retain(|node, _| due_nodes.contains(node));
         (by_node, leaderless)
     }
@@ -307,7 +307,7 @@ impl<B: Clone + Divisible> Sender<B> {
         true
     }
 
-    /// Puts the next batch of `slot` under way in `request`.
+    /// Marks the next batch of `slot` as in flight in `request`.
     fn send_next(
         &mut self,
         slot: SlotId,
@@ -343,9 +343,9 @@ impl<B: Clone + Divisible> Sender<B> {
         Some(OutgoingBatch { slot, payload: batch.payload.clone(), identity: batch.identity })
     }
 
-    /// Gives the batch at `index` its numbers, under a new epoch if the broker lost the old sequence.
+    /// Assigns sequence numbers to the batch at `index`, under a new epoch if the sequence was lost.
     ///
-    /// `false` if the producer id has no epoch left: the batch waits for another id.
+    /// Returns `false` if the epochs of the producer id are exhausted; the batch then waits for a new id.
     fn prepare_numbers(&mut self, slot: SlotId, index: usize) -> bool {
         let Some((id, epoch)) = self.identity.filter(|_| self.settings.idempotent) else {
             return !self.settings.idempotent;
@@ -365,8 +365,9 @@ impl<B: Clone + Divisible> Sender<B> {
         self.settings.max_in_flight.min(MAX_IN_FLIGHT_PER_PARTITION)
     }
 
-    /// Whether a batch of `slot` is under way to another broker than `leader`: it must settle first.
-    fn is_under_way_elsewhere(&self, slot: SlotId, leader: i32) -> bool {
+    /// Whether a batch of `slot` is in flight to a previous leader. It must complete before the next one is
+    /// sent.
+    fn is_in_flight_elsewhere(&self, slot: SlotId, leader: i32) -> bool {
         let requests = self.partitions[slot].batches.iter().filter_map(|batch| batch.in_flight);
         requests.filter_map(|request| self.requests.get(&request)).any(|(node, _)| *node != leader)
     }

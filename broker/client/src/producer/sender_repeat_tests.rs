@@ -1,4 +1,4 @@
-//! Scenarios of the sender: batches that are too large, and batches of transactions.
+//! Tests the sender state machine with oversized batches and with transactional batches.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use super::effects::{Failure, Gate, SenderSettings};
 use super::sender_tests::{World, ms, sequences, settings, written};
 
 #[test]
-fn a_batch_that_is_too_large_is_sent_in_halves_under_its_own_numbers_and_what_follows_still_fits() {
+fn a_split_batch_keeps_its_sequence_range() {
     let mut world = World::new(settings(), 1);
     world.add(0, 0..1);
     world.drain();
@@ -36,7 +36,7 @@ fn a_batch_that_is_too_large_is_sent_in_halves_under_its_own_numbers_and_what_fo
 }
 
 #[test]
-fn a_transaction_repeats_what_was_sent_and_begins_nothing_while_its_gate_is_shut() {
+fn a_shut_gate_allows_retries_but_no_new_batches() {
     let mut world = World::new(SenderSettings { transactional: true, ..settings() }, 2);
     world.add(0, 0..2);
     world.drain();

@@ -1,4 +1,5 @@
-//! Scenarios of the sender, against a broker in miniature that keeps Kafka's rules of sequence numbers.
+//! Tests the sender state machine, including against a model broker that enforces Kafka's sequence number
+//! rules.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
@@ -10,7 +11,7 @@ use tidemill_protocol::records::ProducerIdentity;
 
 use super::delivery::Written;
 use super::effects::{
-    BatchAnswer, BatchSource, Divisible, Effect, Failure, OutgoingBatch, Readiness, SenderSettings, SlotId,
+    BatchResult, BatchSource, Divisible, Effect, Failure, OutgoingBatch, Readiness, SenderSettings, SlotId,
     TakenBatch,
 };
 use super::sender::Sender;
@@ -113,13 +114,13 @@ impl World {
         wake_at
     }
 
-    pub(super) fn answer(&mut self, request: &Request, answer: BatchAnswer) {
+    pub(super) fn answer(&mut self, request: &Request, answer: BatchResult) {
         let answers = request.2.iter().map(|batch| (batch.slot, answer.clone())).collect();
         self.sender.on_answer(request.0, answers, Duration::ZERO, self.now);
     }
 
     pub(super) fn error(&mut self, request: &Request, code: ErrorCode) {
-        self.answer(request, BatchAnswer::Error { code, message: None });
+        self.answer(request, BatchResult::Error { code, message: None });
     }
 
     pub(super) fn pass(&mut self, time: Duration) {
@@ -132,8 +133,8 @@ impl World {
     }
 }
 
-pub(super) fn written(base_offset: i64) -> BatchAnswer {
-    BatchAnswer::Written(Written { base_offset, append_time: -1 })
+pub(super) fn written(base_offset: i64) -> BatchResult {
+    BatchResult::Written(Written { base_offset, append_time: -1 })
 }
 
 pub(super) fn sequences(request: &Request) -> Vec<(i16, i32)> {
@@ -154,7 +155,7 @@ fn a_batch_waits_for_linger_and_goes_along_with_one_that_is_due() {
 }
 
 #[test]
-fn only_one_batch_is_under_way_until_the_broker_knows_the_producer_then_five() {
+fn one_batch_is_in_flight_until_the_first_ack_then_five() {
     let mut world = World::new(settings(), 1);
     world.add(0, 0..10);
     world.drain();
@@ -166,20 +167,20 @@ fn only_one_batch_is_under_way_until_the_broker_knows_the_producer_then_five() {
 }
 
 #[test]
-fn after_a_lost_answer_batches_are_sent_again_in_order_with_the_same_numbers() {
+fn retries_keep_their_order_and_sequence_numbers() {
     let mut world = World::new(settings(), 1);
     world.add(0, 0..4);
     world.drain();
     let first = world.next_request();
     world.answer(&first, written(0));
     world.drain();
-    let under_way: Vec<Request> = world.requests.drain(..).collect();
-    assert_eq!(under_way.len(), 3);
-    world.sender.on_failure(under_way[0].0, "cut", world.now);
+    let in_flight: Vec<Request> = world.requests.drain(..).collect();
+    assert_eq!(in_flight.len(), 3);
+    world.sender.on_failure(in_flight[0].0, "cut", world.now);
     world.pass(ms(500));
     assert!(world.requests.is_empty(), "nothing overtakes: the later two are still under way");
-    world.sender.on_failure(under_way[1].0, "cut", world.now);
-    world.sender.on_failure(under_way[2].0, "cut", world.now);
+    world.sender.on_failure(in_flight[1].0, "cut", world.now);
+    world.sender.on_failure(in_flight[2].0, "cut", world.now);
     world.pass(ms(500));
     let again: Vec<Request> = world.requests.drain(..).collect();
     let numbers: Vec<_> = again.iter().flat_map(sequences).collect();
@@ -190,7 +191,7 @@ fn after_a_lost_answer_batches_are_sent_again_in_order_with_the_same_numbers() {
 }
 
 #[test]
-fn a_lost_sequence_is_numbered_anew_under_the_next_epoch() {
+fn a_lost_sequence_restarts_under_the_next_epoch() {
     let mut world = World::new(settings(), 2);
     world.add(0, 0..3);
     world.drain();
@@ -228,7 +229,7 @@ fn a_refused_batch_fails_alone() {
 }
 
 #[test]
-fn what_is_not_acknowledged_in_time_expires_sent_or_not() {
+fn sent_and_unsent_batches_expire_after_the_delivery_timeout() {
     let mut world = World::new(SenderSettings { delivery_timeout: ms(1_000), ..settings() }, 2);
     world.sender.set_leader(1, None);
     world.add(0, 0..1);
@@ -254,18 +255,18 @@ fn a_partition_that_moves_waits_for_its_old_leader() {
     world.answer(&old, written(0));
     world.add(0, 1..3);
     world.drain();
-    let under_way = [world.next_request(), world.next_request()];
+    let in_flight = [world.next_request(), world.next_request()];
     world.sender.set_leader(0, Some(2));
     world.add(0, 3..4);
     world.drain();
     assert!(world.requests.is_empty());
-    under_way.iter().for_each(|request| world.error(request, ErrorCode::NotLeaderOrFollower));
+    in_flight.iter().for_each(|request| world.error(request, ErrorCode::NotLeaderOrFollower));
     world.pass(ms(500));
     assert_eq!(world.next_request().1, 2);
 }
 
 #[test]
-fn a_full_request_leaves_the_rest_for_the_next_and_starves_nobody() {
+fn full_requests_do_not_starve_partitions() {
     let mut world = World::new(SenderSettings { max_in_flight: 1, ..settings() }, 30);
     (0..30).for_each(|slot| world.add(slot, 0..1));
     let mut seen = Vec::new();
@@ -281,7 +282,7 @@ fn a_full_request_leaves_the_rest_for_the_next_and_starves_nobody() {
 }
 
 #[test]
-fn a_throttled_broker_is_left_alone_for_as_long_as_it_said() {
+fn no_request_is_sent_during_the_throttle_time() {
     let mut world = World::new(settings(), 1);
     world.add(0, 0..2);
     world.drain();
@@ -301,7 +302,7 @@ struct Log {
 }
 
 impl Log {
-    fn append(&mut self, batch: &OutgoingBatch<u32>) -> BatchAnswer {
+    fn append(&mut self, batch: &OutgoingBatch<u32>) -> BatchResult {
         let identity = batch.identity.expect("idempotent");
         if let Some(index) = self.last.iter().position(|known| *known == identity) {
             let base_offset = self.records.len() - self.last.len() + index;
@@ -313,7 +314,7 @@ impl Log {
             Some(last) => identity.epoch > last.epoch && identity.base_sequence == 0,
         };
         if !fits {
-            return BatchAnswer::Error { code: ErrorCode::OutOfOrderSequenceNumber, message: None };
+            return BatchResult::Error { code: ErrorCode::OutOfOrderSequenceNumber, message: None };
         }
         self.records.push(batch.payload);
         self.last.push_back(identity);
@@ -363,7 +364,7 @@ proptest! {
                 }
                 // The broker cannot write at the moment.
                 2 => {
-                    let answer = BatchAnswer::Error { code: ErrorCode::NotEnoughReplicas, message: None };
+                    let answer = BatchResult::Error { code: ErrorCode::NotEnoughReplicas, message: None };
                     world.sender.on_answer(request, vec![(0, answer)], Duration::ZERO, world.now);
                 }
                 _ => {

@@ -1,4 +1,4 @@
-//! One partition in the eyes of the sender: the batches it took over and has not seen acknowledged, in order.
+//! The sender's state for one partition: its unacknowledged batches, in order.
 //!
 //! ```text
 //! front                                   back
@@ -7,10 +7,10 @@
 //! [retry]     [retry]     ... [retry]                sent again from the front, one after the other
 //! ```
 //!
-//! Sequence numbers are given once, at the first sending, and stay with the batch until it is acknowledged or
-//! known not to be in the log. A batch that expires keeps its numbers: if it was written, what follows fits; if
-//! not, the broker refuses what follows as out of order, which proves that none of it is in the log, and only
-//! then is all of it numbered anew under the next epoch. So nothing is ever written twice.
+//! Sequence numbers are assigned at the first send, and a batch keeps them until it is acknowledged or known
+//! not to be in the log. An expired batch keeps its numbers too. If it was written, the following batches are
+//! in sequence. If not, the broker rejects them as out of order, which proves that none of them is in the
+//! log, and only then are they renumbered under the next epoch. No batch is therefore written twice.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -29,26 +29,26 @@ pub(super) struct Tracked<B> {
     pub(super) records: i32,
     /// When its first record was accepted.
     pub(super) created: Duration,
-    /// Its place in the producer's sequence, once it was sent.
+    /// Its producer id, epoch and base sequence, once it has been sent.
     pub(super) identity: Option<ProducerIdentity>,
     /// The request that carries it now.
     pub(super) in_flight: Option<u64>,
     /// Times it was sent.
     pub(super) attempts: u32,
-    /// What the last try ended with.
+    /// The error of the last attempt.
     pub(super) last: Option<Arc<str>>,
-    /// Its time is over and its callers know.
+    /// It has timed out, and its deliveries have been failed.
     pub(super) expired: bool,
 }
 
-/// The producer id under which a partition is written, and the next number. Epochs are bumped per partition.
+/// The producer id, epoch and next sequence number of a partition. Epochs are bumped per partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Numbering {
     pub(super) id: i64,
     pub(super) epoch: i16,
     pub(super) next_sequence: i32,
-    /// Whether the broker has acknowledged a batch of this epoch. Before that it accepts any sequence number
-    /// from a producer it does not know, so only one batch may be under way.
+    /// Whether the broker has acknowledged a batch of this epoch. Until then it accepts any sequence number
+    /// from an unknown producer, so only one batch may be in flight.
     pub(super) established: bool,
 }
 
@@ -58,20 +58,20 @@ pub(super) struct TrackedPartition<B> {
     pub(super) leader: Option<i32>,
     pub(super) batches: VecDeque<Tracked<B>>,
     pub(super) numbering: Option<Numbering>,
-    /// The broker does not know the sequence: nothing unacknowledged is in the log.
+    /// The broker rejected the sequence, so no unacknowledged batch is in the log.
     pub(super) is_lost: bool,
     pub(super) not_before: Duration,
     pub(super) failures: u32,
 }
 
-/// What a partition can send next.
+/// The next action of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Next {
-    /// The batch at this place, again.
+    /// Resend the batch at this index.
     Retry(usize),
-    /// A new batch.
+    /// Send a new batch.
     New,
-    /// Nothing until an answer comes.
+    /// Wait for a response.
     Wait,
 }
 
@@ -89,8 +89,8 @@ impl<B> Default for TrackedPartition<B> {
 }
 
 impl<B: Divisible> TrackedPartition<B> {
-    /// Puts two halves in the place of the batch at `index`, which the broker did not take for its size. They
-    /// share its sequence numbers, so what was sent behind it still follows.
+    /// Replaces the oversized batch at `index` with its two halves. They share its sequence range, so later
+    /// batches remain in sequence.
     pub(super) fn divide(&mut self, index: usize) -> bool {
         let Some(batch) = self.batches.get(index).filter(|batch| !batch.expired) else {
             return false;
@@ -121,29 +121,29 @@ impl<B: Divisible> TrackedPartition<B> {
 }
 
 impl<B> TrackedPartition<B> {
-    /// Says what to send next with at most `max_in_flight` batches under way.
+    /// Returns the next action, with at most `max_in_flight` batches in flight.
     pub(super) fn next(&self, max_in_flight: usize) -> Next {
         let unestablished = self.numbering.is_some_and(|numbering| !numbering.established);
         let limit = if unestablished { 1 } else { max_in_flight };
-        let under_way = self.batches.iter().filter(|batch| batch.in_flight.is_some()).count();
-        // A broker recognises a repetition among the last five batches only: none may be added while one is
-        // repeated.
+        let in_flight = self.batches.iter().filter(|batch| batch.in_flight.is_some()).count();
+        // A broker detects duplicates only among the last five batches, so no new batch is sent during a
+        // retry.
         let repeating = self.batches.iter().any(|batch| batch.in_flight.is_some() && batch.attempts > 1);
         match self.batches.iter().position(|batch| batch.in_flight.is_none()) {
-            _ if under_way >= limit || repeating => Next::Wait,
-            _ if self.is_lost && under_way > 0 => Next::Wait,
+            _ if in_flight >= limit || repeating => Next::Wait,
+            _ if self.is_lost && in_flight > 0 => Next::Wait,
             None => Next::New,
-            Some(_) if under_way > 0 => Next::Wait,
+            Some(_) if in_flight > 0 => Next::Wait,
             Some(first) => Next::Retry(first),
         }
     }
 
-    /// Whether no batch is under way.
+    /// Whether no batch is in flight.
     pub(super) fn is_quiet(&self) -> bool {
         self.batches.iter().all(|batch| batch.in_flight.is_none())
     }
 
-    /// Gives the batch at `index` its sequence numbers unless it has some.
+    /// Assigns sequence numbers to the batch at `index`, unless it has them.
     pub(super) fn number(&mut self, index: usize) {
         let Some(batch) = self.batches.get_mut(index).filter(|batch| batch.identity.is_none()) else {
             return;
@@ -155,12 +155,12 @@ impl<B> TrackedPartition<B> {
         }
     }
 
-    /// Starts the next epoch: everything unacknowledged is numbered anew from 0. `false` if the id has no more
-    /// epochs, so that another id is needed.
+    /// Bumps the epoch and restarts the sequence at 0 for all unacknowledged batches. Returns `false` if the
+    /// epochs are exhausted and a new producer id is needed.
     ///
     /// Only for batches that are known not to be in the log.
     pub(super) fn renumber(&mut self) -> bool {
-        debug_assert!(self.is_quiet(), "a batch under way has numbers that must not change");
+        debug_assert!(self.is_quiet(), "the sequence numbers of an in-flight batch must not change");
         self.is_lost = false;
         for batch in &mut self.batches {
             batch.identity = None;
@@ -174,7 +174,7 @@ impl<B> TrackedPartition<B> {
         next.is_some()
     }
 
-    /// Returns the place of the batch that request `request` carries.
+    /// Returns the index of the batch that is in flight in `request`.
     pub(super) fn carried_by(&self, request: u64) -> Option<usize> {
         self.batches.iter().position(|batch| batch.in_flight == Some(request))
     }

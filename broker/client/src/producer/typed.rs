@@ -1,4 +1,4 @@
-//! A producer of an application's own types.
+//! A producer that serialises application types.
 
 use std::sync::Arc;
 
@@ -34,7 +34,7 @@ impl<K: ?Sized, V: ?Sized> std::fmt::Debug for TypedProducer<K, V> {
 }
 
 impl<K: ?Sized, V: ?Sized> TypedProducer<K, V> {
-    /// Makes a producer for `topic` that shares everything else with `producer`.
+    /// Creates a typed producer for `topic` that sends through `producer`.
     pub fn new(
         producer: &Producer,
         topic: impl Into<Arc<str>>,
@@ -52,7 +52,7 @@ impl<K: ?Sized, V: ?Sized> TypedProducer<K, V> {
     /// Sends a record; see [`Producer::send`].
     ///
     /// # Errors
-    /// [`SendError::Serialise`] if a serialiser refuses, else as [`Producer::send`].
+    /// [`SendError::Serialise`] if a serialiser fails, otherwise as [`Producer::send`].
     pub async fn send(&self, key: Option<&K>, value: Option<&V>) -> Result<Delivery, SendError> {
         let key = self.bytes(key.map(|key| self.keys.serialize(&self.topic, key)))?;
         let value = self.bytes(value.map(|value| self.values.serialize(&self.topic, value)))?;
@@ -67,10 +67,10 @@ impl<K: ?Sized, V: ?Sized> TypedProducer<K, V> {
         self.producer.send_borrowed(&record).await
     }
 
-    /// Like [`TypedProducer::send`], waiting on this thread.
+    /// Like [`TypedProducer::send`], but blocks the calling thread.
     ///
     /// # Errors
-    /// As there.
+    /// As [`TypedProducer::send`].
     pub fn send_blocking(&self, key: Option<&K>, value: Option<&V>) -> Result<Delivery, SendError> {
         block_on(self.send(key, value))
     }

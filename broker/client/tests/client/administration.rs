@@ -1,4 +1,4 @@
-//! The admin client.
+//! Tests the admin client against a broker.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use tidemill_client::{
     OffsetAndMetadata, OffsetSpec, TopicPartition,
 };
 
-use crate::cluster::{PATIENCE, admin, consumer, eventually, fill, fresh, partitions, read, topic};
+use crate::cluster::{TIMEOUT, admin, consumer, eventually, fill, fresh, partitions, read, topic};
 
 #[test]
 fn topics_are_created_listed_described_and_deleted() {
@@ -32,7 +32,7 @@ fn topics_are_created_listed_described_and_deleted() {
 }
 
 #[test]
-fn topics_that_cannot_be_are_refused_with_kafkas_errors() {
+fn invalid_topics_are_rejected_with_kafkas_error_codes() {
     let admin = admin();
     let refused = |topic: NewTopic| admin.create_topics(vec![topic]).unwrap().remove(0).1.unwrap_err().code();
     assert_eq!(refused(NewTopic::new("a/b", 1)), Some(ErrorCode::InvalidTopicException));
@@ -46,7 +46,7 @@ fn topics_that_cannot_be_are_refused_with_kafkas_errors() {
 }
 
 #[test]
-fn callers_that_ask_for_different_topics_at_once_all_get_an_answer() {
+fn concurrent_calls_for_different_topics_all_succeed() {
     let admin = admin();
     std::thread::scope(|scope| {
         for _ in 0..8 {
@@ -150,7 +150,7 @@ fn groups_are_listed_described_and_deleted_with_their_offsets() {
     assert!(admin.list_groups().unwrap().iter().any(|listed| listed.group_id == group));
     let busy = admin.delete_groups(&[&group]).unwrap().remove(0).1.unwrap_err();
     assert_eq!(busy.code(), Some(ErrorCode::NonEmptyGroup));
-    consumer.close(PATIENCE);
+    consumer.close(TIMEOUT);
 
     let offsets = admin.list_group_offsets(&group, None).unwrap();
     assert_eq!(offsets.values().map(|offset| offset.offset).collect::<Vec<_>>(), [5, 5]);

@@ -1,4 +1,4 @@
-//! The cluster under test, and what most tests begin with.
+//! The cluster under test, and helpers that create clients and topics and read records.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -14,7 +14,7 @@ use tidemill_client::{
 use tidemill_environment::{Clock, SystemClock};
 
 /// How long anything may take.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long one poll waits.
 pub(crate) const POLL: Duration = Duration::from_millis(100);
 
@@ -109,7 +109,7 @@ pub(crate) fn eventually<T>(what: &str, mut step: impl FnMut() -> Option<T>) -> 
         if let Some(found) = step() {
             return found;
         }
-        assert!(elapsed() - started < PATIENCE, "{what} did not happen within {PATIENCE:?}");
+        assert!(elapsed() - started < TIMEOUT, "{what} did not happen within {TIMEOUT:?}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! The consumer with partitions assigned by hand.
+//! Tests the consumer with manually assigned partitions.
 
 use std::collections::BTreeMap;
 

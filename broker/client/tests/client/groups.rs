@@ -1,4 +1,4 @@
-//! Consumers in groups.
+//! Tests consumer groups: rebalances, static membership, pattern subscriptions and commits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -10,7 +10,7 @@ use tidemill_client::{
 };
 
 use crate::cluster::{
-    PATIENCE, POLL, Received, admin, consumer, eventually, fill, fresh, numbers, partitions, poll_into, read,
+    TIMEOUT, POLL, Received, admin, consumer, eventually, fill, fresh, numbers, partitions, poll_into, read,
     topic,
 };
 
@@ -63,10 +63,10 @@ fn with_every_assignor_members_join_and_leave_and_share_everything() {
         let three = member(&group, assignor);
         three.subscribe(&[&name]).unwrap();
         settle(&[&one, &two, &three], &all, 2);
-        two.close(PATIENCE);
+        two.close(TIMEOUT);
         settle(&[&one, &three], &all, 3);
-        one.close(PATIENCE);
-        three.close(PATIENCE);
+        one.close(TIMEOUT);
+        three.close(TIMEOUT);
     }
 }
 
@@ -116,7 +116,7 @@ fn a_member_that_dies_loses_its_partitions_to_the_others() {
 }
 
 #[test]
-fn an_owner_that_does_not_poll_loses_its_partitions_and_is_told() {
+fn exceeding_max_poll_interval_calls_on_lost() {
     let (name, group) = (topic("absent", 2), fresh("group"));
     let events = Arc::new(Events::default());
     let sleepy = consumer(|config| {
@@ -129,7 +129,7 @@ fn an_owner_that_does_not_poll_loses_its_partitions_and_is_told() {
     let other = member(&group, AssignorChoice::Range);
     other.subscribe(&[&name]).unwrap();
     settle(&[&other], &partitions(&name, 2), 2);
-    other.close(PATIENCE);
+    other.close(TIMEOUT);
     settle(&[&sleepy], &partitions(&name, 2), 2);
     assert_eq!(*events.lost.lock().unwrap(), 2);
 }
@@ -199,7 +199,7 @@ fn a_static_member_restarts_without_a_rebalance() {
     settle(&[&one, &two], &partitions(&name, 4), 2);
     let revoked = *events.revoked.lock().unwrap();
     let (generation, had) = (one.group_metadata().unwrap().generation_id, two.assignment());
-    two.close(PATIENCE);
+    two.close(TIMEOUT);
     let two = named("two");
     two.subscribe(&[&name]).unwrap();
     settle(&[&one, &two], &partitions(&name, 4), 2);
@@ -226,7 +226,7 @@ fn a_pattern_finds_topics_that_exist_and_those_that_come() {
 }
 
 #[test]
-fn a_commit_goes_on_without_a_topic_that_a_pattern_matched_and_that_is_gone() {
+fn a_commit_skips_a_deleted_topic_of_a_pattern_subscription() {
     let prefix = fresh("gone");
     let (left, gone) = (topic(&prefix, 1), topic(&prefix, 1));
     let both = [partitions(&left, 1), partitions(&gone, 1)].concat();
@@ -247,20 +247,20 @@ fn positions_survive_in_commits_and_closing_commits_what_was_polled() {
     let first = member(&group, AssignorChoice::Range);
     first.subscribe(&[&name]).unwrap();
     read(&first, 100);
-    first.close(PATIENCE);
+    first.close(TIMEOUT);
     fill(&name, 1, 3);
     let second = member(&group, AssignorChoice::Range);
     second.subscribe(&[&name]).unwrap();
     assert_eq!(read(&second, 3)[&0], numbers(3));
     let (sender, receiver) = std::sync::mpsc::sync_channel(1);
     second.commit_async(None, move |result| sender.send(result.is_ok()).unwrap());
-    assert!(receiver.recv_timeout(PATIENCE).unwrap());
+    assert!(receiver.recv_timeout(TIMEOUT).unwrap());
     let committed = second.committed(&partitions(&name, 1)).unwrap();
     assert_eq!(committed[&TopicPartition::new(name.as_str(), 0)].offset, 103);
 }
 
 #[test]
-fn a_member_the_group_has_forgotten_cannot_commit() {
+fn a_non_member_cannot_commit_to_an_active_group() {
     let (name, group) = (topic("fenced", 1), fresh("group"));
     let consumer = member(&group, AssignorChoice::Range);
     consumer.subscribe(&[&name]).unwrap();

@@ -1,9 +1,10 @@
-//! The client against a real broker.
+//! Tests the clients against a real broker.
 //!
-//! Without `TIDEMILL_TEST_BOOTSTRAP` one embedded broker serves all tests; with it they run against the cluster
-//! at that address (see `kafka/run.sh`). Topics and groups have names of their own, so tests run in parallel.
+//! By default one embedded broker serves all tests. With `TIDEMILL_TEST_BOOTSTRAP` they run against the
+//! cluster at that address (see `kafka/run.sh`). Each test uses unique topic and group names, so that tests
+//! can run in parallel.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 mod administration;
 mod cluster;

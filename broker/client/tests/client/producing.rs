@@ -1,4 +1,4 @@
-//! The producer.
+//! Tests the producer against a broker: codecs, partitioning, idempotent retries and errors.
 
 use std::sync::{Arc, mpsc};
 use std::thread;
@@ -191,7 +191,7 @@ fn callbacks_run_once_each_and_acks_0_knows_no_offsets() {
 }
 
 #[test]
-fn what_was_accepted_just_before_a_close_is_sent() {
+fn close_flushes_accepted_records() {
     let name = topic("close", 1);
     for round in 0..100 {
         let producer = producer(|config| config.linger = std::time::Duration::ZERO);
@@ -203,7 +203,7 @@ fn what_was_accepted_just_before_a_close_is_sent() {
 }
 
 #[test]
-fn what_cannot_be_sent_is_refused_with_its_reason() {
+fn invalid_records_fail_with_specific_errors() {
     let name = topic("refused", 2);
     let producer = producer(|config| config.max_block = std::time::Duration::from_secs(2));
     let unknown = producer.send(ProducerRecord::new(name.as_str()).partition(7)).unwrap_err();
@@ -212,13 +212,13 @@ fn what_cannot_be_sent_is_refused_with_its_reason() {
     assert!(matches!(large, SendError::TooLarge { key: "max.request.size", .. }), "{large}");
     let invalid = producer.send(ProducerRecord::new("no such/topic").value("v")).unwrap_err();
     assert!(matches!(invalid, SendError::Topic { code: ErrorCode::InvalidTopicException, .. }), "{invalid}");
-    producer.close(crate::cluster::PATIENCE).unwrap();
+    producer.close(crate::cluster::TIMEOUT).unwrap();
     let closed = producer.send(ProducerRecord::new(name.as_str())).unwrap_err();
     assert!(matches!(closed, SendError::Closed), "{closed}");
 }
 
 #[test]
-fn a_batch_the_broker_refuses_fails_alone_and_the_producer_goes_on() {
+fn a_rejected_batch_does_not_affect_later_batches() {
     let name = fresh("limit");
     let small = tidemill_client::NewTopic::new(&name, 1).config("max.message.bytes", "1000");
     drop(crate::cluster::admin().create_topics(vec![small]).unwrap());
@@ -233,7 +233,7 @@ fn a_batch_the_broker_refuses_fails_alone_and_the_producer_goes_on() {
 }
 
 #[test]
-fn a_batch_that_is_too_large_for_the_broker_arrives_in_parts_that_are_not() {
+fn an_oversized_batch_is_split_and_delivered() {
     for compression in [Compression::None, Compression::Lz4] {
         let name = fresh("parts");
         let small = tidemill_client::NewTopic::new(&name, 1).config("max.message.bytes", "700");

@@ -1,7 +1,7 @@
-//! A proxy that cuts connections while answers are on their way.
+//! A TCP proxy that drops connections before or in the middle of a response.
 //!
-//! It listens on a port of its own and forwards to one broker. Metadata names the broker's real address, so the
-//! proxy rewrites the port wherever an answer contains it: the client then only ever talks to the proxy.
+//! It forwards to one broker. Metadata responses contain the broker's real address, so the proxy rewrites the
+//! port in every response, and the client connects only to the proxy.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};

@@ -1,4 +1,4 @@
-//! The admin client and transactions.
+//! Tests the admin calls that describe, fence and abort transactions.
 
 use std::time::Duration;
 

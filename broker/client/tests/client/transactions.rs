@@ -1,4 +1,4 @@
-//! Transactions, by both protocols: of before KIP-890 and of since.
+//! Tests transactions against a broker, with protocol versions 1 and 2 (KIP-890).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -52,7 +52,7 @@ pub(crate) fn commit_one(producer: &BlockingProducer, topic: &str, partition_cou
 }
 
 #[test]
-fn what_was_committed_is_read_and_what_was_aborted_is_not() {
+fn read_committed_sees_only_committed_transactions() {
     for version in VERSIONS {
         let name = topic("transactions", 2);
         let producer = transactional(&fresh("id"), version, |config| config.batch_size = 300);
@@ -124,7 +124,7 @@ fn records_and_offsets_are_visible_only_after_the_commit() {
 }
 
 #[test]
-fn positions_and_lag_of_a_reader_of_committed_data_pass_control_batches_and_stop_at_what_is_open() {
+fn read_committed_position_and_lag_skip_markers_and_stop_at_open_transactions() {
     let name = topic("positions", 1);
     let partition = TopicPartition::new(name.as_str(), 0);
     let producer = transactional(&fresh("id"), 2, |_| ());
@@ -242,7 +242,7 @@ fn an_abort_drops_what_was_not_sent_and_a_close_aborts_what_is_open() {
         producer.begin_transaction().unwrap();
         send(&producer, &name, 0, "open");
         producer.flush().unwrap();
-        producer.close(crate::cluster::PATIENCE).unwrap();
+        producer.close(crate::cluster::TIMEOUT).unwrap();
         // Left open, it would hold readers of committed data up for ten minutes.
         commit_one(&transactional(&fresh("id"), version, |_| ()), &name, 1, "next");
         assert_eq!(read(&committed_only(&name, 1), 1)[&0], ["next"], "version {version}");

@@ -1,10 +1,11 @@
-//! The balance both sticky assignors share: as even as the subscriptions allow, then as few moves as possible.
+//! The algorithm of both sticky assignors: as balanced as the subscriptions allow, then as few moves as
+//! possible.
 //!
-//! 1. Claims: a member keeps what it owned if it still subscribes to it. Two members that claim the same
-//!    partition: the younger generation wins, of equal ones nobody.
-//! 2. Nobody keeps more than its share; what is left over goes to the member with the fewest partitions.
-//! 3. While a partition can move to a member with at least two fewer, it moves. Each move makes the sum of the
-//!    squared counts smaller, so this ends.
+//! 1. A member keeps the partitions that it owned and still subscribes to. If two members claim a partition,
+//!    the higher generation wins; with equal generations neither does.
+//! 2. No member keeps more than its quota. Each remaining partition goes to the member with the fewest.
+//! 3. A partition moves whenever it can go to a member with at least two fewer. Each move decreases the sum
+//!    of the squared counts, so this terminates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use super::{MemberSubscription, in_order, subscribed_topics};
 use crate::TopicPartition;
 use crate::cluster::Metadata;
 
-/// What a member claims to have had, and since when.
+/// The partitions that a member claims to have owned, and in which generation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Claim {
     pub(super) partitions: Vec<TopicPartition>,
@@ -103,7 +104,7 @@ fn owners<'a>(
     best.into_iter().filter_map(|(partition, (_, owner))| Some((partition, owner?))).collect()
 }
 
-/// With equal subscriptions the shares are known: nobody keeps more than its own.
+/// Revokes partitions beyond each member's quota. Quotas are known only if all subscriptions are equal.
 fn trim(readers: &mut [Reader<'_>], unassigned: &mut BTreeSet<TopicPartition>) {
     if readers.is_empty() {
         return;

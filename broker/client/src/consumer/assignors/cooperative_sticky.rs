@@ -1,5 +1,6 @@
-//! `cooperative-sticky`: the sticky balance, reached in two steps (KIP-429). A partition that is to move is given
-//! to nobody while its owner still has it; the owner gives it up and the group rebalances once more.
+//! The `cooperative-sticky` assignor (KIP-429), which reaches the sticky assignment in two rebalances. A
+//! partition that must move stays unassigned while its owner still has it; the owner revokes it and triggers
+//! a second rebalance.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,7 +26,8 @@ impl Assignor for CooperativeStickyAssignor {
     }
 
     fn user_data(&self, _topics: &BTreeSet<Arc<str>>) -> Option<Bytes> {
-        // Members read the generation from the subscription (version 2); Java's before 3.5 expect it here.
+        // The generation is read from the subscription (version 2), but Java clients before 3.5 expect it
+        // here.
         let mut bytes = BytesMut::with_capacity(4);
         bytes.put_i32(-1);
         Some(bytes.freeze())
@@ -56,7 +58,8 @@ impl Assignor for CooperativeStickyAssignor {
 
 fn owned_by(members: &[MemberSubscription]) -> BTreeMap<&TopicPartition, BTreeSet<&str>> {
     let mut owned_by: BTreeMap<&TopicPartition, BTreeSet<&str>> = BTreeMap::new();
-    // Whoever claims an older generation than another has lost the partition and will be told so.
+    // A member with an older generation than the others has lost its partitions, and will be notified of
+    // that.
     let youngest = members.iter().map(|member| member.generation).max().unwrap_or(-1);
     for member in members.iter().filter(|member| member.generation == youngest) {
         for partition in &member.owned {

@@ -10,7 +10,7 @@ use super::MemberSubscription;
 use crate::TopicPartition;
 use crate::cluster::Metadata;
 
-/// Makes a cluster with these topics and numbers of partitions.
+/// Creates a cluster with these topics and numbers of partitions.
 pub(in crate::consumer) fn cluster(topics: &[(&str, i32)]) -> Metadata {
     let partition = |partition_index| MetadataResponsePartition {
         partition_index,
@@ -27,7 +27,7 @@ pub(in crate::consumer) fn cluster(topics: &[(&str, i32)]) -> Metadata {
     Metadata::from_response(response)
 }
 
-/// Makes a member that subscribes to `topics` and owns nothing.
+/// Creates a member that subscribes to `topics` and owns nothing.
 pub(in crate::consumer) fn member(id: &str, topics: &[&str]) -> MemberSubscription {
     MemberSubscription {
         member_id: id.to_owned(),
@@ -37,7 +37,7 @@ pub(in crate::consumer) fn member(id: &str, topics: &[&str]) -> MemberSubscripti
     }
 }
 
-/// Names partitions of topic `t`.
+/// Returns the given partitions of topic `t`.
 pub(in crate::consumer) fn of_t(partitions: &[i32]) -> Vec<TopicPartition> {
     partitions.iter().map(|partition| TopicPartition::new("t", *partition)).collect()
 }

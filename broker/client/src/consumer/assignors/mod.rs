@@ -1,6 +1,6 @@
-//! Assignors: who of a group reads which partition. One file each; [`of_choice`] is their only registration.
+//! Partition assignors, one per file. [`of_choice`] is the only place that registers them.
 //!
-//! The member that leads a generation runs the assignor on its own thread, inside its poll.
+//! The group leader runs the assignor on the polling thread, inside `poll`.
 
 mod balance;
 mod cooperative_sticky;
@@ -23,7 +23,7 @@ use crate::cluster::Metadata;
 use crate::config::AssignorChoice;
 use crate::{ConsumerGroupMetadata, TopicPartition};
 
-/// A member as the leader sees it.
+/// A member's subscription, as passed to the assignor on the group leader.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MemberSubscription {
     /// Member id, unique in the group.
@@ -34,14 +34,15 @@ pub struct MemberSubscription {
     pub topics: Vec<Arc<str>>,
     /// Partitions it still owns (cooperative rebalancing).
     pub owned: Vec<TopicPartition>,
-    /// Generation in which it came to own them; -1 if unknown.
+    /// The generation in which it was assigned `owned`; -1 if unknown.
     pub generation: i32,
-    /// What its assignor added.
+    /// User data from the member's assignor.
     pub user_data: Option<Bytes>,
 }
 
 impl MemberSubscription {
-    /// Returns what members are ordered by: static members first, by instance id, then the others, by member id.
+    /// Returns the sort key of the member: static members first, by instance id, then the others by member
+    /// id.
     #[must_use]
     pub fn order(&self) -> (bool, &str) {
         let instance = self.group_instance_id.as_deref();
@@ -49,45 +50,45 @@ impl MemberSubscription {
     }
 }
 
-/// What a member is given.
+/// The assignment of one member.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct MemberAssignment {
-    /// Partitions to read.
+    /// The assigned partitions.
     pub partitions: Vec<TopicPartition>,
-    /// What the leader's assignor tells the member's.
+    /// User data from the leader's assignor for the member's assignor.
     pub user_data: Option<Bytes>,
 }
 
-/// An assignor could not assign.
+/// The failure of an assignor.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub struct AssignError {
-    /// Why.
+    /// The error message.
     pub reason: String,
 }
 
-/// Distributes the partitions of a group.
+/// Assigns the partitions of a group to its members.
 pub trait Assignor: fmt::Debug + Send + Sync {
-    /// Returns the name all members must share.
+    /// Returns the protocol name, which all members must share.
     fn name(&self) -> &str;
 
-    /// Returns what kind of group it is: all members must name the same. Only members of `consumer` groups share partitions.
+    /// Returns the protocol type, which all members must share. Only `consumer` groups assign partitions.
     fn protocol_type(&self) -> &str {
         "consumer"
     }
 
-    /// Whether members keep their partitions while the group rebalances (KIP-429). Then a partition must not be
-    /// given to a member while another still owns it.
+    /// Whether members keep their partitions during a rebalance (KIP-429). If so, a partition must not be
+    /// assigned to a member while another still owns it.
     fn is_cooperative(&self) -> bool {
         false
     }
 
-    /// Returns what to tell the leader's assignor with a subscription to `topics`.
+    /// Returns the user data to send to the group leader with a subscription to `topics`.
     fn user_data(&self, _topics: &BTreeSet<Arc<str>>) -> Option<Bytes> {
         None
     }
 
-    /// Distributes the partitions in `metadata` among `members`; runs in the leader's poll and may block it.
+    /// Assigns the partitions in `metadata` to `members`. It runs in the leader's poll and may block it.
     ///
     /// # Errors
     /// [`AssignError`]; the group then rebalances again.
@@ -97,11 +98,11 @@ pub trait Assignor: fmt::Debug + Send + Sync {
         members: &[MemberSubscription],
     ) -> Result<BTreeMap<String, MemberAssignment>, AssignError>;
 
-    /// Learns what this member was given.
+    /// Called with this member's assignment after each rebalance.
     fn on_assignment(&self, _assignment: &MemberAssignment, _group: &ConsumerGroupMetadata) {}
 }
 
-/// Makes the assignor that a configuration names.
+/// Creates the assignor for a configured strategy.
 pub(super) fn of_choice(choice: AssignorChoice) -> Arc<dyn Assignor> {
     match choice {
         AssignorChoice::Range => Arc::new(RangeAssignor),
@@ -111,14 +112,14 @@ pub(super) fn of_choice(choice: AssignorChoice) -> Arc<dyn Assignor> {
     }
 }
 
-/// Returns the members in their order.
+/// Returns the members sorted by [`MemberSubscription::order`].
 fn in_order(members: &[MemberSubscription]) -> Vec<&MemberSubscription> {
     let mut ordered: Vec<&MemberSubscription> = members.iter().collect();
     ordered.sort_unstable_by(|one, other| one.order().cmp(&other.order()));
     ordered
 }
 
-/// Returns the topics that somebody subscribes to and that exist, with their number of partitions.
+/// Returns the partition count of each existing topic that any member subscribes to.
 fn subscribed_topics(metadata: &Metadata, members: &[MemberSubscription]) -> BTreeMap<Arc<str>, i32> {
     let names: BTreeSet<&Arc<str>> = members.iter().flat_map(|member| &member.topics).collect();
     let existing = names.into_iter().filter_map(|name| {

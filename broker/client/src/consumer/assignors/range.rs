@@ -1,6 +1,6 @@
-//! `range`: of each topic, every member gets neighbouring partitions; the first members get one more where the
-//! numbers do not divide. Topics with equal partitions and subscribers are therefore assigned alike, which joins
-//! rely on.
+//! The `range` assignor: each member gets a contiguous range of each topic's partitions, and the first
+//! members get one more if the count does not divide evenly. Topics with equal partition counts and
+//! subscribers are therefore assigned identically, which joins rely on.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! `roundrobin`: all partitions of all topics are dealt to the members in turn; a member that does not subscribe
-//! to a topic is passed over.
+//! The `roundrobin` assignor: distributes the partitions of all topics round-robin, skipping members that do
+//! not subscribe to a topic.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ impl Assignor for RoundRobinAssignor {
         let mut turn = 0;
         for (topic, count) in subscribed_topics(metadata, members) {
             for partition in 0..count {
-                // Somebody subscribes to the topic, so the search ends.
+                // At least one member subscribes to the topic, so the loop terminates.
                 while !ordered[turn % ordered.len()].topics.contains(&topic) {
                     turn += 1;
                 }

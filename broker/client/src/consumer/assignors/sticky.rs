@@ -1,5 +1,5 @@
-//! `sticky`: the sticky balance for groups that stop while they rebalance. Members give everything up before they
-//! join, so each remembers what it had and tells the leader in its user data (KIP-54, version 1):
+//! The `sticky` assignor, for eager rebalancing. Members revoke all partitions before they rejoin, so each
+//! sends its previous assignment to the leader as user data (KIP-54, version 1):
 //!
 //! ```text
 //! i32 topics | each: i16 length, name, i32 partitions, each i32 | i32 generation
@@ -37,7 +37,7 @@ impl Assignor for StickyAssignor {
         metadata: &Metadata,
         members: &[MemberSubscription],
     ) -> Result<BTreeMap<String, MemberAssignment>, AssignError> {
-        // Foreign user data that cannot be read is no reason to stop the group: its member claims nothing.
+        // Malformed user data must not fail the rebalance; that member claims no partitions.
         let claims = members
             .iter()
             .filter_map(|member| Some((member.member_id.clone(), decode(member.user_data.clone()?)?)));
@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_member_had_survives_the_wire_and_damage_is_noticed() {
+    fn user_data_round_trips_and_truncation_is_detected() {
         let partitions =
             vec![TopicPartition::new("a", 0), TopicPartition::new("a", 2), TopicPartition::new("b", 1)];
         let claim = Claim { partitions, generation: 4 };

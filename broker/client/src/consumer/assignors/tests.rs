@@ -1,4 +1,4 @@
-//! What every assignor promises, and what each does differently.
+//! Tests of the properties that all assignors share, and of each assignor's strategy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What the caller's handle and the sending task share.
+//! The transaction state shared by the producer handle and the sending task.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use crate::config::ProducerConfig;
 use crate::network;
 use crate::producer::accumulator::Accumulator;
 
-/// The transactions of one producer: the machine, and how to reach the coordinators.
+/// The transaction state machine of one producer, and its links to the coordinators.
 ///
-/// Lock order: the machine, then the accumulator. Records are refused or accepted under the same lock under which the
-/// state changes, so a commit knows which records belong to it.
+/// Lock order: the state machine, then the accumulator. Appends are enabled and disabled under the same lock
+/// as the state change, so a commit knows which records belong to it.
 #[derive(Debug)]
 pub(in crate::producer) struct Coordination {
     machine: Mutex<Transactions>,
@@ -29,7 +29,7 @@ pub(in crate::producer) struct Coordination {
 }
 
 impl Coordination {
-    /// Makes the transactions of a producer, `None` without a `transactional.id`.
+    /// Creates the transaction state of a producer, or returns `None` without a `transactional.id`.
     pub(in crate::producer) fn start(
         config: &ProducerConfig,
         cluster: &Cluster,
@@ -39,7 +39,7 @@ impl Coordination {
         let settings = TransactionSettings {
             backoff: cluster.retry_backoff(),
             max_version: config.max_transaction_version,
-            closing_patience: config.transaction_timeout.min(cluster.request_timeout()),
+            close_timeout: config.transaction_timeout.min(cluster.request_timeout()),
         };
         accumulator.accept(false);
         let timeout_ms = i32::try_from(config.transaction_timeout.as_millis()).unwrap_or(i32::MAX);
@@ -56,7 +56,7 @@ impl Coordination {
         &self.coordinators.transactional_id
     }
 
-    /// Changes or reads the machine; whether records are accepted follows its state.
+    /// Runs `change` on the state machine, then enables or disables appends according to its state.
     pub(in crate::producer) fn with<T>(&self, change: impl FnOnce(&mut Transactions) -> T) -> T {
         let mut machine = self.machine.lock();
         let result = change(&mut machine);
@@ -71,22 +71,22 @@ impl Coordination {
         result
     }
 
-    /// Says why a record is refused.
+    /// Returns the error for a record that is sent outside an open transaction.
     pub(in crate::producer) fn refusal(&self) -> TransactionError {
         self.machine.lock().refusal("send")
     }
 
-    /// Aborts what is open; the sending task ends when that is done.
+    /// Aborts any open transaction. The sending task ends afterwards.
     pub(in crate::producer) fn close(&self) {
         self.change(Transactions::close);
     }
 
-    /// Whether a closed producer has nothing left to end.
-    pub(in crate::producer) fn is_at_rest(&self, now: Duration) -> bool {
-        self.machine.lock().is_at_rest(now)
+    /// Whether a closed producer has no transaction left to complete.
+    pub(in crate::producer) fn is_finished(&self, now: Duration) -> bool {
+        self.machine.lock().is_finished(now)
     }
 
-    /// Asks the machine what to do; `is_settled` is asked under its lock.
+    /// Drains the state machine. `is_settled` is evaluated under its lock.
     pub(in crate::producer) fn drain(
         &self,
         now: Duration,
@@ -100,7 +100,7 @@ impl Coordination {
         drained
     }
 
-    /// Makes a call and takes in how it ended.
+    /// Sends a coordinator request and passes the result to the state machine.
     pub(in crate::producer) async fn perform(&self, call: NumberedCall) {
         let slots = self.accumulator.slots();
         let end = self.coordinators.perform(&call, |slot| slots[slot].partition.clone()).await;
@@ -115,11 +115,11 @@ impl Coordination {
         self.change(|machine| machine.on_call_end(call.number, end, now));
     }
 
-    /// Waits until `operation` has ended; it goes on if the wait is given up.
+    /// Waits for the result of `operation`. The operation continues if the wait times out or is cancelled.
     pub(super) async fn outcome(
         &self,
         operation: Operation,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<(), TransactionError> {
         let ended = async {
             loop {
@@ -131,21 +131,21 @@ impl Coordination {
                 notified.await;
             }
         };
-        match tokio::time::timeout(patience, ended).await {
+        match tokio::time::timeout(timeout, ended).await {
             Ok(result) => result,
             Err(_) => {
                 let last = self.machine.lock().last.clone();
-                Err(TransactionError::Timeout { operation: operation.name(), waited: patience, last })
+                Err(TransactionError::Timeout { operation: operation.name(), waited: timeout, last })
             }
         }
     }
 
-    /// Waits until a closed producer rests.
+    /// Waits until a closed producer has no transaction left to complete.
     pub(in crate::producer) async fn rest(&self) {
         loop {
             let mut notified = std::pin::pin!(self.ended.notified());
             notified.as_mut().enable();
-            if self.is_at_rest(network::now().monotonic) {
+            if self.is_finished(network::now().monotonic) {
                 return;
             }
             notified.await;

@@ -1,4 +1,4 @@
-//! What goes into the state machine of transactions and what comes out of it.
+//! The inputs and effects of the transaction state machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,22 +10,22 @@ use crate::connection::Backoff;
 use crate::producer::effects::SlotId;
 use crate::{ConsumerGroupMetadata, OffsetAndMetadata, TopicPartition};
 
-/// What the machine needs to know of the configuration.
+/// The state machine's part of the configuration.
 #[derive(Debug, Clone)]
 pub(in crate::producer) struct TransactionSettings {
     pub(in crate::producer) backoff: Backoff,
     /// Highest level of `transaction.version` to use.
     pub(in crate::producer) max_version: i16,
-    /// How long a closed producer tries to abort what it left open.
-    pub(in crate::producer) closing_patience: Duration,
+    /// How long a closed producer tries to abort its open transaction.
+    pub(in crate::producer) close_timeout: Duration,
 }
 
-/// How the coordinator learns of partitions and groups.
+/// The transaction protocol version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::producer) enum Protocol {
-    /// It is told beforehand (KIP-98).
+    /// Partitions and groups are added to the transaction explicitly (KIP-98).
     V1,
-    /// The first write tells it; epochs change with each transaction (KIP-890).
+    /// The first write adds them implicitly, and each transaction bumps the epoch (KIP-890).
     V2,
 }
 
@@ -35,12 +35,12 @@ pub(super) enum Operation {
     Init,
     Commit,
     Abort,
-    /// Offsets that were sent, by number.
+    /// A call of `send_offsets_to_transaction`, by number.
     Offsets(u64),
 }
 
 impl Operation {
-    /// Returns the name under which callers know it.
+    /// Returns the name of the public method.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Init => "init_transactions",
@@ -51,7 +51,7 @@ impl Operation {
     }
 }
 
-/// Offsets that become committed with the transaction.
+/// Offsets to commit with the transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct GroupOffsets {
     pub(super) group: ConsumerGroupMetadata,
@@ -61,7 +61,7 @@ pub(super) struct GroupOffsets {
 /// A call to a coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Call {
-    /// InitProducerId; with an identity, for its next epoch (KIP-360).
+    /// InitProducerId. With the current id and epoch, it bumps the epoch (KIP-360).
     Init { recover: Option<(i64, i16)> },
     /// AddPartitionsToTxn.
     AddPartitions { slots: BTreeSet<SlotId> },
@@ -86,7 +86,7 @@ impl Call {
     }
 }
 
-/// In whose name, and by which protocol.
+/// The producer id, epoch and protocol version of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Caller {
     pub(super) producer_id: i64,
@@ -94,20 +94,20 @@ pub(super) struct Caller {
     pub(super) protocol: Protocol,
 }
 
-/// What to do.
+/// An action for the sending task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::producer) enum Effect {
-    /// Call the coordinator; say how it ended with the same number.
+    /// Send a coordinator request, and report its result under the same number.
     Call(NumberedCall),
-    /// Number the batches of every partition anew under this producer id and epoch.
+    /// Restart the sequence numbers of all partitions under this producer id and epoch.
     BeginEpoch { id: i64, epoch: i16 },
-    /// Give up every batch that was never sent.
+    /// Fail all batches that were never sent.
     DropUnsent { reason: Arc<str> },
-    /// Give up every batch that is not under way.
+    /// Fail all batches that are not in flight.
     DropAll { reason: Arc<str> },
 }
 
-/// A call under its number.
+/// A coordinator request and its number.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::producer) struct NumberedCall {
     pub(super) number: u64,
@@ -126,19 +126,19 @@ impl NumberedCall {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum CallEnd {
     Answered(Answer),
-    /// No usable answer: the call may or may not have had its effect.
+    /// No valid response, so the request may or may not have taken effect.
     Unanswered {
         reason: String,
         retriable: bool,
     },
 }
 
-/// What a coordinator answered.
+/// A coordinator's response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Answer {
-    /// The error of each thing the call was about.
+    /// The error code of each item of the request.
     pub(super) rows: Vec<(ErrorCode, Option<TopicPartition>)>,
-    /// Producer id and epoch to go on with, if the answer names some.
+    /// The producer id and epoch to continue with, if the response has them.
     pub(super) identity: Option<(i64, i16)>,
     /// Level of `transaction.version` the cluster has finalised.
     pub(super) transaction_version: i16,

@@ -1,4 +1,4 @@
-//! How transactions fail.
+//! The error types of transactional operations.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,16 +7,16 @@ use std::time::Duration;
 use tidemill_protocol::ErrorCode;
 use tidemill_recovery::{Recoverable, Recovery};
 
-/// What went wrong first.
+/// The first failure of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionFailure {
-    /// What was being done, for example `AddPartitionsToTxn` or `Produce`.
+    /// The failed request or operation, for example `AddPartitionsToTxn` or `Produce`.
     pub during: &'static str,
-    /// The broker's error; `None` if there was no usable answer.
+    /// The broker's error code; `None` if there was no valid response.
     pub code: Option<ErrorCode>,
-    /// What it was about and why.
+    /// The error message, with the affected partition if there is one.
     pub reason: Arc<str>,
-    /// A commit was on its way and not answered: it may have happened.
+    /// A commit request got no response, so the transaction may have been committed.
     pub may_be_committed: bool,
 }
 
@@ -33,55 +33,56 @@ impl fmt::Display for TransactionFailure {
     }
 }
 
-/// An operation on transactions failed.
+/// The failure of a transactional operation.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransactionError {
-    /// The producer was made without `transactional.id`.
+    /// The producer has no `transactional.id`.
     #[error("the producer has no transactional.id")]
     NotTransactional,
-    /// The operation does not fit what the producer is doing.
-    #[error("{operation} is not possible: {state}")]
+    /// The operation is invalid in the producer's current state.
+    #[error("cannot call {operation}: {state}")]
     OutOfPlace {
         /// The operation.
         operation: &'static str,
-        /// What the producer is doing.
+        /// A description of the state.
         state: &'static str,
     },
-    /// An earlier operation timed out, or its caller went away; call it again to learn how it ended.
-    #[error("{operation} is not possible before {pending} is called again: its outcome is not known")]
+    /// An earlier operation timed out or was cancelled. Call it again to learn its outcome.
+    #[error("cannot call {operation}: the outcome of {pending} is unknown; call {pending} again first")]
     Pending {
         /// The operation.
         operation: &'static str,
-        /// The earlier one.
+        /// The earlier operation.
         pending: &'static str,
     },
-    /// The operation goes on, but its end did not come within `max.block.ms`. Call it again to wait on: the outcome
-    /// is unknown, in particular a commit may have happened.
-    #[error("{operation} did not end within {waited:?}{}", detail(last.as_deref()))]
+    /// The operation did not complete within `max.block.ms`, and continues in the background. Call it again
+    /// to keep waiting. Its outcome is unknown; in particular, a commit may have succeeded.
+    #[error("{operation} timed out after {waited:?}{}", detail(last.as_deref()))]
     Timeout {
         /// The operation.
         operation: &'static str,
         /// How long the caller waited.
         waited: Duration,
-        /// What the last try ended with.
+        /// The error of the last attempt.
         last: Option<String>,
     },
-    /// The transaction can only be aborted; the next one may succeed.
+    /// The transaction must be aborted. The next one may succeed.
     #[error("the transaction must be aborted: {cause}")]
     Abortable {
-        /// Why.
+        /// The first failure.
         cause: TransactionFailure,
     },
-    /// A newer producer uses the transactional id, or the transaction timed out. This producer is of no more use.
+    /// A newer producer uses the transactional id, or the transaction timed out. This producer must be
+    /// replaced.
     #[error("the producer is fenced: {cause}")]
     Fenced {
-        /// Why.
+        /// The first failure.
         cause: TransactionFailure,
     },
-    /// This producer can write no more transactions.
-    #[error("the producer cannot go on: {cause}")]
+    /// The producer has failed permanently and must be replaced.
+    #[error("the producer has failed permanently: {cause}")]
     Fatal {
-        /// Why.
+        /// The first failure.
         cause: TransactionFailure,
     },
     /// The producer was closed.
@@ -90,11 +91,11 @@ pub enum TransactionError {
 }
 
 fn detail(last: Option<&str>) -> String {
-    last.map(|last| format!("; last: {last}")).unwrap_or_default()
+    last.map(|last| format!("; last error: {last}")).unwrap_or_default()
 }
 
 impl TransactionError {
-    /// Returns what went wrong first, if the transaction failed.
+    /// Returns the first failure, if the transaction failed.
     #[must_use]
     pub fn cause(&self) -> Option<&TransactionFailure> {
         match self {
@@ -103,7 +104,7 @@ impl TransactionError {
         }
     }
 
-    /// Returns the broker's error, if it was one.
+    /// Returns the broker's error code, if there is one.
     #[must_use]
     pub fn code(&self) -> Option<ErrorCode> {
         self.cause().and_then(|cause| cause.code)

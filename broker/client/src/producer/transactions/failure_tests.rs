@@ -1,4 +1,4 @@
-//! Scenarios of the state machine: what the brokers refuse, and what follows.
+//! Tests the transaction state machine's handling of broker errors.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_recovery::{Recoverable, Recovery};
@@ -59,7 +59,7 @@ fn a_batch_that_fails_while_committing_fails_the_commit() {
 }
 
 #[test]
-fn what_fences_a_producer_ends_it() {
+fn fencing_errors_fail_the_producer() {
     for code in [ErrorCode::ProducerFenced, ErrorCode::InvalidProducerEpoch] {
         for version in [1, 2] {
             let mut world = World::open(version);
@@ -88,7 +88,7 @@ fn what_fences_a_producer_ends_it() {
 }
 
 #[test]
-fn what_no_retry_and_no_abort_mends_is_fatal() {
+fn unrecoverable_errors_are_fatal() {
     for code in
         [ErrorCode::TransactionalIdAuthorizationFailed, ErrorCode::InvalidTxnState, ErrorCode::InvalidRequest]
     {
@@ -112,7 +112,7 @@ fn what_no_retry_and_no_abort_mends_is_fatal() {
 }
 
 #[test]
-fn what_passes_is_tried_again_after_a_while_and_concurrent_transactions_after_a_moment() {
+fn retriable_errors_back_off_and_concurrent_transactions_only_briefly() {
     for code in [
         ErrorCode::ConcurrentTransactions,
         ErrorCode::CoordinatorLoadInProgress,
@@ -134,7 +134,7 @@ fn what_passes_is_tried_again_after_a_while_and_concurrent_transactions_after_a_
 }
 
 #[test]
-fn a_refusal_after_an_unanswered_commit_says_that_it_may_have_happened() {
+fn an_error_after_a_lost_commit_response_reports_may_be_committed() {
     let mut world = World::open(2);
     world.machine.on_produce();
     world.machine.commit().unwrap();
@@ -147,7 +147,7 @@ fn a_refusal_after_an_unanswered_commit_says_that_it_may_have_happened() {
 }
 
 #[test]
-fn an_abort_of_what_may_not_have_begun_takes_an_invalid_state_for_an_answer() {
+fn aborting_an_unconfirmed_transaction_accepts_invalid_txn_state() {
     let mut world = World::open(1);
     world.machine.want(0);
     let add = world.call();

@@ -1,4 +1,4 @@
-//! What scenarios of the state machine begin with.
+//! Fixtures for the tests of the transaction state machine.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::connection::Backoff;
 use crate::producer::effects::Failure;
 use crate::{ConsumerGroupMetadata, OffsetAndMetadata, TopicPartition};
 
-pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
@@ -48,7 +48,7 @@ pub(super) struct World {
 impl World {
     pub(super) fn new() -> Self {
         let backoff = Backoff { first: ms(100), max: ms(1_000) };
-        let settings = TransactionSettings { backoff, max_version: i16::MAX, closing_patience: PATIENCE };
+        let settings = TransactionSettings { backoff, max_version: i16::MAX, close_timeout: TIMEOUT };
         let machine = Transactions::new(settings, SeededRandom::new(1));
         Self { machine, now: ms(1_000), settled: true, effects: Vec::new() }
     }

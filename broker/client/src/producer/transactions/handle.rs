@@ -1,4 +1,4 @@
-//! What callers use.
+//! The producer's public transaction methods.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use crate::producer::Producer;
 use crate::{ConsumerGroupMetadata, OffsetAndMetadata, TopicPartition};
 
 impl Producer {
-    /// Registers the `transactional.id` at its coordinator, once, before the first transaction.
+    /// Registers the `transactional.id` with its coordinator. Call it once, before the first transaction.
     ///
-    /// Fences every earlier producer of the same id and waits until what they left open has ended (KIP-98). Waits
-    /// up to `max.block.ms`.
+    /// Fences all earlier producers with the same id and waits until their open transaction has completed
+    /// (KIP-98). Waits up to `max.block.ms`.
     ///
     /// # Errors
     /// [`TransactionError`]; after [`TransactionError::Timeout`] call it again.
@@ -31,14 +31,15 @@ impl Producer {
         self.coordination()?.change(Transactions::begin)
     }
 
-    /// Makes `offsets` (the next offset to read of each partition) committed for the group together with the
-    /// transaction; waits up to `max.block.ms` until the group's coordinator has them.
+    /// Adds `offsets` (the next offset to read in each partition) to the transaction, so that they are
+    /// committed for the group atomically with its records. Waits up to `max.block.ms` for the group
+    /// coordinator.
     ///
-    /// `group` is what [`crate::Consumer::group_metadata`] returns when the offsets were polled: a member that lost its
-    /// partitions since then is refused, so nothing is consumed twice (KIP-447).
+    /// `group` is the value of [`crate::Consumer::group_metadata`] at the time the records were polled. A
+    /// member that has lost its partitions since then is fenced, so no record is processed twice (KIP-447).
     ///
     /// # Errors
-    /// [`TransactionError::Abortable`] if the group refuses the member or the offsets.
+    /// [`TransactionError::Abortable`] if the coordinator rejects the member or the offsets.
     pub async fn send_offsets_to_transaction(
         &self,
         offsets: BTreeMap<TopicPartition, OffsetAndMetadata>,
@@ -53,22 +54,23 @@ impl Producer {
         within(coordination.outcome(operation, self.max_block())).await
     }
 
-    /// Sends what was accepted, waits for all of it and commits. Waits up to `max.block.ms`.
+    /// Flushes the accepted records and commits the transaction. Waits up to `max.block.ms`.
     ///
-    /// If a record was not written, nothing is committed and the transaction must be aborted. A transaction that
-    /// wrote nothing costs no call.
+    /// If any record failed, nothing is committed and the transaction must be aborted. Committing an empty
+    /// transaction sends no request.
     ///
     /// # Errors
-    /// [`TransactionError::Timeout`] leaves the outcome open, the commit goes on: call this again (and nothing else) to
-    /// learn it. [`TransactionError::Abortable`]: nothing was committed, abort.
+    /// After [`TransactionError::Timeout`] the commit continues and its outcome is unknown: call this method
+    /// again, and no other, to learn it. After [`TransactionError::Abortable`] nothing was committed: abort
+    /// the transaction.
     pub async fn commit_transaction(&self) -> Result<(), TransactionError> {
         self.end(Operation::Commit, Transactions::commit).await
     }
 
-    /// Drops what was not sent yet, waits for the rest and aborts: consumers that read committed data never see any of
-    /// it. Waits up to `max.block.ms`.
+    /// Drops the unsent records, waits for those in flight and aborts the transaction, so that
+    /// `read_committed` consumers never see its records. Waits up to `max.block.ms`.
     ///
-    /// Positions of consumers stay where they are: to process the same records again, seek to the committed offsets
+    /// Consumer positions are not rewound. To process the same records again, seek to the committed offsets
     /// (KAFKA-17582).
     ///
     /// # Errors
@@ -85,7 +87,7 @@ impl Producer {
         let coordination = self.coordination()?;
         coordination.change(start)?;
         if operation == Operation::Commit {
-            // No record is accepted any more: what is collected is all there is, and need not wait for company.
+            // No more records are accepted, so the open batches need not linger.
             drop(self.close_batches());
         }
         within(coordination.outcome(operation, self.max_block())).await

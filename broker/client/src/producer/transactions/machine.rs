@@ -1,7 +1,8 @@
-//! The state machine: operations of the caller and time in, calls and decisions out.
+//! The transaction state machine: it takes the caller's operations and the time, and produces coordinator
+//! requests.
 //!
-//! One call is under way at a time. What to call next follows from the state alone, so an operation that timed out
-//! for its caller goes on and can be waited for again; its outcome is kept until somebody asks.
+//! At most one request is in flight. The next request follows from the state alone, so an operation continues
+//! after its caller has timed out and can be awaited again. Its outcome is kept until a caller takes it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -15,22 +16,22 @@ use super::effects::{
 use super::errors::{TransactionError, TransactionFailure};
 use crate::producer::effects::{Gate, SlotId};
 
-/// What the producer is doing.
+/// The transactional state of the producer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum State {
     Uninitialised,
     Initialising,
     Ready,
     InTransaction,
-    /// Batches settle, then the transaction ends.
+    /// Waits for all batches to complete, then sends EndTxn.
     Committing,
-    /// As above; `ended` once the coordinator has aborted and only a new epoch is missing.
+    /// Like `Committing`. `ended` is set once the coordinator has aborted and only an epoch bump may remain.
     Aborting {
         ended: bool,
     },
-    /// Something failed: the caller must abort.
+    /// The transaction has failed, and the caller must abort it.
     Abortable(TransactionFailure),
-    /// The producer is of no more use.
+    /// The producer has failed permanently.
     Failed(TransactionError),
 }
 
@@ -44,11 +45,11 @@ impl State {
             Self::Committing => "the transaction is being committed",
             Self::Aborting { .. } => "the transaction is being aborted",
             Self::Abortable(_) => "the transaction must be aborted",
-            Self::Failed(_) => "the producer is of no more use",
+            Self::Failed(_) => "the producer has failed permanently",
         }
     }
 
-    /// Returns the operation that is under way.
+    /// Returns the operation in progress.
     pub(super) fn operation(&self) -> Option<Operation> {
         match self {
             Self::Initialising => Some(Operation::Init),
@@ -59,26 +60,26 @@ impl State {
     }
 }
 
-/// What the open transaction contains, and what is known of it.
+/// The partitions, groups and status of the open transaction.
 #[derive(Debug, Default)]
 pub(super) struct Contents {
-    /// Partitions with batches, of which the coordinator does not know yet (version 1).
+    /// Partitions that have batches but were not yet added to the transaction (version 1).
     pub(super) wanted: BTreeSet<SlotId>,
-    /// Partitions of which it knows (version 1).
+    /// Partitions that were added to the transaction (version 1).
     pub(super) added: BTreeSet<SlotId>,
-    /// Groups of which it knows (version 1).
+    /// Groups that were added to the transaction (version 1).
     pub(super) groups: BTreeSet<Arc<str>>,
     /// Offsets that wait to be sent.
     pub(super) offsets: VecDeque<(u64, Arc<GroupOffsets>)>,
-    /// The coordinator may know of the transaction.
+    /// The coordinator may have started the transaction.
     pub(super) begun: bool,
-    /// It does.
+    /// The coordinator is known to have started the transaction.
     pub(super) confirmed: bool,
-    /// What may still be on its way must not count: the next transaction needs another epoch.
+    /// The next transaction needs a new epoch, to fence requests that may still be in flight.
     pub(super) needs_epoch: bool,
     /// The coordinator does not know the producer id.
     pub(super) lost_id: bool,
-    /// A commit was sent and not answered.
+    /// A commit request got no response.
     pub(super) may_be_committed: bool,
 }
 
@@ -90,10 +91,10 @@ pub(in crate::producer) struct Transactions {
     pub(super) identity: Option<(i64, i16)>,
     pub(super) protocol: Protocol,
     pub(super) contents: Contents,
-    pub(super) under_way: Option<(u64, Call)>,
+    pub(super) in_flight: Option<(u64, Call)>,
     pub(super) not_before: Duration,
     pub(super) failures: u32,
-    /// What the last try ended with.
+    /// The error of the last attempt.
     pub(super) last: Option<String>,
     pub(super) outcomes: BTreeMap<Operation, Result<(), TransactionError>>,
     pub(super) effects: Vec<Effect>,
@@ -105,7 +106,7 @@ pub(in crate::producer) struct Transactions {
 }
 
 impl Transactions {
-    /// Makes the machine of a producer that has not been initialised.
+    /// Creates the state machine of a producer that has not been initialised.
     pub(in crate::producer) fn new(settings: TransactionSettings, random: SeededRandom) -> Self {
         Self {
             settings,
@@ -113,7 +114,7 @@ impl Transactions {
             identity: None,
             protocol: Protocol::V1,
             contents: Contents::default(),
-            under_way: None,
+            in_flight: None,
             not_before: Duration::ZERO,
             failures: 0,
             last: None,
@@ -150,7 +151,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// Takes offsets into the open transaction; returns the operation to wait for.
+    /// Queues offsets for the open transaction, and returns the operation to wait for.
     pub(super) fn send_offsets(&mut self, offsets: GroupOffsets) -> Result<Operation, TransactionError> {
         let number = self.next_number();
         let operation = Operation::Offsets(number);
@@ -185,7 +186,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// Aborts what is open and then rests for good.
+    /// Aborts any open transaction and rejects new ones.
     pub(super) fn close(&mut self) {
         self.is_closing = true;
         if matches!(self.state, State::InTransaction | State::Abortable(_)) {
@@ -193,14 +194,14 @@ impl Transactions {
         }
     }
 
-    /// Whether a closed producer has nothing left to end.
-    pub(super) fn is_at_rest(&self, now: Duration) -> bool {
+    /// Whether a closed producer has no transaction left to complete.
+    pub(super) fn is_finished(&self, now: Duration) -> bool {
         let ends = matches!(self.state, State::Committing | State::Aborting { .. });
         !ends || self.close_by.is_some_and(|by| by <= now)
     }
 
-    /// Takes the outcome of an operation once it is known and what follows from it was handed on: a next transaction
-    /// must find the new epoch.
+    /// Takes the outcome of an operation, but only after its effects have been drained, so that the next
+    /// transaction uses the new epoch.
     pub(super) fn take_outcome(&mut self, operation: Operation) -> Option<Result<(), TransactionError>> {
         if !self.effects.is_empty() {
             return None;
@@ -213,7 +214,7 @@ impl Transactions {
         self.state == State::InTransaction
     }
 
-    /// Says why `operation` is refused now.
+    /// Returns the error for calling `operation` in the current state.
     pub(super) fn refusal(&self, operation: &'static str) -> TransactionError {
         match &self.state {
             State::Abortable(cause) => TransactionError::Abortable { cause: cause.clone() },
@@ -226,7 +227,7 @@ impl Transactions {
         }
     }
 
-    /// Returns which partitions may begin new batches, if that has changed.
+    /// Returns which partitions may send new batches, if that has changed.
     pub(in crate::producer) fn take_gate(&mut self) -> Option<Gate> {
         if !std::mem::take(&mut self.gate_changed) {
             return None;
@@ -245,7 +246,7 @@ impl Transactions {
         self.protocol
     }
 
-    /// Notes that `slot` has batches.
+    /// Records that `slot` has batches.
     pub(in crate::producer) fn want(&mut self, slot: SlotId) {
         let open = matches!(self.state, State::InTransaction | State::Committing);
         if open && self.protocol == Protocol::V1 && !self.contents.added.contains(&slot) {
@@ -253,26 +254,28 @@ impl Transactions {
         }
     }
 
-    /// Notes that batches are on their way: by version 2 they begin the transaction.
+    /// Records that a Produce request was sent, which starts the transaction in version 2.
     pub(in crate::producer) fn on_produce(&mut self) {
         self.contents.begun |= self.protocol == Protocol::V2;
     }
 
-    /// Decides what to do now; also returns when to ask again if nothing happens before.
+    /// Returns the effects to execute now, and the time at which to drain again at the latest.
     ///
-    /// `settled` says that no batch waits, is under way, or will be accepted before the state changes.
+    /// `settled` means that no batch is queued or in flight, and none will be accepted before the state
+    /// changes.
     pub(in crate::producer) fn drain(
         &mut self,
         now: Duration,
         settled: bool,
     ) -> (Vec<Effect>, Option<Duration>) {
         if self.is_closing {
-            self.close_by.get_or_insert(now + self.settings.closing_patience);
+            self.close_by.get_or_insert(now + self.settings.close_timeout);
         }
         let mut wake_at = self.close_by.filter(|by| *by > now);
-        // An abort goes on when what it drops is dropped, not before: a next transaction's records would go with it.
+        // An abort proceeds only after its `DropUnsent` was drained, which would otherwise drop records of
+        // the next transaction.
         if self.effects.is_empty()
-            && self.under_way.is_none()
+            && self.in_flight.is_none()
             && let Some(call) = self.next_call(settled)
         {
             if self.not_before > now {
@@ -295,11 +298,11 @@ impl Transactions {
         let number = self.next_number();
         let (producer_id, epoch) = self.identity.unwrap_or((-1, -1));
         let caller = Caller { producer_id, epoch, protocol: self.protocol };
-        self.under_way = Some((number, call.clone()));
+        self.in_flight = Some((number, call.clone()));
         self.effects.push(Effect::Call(NumberedCall { number, call, caller }));
     }
 
-    /// Returns what the state asks for; completes an operation that needs no call.
+    /// Returns the next request for the current state, or completes an operation that needs none.
     fn next_call(&mut self, settled: bool) -> Option<Call> {
         match self.state {
             State::Initialising => Some(Call::Init { recover: None }),
@@ -328,7 +331,7 @@ impl Transactions {
         }
     }
 
-    /// Returns what the coordinators must be told before the transaction can end.
+    /// Returns the next request that adds partitions or offsets to the transaction.
     fn next_addition(&self) -> Option<Call> {
         let contents = &self.contents;
         if !contents.wanted.is_empty() {
@@ -342,7 +345,7 @@ impl Transactions {
         Some(Call::CommitOffsets { offsets: Arc::clone(offsets) })
     }
 
-    /// Ends the operation under way with success: the producer is ready for the next transaction.
+    /// Completes the current operation successfully, so that the next transaction can begin.
     pub(super) fn complete(&mut self) {
         if let Some(operation) = self.state.operation() {
             self.outcomes.insert(operation, Ok(()));
@@ -366,7 +369,7 @@ impl Transactions {
         self.become_state(State::Aborting { ended: false });
     }
 
-    /// Tells who sent offsets that they are not part of any commit.
+    /// Fails all pending `send_offsets_to_transaction` calls.
     pub(super) fn fail_offsets(&mut self, error: &TransactionError) {
         for (number, _) in self.contents.offsets.drain(..) {
             self.outcomes.insert(Operation::Offsets(number), Err(error.clone()));
@@ -381,12 +384,12 @@ impl Transactions {
         self.last = None;
     }
 
-    /// Whether `operation` is under way, or has ended without anybody asking.
+    /// Whether `operation` is in progress, or has an outcome that no caller has taken.
     fn joins(&self, operation: Operation) -> bool {
         self.state.operation() == Some(operation) || self.outcomes.contains_key(&operation)
     }
 
-    /// Returns an operation whose outcome nobody has asked for.
+    /// Returns an operation whose outcome no caller has taken.
     fn unclaimed(&self) -> Option<Operation> {
         let of_transaction = |operation: &&Operation| !matches!(operation, Operation::Offsets(_));
         self.outcomes.keys().find(of_transaction).copied()

@@ -1,4 +1,4 @@
-//! Transactions of a producer (KIP-98, KIP-360, KIP-447, KIP-890): records and offsets that become visible together.
+//! Producer transactions (KIP-98, KIP-360, KIP-447, KIP-890), which commit records and offsets atomically.
 //!
 //! ```text
 //!                  init            begin                  commit, EndTxn
@@ -7,18 +7,20 @@
 //!                             a failure of one |   |   \ abort, EndTxn
 //!                       batch, partition, group v   |    `--------------> ready
 //!                                        abortable -+--------------------> (abort only)
-//!      any state --- fenced, refused for good ---> failed (make another producer)
+//!      any state --- fenced, or a fatal error ---> failed (create a new producer)
 //! ```
 //!
-//! In reading order: `errors` is how it fails; `effects` is what goes in and out of the state machine, `machine`
-//! takes the caller's operations and decides what to call next, `machine_answers` learns from the answers and from
-//! failed batches, `verdicts` sorts the brokers' errors (KIP-1050); `requests` puts calls on the wire, `coordination`
-//! is what the handle and the sending task share, `handle` what callers use.
+//! * `handle`, `errors`: the public API;
+//! * `machine`, `machine_responses`, `effects`: the state machine;
+//! * `verdicts`: classifies broker errors (KIP-1050);
+//! * `requests`: sends the coordinator requests;
+//! * `coordination`: the state shared by the handle and the sending task.
 //!
-//! Two protocols. Version 1: the coordinator is told of each partition and group before the first write
-//! (AddPartitionsToTxn, AddOffsetsToTxn). Version 2 (KIP-890, when the cluster has finalised
-//! `transaction.version=2`): the first write tells it, and every transaction ends with a new epoch, so that nothing
-//! of it that is still on its way can reach the next one. A producer keeps the version it was initialised with.
+//! There are two protocol versions. In version 1, each partition and group is added to the transaction before
+//! the first write (AddPartitionsToTxn, AddOffsetsToTxn). In version 2 (KIP-890, used when the cluster has
+//! finalised `transaction.version=2`), the first write adds it, and every transaction ends with an epoch
+//! bump, so that a delayed request cannot affect the next one. A producer keeps the version that it was
+//! initialised with.
 
 mod coordination;
 mod effects;
@@ -29,7 +31,7 @@ mod failure_tests;
 mod fixtures;
 mod handle;
 mod machine;
-mod machine_answers;
+mod machine_responses;
 mod requests;
 #[cfg(test)]
 mod tests;

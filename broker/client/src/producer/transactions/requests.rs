@@ -1,4 +1,4 @@
-//! Calls on the wire.
+//! Sends the requests of a transactional producer to the transaction and group coordinators.
 //!
 //! The version of a request tells the broker which protocol the producer follows: Produce 12, TxnOffsetCommit 5 and
 //! EndTxn 5 belong to version 2 (KIP-890), so version 1 stays below them. AddPartitionsToTxn 4 and above is for brokers.
@@ -46,19 +46,19 @@ pub(super) struct Coordinators {
     transaction_timeout_ms: i32,
     cluster: Cluster,
     transactions: CoordinatorLink,
-    /// The group that offsets were sent for last.
+    /// The coordinator of the group for which offsets were last sent.
     group: Mutex<Option<Arc<CoordinatorLink>>>,
 }
 
 impl Coordinators {
-    /// Makes the links; coordinators are looked for when they are needed.
+    /// Creates the links. Coordinators are discovered on demand.
     pub(super) fn new(transactional_id: String, transaction_timeout_ms: i32, cluster: Cluster) -> Self {
         let of = CoordinatorOf::Transactions;
         let transactions = CoordinatorLink::new(of, transactional_id.clone(), cluster.clone());
         Self { transactional_id, transaction_timeout_ms, cluster, transactions, group: Mutex::new(None) }
     }
 
-    /// Makes one call; `partition_of` names the partition behind a slot.
+    /// Sends one request. `partition_of` maps a slot to its partition.
     pub(super) async fn perform(
         &self,
         numbered: &NumberedCall,
@@ -202,7 +202,7 @@ impl Coordinators {
         Ok(Answer { rows, identity, transaction_version })
     }
 
-    /// Asks a coordinator; also returns the level of `transaction.version` on that connection.
+    /// Sends a request to a coordinator. Also returns the level of `transaction.version` on that connection.
     async fn ask<R: Request + Clone>(
         &self,
         link: &CoordinatorLink,
@@ -226,7 +226,7 @@ impl Coordinators {
         link
     }
 
-    /// Forgets the transactions' coordinator if `answer` says that it is another broker now.
+    /// Discards the cached transaction coordinator if the response indicates that it has moved.
     pub(super) fn notice(&self, end: &CallEnd) {
         if let CallEnd::Answered(answer) = end {
             answer.rows.iter().for_each(|(code, _)| self.transactions.notice(*code));
@@ -236,7 +236,7 @@ impl Coordinators {
 
 fn unanswered(error: CoordinatorError) -> CallEnd {
     match error {
-        // A refusal to name the coordinator is an answer like any other.
+        // A FindCoordinator error is classified like an error from the coordinator itself.
         CoordinatorError::Refused(code) => {
             CallEnd::Answered(Answer { rows: vec![(code, None)], ..Answer::default() })
         }

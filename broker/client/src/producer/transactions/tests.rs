@@ -1,4 +1,4 @@
-//! Scenarios of the state machine: what the caller does, and what follows.
+//! Tests the transaction state machine's operations in both protocol versions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use tidemill_recovery::{Recoverable, Recovery};
 
 use super::effects::{Call, Effect, Operation, Protocol};
 use super::errors::TransactionError;
-use super::fixtures::{PATIENCE, World, named, offsets};
+use super::fixtures::{TIMEOUT, World, named, offsets};
 use crate::producer::effects::Gate;
 
 #[test]
@@ -45,7 +45,7 @@ fn version_1_tells_the_coordinator_of_a_group_once_and_version_2_never() {
 }
 
 #[test]
-fn version_2_opens_the_gate_at_once_and_goes_on_under_the_identity_that_the_end_names() {
+fn version_2_opens_the_gate_immediately_and_adopts_the_epoch_from_end_txn() {
     let mut world = World::open(2);
     assert_eq!(world.machine.take_gate(), Some(Gate::Open));
     world.machine.want(3);
@@ -111,7 +111,7 @@ fn offsets_that_wait_are_sent_before_the_commit() {
 }
 
 #[test]
-fn a_commit_without_an_answer_goes_on_and_its_outcome_waits_for_whoever_asks() {
+fn a_commit_is_retried_and_its_outcome_kept_until_taken() {
     let mut world = World::open(2);
     world.machine.on_produce();
     world.machine.commit().unwrap();
@@ -133,7 +133,7 @@ fn a_commit_without_an_answer_goes_on_and_its_outcome_waits_for_whoever_asks() {
 }
 
 #[test]
-fn an_abort_drops_what_waits_and_tells_who_sent_offsets() {
+fn an_abort_drops_unsent_batches_and_fails_pending_offsets() {
     let mut world = World::open(1);
     world.machine.want(0);
     let operation = world.machine.send_offsets(offsets("g")).unwrap();
@@ -146,7 +146,7 @@ fn an_abort_drops_what_waits_and_tells_who_sent_offsets() {
 }
 
 #[test]
-fn an_abort_is_not_over_before_what_waits_was_dropped() {
+fn an_abort_completes_only_after_unsent_batches_are_dropped() {
     let mut world = World::open(2);
     world.machine.abort().unwrap();
     let (effects, _) = world.machine.drain(world.now, true);
@@ -176,22 +176,22 @@ fn a_closed_producer_aborts_what_is_open_and_gives_up_after_a_while() {
     let mut world = World::open(2);
     world.machine.on_produce();
     world.machine.close();
-    assert!(!world.machine.is_at_rest(world.now));
+    assert!(!world.machine.is_finished(world.now));
     let end = world.call();
     assert_eq!(end.call, Call::End { committed: false });
     world.unanswered(&end);
-    assert!(!world.machine.is_at_rest(world.now));
-    assert!(world.machine.is_at_rest(world.now + PATIENCE));
+    assert!(!world.machine.is_finished(world.now));
+    assert!(world.machine.is_finished(world.now + TIMEOUT));
     let end = world.call();
     world.answer(&end, named(ErrorCode::None, 7, 1));
     world.drain();
-    assert!(world.machine.is_at_rest(world.now));
+    assert!(world.machine.is_finished(world.now));
     assert_eq!(world.outcome(Operation::Abort), Ok(()));
     assert_eq!(world.machine.begin(), Err(TransactionError::Closed));
 }
 
 #[test]
-fn what_fits_no_state_is_refused_and_what_is_under_way_is_joined() {
+fn invalid_operations_fail_and_repeated_ones_join() {
     let mut world = World::new();
     let out_of_place = |result: Result<(), TransactionError>| {
         assert!(matches!(result, Err(TransactionError::OutOfPlace { .. })), "{result:?}");

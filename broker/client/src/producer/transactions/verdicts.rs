@@ -1,27 +1,27 @@
-//! What the brokers' errors mean to a transaction (KIP-588, KIP-890, KIP-1050).
+//! Classifies broker errors by their effect on a transaction (KIP-588, KIP-890, KIP-1050).
 
 use tidemill_protocol::ErrorCode;
 
 use super::effects::Call;
 
-/// What follows from an error, the mildest first.
+/// The consequence of an error code, in increasing order of severity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Verdict {
-    /// There is none.
+    /// No error.
     Done,
-    /// The call is made again.
+    /// The request is retried.
     Retry,
     /// The transaction can only be aborted.
     Abort,
-    /// As above, and the coordinator no longer knows the producer id: another is needed.
+    /// Like `Abort`, and a new producer id is needed because the coordinator no longer knows this one.
     AbortAndRenew,
     /// A newer producer took over.
     Fenced,
-    /// The producer is of no more use.
+    /// The producer has failed permanently.
     Fatal,
 }
 
-/// Judges what a coordinator answered to `call`.
+/// Classifies a coordinator's error code for `call`.
 pub(super) fn of_call(call: &Call, code: ErrorCode) -> Verdict {
     match code {
         ErrorCode::None => Verdict::Done,
@@ -40,9 +40,10 @@ pub(super) fn of_call(call: &Call, code: ErrorCode) -> Verdict {
     }
 }
 
-/// Judges why a batch of the transaction was given up.
+/// Classifies the error code of a failed batch.
 ///
-/// An old epoch is not final here: the transaction may have timed out, which the coordinator tells when it is asked to abort.
+/// An old epoch is not fatal here. The transaction may have timed out, which the response to the abort will
+/// show.
 pub(super) fn of_batch(code: ErrorCode) -> Verdict {
     match code {
         ErrorCode::ProducerFenced => Verdict::Fenced,

@@ -1,4 +1,4 @@
-//! What the state machine learns from coordinators and from failed batches.
+//! The transaction state machine's handling of coordinator responses and failed batches.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,15 +12,15 @@ use super::verdicts::{self, Verdict};
 use crate::TopicPartition;
 use crate::producer::effects::Failure;
 
-/// Wait before asking again while the coordinator still ends the previous transaction: it takes only a moment.
+/// Backoff after CONCURRENT_TRANSACTIONS. It is short, because the previous transaction completes quickly.
 const CONCURRENT_BACKOFF: Duration = Duration::from_millis(20);
-/// How often offsets are sent again in a topic that the group's coordinator does not know: after so long it was deleted.
+/// Retries of TxnOffsetCommit after UNKNOWN_TOPIC_OR_PARTITION, before the topic is considered deleted.
 const MAX_UNKNOWN: u32 = 5;
 
 impl Transactions {
-    /// Takes in how call `number` ended.
+    /// Handles the result of request `number`.
     pub(super) fn on_call_end(&mut self, number: u64, end: CallEnd, now: Duration) {
-        let Some((_, call)) = self.under_way.take_if(|(known, _)| *known == number) else {
+        let Some((_, call)) = self.in_flight.take_if(|(known, _)| *known == number) else {
             return;
         };
         match end {
@@ -35,12 +35,12 @@ impl Transactions {
         }
     }
 
-    /// Takes in that a batch of the transaction reached the log.
+    /// Records that a batch of the transaction was written.
     pub(in crate::producer) fn on_batch_written(&mut self) {
         self.contents.confirmed = true;
     }
 
-    /// Takes in that a batch for `partition` was given up.
+    /// Handles the failure of a batch for `partition`.
     pub(in crate::producer) fn on_batch_failed(&mut self, partition: &TopicPartition, failure: &Failure) {
         let (code, reason) = match failure {
             Failure::Dropped { .. } => return,
@@ -77,7 +77,7 @@ impl Transactions {
         let worst = answer.rows.iter().max_by_key(|(code, _)| verdicts::of_call(call, *code));
         let (code, partition) = worst.cloned().unwrap_or((ErrorCode::UnknownServerError, None));
         let verdict = match verdicts::of_call(call, code) {
-            // There is nothing to abort: what may have begun had not begun.
+            // The transaction never started on the coordinator, so there is nothing to abort.
             Verdict::Fatal if code == ErrorCode::InvalidTxnState && self.aborts_nothing(call) => {
                 Verdict::Done
             }
@@ -99,8 +99,8 @@ impl Transactions {
             Verdict::Abort | Verdict::AbortAndRenew => {
                 let renew = verdict == Verdict::AbortAndRenew;
                 self.contents.lost_id |= renew;
-                // What was to be added to a transaction that fails already is of no concern any more, and while
-                // aborting another producer id is all that is missing.
+                // A failed addition is irrelevant if the transaction is already failing. During an abort, a
+                // lost producer id only requires a new one.
                 let is_end = matches!(call, Call::Init { .. } | Call::End { .. });
                 if matches!(self.state, State::InTransaction | State::Committing) || (is_end && !renew) {
                     self.must_abort(cause);
@@ -140,7 +140,7 @@ impl Transactions {
             }
             Call::CommitOffsets { offsets } => {
                 self.contents.confirmed = true;
-                // An abort has emptied the queue and told the caller.
+                // If an abort has emptied the queue, the caller was already notified.
                 let sent = self.contents.offsets.pop_front_if(|(_, first)| Arc::ptr_eq(first, offsets));
                 if let Some((number, _)) = sent {
                     self.outcomes.insert(Operation::Offsets(number), Ok(()));
@@ -158,7 +158,7 @@ impl Transactions {
         }
     }
 
-    /// Goes on under the producer id and epoch that the coordinator named.
+    /// Switches to the producer id and epoch in the coordinator's response.
     fn adopt(&mut self, answer: &Answer) {
         if let Some((id, epoch)) = answer.identity.filter(|named| Some(*named) != self.identity) {
             self.identity = Some((id, epoch));
@@ -170,7 +170,7 @@ impl Transactions {
         match (call, &self.state) {
             (Call::End { committed: true }, _) => self.contents.may_be_committed = true,
             (Call::Init { .. } | Call::End { .. }, _) => {}
-            // What was asked for may still come about after the abort, unless the epoch is another then.
+            // The request may still take effect after the abort, unless the epoch is bumped.
             (_, State::Aborting { .. }) => self.contents.needs_epoch |= self.protocol == Protocol::V1,
             _ => {}
         }
@@ -180,7 +180,7 @@ impl Transactions {
         self.last = Some(reason);
     }
 
-    /// The transaction can only be aborted from now on.
+    /// Enters the state in which the transaction can only be aborted.
     fn must_abort(&mut self, cause: TransactionFailure) {
         let error = TransactionError::Abortable { cause: cause.clone() };
         if let Some(operation) = self.state.operation() {
@@ -196,7 +196,7 @@ impl Transactions {
         self.become_state(State::Abortable(cause));
     }
 
-    /// The producer is of no more use.
+    /// Fails the producer permanently.
     fn fail(&mut self, error: TransactionError) {
         if matches!(self.state, State::Failed(_)) {
             return;

@@ -1,4 +1,4 @@
-//! What a sender learns from the brokers' answers, and from their silence.
+//! The sender's handling of Produce responses and failed requests.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -7,15 +7,15 @@ use std::time::Duration;
 use tidemill_protocol::ErrorCode;
 
 use super::delivery::Written;
-use super::effects::{BatchAnswer, Divisible, Effect, Failure, SlotId};
+use super::effects::{BatchResult, Divisible, Effect, Failure, SlotId};
 use super::sender::Sender;
 
 impl<B: Clone + Divisible> Sender<B> {
-    /// Takes in a broker's answer to request `request`.
+    /// Handles the response to `request`.
     pub(super) fn on_answer(
         &mut self,
         request: u64,
-        answers: Vec<(SlotId, BatchAnswer)>,
+        answers: Vec<(SlotId, BatchResult)>,
         throttle: Duration,
         now: Duration,
     ) {
@@ -26,17 +26,17 @@ impl<B: Clone + Divisible> Sender<B> {
             state.in_flight = state.in_flight.saturating_sub(1);
             state.not_before = state.not_before.max(now + throttle);
         }
-        let mut answers: HashMap<SlotId, BatchAnswer> = answers.into_iter().collect();
+        let mut answers: HashMap<SlotId, BatchResult> = answers.into_iter().collect();
         for slot in slots {
-            let answer = answers.remove(&slot).unwrap_or_else(|| BatchAnswer::Error {
+            let answer = answers.remove(&slot).unwrap_or_else(|| BatchResult::Error {
                 code: ErrorCode::UnknownServerError,
-                message: Some(Arc::from("the answer does not name the partition")),
+                message: Some(Arc::from("the Produce response omits the partition")),
             });
-            self.on_batch_answer(slot, request, answer, now);
+            self.on_batch_result(slot, request, answer, now);
         }
     }
 
-    /// Takes in that request `request` got no answer: whether its batches are in the log is unknown.
+    /// Handles a request that got no response. Its batches may or may not be in the log.
     pub(super) fn on_failure(&mut self, request: u64, reason: &str, now: Duration) {
         self.end_unanswered(request, reason, self.settings.retries, now);
     }
@@ -69,26 +69,26 @@ impl<B: Clone + Divisible> Sender<B> {
         }
     }
 
-    fn on_batch_answer(&mut self, slot: SlotId, request: u64, answer: BatchAnswer, now: Duration) {
+    fn on_batch_result(&mut self, slot: SlotId, request: u64, answer: BatchResult, now: Duration) {
         let Some(index) = self.partition(slot).carried_by(request) else {
             return;
         };
         match answer {
-            BatchAnswer::Written(written) => self.acknowledge(slot, index, written),
-            BatchAnswer::Unencodable { reason } => self.give_up(slot, index, Failure::Encode { reason }),
-            BatchAnswer::Error { code: ErrorCode::DuplicateSequenceNumber, .. } => {
+            BatchResult::Written(written) => self.acknowledge(slot, index, written),
+            BatchResult::Unencodable { reason } => self.give_up(slot, index, Failure::Encode { reason }),
+            BatchResult::Error { code: ErrorCode::DuplicateSequenceNumber, .. } => {
                 self.acknowledge(slot, index, Written { base_offset: -1, append_time: -1 });
             }
-            BatchAnswer::Error { code: ErrorCode::MessageTooLarge, .. }
+            BatchResult::Error { code: ErrorCode::MessageTooLarge, .. }
                 if self.partition(slot).divide(index) => {}
-            BatchAnswer::Error { code, message } => self.on_error(slot, index, (code, message), now),
+            BatchResult::Error { code, message } => self.on_error(slot, index, (code, message), now),
         }
     }
 
     fn acknowledge(&mut self, slot: SlotId, index: usize, written: Written) {
         let partition = self.partition(slot);
         partition.failures = 0;
-        let batch = partition.batches.remove(index).expect("the place was just found");
+        let batch = partition.batches.remove(index).expect("the index was just looked up");
         if let (Some(numbering), Some(identity)) = (&mut partition.numbering, batch.identity) {
             numbering.established |= numbering.epoch == identity.epoch && numbering.id == identity.id;
         }
@@ -96,7 +96,7 @@ impl<B: Clone + Divisible> Sender<B> {
     }
 
     fn give_up(&mut self, slot: SlotId, index: usize, failure: Failure) {
-        let batch = self.partition(slot).batches.remove(index).expect("the place was just found");
+        let batch = self.partition(slot).batches.remove(index).expect("the index was just looked up");
         self.effects.push(Effect::Finish { payload: batch.payload, outcome: Err(failure) });
     }
 
@@ -108,7 +108,8 @@ impl<B: Clone + Divisible> Sender<B> {
         now: Duration,
     ) {
         let lost_sequence = if self.settings.transactional {
-            // What was sent before it is not settled; once it is, the transaction fails.
+            // Retry while an earlier batch is unresolved. For the oldest batch, the error fails the
+            // transaction.
             index > 0 && code == ErrorCode::OutOfOrderSequenceNumber
         } else {
             self.settings.idempotent && is_lost_sequence(code)
@@ -120,7 +121,7 @@ impl<B: Clone + Divisible> Sender<B> {
                 self.effects.push(Effect::RefreshMetadata);
             }
             if lost_sequence && index == 0 {
-                // Everything before it is settled, so it is not in the log, and nothing behind it can be.
+                // All earlier batches are resolved, so neither this batch nor any later one is in the log.
                 self.partition(slot).is_lost = true;
             }
             self.retry_later(slot, index, Arc::from(code.name()), now);
@@ -144,7 +145,7 @@ impl<B: Clone + Divisible> Sender<B> {
     }
 }
 
-/// Whether the error says that the broker expects other numbers.
+/// Whether the broker expects a different sequence number or epoch.
 fn is_lost_sequence(code: ErrorCode) -> bool {
     matches!(
         code,
@@ -152,7 +153,7 @@ fn is_lost_sequence(code: ErrorCode) -> bool {
     )
 }
 
-/// Whether the error says that another broker leads.
+/// Whether the error indicates stale leader metadata.
 fn is_stale_metadata(code: ErrorCode) -> bool {
     matches!(
         code,

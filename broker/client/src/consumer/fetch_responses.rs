@@ -1,4 +1,4 @@
-//! What a fetcher learns from the brokers' answers.
+//! The fetcher's handling of Fetch, ListOffsets and OffsetFetch responses.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -8,19 +8,19 @@ use tidemill_protocol::ErrorCode;
 use super::buffered::fetched_end;
 use super::errors::PollError;
 use super::fetch_plan::{FetchTarget, ResetTarget};
-use super::fetcher::{FetchAnswer, Fetcher};
+use super::fetcher::{FetchResult, Fetcher};
 use super::partition_state::{Partition, Phase, Position, ResetTo};
 use crate::config::AutoOffsetReset;
 use crate::list_offsets::LATEST;
 use crate::{OffsetAndMetadata, OffsetAndTimestamp, TopicPartition};
 
 impl Fetcher {
-    /// Takes in what a broker answered to a Fetch; `None` if it did not answer.
+    /// Handles a Fetch response, or `None` if the request failed.
     pub(super) fn on_fetch(
         &mut self,
         node: i32,
         targets: Vec<FetchTarget>,
-        answers: Option<HashMap<TopicPartition, FetchAnswer>>,
+        answers: Option<HashMap<TopicPartition, FetchResult>>,
         now: Duration,
     ) {
         self.busy_nodes.remove(&node);
@@ -31,14 +31,15 @@ impl Fetcher {
             };
             state.asking = false;
             match answers.remove(&target.partition) {
-                Some(answer) => self.on_partition_answer(&target, answer, now),
-                // No answer, or one without the partition: its topic id is not known there yet.
+                Some(answer) => self.on_partition_result(&target, answer, now),
+                // The request failed, or the response omits the partition because the broker does not know
+                // its topic id yet.
                 None => self.back_off(&target.partition, now),
             }
         }
     }
 
-    /// Takes in the offset that a reset asked for; `Err` if it could not be had.
+    /// Handles the ListOffsets result of an offset reset.
     pub(super) fn on_reset(
         &mut self,
         target: &ResetTarget,
@@ -54,14 +55,14 @@ impl Fetcher {
                 let position = Position { offset: found.offset, epoch: found.leader_epoch.unwrap_or(-1) };
                 self.start_at(&target.partition, position);
             }
-            // No record is young enough: begin with what is written next.
+            // No record is at or after the timestamp, so start at the end of the log.
             Ok(None) => state.phase = Phase::AwaitReset(ResetTo::Timestamp(LATEST)),
             Err(code) if code.is_retriable() => self.back_off(&target.partition, now),
             Err(code) => self.stop(&target.partition, code),
         }
     }
 
-    /// Takes in a committed offset, `None` if there is none; `Err` if it could not be had.
+    /// Handles the OffsetFetch result of a partition. `None` means that it has no committed offset.
     pub(super) fn on_committed(
         &mut self,
         (partition, generation): (&TopicPartition, u64),
@@ -95,7 +96,7 @@ impl Fetcher {
         }
     }
 
-    fn on_partition_answer(&mut self, target: &FetchTarget, answer: FetchAnswer, now: Duration) {
+    fn on_partition_result(&mut self, target: &FetchTarget, answer: FetchResult, now: Duration) {
         let partition = &target.partition;
         match answer.code {
             ErrorCode::None => {}
@@ -103,7 +104,7 @@ impl Fetcher {
             // The throttle time has passed already.
             ErrorCode::ThrottlingQuotaExceeded => return,
             ErrorCode::UnknownServerError => {
-                tracing::warn!(%partition, "the broker answered a fetch with UNKNOWN_SERVER_ERROR; retrying");
+                tracing::warn!(%partition, "fetch failed with UNKNOWN_SERVER_ERROR; retrying");
                 return self.back_off(partition, now);
             }
             // Kafka marks it retriable for producers. Another replica may be intact, so fetching continues.
@@ -144,14 +145,14 @@ impl Fetcher {
             return;
         };
         if !state.buffered.is_empty() {
-            // What is buffered is still good; ask again once it is polled.
+            // The buffered records are still valid. Fetch again after they have been polled.
             state.only_when_drained = true;
             return;
         }
         let offset = state.fetch.offset;
         match reset {
             Some(phase) => {
-                tracing::info!(%partition, offset, "position is outside the log; resetting");
+                tracing::info!(%partition, offset, "the position is out of range; resetting");
                 state.phase = phase;
             }
             None => {
@@ -162,7 +163,7 @@ impl Fetcher {
     }
 
     fn on_truncated(&mut self, partition: &TopicPartition, end_offset: i64) {
-        // That of the owner: what was fetched ahead of it is fetched again.
+        // Use the poll position, not the fetch position, so that prefetched records are fetched again.
         let Some(offset) = self.partitions.get(partition).map(|state| state.position.offset) else {
             return;
         };
@@ -191,7 +192,7 @@ impl Fetcher {
         self.report(PollError::Refused { partition: partition.clone(), code });
     }
 
-    /// Waits before the partition is asked for again, with fresh metadata.
+    /// Delays the next request for the partition, which will also trigger a metadata refresh.
     fn back_off(&mut self, partition: &TopicPartition, now: Duration) {
         let Some(state) = self.partitions.get_mut(partition) else {
             return;

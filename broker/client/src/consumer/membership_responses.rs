@@ -1,4 +1,4 @@
-//! What a member learns from its coordinator's answers.
+//! The member's handling of JoinGroup, SyncGroup and Heartbeat responses.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use tidemill_protocol::ErrorCode;
 use super::membership::{Identity, Joined, MemberError, Membership, OwnerWork, Phase};
 
 impl Membership {
-    /// Takes in the answer to JoinGroup `number`.
+    /// Handles the response to JoinGroup `number`.
     pub(super) fn on_join(&mut self, number: u64, answer: Result<Joined, MemberError>, now: Duration) {
         if number != self.number || self.phase != Phase::Joining {
             return;
@@ -40,7 +40,7 @@ impl Membership {
         }
     }
 
-    /// Takes in the answer to SyncGroup `number`.
+    /// Handles the response to SyncGroup `number`.
     pub(super) fn on_sync(&mut self, number: u64, answer: Result<Bytes, MemberError>, now: Duration) {
         if number != self.number || self.phase != Phase::Syncing {
             return;
@@ -55,17 +55,17 @@ impl Membership {
         }
     }
 
-    /// Takes in the answer to heartbeat `number`.
+    /// Handles the response to heartbeat `number`.
     pub(super) fn on_heartbeat(&mut self, number: u64, answer: Result<(), MemberError>, now: Duration) {
         if self.heartbeat != Some(number) {
             return;
         }
         self.heartbeat = None;
         match answer {
-            // Its session lasts at least from the time when the heartbeat was sent.
+            // The session was renewed no earlier than when the heartbeat was sent.
             Ok(()) => self.confirmed = self.last_beat,
             Err(MemberError::Code { code: ErrorCode::RebalanceInProgress, .. }) => self.request_rejoin(),
-            // Sent again soon: the session may be about to end.
+            // Retry soon, because the session may be about to expire.
             Err(MemberError::Unreachable) => {
                 let early = self.settings.heartbeat_interval.saturating_sub(self.settings.backoff.first);
                 self.last_beat = now.saturating_sub(early);
@@ -82,7 +82,7 @@ impl Membership {
             }
             MemberError::Code { code, .. } => *code,
         };
-        tracing::debug!(error = code.name(), "the coordinator answered with an error");
+        tracing::debug!(error = code.name(), "the coordinator returned an error");
         match code {
             ErrorCode::UnknownMemberId => {
                 self.identity = Identity { generation: -1, member_id: String::new() };
@@ -94,7 +94,7 @@ impl Membership {
             }
             ErrorCode::RebalanceInProgress => self.prepare(),
             _ if code.is_retriable() => {
-                // A heartbeat's: the coordinator moves and the member stays one.
+                // For a heartbeat, nothing is needed: membership survives a coordinator move.
                 if matches!(self.phase, Phase::Joining | Phase::Syncing) {
                     self.back_off(now);
                     self.prepare();
