@@ -1,4 +1,5 @@
-//! One line of the nycflights13 data, and the short form in which flights travel between the two halves of the topology.
+//! Parses a line of the nycflights13 data, and defines the compact format of flights in the repartition
+//! topic.
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,14 +16,14 @@ const HOUR_COLUMN: usize = 18;
 pub struct Flight {
     /// The airport of departure, such as `JFK`.
     pub origin: String,
-    /// The beginning of the scheduled hour of departure, milliseconds since the Unix epoch.
+    /// The start of the scheduled hour of departure, in milliseconds since the Unix epoch.
     pub scheduled_hour_ms: i64,
-    /// By how many minutes it departed late, negative if early; nothing if it did not depart.
+    /// The departure delay in minutes, negative if early; `None` if the flight did not depart.
     pub delay_minutes: Option<i64>,
 }
 
 impl Flight {
-    /// Reads a line of the CSV file; its header and anything else is no flight.
+    /// Parses a line of the CSV file. Returns `None` for the header and for malformed lines.
     #[must_use]
     pub fn from_csv(line: &str) -> Option<Self> {
         let columns: Vec<&str> = line.trim_end().split(',').collect();
@@ -49,7 +50,7 @@ impl fmt::Display for Flight {
     }
 }
 
-/// A text that is not a flight.
+/// The error for a string that is not in the compact flight format.
 #[derive(Debug, PartialEq, Eq)]
 pub struct NotAFlight;
 
@@ -75,7 +76,7 @@ impl FromStr for Flight {
     }
 }
 
-/// Reads the date and hour of `2013-01-01T10:00:00Z`.
+/// Parses a whole hour such as `2013-01-01T10:00:00Z` into epoch milliseconds.
 fn hour_ms(text: &str) -> Option<i64> {
     let hour = DateTime::strptime("%Y-%m-%dT%H:00:00Z", text).ok()?;
     Some(Offset::UTC.to_timestamp(hour).ok()?.as_millisecond())
@@ -103,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn the_header_and_broken_lines_are_no_flights() {
+    fn the_header_and_malformed_lines_are_rejected() {
         assert_eq!(Flight::from_csv("year,month,day,dep_time,sched_dep_time,dep_delay"), None);
         assert_eq!(Flight::from_csv(&LINE[..60]), None);
         assert_eq!(Flight::from_csv(&LINE.replace("T10", "T24")), None);

@@ -1,4 +1,4 @@
-//! What is known of one airport and hour.
+//! The aggregate of the flights topology: counts and total delay for one airport and hour.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use super::Flight;
 
-/// The flights of one airport that were scheduled for one hour. Its text form is JSON.
+/// The flights of one airport in one scheduled hour. It is formatted and parsed as JSON.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HourSummary {
-    /// Flights that were to depart.
+    /// Number of scheduled flights.
     pub scheduled: u64,
-    /// Flights that did.
+    /// Number of flights that departed.
     pub departed: u64,
     /// The sum of the departures' delays in minutes; early departures count as negative.
     pub delay_minutes: i64,
@@ -29,7 +29,7 @@ impl HourSummary {
         }
     }
 
-    /// Returns the mean delay of the departures in minutes; nothing if no flight departed.
+    /// Returns the mean departure delay in minutes, or `None` if no flight departed.
     #[must_use]
     #[expect(clippy::cast_precision_loss, reason = "a mean of minutes needs no more than 52 bits")]
     pub fn mean_delay_minutes(&self) -> Option<f64> {

@@ -1,7 +1,7 @@
 //! Scheduled flights, departures and departure delay per origin airport and scheduled hour.
 //!
-//! `topology` is the program, `flight` the line of the input file it reads, `hour_summary` what it writes. The data of January 2013 is
-//! next to them, with its provenance.
+//! `topology` builds the topology, `flight` parses its input and `hour_summary` is its output. The data for
+//! January 2013 and its provenance are in the same directory.
 
 mod flight;
 mod hour_summary;

@@ -1,4 +1,4 @@
-//! The topology, as a user of Tidemill Streams writes it.
+//! A windowed aggregation of flights by airport and hour, written with the Streams DSL.
 
 use std::time::Duration;
 
@@ -9,21 +9,22 @@ use tidemill_streams::{
 
 use super::{Flight, HourSummary};
 
-/// The topic of the flights: any key, as value a line of the CSV file.
+/// The input topic. The key is ignored, and the value is a line of the CSV file.
 pub const INPUT_TOPIC: &str = "flights";
-/// The topic of the result: airport and hour as key, a [`HourSummary`] in JSON as value.
+/// The output topic. The key is the airport and window, and the value is a [`HourSummary`] as JSON.
 pub const OUTPUT_TOPIC: &str = "flights-by-hour";
-/// The store of the result.
+/// The name of the window store.
 pub const STORE: &str = "flights-by-hour";
-/// Windows are the scheduled hours.
+/// The size of the tumbling windows.
 pub const WINDOW_SIZE: Duration = Duration::from_secs(3600);
-/// A year of flights is read as fast as it goes, from several partitions at once: none of it counts as late.
+/// Long enough that no record is late when a year of flights is replayed at full speed from several
+/// partitions.
 const GRACE: Duration = Duration::from_secs(400 * 24 * 3600);
 
-/// Returns the topology: flights are brought together by airport, cut into hours and summed up.
+/// Builds the topology, which repartitions flights by airport and aggregates them in hourly windows.
 ///
 /// # Errors
-/// None, unless it is changed into something that cannot be built.
+/// [`TopologyError`] only if the example is modified into an invalid topology.
 pub fn topology() -> Result<Topology, TopologyError> {
     let builder = StreamsBuilder::new();
     let lines = Consumed::keyless(string()).timestamp_extractor(|line, partition_time| {
@@ -31,7 +32,7 @@ pub fn topology() -> Result<Topology, TopologyError> {
     });
     builder
         .stream(INPUT_TOPIC, lines)
-        // The header of the file is no flight.
+        // Drops the header line.
         .flat_map_values(|line| Flight::from_csv(&line))
         .group_by(|(), flight| flight.origin.clone(), Grouped::with(string(), parsed()).named("flights-by-origin"))
         .windowed_by(TimeWindows::of_size(WINDOW_SIZE).grace(GRACE))

@@ -1,7 +1,7 @@
-//! Fraud detection: cards that are used too often in one go.
+//! Fraud detection: raises an alarm for a card with too many payments in one session.
 //!
-//! Payments of a card belong together as long as the next one comes within a minute: a session. How many there were is only
-//! known when it is over, so results are held back until then, and every session is reported once.
+//! Payments of a card belong to one session window while they are at most a minute apart. The final count is
+//! known only when the window closes, so updates are suppressed until then and each session is reported once.
 
 use std::time::Duration;
 
@@ -11,21 +11,21 @@ use tidemill_streams::{
     TopologyError,
 };
 
-/// Topic of the payments: key a card, value an amount in cents.
+/// The input topic. The key is the card, and the value is the amount in cents.
 pub const PAYMENTS: &str = "card-payments";
-/// Topic of the alarms: card and session as key, the number of payments as value.
+/// The output topic. The key is the card and session, and the value is the number of payments.
 pub const ALARMS: &str = "card-alarms";
-/// A pause of that length ends a session.
+/// The inactivity gap that ends a session.
 pub const GAP: Duration = Duration::from_secs(60);
-/// Payments may arrive that late.
+/// The grace period for out-of-order payments.
 const GRACE: Duration = Duration::from_secs(10);
-/// So many payments in one session are too many.
+/// The number of payments in one session that raises an alarm.
 pub const TOO_MANY: i64 = 5;
 
 /// Returns the topology.
 ///
 /// # Errors
-/// None, unless it is changed into something that cannot be built.
+/// [`TopologyError`] only if the example is modified into an invalid topology.
 pub fn topology() -> Result<Topology, TopologyError> {
     let builder = StreamsBuilder::new();
     builder

@@ -1,8 +1,9 @@
-//! Invoices from orders, exactly once: every invoice and the position behind its order share one transaction.
+//! An exactly-once consume-transform-produce loop: each invoice and the offset of its order are committed in
+//! one transaction.
 //!
-//! A worker that fails leaves nothing half done: what it had not committed is aborted, by itself or by the next worker
-//! of its name, which reads those orders again. Readers of committed data see one invoice for each order. It works
-//! on any Kafka cluster; the messages are text, so that `tidemill consume` shows them.
+//! If a worker fails, its open transaction is aborted, either by itself or by the next worker with the same
+//! name, which reads those orders again. `read_committed` consumers see exactly one invoice per order. The
+//! example works on any Kafka cluster. Its records are text, so `tidemill consume` can show them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,12 +14,12 @@ use tidemill_client::{
     OffsetAndMetadata, Polled, Producer, ProducerConfig, ProducerRecord,
 };
 
-/// Topic of the orders: key the order's number, value what was ordered.
+/// The input topic. The key is the order number, and the value describes the order.
 pub const ORDERS: &str = "orders";
-/// Topic of the invoices: key the order's number, value the price in cents.
+/// The output topic. The key is the order number, and the value is the price in cents.
 pub const INVOICES: &str = "invoices";
 const GROUP: &str = "invoicing";
-/// Orders in one transaction, at most.
+/// Maximum number of orders per transaction.
 const MAX_ORDERS: u32 = 100;
 
 /// Reads orders and writes invoices.
@@ -29,10 +30,11 @@ pub struct Worker<P> {
 }
 
 impl<P: Fn(&str) -> anyhow::Result<u64>> Worker<P> {
-    /// Starts the worker `name`. One of the same name that still runs is fenced, its open transaction aborted.
+    /// Starts the worker `name`. This fences a running worker with the same name and aborts its open
+    /// transaction.
     ///
     /// # Errors
-    /// When no broker answers.
+    /// Fails if no broker is reachable.
     pub fn start(bootstrap_servers: &str, name: &str, price_in_cents: P) -> anyhow::Result<Self> {
         let mut config = ProducerConfig::new(bootstrap_servers);
         config.transactional_id = Some(format!("{GROUP}-{name}"));
@@ -40,7 +42,7 @@ impl<P: Fn(&str) -> anyhow::Result<u64>> Worker<P> {
         invoices.init_transactions()?;
         let mut config = ConsumerConfig::new(bootstrap_servers);
         config.group_id = Some(GROUP.to_owned());
-        // A static member (KIP-345): the next worker of this name has its partitions at once.
+        // Static membership (KIP-345): the next worker with this name gets the same partitions immediately.
         config.group_instance_id = Some(name.to_owned());
         config.enable_auto_commit = false;
         config.auto_offset_reset = AutoOffsetReset::Earliest;
@@ -54,7 +56,8 @@ impl<P: Fn(&str) -> anyhow::Result<u64>> Worker<P> {
     /// Waits for orders, writes their invoices in one transaction, and returns how many there were.
     ///
     /// # Errors
-    /// When an order has no price or the transaction failed; it is aborted then. Start a new worker.
+    /// Fails if an order has no price or the transaction fails. The transaction is then aborted; start a new
+    /// worker.
     pub fn work(&self, timeout: Duration) -> anyhow::Result<usize> {
         let polled = self.orders.poll(timeout)?;
         if polled.is_empty() {
@@ -66,7 +69,7 @@ impl<P: Fn(&str) -> anyhow::Result<u64>> Worker<P> {
             Ok(count)
         });
         if written.is_err() {
-            // If this fails too, the next worker's start aborts.
+            // If the abort fails too, the next worker's `init_transactions` aborts the transaction.
             let _ = self.invoices.abort_transaction();
         }
         written

@@ -1,27 +1,29 @@
-//! Late departures by airline and maker of the plane: a stream joined with two tables.
+//! Counts late departures by airline and aircraft manufacturer: a stream joined with two tables.
 //!
-//! There are few airlines: every process has all of them. Planes are many, so that each flight goes to where its plane is.
+//! Airlines are few, so they are a global table, replicated to every instance. Planes are many, so they are a
+//! partitioned table, and flights are repartitioned by tail number for that join.
 
 use tidemill_streams::serde::{i64, nullable, string};
 use tidemill_streams::{
     Consumed, Grouped, Joined, Materialized, Produced, StreamsBuilder, Topology, TopologyError,
 };
 
-/// Topic of the flights: any key, as value a line of `flights.csv` of nycflights13.
+/// The flights topic. The key is ignored, and the value is a line of nycflights13's `flights.csv`.
 pub const FLIGHTS: &str = "scheduled-flights";
-/// Topic of the airlines: key their code, such as `UA`, value their name.
+/// The airlines topic. The key is the carrier code, such as `UA`, and the value is the name.
 pub const AIRLINES: &str = "airlines";
-/// Topic of the planes: key their tail number, value who made them.
+/// The planes topic. The key is the tail number, and the value is the manufacturer.
 pub const PLANES: &str = "planes";
-/// Topic of the result: key airline and maker, value the number of late departures so far.
+/// The output topic. The key is the airline and manufacturer, and the value is the running count of late
+/// departures.
 pub const LATE_DEPARTURES: &str = "late-departures";
-/// Later than so many minutes is late.
+/// A departure is late if its delay exceeds this.
 const MAX_DELAY_MINUTES: i64 = 15;
 const DELAY_COLUMN: usize = 5;
 const AIRLINE_COLUMN: usize = 9;
 const TAIL_NUMBER_COLUMN: usize = 11;
 
-/// Returns plane and airline of a flight that departed late; the header of the file is no flight.
+/// Returns the tail number and airline of a late flight, and `None` for other lines, including the header.
 fn late_flight(line: &str) -> Option<(String, String)> {
     let columns: Vec<&str> = line.split(',').collect();
     let column = |number: usize| columns.get(number).copied();
@@ -30,10 +32,10 @@ fn late_flight(line: &str) -> Option<(String, String)> {
     (delay_minutes > MAX_DELAY_MINUTES).then_some(flight)
 }
 
-/// Returns the topology. A flight whose plane or airline is unknown does not count.
+/// Builds the topology. Flights with an unknown plane or airline are dropped.
 ///
 /// # Errors
-/// None, unless it is changed into something that cannot be built.
+/// [`TopologyError`] only if the example is modified into an invalid topology.
 pub fn topology() -> Result<Topology, TopologyError> {
     let builder = StreamsBuilder::new();
     let airlines =

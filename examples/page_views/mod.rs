@@ -1,6 +1,7 @@
-//! Page views by region: a stream enriched by a table.
+//! Counts page views by region: a stream enriched by a table.
 //!
-//! A view knows who looked, a table knows where everybody lives; whoever moves counts for the new region from then on.
+//! Each view is joined with the user's current region. After a user moves, later views count for the new
+//! region.
 
 use std::time::Duration;
 
@@ -9,19 +10,19 @@ use tidemill_streams::{
     Consumed, Grouped, Joined, Materialized, Produced, StreamsBuilder, TimeWindows, Topology, TopologyError,
 };
 
-/// Topic of the views: key a user, value a page.
+/// The views topic. The key is the user, and the value is the page.
 pub const VIEWS: &str = "page-views";
-/// Topic of the users: key a user, value a region. Both topics have the same number of partitions.
+/// The users topic, co-partitioned with the views. The key is the user, and the value is the region.
 pub const REGIONS: &str = "user-regions";
-/// Topic of the result: region and minute as key, the number of views as value.
+/// The output topic. The key is the region and window, and the value is the number of views.
 pub const VIEWS_BY_REGION: &str = "page-views-by-region";
-/// Views are counted by the minute.
+/// The size of the tumbling windows.
 pub const WINDOW_SIZE: Duration = Duration::from_secs(60);
 
 /// Returns the topology.
 ///
 /// # Errors
-/// None, unless it is changed into something that cannot be built.
+/// [`TopologyError`] only if the example is modified into an invalid topology.
 pub fn topology() -> Result<Topology, TopologyError> {
     let builder = StreamsBuilder::new();
     let regions = builder.table(REGIONS, Consumed::with(string(), string()), Materialized::named("regions"));

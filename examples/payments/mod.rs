@@ -1,7 +1,7 @@
-//! Orders and their payments: two streams joined within an hour, late records included.
+//! Matches orders with payments: a windowed stream-stream left join that accepts out-of-order records.
 //!
-//! An order that is paid in time is shipped. One that is not is reported when its hour and the grace for late records are
-//! over, which the time of later records tells.
+//! An order that is paid within an hour is shipped. An unpaid order is reported when stream time passes the
+//! end of its join window plus the grace period.
 
 use std::time::Duration;
 
@@ -10,23 +10,24 @@ use tidemill_streams::{
     Consumed, JoinWindows, Produced, StreamJoined, StreamsBuilder, Topology, TopologyError,
 };
 
-/// Topic of the orders: key the number of the order, value what was ordered.
+/// The orders topic. The key is the order number, and the value describes the order.
 pub const ORDERS: &str = "shop-orders";
-/// Topic of the payments: key the number of the order, value how it was paid. Both topics have the same number of partitions.
+/// The payments topic, co-partitioned with the orders. The key is the order number, and the value is the
+/// payment method.
 pub const PAYMENTS: &str = "shop-payments";
 /// Topic of paid orders.
 pub const SHIPMENTS: &str = "shop-shipments";
 /// Topic of orders that were not paid in time.
 pub const REMINDERS: &str = "shop-reminders";
-/// A payment comes within that time after its order, or before.
+/// The maximum time between an order and its payment, in either direction.
 pub const TIME_TO_PAY: Duration = Duration::from_secs(3600);
-/// Records may arrive that late.
+/// The grace period for out-of-order records.
 pub const GRACE: Duration = Duration::from_secs(300);
 
 /// Returns the topology.
 ///
 /// # Errors
-/// None, unless it is changed into something that cannot be built.
+/// [`TopologyError`] only if the example is modified into an invalid topology.
 pub fn topology() -> Result<Topology, TopologyError> {
     let builder = StreamsBuilder::new();
     let payments = builder.stream(PAYMENTS, Consumed::with(string(), string()));

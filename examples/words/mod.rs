@@ -1,17 +1,17 @@
-//! Counting words: the first program of every stream processor.
+//! A word count.
 
 use tidemill_streams::serde::{i64, nullable, string};
 use tidemill_streams::{Consumed, Grouped, Materialized, Produced, StreamsBuilder, Topology, TopologyError};
 
-/// Topic of the text: any key, as value a line.
+/// The input topic. The key is ignored, and the value is a line of text.
 pub const LINES: &str = "lines";
-/// Topic of the result: key a word, value how often it was there so far.
+/// The output topic. The key is the word, and the value is its running count.
 pub const COUNTS: &str = "word-counts";
 
-/// Returns the topology. Words are brought together in a topic of its own, so that each is counted in one place.
+/// Builds the topology. Words are repartitioned, so that each word is counted by a single task.
 ///
 /// # Errors
-/// None, unless it is changed into something that cannot be built.
+/// [`TopologyError`] only if the example is modified into an invalid topology.
 pub fn topology() -> Result<Topology, TopologyError> {
     let builder = StreamsBuilder::new();
     builder

@@ -1,4 +1,4 @@
-//! Runs every story and compares its outcome with what another way of computing gives.
+//! Runs each example and compares its output with independently computed results.
 
 mod flights;
 mod invoices;

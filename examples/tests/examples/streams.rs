@@ -1,4 +1,4 @@
-//! The smaller topologies on the test driver, each against results that a reader can check by hand.
+//! Runs the smaller topologies on the test driver, with inputs small enough to verify by inspection.
 
 use anyhow::Result;
 use tidemill_examples::{fraud, page_views, payments, words};
@@ -10,7 +10,7 @@ fn owned(text: &str) -> String {
 }
 
 #[test]
-fn words_are_counted_whatever_stands_between_them() -> Result<()> {
+fn words_are_split_at_any_punctuation() -> Result<()> {
     let driver = TopologyTestDriver::new(&words::topology()?)?;
     let lines = driver.input_topic(words::LINES, nullable(string()), string());
     lines.pipe(None, owned("The tide, the mill."), 0)?;

@@ -1,4 +1,4 @@
-//! The batch computation, and the file it computes from.
+//! Reads the January flights and computes the expected results without the topology.
 
 use std::collections::BTreeMap;
 use std::io::Read;

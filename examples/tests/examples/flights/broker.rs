@@ -1,4 +1,4 @@
-//! January on a broker: produced by the native client, three partitions, two threads.
+//! Runs the flights topology on a broker, with three partitions and two stream threads.
 
 use std::time::Duration;
 

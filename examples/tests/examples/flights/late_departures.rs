@@ -1,4 +1,4 @@
-//! Late departures of January, against a count that looks airlines and planes up itself.
+//! Compares the `late_departures` topology with a direct count over the January flights.
 
 use std::collections::{BTreeMap, BTreeSet};
 

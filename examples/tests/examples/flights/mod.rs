@@ -1,5 +1,5 @@
-//! The flights of January 2013, on the test driver and on a broker, against a batch computation that shares no code with
-//! the topology.
+//! Runs the flights of January 2013 through the test driver and a broker, and compares the results with a
+//! batch computation that shares no code with the topology.
 
 mod batch;
 mod broker;

@@ -1,4 +1,4 @@
-//! January on the test driver.
+//! Runs the flights topology on the topology test driver.
 
 use tidemill_examples::flights::{HourSummary, INPUT_TOPIC, OUTPUT_TOPIC, WINDOW_SIZE, topology};
 use tidemill_streams::serde::{nullable, parsed, string, time_windowed};

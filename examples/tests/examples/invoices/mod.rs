@@ -1,4 +1,4 @@
-//! Invoices on a broker: a worker fails in the middle of a transaction, the next one of its name goes on.
+//! Runs the invoices example on a broker: a worker fails in mid-transaction, and its successor resumes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
