@@ -1,8 +1,8 @@
-//! Starting and stopping a broker.
+//! Broker startup and shutdown.
 //!
-//! Start: lock and check the data directory, fold metadata, open every log, then listen: a client that can connect
-//! finds everything there. Stop: no new requests, answer those in flight, let the storage threads finish, close every
-//! log, mark the directory clean.
+//! Startup locks and checks the data directory, replays the metadata log and opens every partition log before
+//! it accepts connections. Shutdown stops reading requests, responds to those in flight, drains the storage
+//! threads, closes every log and writes the clean shutdown marker.
 
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -47,13 +47,13 @@ use crate::partition::partitions::{LogConfigOf, OpenPartitionError, Partitions, 
 use crate::partition::strays;
 use crate::transaction::{self, service::TransactionService};
 
-/// How long a stop waits for requests in flight.
+/// How long shutdown waits for in-flight requests.
 const DRAIN_LIMIT: Duration = Duration::from_secs(1);
 
-/// More open log files than this gain nothing.
+/// Upper bound on cached log file handles.
 const MAX_OPEN_LOG_FILES: usize = 8_192;
 
-/// Why a broker does not start.
+/// An error that prevents the broker from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The data directory cannot be used.
@@ -64,35 +64,35 @@ pub enum StartError {
     Metadata {
         /// The data directory.
         path: PathBuf,
-        /// What is wrong.
+        /// The underlying error.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// A partition does not open.
-    #[error("cannot open the data of a partition")]
+    /// A partition log cannot be opened.
+    #[error("cannot open a partition log")]
     Partition(#[source] Box<dyn std::error::Error + Send + Sync>),
-    /// The address cannot be listened on.
+    /// The address cannot be bound.
     #[error("cannot listen on {address}: choose another with --listen HOST:PORT")]
     Listen {
         /// The address as configured.
         address: String,
-        /// What the operating system said.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// The listener asks for something that is not built.
-    #[error("listener {name} wants {protocol:?}, only PLAINTEXT is supported")]
+    /// The listener uses an unsupported security protocol.
+    #[error("listener {name} uses security protocol {protocol:?}; only PLAINTEXT is supported")]
     Protocol {
         /// The listener.
         name: String,
-        /// What it wants.
+        /// The configured protocol.
         protocol: SecurityProtocol,
     },
     /// Only one data directory can be used.
-    #[error("log.dirs names {found} directories, only one is supported")]
+    #[error("log.dirs lists {found} directories; only one is supported")]
     SeveralLogDirs {
-        /// How many were named.
+        /// The number of configured directories.
         found: usize,
     },
-    /// The operating system gives no threads.
+    /// A thread cannot be spawned.
     #[error("cannot start the broker's threads")]
     Threads(#[source] io::Error),
 }
@@ -109,10 +109,10 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Starts a broker and returns when it answers clients.
+    /// Starts a broker and returns once it accepts connections.
     ///
     /// # Errors
-    /// [`StartError`] that names the directory, address or setting that stands in the way; nothing keeps running.
+    /// [`StartError`] naming the directory, address or setting at fault. Nothing is left running.
     pub fn start(config: BrokerConfig) -> Result<Self, StartError> {
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -121,7 +121,7 @@ impl Broker {
             .enable_all()
             .build()
             .map_err(StartError::Threads)?;
-        // Bound first: a port in use is found before anything is opened or changed.
+        // Bind first, so that a port conflict is detected before anything is opened or modified.
         let (listeners, http_listener) = {
             let _inside = runtime.enter();
             let listeners = bind_all(&config.listeners, config.network.listen_backlog)?;
@@ -139,7 +139,8 @@ impl Broker {
         let state = Arc::new(open(config, clock, stop.clone())?);
         {
             let _inside = runtime.enter();
-            // Without their topics there are no groups and no transactions yet: the first FindCoordinator creates them.
+            // These fail if the internal topics do not exist yet; the first FindCoordinator request creates
+            // them.
             let _ = state.start_groups();
             let _ = state.start_transactions();
         }
@@ -155,32 +156,32 @@ impl Broker {
             tasks.push(runtime.spawn(http::run(socket, address, Arc::clone(&state), stop.clone())));
         }
         tasks.push(runtime.spawn(disk_space::watch(state.data_dir_path().to_owned(), stop.clone())));
-        tasks.push(runtime.spawn(tidy_regularly(Arc::clone(&state), stop)));
+        tasks.push(runtime.spawn(run_retention(Arc::clone(&state), stop)));
         tasks.push(runtime.spawn(transaction::markers::write_all(Arc::clone(&state))));
         tracing::info!(%address, node_id = state.node_id, cluster_id = state.cluster_id(), "broker is ready");
         let (runtime, state, background) = (Some(runtime), Some(state), Some(background));
         Ok(Self { runtime, state, stopping, tasks, background, address, http_address })
     }
 
-    /// The address of the first listener, with the port that was taken for port 0.
+    /// Returns the bound address of the first listener, with the actual port if port 0 was configured.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// The address of metrics and health, where `http.listener` asks for one.
+    /// Returns the address of the metrics and health endpoints, if `http.listener` is set.
     #[must_use]
     pub fn http_address(&self) -> Option<SocketAddr> {
         self.http_address
     }
 
-    /// The address in the form of `bootstrap.servers`.
+    /// Returns the address as a `bootstrap.servers` value.
     #[must_use]
     pub fn bootstrap_servers(&self) -> String {
         self.address.to_string()
     }
 
-    /// Stops: answers what is in flight, makes everything durable, marks the data directory clean.
+    /// Completes in-flight requests, syncs all logs and marks the data directory as cleanly shut down.
     pub fn shutdown(mut self) {
         self.stop();
     }
@@ -190,10 +191,11 @@ impl Broker {
             return;
         };
         drop(self.background.take());
-        // Nobody listens when every task has ended already.
+        // Sending fails only if every task has already ended.
         let _ = self.stopping.send(true);
         let tasks = std::mem::take(&mut self.tasks);
-        // Before the connections: members that wait in a rebalance are answered.
+        // Stop the coordinators before the connections, so that members waiting in a rebalance get a
+        // response.
         runtime.block_on(state.groups.stop());
         runtime.block_on(state.transactions.stop());
         runtime.block_on(async {
@@ -204,13 +206,13 @@ impl Broker {
                 }
             };
             if tokio::time::timeout(DRAIN_LIMIT, drained).await.is_err() {
-                tracing::warn!(limit = ?DRAIN_LIMIT, "gave up on requests in flight");
+                tracing::warn!(limit = ?DRAIN_LIMIT, "timed out waiting for in-flight requests");
             }
         });
         runtime.shutdown_timeout(DRAIN_LIMIT);
         match Arc::into_inner(state) {
             Some(state) => state.close(),
-            None => tracing::warn!("a request outlived the stop; the next start will check every log"),
+            None => tracing::warn!("a request outlived the shutdown; the next start will check every log"),
         }
     }
 }
@@ -222,7 +224,7 @@ impl Drop for Broker {
 }
 
 impl BrokerState {
-    /// Makes everything durable. No request is running.
+    /// Syncs and closes all logs. No request may be running.
     fn close(self) {
         self.group_commit.stop();
         let mut clean = self.partitions.close_all();
@@ -252,7 +254,7 @@ fn bind(listener: &Listener, backlog: u32) -> Result<TcpListener, StartError> {
         let address = (host, listener.port)
             .to_socket_addrs()?
             .next()
-            .ok_or_else(|| io::Error::new(io::ErrorKind::AddrNotAvailable, "the host has no address"))?;
+            .ok_or_else(|| io::Error::new(io::ErrorKind::AddrNotAvailable, "host resolves to no address"))?;
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
@@ -270,7 +272,7 @@ fn bind_http(address: &str) -> Result<TcpListener, StartError> {
     bind().map_err(|source| StartError::Listen { address: address.to_owned(), source })
 }
 
-/// Opens everything that lies in the data directory.
+/// Opens the data directory, the metadata log and all partitions.
 fn open(
     config: BrokerConfig,
     clock: Arc<dyn Clock>,
@@ -310,7 +312,7 @@ fn open(
     let commit_options = GroupCommitOptions {
         shards,
         queue_length: config.network.queued_max_requests,
-        // One network thread never waits for a disk.
+        // Keep one network thread free of disk I/O.
         callers: config.network.threads.saturating_sub(1),
     };
     let group_commit = GroupCommit::start(&commit_options, &clock).map_err(StartError::Threads)?;
@@ -342,7 +344,8 @@ fn open(
 fn changes_at_start(image: &MetadataImage, clean: bool) -> Vec<Change> {
     let mut changes = Vec::new();
     if !clean && image.end_offset() > 0 {
-        // Bytes that were visible before the crash may be gone: a new epoch lets clients notice (KIP-101).
+        // Records that were visible before the crash may be lost. A new epoch lets clients detect that
+        // (KIP-101).
         changes.push(Change::LeaderEpochsRaised);
     }
     // Release 0.1 allowed this name, and would open the metadata log as the topic's partition.
@@ -353,7 +356,8 @@ fn changes_at_start(image: &MetadataImage, clean: bool) -> Vec<Change> {
     changes
 }
 
-/// How many log files stay open between uses: half of what the process may open, the rest is for connections.
+/// Returns the size of the log file handle cache: half of the open-file limit, leaving the rest for
+/// connections.
 fn open_log_files() -> usize {
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
     let half =
@@ -361,7 +365,7 @@ fn open_log_files() -> usize {
     half.min(MAX_OPEN_LOG_FILES)
 }
 
-/// From a topic's overrides over the broker's values to what its logs are told.
+/// Returns the function that derives a topic's log configuration from its overrides and the broker defaults.
 fn log_config_of(config: &BrokerConfig) -> LogConfigOf {
     let node_id = config.node_id;
     let fixed = config.fixed.clone();
@@ -377,8 +381,8 @@ fn log_config_of(config: &BrokerConfig) -> LogConfigOf {
         let log_config = match TopicConfig::new(&topic.overrides, layers) {
             Ok(topic_config) => crate::partition::log_config::of(&topic_config, producer_expiration),
             Err(error) => {
-                // Checked when it was set; only a change of the rules since then leads here.
-                tracing::error!(topic = %topic.name, %error, "topic has a value that is not valid; it runs with defaults");
+                // The value was validated when it was set, so the validation rules must have changed since.
+                tracing::error!(topic = %topic.name, %error, "invalid topic configuration; using defaults");
                 LogConfig::default()
             }
         };
@@ -386,15 +390,16 @@ fn log_config_of(config: &BrokerConfig) -> LogConfigOf {
     })
 }
 
-async fn tidy_regularly(broker: Arc<BrokerState>, mut stop: watch::Receiver<bool>) {
+async fn run_retention(broker: Arc<BrokerState>, mut stop: watch::Receiver<bool>) {
     let interval = broker.config.topics.retention_check_interval;
     while !*stop.borrow() {
         tokio::select! {
             () = tokio::time::sleep(interval) => {
                 let broker = Arc::clone(&broker);
-                let tidy = tokio::task::spawn_blocking(move || broker.partitions.tidy(broker.clock.now()));
-                if let Err(error) = tidy.await {
-                    tracing::error!(%error, "retention panicked; it is tried again at the next interval");
+                let apply = move || broker.partitions.apply_retention(broker.clock.now());
+                let check = tokio::task::spawn_blocking(apply);
+                if let Err(error) = check.await {
+                    tracing::error!(%error, "retention check panicked; retrying at the next interval");
                 }
             }
             _ = stop.changed() => {}

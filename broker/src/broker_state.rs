@@ -1,4 +1,4 @@
-//! What the parts of one running broker share.
+//! State shared by the request handlers and background tasks of a running broker.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -31,7 +31,7 @@ use crate::partition::partition::{Partition, PartitionId};
 use crate::partition::partitions::Partitions;
 use crate::transaction::{self, service::TransactionService};
 
-/// One running broker, as its handlers see it.
+/// The shared state of a running broker.
 pub(crate) struct BrokerState {
     pub(crate) config: BrokerConfig,
     pub(crate) node_id: i32,
@@ -50,7 +50,7 @@ pub(crate) struct BrokerState {
     pub(crate) connection_limit: ConnectionLimit,
     pub(crate) connections_by_address: ConnectionsByAddress,
     pub(crate) data_dir: DataDir,
-    /// Turns true when the broker stops: whatever waits for data answers with what there is.
+    /// Becomes true at shutdown. Waiting fetches then respond with the data that is available.
     pub(crate) stopping: watch::Receiver<bool>,
 }
 
@@ -63,7 +63,7 @@ pub(crate) struct Endpoint {
     pub(crate) address: SocketAddr,
 }
 
-/// Where clients are told to find this broker.
+/// The host and port advertised to clients.
 pub(crate) struct Advertised {
     pub(crate) host: String,
     pub(crate) port: i32,
@@ -91,7 +91,7 @@ impl BrokerState {
         self.data_dir.path()
     }
 
-    /// The values of broker keys, by where they are set.
+    /// Returns the broker configuration by source.
     pub(crate) fn layers<'a>(&'a self, image: &'a MetadataImage) -> BrokerLayers<'a> {
         BrokerLayers {
             dynamic_broker: image.broker_overrides(self.node_id),
@@ -100,7 +100,7 @@ impl BrokerState {
         }
     }
 
-    /// What a decision about topics needs to know of the cluster.
+    /// Returns the cluster information needed for replica placement.
     pub(crate) fn placement(&self) -> Placement<'_> {
         Placement {
             brokers: std::slice::from_ref(&self.node_id),
@@ -116,7 +116,7 @@ impl BrokerState {
         self.partitions.get(PartitionId { topic_id, index }).ok_or(ErrorCode::UnknownTopicOrPartition)
     }
 
-    /// Says whether a partition rejects writes after a failed sync. It still serves reads.
+    /// Returns whether a partition rejects writes after a failed sync. It still serves reads.
     pub(crate) fn has_failed(&self, topic_id: Uuid, index: i32) -> bool {
         self.partitions.get(PartitionId { topic_id, index }).is_some_and(|partition| partition.has_failed())
     }
@@ -136,9 +136,10 @@ impl BrokerState {
         self.metadata.image().leader_epoch()
     }
 
-    /// Decides on the current metadata, stores the changes and brings the partitions after them.
+    /// Computes changes from the current image with `decide`, persists them and applies them to the
+    /// partitions.
     ///
-    /// Blocks on the disk: not for a network thread.
+    /// Blocks on disk I/O; do not call it on a network thread.
     pub(crate) fn change_metadata<T>(
         &self,
         decide: impl FnOnce(&MetadataImage) -> (Vec<Change>, T),
@@ -146,7 +147,7 @@ impl BrokerState {
         self.metadata.commit(self.clock.now(), decide, Some(&self.partitions))
     }
 
-    /// Creates a topic, or only decides whether it could be created. Blocks on the disk.
+    /// Creates a topic, or only validates the request. Blocks on disk I/O.
     pub(crate) fn create_topic(
         &self,
         topic: &NewTopic,
@@ -170,7 +171,8 @@ impl BrokerState {
         })
     }
 
-    /// Makes sure that the group coordinator runs; the first call creates `__consumer_offsets`. Blocks on the disk.
+    /// Ensures that the group coordinator is running. The first call creates `__consumer_offsets`. Blocks on
+    /// disk I/O.
     pub(crate) fn ensure_groups(&self) -> Result<(), ErrorCode> {
         if self.groups.is_started() {
             return Ok(());
@@ -186,8 +188,8 @@ impl BrokerState {
         Ok(())
     }
 
-    /// Makes sure that the transaction coordinator runs; the first call creates `__transaction_state`. Blocks on the
-    /// disk.
+    /// Ensures that the transaction coordinator is running. The first call creates `__transaction_state`.
+    /// Blocks on disk I/O.
     pub(crate) fn ensure_transactions(&self) -> Result<(), ErrorCode> {
         if self.transactions.is_started() {
             return Ok(());
@@ -203,7 +205,7 @@ impl BrokerState {
         Ok(())
     }
 
-    /// The partition of `__consumer_offsets` that a group lives in.
+    /// Returns the `__consumer_offsets` partition that stores a group.
     pub(crate) fn offsets_partition(&self, group_id: &str) -> Result<(Arc<str>, i32), ErrorCode> {
         let index = self.groups.partition_of(group_id).ok_or(ErrorCode::CoordinatorNotAvailable)?;
         Ok((offsets_topic::TOPIC.into(), index))
@@ -212,21 +214,21 @@ impl BrokerState {
     /// Creates a coordinator's topic unless it exists.
     fn ensure_topic(&self, topic: &NewTopic) -> Result<(), ErrorCode> {
         match self.create_topic(topic, false) {
-            // Another request was first.
+            // A concurrent request may have created it.
             Ok(Ok(()) | Err(TopicError::Exists { .. })) => Ok(()),
             Ok(Err(error)) => {
-                tracing::error!(topic = topic.name, %error, "cannot create the topic of a coordinator");
+                tracing::error!(topic = topic.name, %error, "cannot create internal topic");
                 Err(ErrorCode::CoordinatorNotAvailable)
             }
             Err(error) => {
                 let error = crate::error_chain::chain(&error);
-                tracing::error!(topic = topic.name, error, "cannot create the topic of a coordinator");
+                tracing::error!(topic = topic.name, error, "cannot create internal topic");
                 Err(ErrorCode::CoordinatorNotAvailable)
             }
         }
     }
 
-    /// The partitions of a coordinator's topic as the logs of its shards.
+    /// Returns one shard log per partition of a coordinator's internal topic.
     fn shard_logs(&self, topic: &str) -> Result<Vec<PartitionShardLog>, ErrorCode> {
         let image = self.metadata.image();
         let topic = image.topic(topic).ok_or(ErrorCode::CoordinatorNotAvailable)?;

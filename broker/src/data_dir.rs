@@ -1,4 +1,4 @@
-//! The data directory: locked while in use, marked with whose it is and how it was left.
+//! The data directory: its lock, its cluster and node identity, and the clean shutdown marker.
 //!
 //! ```text
 //! .lock                     held by the running broker
@@ -26,9 +26,9 @@ const KAFKA_FILES: [&str; 3] =
 /// Why a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum DataDirError {
-    /// Another process uses it.
+    /// Another process holds the lock.
     #[error(
-        "data directory {path} is in use by another broker: stop that one or give this one its own --data-dir"
+        "data directory {path} is in use by another broker: stop that broker or use a different --data-dir"
     )]
     Locked {
         /// The directory.
@@ -41,27 +41,27 @@ pub enum DataDirError {
         path: PathBuf,
         /// `cluster.id` or `node.id`.
         key: &'static str,
-        /// What `meta.properties` says.
+        /// The value in `meta.properties`.
         found: String,
-        /// What this broker was told to be.
+        /// The configured value.
         expected: String,
     },
-    /// `meta.properties` cannot be understood.
+    /// `meta.properties` is invalid, or the directory belongs to Apache Kafka.
     #[error("{path}: {reason}")]
     Meta {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The problem.
         reason: String,
     },
-    /// The file system refuses.
+    /// A file system operation failed.
     #[error("cannot {action} {path}")]
     Io {
-        /// What was tried.
+        /// The operation.
         action: &'static str,
-        /// On what.
+        /// The file or directory.
         path: PathBuf,
-        /// What the operating system said.
+        /// The operating system's error.
         source: io::Error,
     },
 }
@@ -77,7 +77,7 @@ pub(crate) struct DataDir {
 }
 
 impl DataDir {
-    /// Locks `path`, formats it on first use, and takes away the mark of a clean stop.
+    /// Locks `path`, formats it on first use, and removes the clean shutdown marker.
     pub(crate) fn open(
         path: &Path,
         node_id: i32,
@@ -117,12 +117,12 @@ impl DataDir {
         &self.cluster_id
     }
 
-    /// Whether the broker that used the directory before closed every log.
+    /// Returns whether the previous shutdown was clean.
     pub(crate) fn was_clean(&self) -> bool {
         self.was_clean
     }
 
-    /// Leaves the mark that every log was closed.
+    /// Writes the clean shutdown marker.
     pub(crate) fn mark_clean(&self) -> Result<(), DataDirError> {
         write_durably(&self.path, CLEAN, "{\"version\":0}\n")
     }
@@ -195,7 +195,7 @@ fn meta_error(path: &Path, reason: String) -> DataDirError {
     DataDirError::Meta { path: path.join(META), reason }
 }
 
-/// Writes a file so that after a power loss it is there whole or not at all.
+/// Writes a file atomically and durably.
 fn write_durably(dir: &Path, name: &str, text: &str) -> Result<(), DataDirError> {
     let temporary = dir.join(format!("{name}.tmp"));
     let path = dir.join(name);

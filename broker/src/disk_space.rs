@@ -1,7 +1,8 @@
 //! Watches the free space of the data directory, and keeps a reserve for a full disk.
 //!
-//! Starting the broker and deleting a topic both write a little. The file `.reserve` holds space for them: it is deleted
-//! when the metadata log opens or runs out of space, and allocated again from the space that is left.
+//! Starting the broker and deleting a topic both need a little space, which the `.reserve` file sets aside.
+//! The file is deleted when the metadata log opens or runs out of space, and is then reallocated from the
+//! remaining space.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -37,7 +38,7 @@ impl DiskSpace {
     }
 }
 
-/// Says whether the file system of `path` is full.
+/// Returns whether the file system of `path` is full.
 pub(crate) fn is_full(path: &Path) -> bool {
     DiskSpace::of(path).is_some_and(|space| space.usable_bytes < FULL_DISK_BYTES)
 }

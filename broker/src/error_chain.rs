@@ -1,8 +1,8 @@
-//! An error with its causes in one line.
+//! Formats an error and its causes on one line.
 
 use std::error::Error;
 
-/// Joins the texts of `error` and its causes, leaving out a cause that only repeats.
+/// Joins the messages of `error` and its causes, skipping consecutive duplicates.
 pub(crate) fn chain(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut last = text.clone();

@@ -1,4 +1,4 @@
-//! `/metrics`, `/health/live` and `/health/ready` over HTTP, where `http.listener` says so.
+//! Serves `/metrics`, `/health/live` and `/health/ready` on `http.listener`.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use crate::broker_state::BrokerState;
 use crate::disk_space;
 
-/// OpenMetrics 1.0 (Prometheus asks for it by this name).
+/// The content type of OpenMetrics 1.0, as Prometheus requests it.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /// Serves until `stopping` turns true.
@@ -34,11 +34,11 @@ pub(crate) async fn run(
     let guard = guard.allowing_host(broker.config.http_listener.as_deref().unwrap_or_default());
     let router = guard.protect(router, address);
     let stopped = async move {
-        // An error means that the broker is gone already.
+        // An error means that the broker has already been dropped.
         let _ = stopping.wait_for(|stopping| *stopping).await;
     };
     if let Err(error) = axum::serve(listener, router).with_graceful_shutdown(stopped).await {
-        tracing::error!(%error, "the HTTP listener ended");
+        tracing::error!(%error, "the HTTP listener failed");
     }
 }
 

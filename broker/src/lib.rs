@@ -1,14 +1,14 @@
-//! A Kafka-protocol broker on one node.
+//! A single-node broker that speaks the Kafka protocol.
 //!
 //! ```text
 //! network -> handlers -> partition -> tidemill-log
-//!                     -> catalog   (metadata: a fold over __cluster_metadata-0)
-//!                     -> group     (coordinator: a fold over __consumer_offsets)
-//!                     -> transaction (coordinator: a fold over __transaction_state)
-//!  group, transaction -> coordinator_shard   (what coordinators share: a state machine over its log)
+//!                     -> catalog     (metadata, stored in __cluster_metadata-0)
+//!                     -> group       (group coordinator, stored in __consumer_offsets)
+//!                     -> transaction (transaction coordinator, stored in __transaction_state)
+//!  group, transaction -> coordinator_shard   (runs a coordinator's state machine over its log)
 //! ```
 //!
-//! [`Broker::start`] runs all of it inside this process; nothing else is public but configuration and errors.
+//! [`Broker::start`] runs a broker inside the current process, configured by a [`BrokerConfig`].
 
 mod broker;
 mod broker_state;

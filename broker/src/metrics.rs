@@ -1,4 +1,4 @@
-//! What the broker counts, under the names that Strimzi's dashboards and alerts use.
+//! Broker metrics, under the names that Strimzi's dashboards and alerts use.
 
 use std::sync::atomic::AtomicU64;
 
@@ -45,7 +45,7 @@ impl Drop for OpenConnection {
 }
 
 impl Metrics {
-    /// Makes counters at zero, registered under their names.
+    /// Creates and registers all metrics.
     pub(crate) fn new() -> Self {
         let mut metrics = Self {
             registry: Registry::default(),
@@ -72,36 +72,36 @@ impl Metrics {
         OpenConnection(self.open_connections.clone())
     }
 
-    /// Counts records that a client had appended to `topic`.
+    /// Counts records produced to `topic`.
     pub(crate) fn count_produced(&self, topic: &str, records: u64, size_bytes: u64) {
         let label = TopicLabel { topic: topic.to_owned() };
         self.messages_in.get_or_create(&label).inc_by(records);
         self.bytes_in.get_or_create(&label).inc_by(size_bytes);
     }
 
-    /// Counts bytes that a consumer was sent from `topic`.
+    /// Counts bytes fetched from `topic`.
     pub(crate) fn count_fetched(&self, topic: &str, size_bytes: u64) {
         self.bytes_out.get_or_create(&TopicLabel { topic: topic.to_owned() }).inc_by(size_bytes);
     }
 
-    /// Counts a partition of a Produce request that was refused.
+    /// Counts a failed partition of a Produce request.
     pub(crate) fn count_failed_produce(&self) {
         self.failed_produce.inc();
     }
 
-    /// Counts a partition of a Fetch request that was refused.
+    /// Counts a failed partition of a Fetch request.
     pub(crate) fn count_failed_fetch(&self) {
         self.failed_fetch.inc();
     }
 
-    /// Tells how many fetch sessions there are.
+    /// Updates the fetch session metrics.
     pub(crate) fn set_fetch_sessions(&self, counts: SessionCounts) {
         self.fetch_sessions.set(i64::try_from(counts.sessions).unwrap_or(i64::MAX));
         self.fetch_session_partitions.set(i64::try_from(counts.partitions).unwrap_or(i64::MAX));
         self.fetch_session_evictions.inc_by(counts.new_evictions);
     }
 
-    /// Forgets a deleted topic.
+    /// Removes the series of a deleted topic.
     pub(crate) fn forget_topic(&self, topic: &str) {
         let label = TopicLabel { topic: topic.to_owned() };
         for family in [&self.bytes_in, &self.bytes_out, &self.messages_in] {
@@ -128,17 +128,17 @@ impl Metrics {
         let counters = [
             (
                 "kafka_server_brokertopicmetrics_failedproducerequests",
-                "Refused Produce partitions",
+                "Partitions that failed in Produce requests",
                 self.failed_produce.clone(),
             ),
             (
                 "kafka_server_brokertopicmetrics_failedfetchrequests",
-                "Refused Fetch partitions",
+                "Partitions that failed in Fetch requests",
                 self.failed_fetch.clone(),
             ),
             (
                 "kafka_server_fetchsessioncache_incrementalfetchsessionevictions",
-                "Fetch sessions closed to make room for others",
+                "Fetch sessions evicted from the cache",
                 self.fetch_session_evictions.clone(),
             ),
             (
@@ -148,7 +148,7 @@ impl Metrics {
             ),
             (
                 "tidemill_request_panics",
-                "Requests that panicked and cost their connection",
+                "Requests that panicked, each closing its connection",
                 self.request_panics.clone(),
             ),
         ];
@@ -159,17 +159,17 @@ impl Metrics {
         let gauges = [
             (
                 "kafka_server_socket_server_metrics_connection_count",
-                "Connections open now",
+                "Open connections",
                 self.open_connections.clone(),
             ),
             (
                 "kafka_server_fetchsessioncache_numincrementalfetchsessions",
-                "Fetch sessions kept now",
+                "Cached fetch sessions",
                 self.fetch_sessions.clone(),
             ),
             (
                 "kafka_server_fetchsessioncache_numincrementalfetchpartitionscached",
-                "Partitions of the fetch sessions kept now",
+                "Partitions in cached fetch sessions",
                 self.fetch_session_partitions.clone(),
             ),
         ];

@@ -1,12 +1,12 @@
-//! The durable form of metadata: one record of `__cluster_metadata-0` is one atomic list of changes.
+//! Record format of the metadata log. Each record in `__cluster_metadata-0` is an atomic list of changes.
 //!
 //! ```text
 //! {"version":1,"oldest_reader":1,"changes":[{"type":"topic_created","name":"orders",...}, ...]}
 //! ```
 //!
-//! JSON, because metadata is small and an operator with a dump of the log should be able to read it. A reader
-//! refuses a record whose `oldest_reader` is above its own version; within a version, fields are only added, with a
-//! default.
+//! Records are JSON because metadata is small and operators should be able to read a dump of the log. A
+//! reader rejects a record whose `oldest_reader` is above its own version. Within a version, fields are only
+//! added, with a default.
 
 use std::collections::BTreeMap;
 
@@ -16,25 +16,25 @@ use tidemill_protocol::Uuid;
 /// The version this program writes and the highest it reads.
 const VERSION: u16 = 1;
 
-/// One thing that changed. Order within a record matters.
+/// A single metadata change. Changes within a record apply in order.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(crate) enum Change {
-    /// A topic came to be, without partitions yet.
+    /// A topic was created, with no partitions yet.
     TopicCreated { name: String, id: TopicId },
     /// A partition was added to a topic. Indexes are dense from 0.
     PartitionAdded { topic: TopicId, index: i32, replicas: Vec<i32> },
-    /// A topic and its partitions are gone; the id is never used again.
+    /// A topic and its partitions were deleted. The id is never reused.
     TopicDeleted { id: TopicId },
     /// A configuration override was set (`Some`) or removed (`None`).
     ConfigChanged { resource: Resource, key: String, value: Option<String> },
-    /// All producer ids below this one may have been given out.
+    /// Producer ids below `end` may have been allocated.
     ProducerIdsReserved { end: i64 },
-    /// The broker started without having stopped cleanly: every leader epoch rises by one.
+    /// The broker started after an unclean shutdown, which increments every leader epoch.
     LeaderEpochsRaised,
 }
 
-/// What a configuration override belongs to.
+/// The resource that a configuration override applies to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Resource {
@@ -46,7 +46,7 @@ pub(crate) enum Resource {
     ClusterDefault,
 }
 
-/// A topic id in Kafka's base64 spelling.
+/// A topic id, serialized in Kafka's base64 form.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub(crate) struct TopicId(pub(crate) Uuid);
@@ -78,13 +78,13 @@ struct ChangeRecordVersion {
     oldest_reader: u16,
 }
 
-/// Why a metadata record cannot be read.
+/// An error decoding a metadata record.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ChangeError {
-    /// Written by a newer program in a way that this one must not guess at.
+    /// The record was written by a newer release in an incompatible format.
     #[error("record version {version} needs a reader of version {oldest_reader}, this one is {VERSION}")]
     TooNew { version: u16, oldest_reader: u16 },
-    /// Not what this program writes.
+    /// The record is malformed.
     #[error("record is not a list of metadata changes")]
     Malformed(#[source] serde_json::Error),
 }
@@ -92,10 +92,10 @@ pub(crate) enum ChangeError {
 /// Encodes one atomic list of changes as a record value.
 pub(crate) fn encode(changes: &[Change]) -> Vec<u8> {
     let record = ChangeRecord { version: VERSION, oldest_reader: 1, changes: changes.to_vec() };
-    serde_json::to_vec(&record).expect("strings, numbers and lists always have a JSON form")
+    serde_json::to_vec(&record).expect("metadata changes serialize to JSON")
 }
 
-/// Decodes what [`encode`] wrote.
+/// Decodes a record value written by [`encode`].
 pub(crate) fn decode(value: &[u8]) -> Result<Vec<Change>, ChangeError> {
     let head: ChangeRecordVersion = serde_json::from_slice(value).map_err(ChangeError::Malformed)?;
     if head.oldest_reader > VERSION {
@@ -112,7 +112,7 @@ pub(crate) type Overrides = BTreeMap<String, String>;
 mod tests {
     use super::*;
 
-    /// What version 1 of this program wrote; it must stay readable for ever.
+    /// A version 1 record. Every release must be able to read it.
     const GOLDEN_V1: &str = r#"{"version":1,"oldest_reader":1,"changes":[
         {"type":"topic_created","name":"orders","id":"AAAAAAAAAAAAAAAAAAAABw"},
         {"type":"partition_added","topic":"AAAAAAAAAAAAAAAAAAAABw","index":0,"replicas":[1]},
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_for_newer_readers_is_refused_even_if_its_changes_are_unknown() {
+    fn record_for_newer_readers_is_rejected_before_parsing_changes() {
         let newer = br#"{"version":9,"oldest_reader":2,"changes":[{"type":"moon_phase"}]}"#;
         assert!(matches!(decode(newer), Err(ChangeError::TooNew { version: 9, oldest_reader: 2 })));
     }

@@ -1,6 +1,6 @@
-//! The fold of all metadata changes: what the cluster looks like at one offset of the metadata log.
+//! The metadata image: cluster metadata as of one offset of the metadata log.
 //!
-//! An image never changes; the next one shares everything that stayed the same.
+//! Images are immutable. Each one shares unchanged topics with its predecessor.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
@@ -10,7 +10,7 @@ use tidemill_protocol::Uuid;
 
 use super::change::{Change, Overrides, Resource, TopicId};
 
-/// Everything that exists, at one offset of the metadata log.
+/// A snapshot of topics, configuration overrides, producer id reservations and the leader epoch.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct MetadataImage {
     topics: BTreeMap<Arc<str>, Arc<TopicImage>>,
@@ -34,46 +34,44 @@ pub(crate) struct TopicImage {
 }
 
 impl TopicImage {
-    /// The number of partitions, as the protocol counts them.
+    /// Returns the partition count as the protocol's `i32`.
     pub(crate) fn partition_count(&self) -> i32 {
-        i32::try_from(self.partitions.len()).expect("a request cannot name more partitions than i32 counts")
+        i32::try_from(self.partitions.len()).expect("partition count fits in i32")
     }
 
-    /// Whether Kafka's clients hide this topic unless asked.
+    /// Returns whether this is an internal topic, which clients hide by default.
     pub(crate) fn is_internal(&self) -> bool {
         super::topics::is_internal(&self.name)
     }
 }
 
-/// A change that contradicts the image: the metadata log is damaged or was written by something else.
+/// A change that conflicts with the image. The metadata log is corrupt or was written by another program.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum FoldError {
+pub(crate) enum ApplyError {
     /// The change names a topic that does not exist.
     #[error("change refers to unknown topic {id}")]
     UnknownTopic { id: Uuid },
-    /// The change creates what exists.
-    #[error("topic {name} exists already")]
+    /// The change creates a topic whose name or id is in use.
+    #[error("topic {name} already exists")]
     TopicExists { name: Arc<str> },
     /// Partition indexes must be dense.
-    #[error("topic {topic} has {count} partitions, so {index} cannot be the next one")]
+    #[error("cannot add partition {index} to topic {topic}: the next index is {count}")]
     PartitionOutOfOrder { topic: Arc<str>, count: usize, index: i32 },
 }
 
 impl MetadataImage {
-    /// Returns the image after `changes`, the content of the record at this image's end offset.
-    pub(crate) fn after(&self, changes: &[Change]) -> Result<Self, FoldError> {
+    /// Returns a new image with `changes` applied. They must come from the record at this image's end offset.
+    pub(crate) fn after(&self, changes: &[Change]) -> Result<Self, ApplyError> {
         let mut next = self.clone();
         changes.iter().try_for_each(|change| next.apply(change))?;
         next.end_offset += 1;
         Ok(next)
     }
 
-    /// The topic of this name.
     pub(crate) fn topic(&self, name: &str) -> Option<&Arc<TopicImage>> {
         self.topics.get(name)
     }
 
-    /// The topic of this id.
     pub(crate) fn topic_by_id(&self, id: Uuid) -> Option<&Arc<TopicImage>> {
         self.topic(self.names.get(&id)?)
     }
@@ -83,7 +81,7 @@ impl MetadataImage {
         self.topics.values()
     }
 
-    /// The topics whose names come after `name`, in order.
+    /// Returns the topics in name order, starting at `name` (inclusive).
     pub(crate) fn topics_from<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Arc<TopicImage>> {
         self.topics.range::<str, _>((Bound::Included(name), Bound::Unbounded)).map(|(_, topic)| topic)
     }
@@ -94,17 +92,18 @@ impl MetadataImage {
         self.broker_overrides.get(&broker).unwrap_or(&NONE)
     }
 
-    /// Overrides of all brokers.
+    /// Returns the cluster-wide default overrides.
     pub(crate) fn cluster_overrides(&self) -> &Overrides {
         &self.cluster_overrides
     }
 
-    /// The first producer id that no block holds yet.
+    /// Returns the first producer id that has not been reserved.
     pub(crate) fn producer_ids_end(&self) -> i64 {
         self.producer_ids_end
     }
 
-    /// The leader epoch of every partition: on one node leadership changes only by an unclean start.
+    /// Returns the leader epoch of all partitions. On a single node it changes only after an unclean
+    /// shutdown.
     pub(crate) fn leader_epoch(&self) -> i32 {
         self.leader_epoch
     }
@@ -114,7 +113,7 @@ impl MetadataImage {
         self.end_offset
     }
 
-    fn apply(&mut self, change: &Change) -> Result<(), FoldError> {
+    fn apply(&mut self, change: &Change) -> Result<(), ApplyError> {
         match change {
             Change::TopicCreated { name, id } => self.create_topic(name, id.0)?,
             Change::PartitionAdded { topic, index, replicas } => {
@@ -122,12 +121,12 @@ impl MetadataImage {
                 let count = topic.partitions.len();
                 if usize::try_from(*index) != Ok(count) {
                     let topic = Arc::clone(&topic.name);
-                    return Err(FoldError::PartitionOutOfOrder { topic, count, index: *index });
+                    return Err(ApplyError::PartitionOutOfOrder { topic, count, index: *index });
                 }
                 topic.partitions.push(replicas.clone());
             }
             Change::TopicDeleted { id } => {
-                let name = self.names.remove(&id.0).ok_or(FoldError::UnknownTopic { id: id.0 })?;
+                let name = self.names.remove(&id.0).ok_or(ApplyError::UnknownTopic { id: id.0 })?;
                 self.topics.remove(&name);
             }
             Change::ConfigChanged { resource, key, value } => {
@@ -147,10 +146,10 @@ impl MetadataImage {
         Ok(())
     }
 
-    fn create_topic(&mut self, name: &str, id: Uuid) -> Result<(), FoldError> {
+    fn create_topic(&mut self, name: &str, id: Uuid) -> Result<(), ApplyError> {
         let name: Arc<str> = name.into();
         if self.topics.contains_key(&name) || self.names.contains_key(&id) {
-            return Err(FoldError::TopicExists { name });
+            return Err(ApplyError::TopicExists { name });
         }
         let topic =
             TopicImage { name: Arc::clone(&name), id, partitions: Vec::new(), overrides: Overrides::new() };
@@ -159,8 +158,8 @@ impl MetadataImage {
         Ok(())
     }
 
-    fn topic_mut(&mut self, id: TopicId) -> Result<&mut TopicImage, FoldError> {
-        let unknown = FoldError::UnknownTopic { id: id.0 };
+    fn topic_mut(&mut self, id: TopicId) -> Result<&mut TopicImage, ApplyError> {
+        let unknown = ApplyError::UnknownTopic { id: id.0 };
         let Some(name) = self.names.get(&id.0) else {
             return Err(unknown);
         };
@@ -187,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn an_image_is_the_fold_of_its_changes() {
+    fn an_image_reflects_all_applied_changes() {
         let image = MetadataImage::default()
             .after(&[created("orders", 1), partition(1, 0), partition(1, 1)])
             .unwrap()
@@ -214,10 +213,10 @@ mod tests {
     #[test]
     fn a_change_that_contradicts_the_image_is_refused() {
         let image = MetadataImage::default().after(&[created("orders", 1)]).unwrap();
-        assert!(matches!(image.after(&[created("orders", 2)]), Err(FoldError::TopicExists { .. })));
-        assert!(matches!(image.after(&[partition(9, 0)]), Err(FoldError::UnknownTopic { .. })));
+        assert!(matches!(image.after(&[created("orders", 2)]), Err(ApplyError::TopicExists { .. })));
+        assert!(matches!(image.after(&[partition(9, 0)]), Err(ApplyError::UnknownTopic { .. })));
         let error = image.after(&[partition(1, 3)]).unwrap_err();
-        assert!(matches!(error, FoldError::PartitionOutOfOrder { count: 0, index: 3, .. }));
+        assert!(matches!(error, ApplyError::PartitionOutOfOrder { count: 0, index: 3, .. }));
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Changes to metadata, one at a time: decide on the current image, make durable, act, publish.
+//! Serializes metadata updates: each is computed from the current image, persisted, applied and then
+//! published.
 
 use std::sync::Arc;
 
@@ -7,23 +8,23 @@ use tidemill_environment::Now;
 use tidemill_log::MaintenanceError;
 
 use super::change::Change;
-use super::image::{FoldError, MetadataImage};
+use super::image::{ApplyError, MetadataImage};
 use super::metadata_log::{MetadataLog, MetadataLogError};
 use crate::partition::partitions::{OpenPartitionError, Partitions};
 
-/// The current image and the log behind it.
+/// The current metadata image and its log.
 #[derive(Debug)]
 pub(crate) struct Metadata {
     image: RwLock<Arc<MetadataImage>>,
     log: Mutex<MetadataLog>,
 }
 
-/// Why a change did not happen.
+/// An error committing a metadata change.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CommitError {
-    /// The decision produced changes that do not fit the image: a bug, nothing was stored.
-    #[error("change does not fit the metadata")]
-    Fold(#[source] FoldError),
+    /// The changes conflict with the image. This is a bug; nothing was stored.
+    #[error("change conflicts with the current metadata")]
+    Apply(#[source] ApplyError),
     /// The change could not be stored.
     #[error(transparent)]
     Log(MetadataLogError),
@@ -33,21 +34,23 @@ pub(crate) enum CommitError {
 }
 
 impl Metadata {
-    /// Joins an opened log and its image.
     pub(crate) fn new(log: MetadataLog, image: MetadataImage) -> Self {
         Self { image: RwLock::new(Arc::new(image)), log: Mutex::new(log) }
     }
 
-    /// The image now. It stays as it is while the caller holds it.
+    /// Returns the current image, an immutable snapshot.
     pub(crate) fn image(&self) -> Arc<MetadataImage> {
         Arc::clone(&self.image.read())
     }
 
-    /// Decides on the current image, stores the changes, applies them to `partitions`, then publishes the new image.
+    /// Computes changes with `decide`, persists them, applies them to `partitions` and publishes the new
+    /// image.
     ///
-    /// New partitions are created before the change is stored, so a partition of the metadata always has a directory.
+    /// New partitions are created before the change is persisted, so every partition in the metadata has a
+    /// directory.
     ///
-    /// One call at a time. No changes means nothing is stored. Blocks on the disk: not for a network thread.
+    /// Calls are serialized, and an empty list of changes writes nothing. Blocks on disk I/O; do not call it
+    /// on a network thread.
     pub(crate) fn commit<T>(
         &self,
         now: Now,
@@ -60,7 +63,7 @@ impl Metadata {
         if changes.is_empty() {
             return Ok(decision);
         }
-        let new = Arc::new(old.after(&changes).map_err(CommitError::Fold)?);
+        let new = Arc::new(old.after(&changes).map_err(CommitError::Apply)?);
         if let Some(partitions) = partitions {
             partitions.create_added(&old, &new).map_err(CommitError::Partition)?;
         }

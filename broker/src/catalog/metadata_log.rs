@@ -1,4 +1,5 @@
-//! `__cluster_metadata-0`: the one durable home of metadata, as an ordinary partition log.
+//! The metadata log, `__cluster_metadata-0`: an ordinary partition log that is replayed into an image at
+//! startup.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,15 +12,15 @@ use tidemill_log::{
 use tidemill_protocol::records::{BatchBuilder, BatchError, BatchOptions, RecordBatch};
 
 use super::change::{self, Change, ChangeError};
-use super::image::{FoldError, MetadataImage};
+use super::image::{ApplyError, MetadataImage};
 use crate::disk_space::release_reserve;
 
 /// The directory of the metadata log inside the data directory (Kafka's name).
 pub(crate) const DIRECTORY: &str = "__cluster_metadata-0";
-/// Bytes read at once while folding, and the most that one compressed batch may unfold to.
-const FOLD_STEP_BYTES: u32 = 1024 * 1024;
+/// Read size during replay, and the limit on the decompressed size of a batch, in bytes.
+const REPLAY_STEP_BYTES: u32 = 1024 * 1024;
 
-/// Why the metadata log cannot be used. The broker does not start, or stops accepting changes.
+/// A metadata log failure. The broker does not start, or stops accepting changes.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum MetadataLogError {
     /// The log cannot be opened.
@@ -37,15 +38,15 @@ pub(crate) enum MetadataLogError {
     /// A file of the log cannot be read.
     #[error("cannot read the metadata log at offset {offset}")]
     File { offset: i64, source: StorageError },
-    /// A batch of the log is damaged.
-    #[error("metadata batch at offset {offset} is damaged")]
+    /// A batch is corrupt.
+    #[error("metadata batch at offset {offset} is corrupt")]
     Batch { offset: i64, source: BatchError },
     /// A record is not a list of changes.
-    #[error("metadata record at offset {offset} cannot be understood")]
+    #[error("cannot decode the metadata record at offset {offset}")]
     Change { offset: i64, source: ChangeError },
-    /// A record contradicts those before it.
-    #[error("metadata record at offset {offset} contradicts those before it")]
-    Fold { offset: i64, source: FoldError },
+    /// A record conflicts with earlier records.
+    #[error("metadata record at offset {offset} conflicts with earlier records")]
+    Apply { offset: i64, source: ApplyError },
     /// A change does not fit into a record.
     #[error("a change of {size_bytes} bytes does not fit into one metadata record")]
     TooLarge { size_bytes: usize },
@@ -65,7 +66,7 @@ pub(crate) struct MetadataLog {
 }
 
 impl MetadataLog {
-    /// Opens the log under `data_dir` and folds it into an image.
+    /// Opens the log under `data_dir` and replays it into an image.
     pub(crate) fn open(
         storage: Arc<dyn Storage>,
         data_dir: &Path,
@@ -75,7 +76,7 @@ impl MetadataLog {
         if data_dir.join(DIRECTORY).join(ACCEPT_DATA_LOSS).exists() {
             return Err(MetadataLogError::Incomplete);
         }
-        // Recovery writes a little, also on a full disk.
+        // Recovery needs a little disk space, even if the disk is full.
         release_reserve(data_dir);
         let options = OpenOptions { clean };
         let (log, _) =
@@ -86,7 +87,7 @@ impl MetadataLog {
         }
         let mut image = MetadataImage::default();
         while image.end_offset() < log.end_offset() {
-            image = fold_from(&log, image)?;
+            image = replay_from(&log, image)?;
         }
         Ok((Self { log, data_dir: data_dir.to_owned() }, image))
     }
@@ -117,24 +118,24 @@ impl MetadataLog {
     }
 }
 
-/// Folds the batches at the image's end offset into it.
-fn fold_from(log: &PartitionLog, mut image: MetadataImage) -> Result<MetadataImage, MetadataLogError> {
+/// Reads the next batches at the image's end offset and applies them.
+fn replay_from(log: &PartitionLog, mut image: MetadataImage) -> Result<MetadataImage, MetadataLogError> {
     let offset = image.end_offset();
     let read = log
-        .read(offset, FOLD_STEP_BYTES, log.end_offset(), true)
+        .read(offset, REPLAY_STEP_BYTES, log.end_offset(), true)
         .map_err(|source| MetadataLogError::Read { offset, source })?;
     let mut bytes = read.into_bytes().map_err(|source| MetadataLogError::File { offset, source })?;
     while let Some(batch) =
         RecordBatch::decode_next(&mut bytes).map_err(|source| MetadataLogError::Batch { offset, source })?
     {
-        let limit = usize::try_from(FOLD_STEP_BYTES).expect("u32 fits usize");
+        let limit = usize::try_from(REPLAY_STEP_BYTES).expect("u32 fits usize");
         let records = batch.records(limit).map_err(|source| MetadataLogError::Batch { offset, source })?;
         for record in records.iter() {
             let record = record.map_err(|source| MetadataLogError::Batch { offset, source })?;
             let offset = record.offset;
             let changes = change::decode(record.value.unwrap_or_default())
                 .map_err(|source| MetadataLogError::Change { offset, source })?;
-            image = image.after(&changes).map_err(|source| MetadataLogError::Fold { offset, source })?;
+            image = image.after(&changes).map_err(|source| MetadataLogError::Apply { offset, source })?;
         }
     }
     Ok(image)

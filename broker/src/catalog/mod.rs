@@ -1,10 +1,11 @@
-//! What exists: topics, partitions, configuration overrides, producer id blocks.
+//! Cluster metadata: topics, partitions, configuration overrides and producer id blocks.
 //!
-//! Reading order: `change` is the durable form of one atomic change; `image` is the fold of all changes;
-//! `metadata_log` stores them in `__cluster_metadata-0`; `topics` and `resource_configs` decide what a request may
-//! change; `metadata` joins them: decide on the image, append, sync, publish.
+//! Reading order: `change` defines the record format; `image` is the state built by replaying the records;
+//! `metadata_log` stores them in `__cluster_metadata-0`; `topics` validates topic requests and turns them
+//! into changes; `producer_ids` allocates producer ids; `metadata` appends, syncs and publishes an update.
 //!
-//! There is no other durable metadata. One change is one record, so that its offset can be a raft index later.
+//! There is no other durable metadata. Each update is one record, so that its offset can serve as a Raft
+//! index later.
 
 pub(crate) mod change;
 pub(crate) mod image;

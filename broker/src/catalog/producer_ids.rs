@@ -1,4 +1,4 @@
-//! Producer ids in blocks: the end of a block is in metadata before its first id is given out.
+//! Allocates producer ids in blocks. A block is recorded in the metadata log before its first id is used.
 
 use parking_lot::Mutex;
 
@@ -6,7 +6,7 @@ use super::change::Change;
 use super::metadata::CommitError;
 use crate::broker_state::BrokerState;
 
-/// Ids reserved by one metadata record (Kafka's size of a block).
+/// Ids reserved per metadata record, as in Kafka.
 const BLOCK: i64 = 1_000;
 
 /// The block in use.
@@ -17,7 +17,7 @@ pub(crate) struct ProducerIds {
 }
 
 impl ProducerIds {
-    /// Gives out an id that nobody had. Blocks on the disk once a block.
+    /// Returns an unused producer id. Blocks on disk I/O once per block.
     pub(crate) fn next(&self, broker: &BrokerState) -> Result<i64, CommitError> {
         let mut block = self.block.lock();
         if block.0 == block.1 {

@@ -1,4 +1,5 @@
-//! What a request may do to topics: names, counts, replicas. Pure decisions over an image.
+//! Validates topic names, partition counts and replica assignments, and turns requests into metadata changes.
+//! No I/O.
 
 use std::collections::BTreeMap;
 
@@ -19,13 +20,13 @@ pub(crate) const RESERVED_NAME: &str = "__cluster_metadata";
 /// The topics that only coordinators write.
 const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
-/// Why a topic cannot be created or changed; the texts go to the client.
+/// An error creating or altering a topic. The message is sent to the client.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum TopicError {
     /// The name breaks Kafka's rules.
     #[error("topic name {name:?} is not allowed: {reason}")]
     InvalidName { name: String, reason: &'static str },
-    /// The name differs from an existing one only in `.` against `_`, which metrics cannot tell apart.
+    /// The name differs from an existing one only in `.` versus `_`, so their metric names would collide.
     #[error(
         "topic {name:?} collides with existing topic {existing:?}: '.' and '_' are the same in metric names"
     )]
@@ -45,7 +46,7 @@ pub(crate) enum TopicError {
     #[error("topic does not exist")]
     Unknown,
     /// The count of partitions is out of range.
-    #[error("number of partitions {found} is not in 1..={MAX_PARTITIONS_PER_TOPIC}")]
+    #[error("number of partitions must be between 1 and {MAX_PARTITIONS_PER_TOPIC}, got {found}")]
     InvalidPartitions { found: i32 },
     /// Partitions can only be added.
     #[error(
@@ -58,11 +59,11 @@ pub(crate) enum TopicError {
     )]
     InvalidReplicationFactor { found: i16, brokers: usize },
     /// A manual assignment is inconsistent.
-    #[error("replica assignment is not valid: {reason}")]
+    #[error("invalid replica assignment: {reason}")]
     InvalidAssignment { reason: String },
 }
 
-/// A topic as a request asks for it. `None` leaves the choice to the broker's defaults (KIP-464).
+/// A topic to create. `None` selects the broker default (KIP-464).
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NewTopic {
     pub(crate) name: String,
@@ -73,7 +74,7 @@ pub(crate) struct NewTopic {
     pub(crate) overrides: Overrides,
 }
 
-/// What the decision needs to know of the cluster.
+/// The brokers and defaults used for replica placement.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Placement<'a> {
     /// Ids of all brokers.
@@ -84,7 +85,7 @@ pub(crate) struct Placement<'a> {
     pub(crate) default_replication_factor: i16,
 }
 
-/// Says whether only coordinators may write to this topic.
+/// Returns whether `name` is an internal topic, which only coordinators may write to.
 pub(crate) fn is_internal(name: &str) -> bool {
     INTERNAL.contains(&name)
 }
@@ -98,14 +99,14 @@ pub(crate) fn check_name(name: &str) -> Result<(), TopicError> {
     } else if name.len() > MAX_NAME_BYTES {
         "it is longer than 249 characters"
     } else if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte)) {
-        "it may hold only ASCII letters, digits, '.', '_' and '-'"
+        "it may contain only ASCII letters, digits, '.', '_' and '-'"
     } else {
         return Ok(());
     };
     Err(TopicError::InvalidName { name: name.to_owned(), reason })
 }
 
-/// Decides the changes that create `topic`.
+/// Returns the changes that create `topic`.
 pub(crate) fn create(
     image: &MetadataImage,
     topic: &NewTopic,
@@ -141,7 +142,7 @@ pub(crate) fn create(
     Ok(changes)
 }
 
-/// Decides the changes that grow `topic` to `count` partitions.
+/// Returns the changes that grow `topic` to `count` partitions.
 pub(crate) fn grow(
     topic: &TopicImage,
     count: i32,
@@ -207,7 +208,7 @@ fn place(topic: &NewTopic, placement: Placement<'_>) -> Result<Vec<Vec<i32>>, To
         return Ok((0..count).map(|index| chosen_replicas(placement.brokers, index, factor)).collect());
     }
     if topic.partitions.is_some() || topic.replication_factor.is_some() {
-        let reason = "a request gives either assignments or counts, not both".to_owned();
+        let reason = "specify either assignments or partition and replica counts, not both".to_owned();
         return Err(TopicError::InvalidAssignment { reason });
     }
     if !topic.assignments.keys().copied().eq((0..).take(topic.assignments.len())) {
@@ -226,16 +227,16 @@ fn check_assignment(replicas: &[i32], brokers: &[i32]) -> Result<(), TopicError>
     let reason = if replicas.is_empty() {
         "a partition has no replica".to_owned()
     } else if let Some(unknown) = replicas.iter().find(|replica| !brokers.contains(replica)) {
-        format!("there is no broker {unknown}")
+        format!("broker {unknown} does not exist")
     } else if replicas.iter().enumerate().any(|(at, replica)| replicas[..at].contains(replica)) {
-        "a broker is named twice for one partition".to_owned()
+        "a broker is listed twice for one partition".to_owned()
     } else {
         return Ok(());
     };
     Err(TopicError::InvalidAssignment { reason })
 }
 
-/// A random id that no topic has.
+/// Returns a random, unused topic id.
 fn new_id(image: &MetadataImage, random: &mut dyn Random) -> Uuid {
     loop {
         let bits = (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64());

@@ -1,7 +1,7 @@
-//! What CreateTopics, AlterConfigs and IncrementalAlterConfigs may set.
+//! Validates and applies the configuration changes in CreateTopics, AlterConfigs and IncrementalAlterConfigs.
 //!
-//! Each function takes what is stored and what is asked, and returns what is to be stored: nothing is applied
-//! when one key of a resource is wrong.
+//! Each function returns the new overrides for the caller to store. One invalid key rejects the whole
+//! resource.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ pub struct Alteration {
 /// Computes a topic's overrides after an IncrementalAlterConfigs request.
 ///
 /// # Errors
-/// [`ConfigError`] that names the first key that cannot be altered so.
+/// [`ConfigError`] naming the first invalid key.
 pub fn alter_topic(
     current: &Properties,
     alterations: &[Alteration],
@@ -47,7 +47,7 @@ pub fn alter_topic(
 /// Computes the overrides of a topic that is created or whose configuration is replaced (AlterConfigs).
 ///
 /// # Errors
-/// [`ConfigError`] that names the first key that cannot be set so.
+/// [`ConfigError`] naming the first invalid key.
 pub fn replace_topic<'a>(
     configs: impl Iterator<Item = (&'a str, Option<&'a str>)> + Clone,
     broker: BrokerLayers<'_>,
@@ -65,7 +65,7 @@ pub fn replace_topic<'a>(
 /// Computes the dynamic configuration of `resource` after an IncrementalAlterConfigs request.
 ///
 /// # Errors
-/// [`ConfigError`] that names the first key that cannot be altered so.
+/// [`ConfigError`] naming the first invalid key.
 pub fn alter_broker(
     resource: BrokerResource,
     current: &Properties,
@@ -84,7 +84,7 @@ pub fn alter_broker(
 /// Computes the dynamic configuration of `resource` after an AlterConfigs request, which replaces it.
 ///
 /// # Errors
-/// [`ConfigError`] that names the first key that cannot be set so.
+/// [`ConfigError`] naming the first invalid key.
 pub fn replace_broker<'a>(
     resource: BrokerResource,
     configs: impl Iterator<Item = (&'a str, Option<&'a str>)> + Clone,
@@ -166,7 +166,7 @@ fn dynamic_broker_key(resource: BrokerResource, name: &str) -> Result<&'static C
     if !key.dynamic {
         return Err(ConfigError::ReadOnly { key: name.to_owned() });
     }
-    // Keys of one listener and of its TLS cannot be the default of brokers that may lack the listener.
+    // Listener and TLS keys cannot be cluster-wide defaults, because a broker may not have that listener.
     let is_per_broker =
         registry::is_listener_override(name) || name.starts_with("listener") || name.starts_with("ssl.");
     if resource == BrokerResource::ClusterDefault && is_per_broker {

@@ -1,37 +1,37 @@
-//! Limits of the work in the background: compaction and the scrub. Read again before every round, since all of it
-//! may be altered while the broker runs.
+//! Configuration of the log cleaner and the scrubber. The keys are dynamic, so they are re-read before every
+//! round.
 
 use std::time::Duration;
 
 use super::error::ConfigError;
 use super::layers::BrokerLayers;
 
-/// The cleaner, which compacts logs.
+/// Log cleaner (compaction) settings.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct CleanerConfig {
     /// `log.cleaner.enable`: whether anything is compacted; default true.
     pub(crate) enabled: bool,
-    /// `log.cleaner.threads`, read at the start; default 1.
+    /// `log.cleaner.threads`, read at startup; default 1.
     pub(crate) threads: usize,
-    /// `log.cleaner.dedupe.buffer.size`: bytes of the key maps of all threads; default 128 MiB.
+    /// `log.cleaner.dedupe.buffer.size`: total size of the key maps of all threads; default 128 MiB.
     pub(crate) dedupe_buffer_bytes: usize,
-    /// `log.cleaner.io.buffer.load.factor`: share of a key map that may be taken; default 0.9.
+    /// `log.cleaner.io.buffer.load.factor`: maximum load factor of a key map; default 0.9.
     pub(crate) load_factor: f64,
     /// `log.cleaner.io.buffer.size`: bytes of the I/O buffers of all threads; default 512 KiB.
     pub(crate) io_buffer_bytes: usize,
     /// `log.cleaner.io.max.bytes.per.second`: reads and writes of all threads; default unlimited.
     pub(crate) bytes_per_second: f64,
-    /// `log.cleaner.backoff.ms`: rest when nothing is to be compacted; default 15 s.
+    /// `log.cleaner.backoff.ms`: sleep time when there is nothing to compact; default 15 s.
     pub(crate) backoff: Duration,
 }
 
-/// The scrub, which reads closed segments again.
+/// Settings of the scrubber, which re-reads closed segments to detect corruption.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct ScrubConfig {
-    /// `log.scrub.interval.ms`, a key of this broker only: time between two walks; `None` (0) is never. Default 7
+    /// `log.scrub.interval.ms` (Tidemill only): time between passes; `None` (0) disables scrubbing. Default 7
     /// days.
     pub(crate) interval: Option<Duration>,
-    /// `log.scrub.io.max.bytes.per.second`, a key of this broker only; default 8 MiB.
+    /// `log.scrub.io.max.bytes.per.second` (Tidemill only); default 8 MiB.
     pub(crate) bytes_per_second: f64,
 }
 

@@ -1,7 +1,7 @@
 //! The typed configuration of a broker.
 //!
-//! Text is parsed here once; everything behind takes the values it uses. Keys that change at run time are read
-//! again from [`BrokerLayers`] when they are altered.
+//! Properties are parsed once, at startup. Dynamic keys are re-read from [`BrokerLayers`] when they are
+//! altered.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,24 +14,24 @@ use super::listeners::{self, ClientListeners, Listener};
 use super::properties::Properties;
 use super::registry;
 
-/// `log.flush.before.ack`, a key of this broker only: what an acknowledged write has survived.
+/// `log.flush.before.ack` (Tidemill only): the durability of an acknowledged write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FlushBeforeAck {
-    /// `acks=all` is answered after the write is on disk: it survives a loss of power. The default.
+    /// `acks=all` is acknowledged after fsync, so the write survives a power loss. The default.
     All,
-    /// `acks=all` is answered from the page cache: it survives the end of the process.
+    /// `acks=all` is acknowledged from the page cache, so the write survives only a process crash.
     Never,
 }
 
-/// Limits of the network.
+/// Network settings and limits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NetworkConfig {
     /// `num.network.threads`: threads of the network runtime; at least 1, default 3.
     pub threads: usize,
-    /// `queued.max.requests`: batches that may wait for a thread that appends before connections are no longer read;
-    /// default 500.
+    /// `queued.max.requests`: batches that may be queued for an append thread before the broker stops reading
+    /// from connections; default 500.
     pub queued_max_requests: usize,
-    /// `max.connections`: connections at once; default 10,000.
+    /// `max.connections`: maximum number of open connections; default 10,000.
     pub max_connections: usize,
     /// `connections.max.idle.ms`; `None` (negative) never closes. Default 10 minutes.
     pub connection_max_idle: Option<Duration>,
@@ -39,35 +39,37 @@ pub struct NetworkConfig {
     pub request_max_bytes: usize,
     /// `socket.listen.backlog.size`: connections waiting to be accepted; default 50.
     pub listen_backlog: u32,
-    /// `socket.send.buffer.bytes`: bytes that may lie in a connection's send buffer; `None` (-1) leaves it to the
-    /// system. Default 100 KiB: data that waits for a slow reader is cold by the time it is read.
+    /// `socket.send.buffer.bytes`: size of a connection's send buffer; `None` (-1, the default) uses the OS
+    /// default.
     pub send_buffer_bytes: Option<usize>,
-    /// `fetch.max.bytes`: most bytes of one Fetch response; default 55 MiB.
+    /// `fetch.max.bytes`: maximum size of a Fetch response; default 55 MiB.
     pub fetch_max_bytes: u32,
-    /// `max.incremental.fetch.session.cache.slots`: fetch sessions at once (KIP-227); default 1,000.
+    /// `max.incremental.fetch.session.cache.slots`: maximum number of fetch sessions (KIP-227); default
+    /// 1,000.
     pub max_fetch_sessions: usize,
-    /// `max.request.partition.size.limit`: most partitions in one DescribeTopicPartitions answer; default 2,000.
+    /// `max.request.partition.size.limit`: maximum partitions in a DescribeTopicPartitions response; default
+    /// 2,000.
     pub max_response_partitions: usize,
 }
 
-/// How topics are created and where their logs lie.
+/// Defaults for topic creation, retention and flushing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicDefaults {
-    /// `num.partitions`: partitions of a topic that names no number; default 1.
+    /// `num.partitions`: default partition count of a new topic; default 1.
     pub num_partitions: i32,
-    /// `default.replication.factor`: replicas of a topic that names no number; default 1.
+    /// `default.replication.factor`: default replication factor of a new topic; default 1.
     pub replication_factor: i16,
     /// `auto.create.topics.enable`: whether Metadata creates unknown topics; default true.
     pub auto_create: bool,
     /// `delete.topic.enable`: whether DeleteTopics is allowed; default true.
     pub delete_enabled: bool,
-    /// `log.retention.check.interval.ms`: time between two looks for old segments; default 5 minutes.
+    /// `log.retention.check.interval.ms`: interval between retention checks; default 5 minutes.
     pub retention_check_interval: Duration,
     /// `log.flush.before.ack`; default `all`.
     pub flush_before_ack: FlushBeforeAck,
 }
 
-/// The group coordinator.
+/// Group coordinator settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupCoordinatorConfig {
     /// `group.min.session.timeout.ms`; default 6 s.
@@ -76,15 +78,17 @@ pub struct GroupCoordinatorConfig {
     pub max_session_timeout: Duration,
     /// `group.initial.rebalance.delay.ms`: how long the first join of an empty group waits for others; default 3 s.
     pub initial_rebalance_delay: Duration,
-    /// `group.max.size`: members of one group; default 10,000.
+    /// `group.max.size`: maximum members per group; default 10,000.
     pub max_size: usize,
-    /// `offset.metadata.max.bytes`: longest text committed with an offset; default 4,096 bytes.
+    /// `offset.metadata.max.bytes`: maximum size of the metadata committed with an offset; default 4,096
+    /// bytes.
     pub offset_metadata_max_bytes: usize,
     /// `offsets.retention.minutes`: how long an unused group's offsets are kept; default 7 days.
     pub offsets_retention: Duration,
-    /// `offsets.retention.check.interval.ms`: time between two looks for expired offsets; default 10 minutes.
+    /// `offsets.retention.check.interval.ms`: interval between checks for expired offsets; default 10
+    /// minutes.
     pub offsets_retention_check_interval: Duration,
-    /// `offsets.commit.timeout.ms`: how long an answer waits for its records to be durable; default 5 s.
+    /// `offsets.commit.timeout.ms`: how long a response waits for its records to become durable; default 5 s.
     pub commit_timeout: Duration,
     /// `offsets.topic.num.partitions`: partitions of `__consumer_offsets`; default 50.
     pub offsets_topic_partitions: i32,
@@ -94,23 +98,24 @@ pub struct GroupCoordinatorConfig {
     pub offsets_topic_segment_bytes: u32,
 }
 
-/// The transaction coordinator.
+/// Transaction coordinator settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TransactionConfig {
-    /// `transaction.max.timeout.ms`: longest timeout that a producer may ask for; default 15 minutes.
+    /// `transaction.max.timeout.ms`: maximum transaction timeout that a producer may request; default 15
+    /// minutes.
     pub max_timeout: Duration,
-    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`: time between two looks for transactions that
-    /// are open for too long; default 10 s.
+    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`: interval between checks for timed-out
+    /// transactions; default 10 s.
     pub timeout_check_interval: Duration,
     /// `transactional.id.expiration.ms`: how long an unused transactional id is kept; default 7 days.
     pub id_expiration: Duration,
-    /// `transaction.remove.expired.transaction.cleanup.interval.ms`: time between two looks for unused ids; default
-    /// 1 hour.
+    /// `transaction.remove.expired.transaction.cleanup.interval.ms`: interval between checks for expired
+    /// transactional ids; default 1 hour.
     pub id_expiration_check_interval: Duration,
-    /// `add.partitions.to.txn.retry.backoff.ms`: pause before a produce request that meets a transaction being ended
-    /// tries again; default 20 ms.
+    /// `add.partitions.to.txn.retry.backoff.ms`: backoff before a produce request retries adding its
+    /// partition while the previous transaction is completing; default 20 ms.
     pub add_retry_backoff: Duration,
-    /// `add.partitions.to.txn.retry.backoff.max.ms`: how long it tries; default 100 ms.
+    /// `add.partitions.to.txn.retry.backoff.max.ms`: total time allowed for those retries; default 100 ms.
     pub add_retry_limit: Duration,
     /// `transaction.state.log.num.partitions`: partitions of `__transaction_state`; default 50.
     pub log_partitions: i32,
@@ -129,28 +134,30 @@ pub struct BrokerConfig {
     pub rack: Option<String>,
     /// `listeners`: the addresses to listen on, without those of `controller.listener.names`; default `PLAINTEXT://127.0.0.1:9092`.
     pub listeners: Vec<Listener>,
-    /// `advertised.listeners`; empty when not set: clients are told the address they used.
+    /// `advertised.listeners`. If empty, the broker advertises the address that the client connected to.
     pub advertised_listeners: Vec<Listener>,
-    /// `log.dirs` (or `log.dir`): folders of the data; default `tidemill-data`.
+    /// `log.dirs` (or `log.dir`): data directories; default `tidemill-data`.
     pub log_dirs: Vec<PathBuf>,
-    /// Limits of the network.
+    /// Network settings and limits.
     pub network: NetworkConfig,
-    /// How topics are created.
+    /// Topic defaults.
     pub topics: TopicDefaults,
-    /// `http.listener`, a key of this broker only: HOST:PORT of metrics and health; `None` (empty) is the default.
+    /// `http.listener` (Tidemill only): HOST:PORT of the metrics and health endpoints; default `None`
+    /// (empty).
     pub http_listener: Option<String>,
-    /// The cluster id to format an empty data folder with, and to find in one that is not; `None` takes what is
-    /// there or makes one up. No key: it comes from the environment variable `CLUSTER_ID`.
+    /// The cluster id. An empty data directory is formatted with it, and an existing one must match it.
+    /// `None` uses the stored id or generates one. Set by the `CLUSTER_ID` environment variable; there is no
+    /// config key.
     pub cluster_id: Option<String>,
-    /// The group coordinator.
+    /// Group coordinator settings.
     pub groups: GroupCoordinatorConfig,
-    /// The transaction coordinator.
+    /// Transaction coordinator settings.
     pub transactions: TransactionConfig,
     /// `producer.id.expiration.ms`: how long an idle producer's state is kept; default 1 day.
     pub producer_id_expiration: Duration,
-    /// What the broker was given, for DescribeConfigs.
+    /// The static configuration, for DescribeConfigs.
     pub fixed: Properties,
-    /// What was given and has no effect: one sentence a key.
+    /// Warnings about keys that are set but have no effect, one per key.
     pub warnings: Vec<String>,
 }
 
@@ -158,7 +165,7 @@ impl BrokerConfig {
     /// Parses a broker's configuration from the merged values of all sources ([`super::layers::merge`]).
     ///
     /// # Errors
-    /// [`ConfigError`] that names the key, the value and what was expected.
+    /// [`ConfigError`] naming the key, the value and the expected value.
     pub fn from_properties(fixed: Properties) -> Result<Self, ConfigError> {
         let mut fixed = tidemill_config::resolve_references(&fixed)?;
         let mut warnings = check_all(&fixed)?;
@@ -193,14 +200,14 @@ impl BrokerConfig {
         })
     }
 
-    /// Returns the configuration of a broker for tests: a free port of 127.0.0.1, data in `data_dir`, a few small
-    /// partitions of the coordinators' topics, no initial rebalance delay.
+    /// Returns a configuration for tests: a free port on 127.0.0.1, data in `data_dir`, small internal topics
+    /// and no initial rebalance delay.
     ///
     /// # Panics
     /// If `data_dir` is not UTF-8.
     #[must_use]
     pub fn for_tests(data_dir: &Path) -> Self {
-        let data_dir = data_dir.to_str().expect("tests keep their data in a folder with a UTF-8 name");
+        let data_dir = data_dir.to_str().expect("test data directory is valid UTF-8");
         let fixed = [
             ("listeners", "PLAINTEXT://127.0.0.1:0"),
             ("log.dirs", data_dir),
@@ -211,7 +218,7 @@ impl BrokerConfig {
             ("transaction.state.log.segment.bytes", "1048576"),
         ];
         let fixed = fixed.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
-        Self::from_properties(fixed).expect("these values fit their keys")
+        Self::from_properties(fixed).expect("test configuration is valid")
     }
 }
 
@@ -299,7 +306,7 @@ impl TransactionConfig {
     }
 }
 
-/// Checks every value that was given and says what has no effect.
+/// Validates every configured value and returns warnings for keys that have no effect.
 fn check_all(fixed: &Properties) -> Result<Vec<String>, ConfigError> {
     let (overrides, general): (Properties, Properties) =
         fixed.clone().into_iter().partition(|(name, _)| registry::is_listener_override(name));
@@ -350,7 +357,7 @@ fn log_dirs(layers: BrokerLayers<'_>) -> Result<Vec<PathBuf>, ConfigError> {
         dirs = layers.list("log.dir")?;
     }
     if dirs.is_empty() || dirs.iter().any(String::is_empty) {
-        return Err(invalid("log.dirs", &dirs.join(","), "paths of folders, separated by commas"));
+        return Err(invalid("log.dirs", &dirs.join(","), "a comma-separated list of directories"));
     }
     Ok(dirs.into_iter().map(PathBuf::from).collect())
 }

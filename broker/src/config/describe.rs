@@ -1,15 +1,15 @@
-//! What DescribeConfigs answers: every key with its value, source and synonyms.
+//! Builds DescribeConfigs results: each key with its value, source and synonyms.
 
 use super::layers::{BrokerLayers, ConfigSource};
 use super::properties::Properties;
 use super::registry::{self, ConfigKey};
 
-/// One value that stands, or could stand, for a key: DescribeConfigs version 1 and later.
+/// One candidate value for a key (DescribeConfigs version 1 and later).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigSynonym {
     /// The key it is set under.
     pub name: String,
-    /// The value; `None` where it must not be shown.
+    /// The value; `None` if it is sensitive.
     pub value: Option<String>,
     /// Where it is set.
     pub source: ConfigSource,
@@ -20,7 +20,7 @@ pub struct ConfigSynonym {
 pub struct DescribedConfig {
     /// The key.
     pub name: String,
-    /// The value in effect; `None` for null and for what must not be shown.
+    /// The effective value; `None` if it is null or sensitive.
     pub value: Option<String>,
     /// Whether it cannot be altered while the broker runs.
     pub read_only: bool,
@@ -28,9 +28,9 @@ pub struct DescribedConfig {
     pub source: ConfigSource,
     /// Whether the value is a secret.
     pub sensitive: bool,
-    /// Every value that is set, strongest first, the default last.
+    /// Every value that is set, in order of precedence, with the default last.
     pub synonyms: Vec<ConfigSynonym>,
-    /// The number of the value's type (version 3 and later).
+    /// The wire id of the value's type (version 3 and later).
     pub kind_id: i8,
 }
 
@@ -39,11 +39,11 @@ pub struct DescribedConfig {
 pub enum BrokerResource {
     /// One broker, by its id: every key.
     ThisBroker,
-    /// The default of all brokers, by the empty name: only what was altered there.
+    /// The cluster-wide default (empty resource name): only dynamically set keys.
     ClusterDefault,
 }
 
-/// Describes a topic with these `overrides`; `names` limits the keys, `None` takes all.
+/// Describes a topic with these `overrides`. `names` selects the keys; `None` selects all.
 #[must_use]
 pub fn describe_topic(
     overrides: &Properties,
@@ -73,7 +73,7 @@ pub fn describe_topic(
         .collect()
 }
 
-/// Describes a broker; `names` limits the keys, `None` takes all.
+/// Describes a broker. `names` selects the keys; `None` selects all.
 #[must_use]
 pub fn describe_broker(
     resource: BrokerResource,
@@ -115,7 +115,7 @@ fn describe_broker_key(key: &'static ConfigKey, name: &str, broker: BrokerLayers
     described(key, name, value, synonyms)
 }
 
-/// Keeps a key if it was altered for all brokers, with that value.
+/// Returns the key with its cluster-wide dynamic default, or `None` if it has none.
 fn only_cluster_default(mut config: DescribedConfig) -> Option<DescribedConfig> {
     config.synonyms.retain(|synonym| synonym.source == ConfigSource::DynamicDefaultBroker);
     let first = config.synonyms.first().filter(|synonym| synonym.name == config.name)?;

@@ -1,11 +1,12 @@
-//! `KAFKA_*` environment variables by the rule of the apache/kafka image.
+//! Translates `KAFKA_*` environment variables to broker keys, as the apache/kafka image does.
 //!
 //! ```text
-//! KAFKA_LOG_RETENTION_MS -> log.retention.ms     the prefix goes, the rest in lower case, _ becomes .
+//! KAFKA_LOG_RETENTION_MS -> log.retention.ms     strip the prefix, lowercase, replace _ with .
 //! __ -> _                                        ___ -> -
 //! ```
-//! Bitnami's `KAFKA_CFG_*` follows the same rule and takes precedence. The Confluent image swaps the last two; that reading is tried when Apache's names no key. The variables are a
-//! parameter: this module never reads the environment.
+//! Bitnami's `KAFKA_CFG_*` follows the same rule and takes precedence. The Confluent image swaps the meanings
+//! of `__` and `___`; its rule is tried when Apache's yields no known key. The caller passes in the
+//! variables: this module never reads the environment.
 
 use super::properties::Properties;
 use super::registry;
@@ -13,7 +14,7 @@ use super::registry;
 const PREFIX: &str = "KAFKA_";
 const CLUSTER_ID_VARIABLES: [&str; 3] = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
 
-/// Variables of the images' start scripts, which are no configuration.
+/// Variables for the images' start scripts. They are not broker configuration.
 const SCRIPT_VARIABLES: [&str; 7] = [
     "KAFKA_VERSION",
     "KAFKA_HEAP_OPTS",
@@ -25,18 +26,18 @@ const SCRIPT_VARIABLES: [&str; 7] = [
 ];
 const SCRIPT_PREFIXES: [&str; 3] = ["KAFKA_LOG4J_", "KAFKA_JMX_", "KAFKA_TOOLS_LOG4J_"];
 
-/// What the environment says about the broker.
+/// Broker configuration read from environment variables.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EnvironmentProperties {
     /// Configuration keys and values.
     pub properties: Properties,
-    /// Names of `KAFKA_*` variables that configure the Java start scripts and mean nothing here.
+    /// Names of ignored `KAFKA_*` variables, which configure only the Java start scripts.
     pub ignored: Vec<String>,
     /// `CLUSTER_ID`, the id to format the storage with.
     pub cluster_id: Option<String>,
 }
 
-/// Reads the configuration out of environment `variables`, pairs of name and value.
+/// Reads the configuration from `variables`, given as name-value pairs.
 pub fn read<'a>(variables: impl IntoIterator<Item = (&'a str, &'a str)>) -> EnvironmentProperties {
     let mut found = EnvironmentProperties::default();
     let mut bitnami = Properties::new();

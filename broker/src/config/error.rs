@@ -1,4 +1,4 @@
-//! What can be wrong with a configuration, and the code Kafka answers for it.
+//! Configuration errors and their Kafka error codes.
 
 use tidemill_config::InvalidSetting;
 use tidemill_protocol::ErrorCode;
@@ -6,10 +6,10 @@ use tidemill_text::nearest;
 
 use super::registry;
 
-/// Whose configuration a key belongs to.
+/// The kind of resource that a key belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ConfigScope {
-    /// A broker's, from `server.properties` or altered at run time.
+    /// Broker configuration, static or dynamic.
     Broker,
     /// A topic's overrides.
     Topic,
@@ -24,28 +24,28 @@ impl std::fmt::Display for ConfigScope {
     }
 }
 
-/// A configuration that cannot be used.
+/// An invalid configuration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
-    /// The value does not fit the key's type or bounds.
+    /// The value has the wrong type or is out of bounds.
     #[error("invalid value {value:?} for configuration {key}: expected {expected}")]
     InvalidValue {
         /// The key as it was given.
         key: String,
         /// The value as it was given.
         value: String,
-        /// What would have been right.
+        /// A description of the valid values.
         expected: String,
     },
     /// No such key exists in this scope.
     #[error("unknown {scope} configuration {key}{}", suggestion(*scope, key))]
     UnknownKey {
-        /// The scope that was asked.
+        /// The scope that was searched.
         scope: ConfigScope,
         /// The key as it was given.
         key: String,
     },
-    /// APPEND or SUBTRACT was asked of a key that holds one value.
+    /// APPEND or SUBTRACT was applied to a key that is not a list.
     #[error("cannot {operation} configuration {key}: it is not a list")]
     NotAList {
         /// The key.
@@ -108,10 +108,10 @@ pub enum ConfigError {
 }
 
 impl ConfigError {
-    /// Returns the code of Kafka's answer when a request carries this error in `scope`.
+    /// Returns the error code that Kafka responds with for this error in `scope`.
     ///
-    /// Requests that are malformed get INVALID_REQUEST, values that do not fit INVALID_CONFIG; broker values
-    /// that do not fit get INVALID_REQUEST too (KAFKA-13609).
+    /// Malformed requests get INVALID_REQUEST and invalid values get INVALID_CONFIG, except that invalid
+    /// broker values also get INVALID_REQUEST (KAFKA-13609).
     #[must_use]
     pub fn error_code(&self, scope: ConfigScope) -> ErrorCode {
         match self {

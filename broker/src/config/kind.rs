@@ -7,7 +7,7 @@ use super::error::ConfigError;
 /// Checks `value` against `kind` and `accepts`, and returns it in the form DescribeConfigs shows.
 ///
 /// # Errors
-/// [`ConfigError::InvalidValue`] that names `key`, the value and what was expected.
+/// [`ConfigError::InvalidValue`] naming `key`, the value and the expected value.
 pub fn check(key: &str, kind: Kind, accepts: &Accepts, value: &str) -> Result<String, ConfigError> {
     accepts.check(kind, value).map_err(|expected| ConfigError::InvalidValue {
         key: key.to_owned(),

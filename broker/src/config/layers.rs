@@ -1,22 +1,22 @@
-//! Which of several sources gives a broker key its value.
+//! Resolves broker keys across the dynamic, static and default sources, in order of precedence.
 
 use super::error::{ConfigError, ConfigScope};
 use super::kind::{self, Kind};
 use super::properties::Properties;
 use super::registry::{self, ConfigKey};
 
-/// Where a value comes from, as DescribeConfigs names it.
+/// The source of a value, as reported by DescribeConfigs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ConfigSource {
-    /// Altered for one topic.
+    /// A topic override.
     DynamicTopic,
-    /// Altered for this broker.
+    /// Set dynamically for this broker.
     DynamicBroker,
-    /// Altered for all brokers.
+    /// Set dynamically as the cluster-wide default.
     DynamicDefaultBroker,
-    /// Given when the broker started: flag, environment or file.
+    /// Set at startup by a flag, the environment or a file.
     StaticBroker,
-    /// Nobody set it.
+    /// The built-in default.
     Default,
 }
 
@@ -34,7 +34,7 @@ impl ConfigSource {
     }
 }
 
-/// Joins the sources a broker starts with; the first named is the strongest.
+/// Merges the static sources. Flags override the environment, which overrides the file.
 #[must_use]
 pub fn merge(flags: Properties, environment: Properties, file: Properties) -> Properties {
     let mut merged = file;
@@ -50,12 +50,12 @@ pub struct BrokerLayers<'a> {
     pub dynamic_broker: &'a Properties,
     /// Altered for all brokers (IncrementalAlterConfigs with an empty name).
     pub dynamic_default: &'a Properties,
-    /// Given at the start.
+    /// The static configuration, set at startup.
     pub fixed: &'a Properties,
 }
 
 impl<'a> BrokerLayers<'a> {
-    /// Returns every value set for `name`, strongest source first; the default is not among them.
+    /// Returns every value set for `name`, in order of precedence, excluding the default.
     pub(super) fn set_values(&self, name: &str) -> impl Iterator<Item = (ConfigSource, &'a str)> {
         [
             (ConfigSource::DynamicBroker, self.dynamic_broker),
@@ -66,10 +66,11 @@ impl<'a> BrokerLayers<'a> {
         .filter_map(move |(source, properties)| Some((source, properties.get(name)?.as_str())))
     }
 
-    /// Returns the text a broker key holds: the strongest source's, or its default; `None` is null.
+    /// Returns the effective value of a broker key, or its default. `None` means null.
     ///
     /// # Errors
-    /// [`ConfigError::UnknownKey`] if there is no such key, [`ConfigError::InvalidValue`] if the text does not fit.
+    /// [`ConfigError::UnknownKey`] if the key does not exist, [`ConfigError::InvalidValue`] if the value is
+    /// invalid.
     pub fn value(&self, name: &str) -> Result<Option<String>, ConfigError> {
         let key = known(name)?;
         match self.set_values(name).next() {
@@ -89,7 +90,7 @@ impl<'a> BrokerLayers<'a> {
         text.parse().map(Some).map_err(|_| invalid(name, &text, "an integer"))
     }
 
-    /// Returns the value of an integer key if it was altered while the broker ran.
+    /// Returns the value of an integer key if it is set dynamically.
     pub(crate) fn altered_integer<T: TryFrom<i64>>(&self, name: &str) -> Option<T> {
         let is_altered = self.dynamic_broker.contains_key(name) || self.dynamic_default.contains_key(name);
         self.integer(name).ok().filter(|_| is_altered)
@@ -101,7 +102,7 @@ impl<'a> BrokerLayers<'a> {
     /// As [`Self::value`]; also if the number does not fit into `T`, for example a negative size.
     pub fn integer<T: TryFrom<i64>>(&self, name: &str) -> Result<T, ConfigError> {
         let number = self.optional_integer(name)?.ok_or_else(|| invalid(name, "null", "an integer"))?;
-        T::try_from(number).map_err(|_| invalid(name, &number.to_string(), "a number that is not negative"))
+        T::try_from(number).map_err(|_| invalid(name, &number.to_string(), "a non-negative number"))
     }
 
     /// Returns the value of a `double` key.
@@ -121,7 +122,7 @@ impl<'a> BrokerLayers<'a> {
         Ok(self.value(name)?.as_deref() == Some("true"))
     }
 
-    /// Returns the value of a text key; null is the empty text.
+    /// Returns the value of a string key. Null becomes the empty string.
     ///
     /// # Errors
     /// As [`Self::value`].
@@ -141,7 +142,7 @@ impl<'a> BrokerLayers<'a> {
     /// Returns the default that the broker gives a topic key, and where it comes from.
     ///
     /// # Errors
-    /// [`ConfigError::InvalidValue`] if a broker value does not fit the topic key.
+    /// [`ConfigError::InvalidValue`] if a broker value is invalid for the topic key.
     pub fn topic_default(&self, key: &ConfigKey) -> Result<(ConfigSource, Option<String>), ConfigError> {
         for synonym in &key.broker_keys {
             let Some((source, value)) = self.set_values(synonym.name).next() else {

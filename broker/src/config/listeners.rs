@@ -1,7 +1,7 @@
-//! `listeners`, `advertised.listeners` and `listener.security.protocol.map`.
+//! Parses and validates `listeners`, `advertised.listeners` and `listener.security.protocol.map`.
 //!
 //! ```text
-//! PLAINTEXT://127.0.0.1:9092     NAME://HOST:PORT; an empty host is every address; [::1] is an IPv6 host
+//! PLAINTEXT://127.0.0.1:9092     NAME://HOST:PORT; an empty host binds all interfaces; [::1] is an IPv6 host
 //! ```
 
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use super::error::ConfigError;
 use super::layers::BrokerLayers;
 use super::properties::Properties;
 
-/// How a listener protects its connections.
+/// The security protocol of a listener.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SecurityProtocol {
     /// No encryption, no authentication.
@@ -24,7 +24,7 @@ pub enum SecurityProtocol {
 }
 
 impl SecurityProtocol {
-    /// Returns the protocol that Kafka calls `name`, in any case.
+    /// Parses a Kafka protocol name, ignoring case.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         [
@@ -43,11 +43,11 @@ impl SecurityProtocol {
 pub struct Listener {
     /// The listener's name, in upper case.
     pub name: String,
-    /// How its connections are protected.
+    /// The security protocol.
     pub protocol: SecurityProtocol,
-    /// A host name or address; empty for every address of the machine.
+    /// A host name or address; empty means all interfaces.
     pub host: String,
-    /// A port; 0 takes a free one.
+    /// The port; 0 selects a free one.
     pub port: u16,
 }
 
@@ -83,8 +83,8 @@ impl ClientListeners {
     }
 }
 
-/// Returns a value for `listeners` if it is not set and its default lacks an advertised name: the advertised ports on
-/// every address, as Kafka's container images derive it.
+/// Derives `listeners` if it is unset and an advertised listener name is missing from its default. Like
+/// Kafka's container images, it binds the advertised ports on all interfaces.
 pub(super) fn derive_from_advertised(fixed: &Properties) -> Result<Option<String>, ConfigError> {
     const KEY: &str = "advertised.listeners";
     let Some(advertised) = fixed.get(KEY).filter(|_| !fixed.contains_key("listeners")) else {
@@ -102,7 +102,7 @@ pub(super) fn derive_from_advertised(fixed: &Properties) -> Result<Option<String
 /// Parses `listener.security.protocol.map`: `NAME:PROTOCOL,...`.
 ///
 /// # Errors
-/// [`ConfigError::InvalidValue`] that names the pair that cannot be read.
+/// [`ConfigError::InvalidValue`] naming the malformed pair.
 pub fn parse_protocol_map(pairs: &str) -> Result<BTreeMap<String, SecurityProtocol>, ConfigError> {
     pairs
         .split(',')
@@ -122,7 +122,7 @@ pub fn parse_protocol_map(pairs: &str) -> Result<BTreeMap<String, SecurityProtoc
 /// Parses the value of `key`, one of the two lists of listeners.
 ///
 /// # Errors
-/// [`ConfigError::InvalidValue`] if an address cannot be read, names an unknown listener, or two share a name.
+/// [`ConfigError::InvalidValue`] if an address is malformed, or its listener name is unknown or duplicated.
 pub fn parse_listeners(
     key: &str,
     addresses: &[String],
@@ -132,7 +132,7 @@ pub fn parse_listeners(
     for address in addresses {
         let listener = parse_listener(key, address, protocols)?;
         if listeners.iter().any(|other| other.name == listener.name) {
-            return Err(invalid(key, address, "each listener name once"));
+            return Err(invalid(key, address, "unique listener names"));
         }
         listeners.push(listener);
     }
@@ -168,11 +168,11 @@ fn split_address<'a>(key: &str, address: &'a str) -> Result<Address<'a>, ConfigE
     })
 }
 
-/// Checks that clients can connect to the advertised addresses. An empty host stands for the address that the client
-/// has reached.
+/// Checks that clients can connect to the advertised addresses. An empty host means the address that the
+/// client connected to.
 ///
 /// # Errors
-/// [`ConfigError::InvalidValue`] if one is every address (`0.0.0.0` or `::`), or its name is no listener's.
+/// [`ConfigError::InvalidValue`] if a host is a wildcard (`0.0.0.0` or `::`) or a name is not in `listeners`.
 pub fn check_advertised(advertised: &[Listener], listeners: &[Listener]) -> Result<(), ConfigError> {
     const KEY: &str = "advertised.listeners";
     for listener in advertised {
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn every_address_cannot_be_advertised() {
+    fn a_wildcard_address_cannot_be_advertised() {
         let listeners = parse(&["PLAINTEXT://0.0.0.0:9092"]).unwrap();
         assert!(check_advertised(&listeners, &listeners).is_err());
         let named = parse(&["PLAINTEXT://broker.example:9092"]).unwrap();

@@ -1,17 +1,18 @@
-//! Configuration: Kafka's own key names, from text to typed values, and the registry behind the config APIs.
+//! Broker and topic configuration with Kafka's key names: parsing, validation and the config APIs.
 //!
 //! Reading order:
-//! * [`properties`]: the text of a `.properties` file;
-//! * [`environment`]: `KAFKA_*` variables by the rule of the apache/kafka image;
-//! * [`kind`]: types of values, their bounds, and the check of a text against them;
+//! * [`properties`]: parses a `.properties` file;
+//! * [`environment`]: translates `KAFKA_*` variables, as the apache/kafka image does;
+//! * [`kind`]: value types, bounds and validation;
 //! * [`registry`]: every broker and topic key of Kafka 4.3, from `broker_keys.txt` and `topic_keys.txt`;
-//! * [`layers`]: which of several sources gives a broker key its value;
-//! * [`listeners`]: `listeners`, `advertised.listeners` and the map of security protocols;
-//! * [`broker_config`] and [`topic_config`]: typed values;
-//! * [`describe`]: what DescribeConfigs answers;
-//! * [`alter`]: what CreateTopics, AlterConfigs and IncrementalAlterConfigs may set.
+//! * [`layers`]: precedence among the sources of a broker key;
+//! * [`listeners`]: `listeners`, `advertised.listeners` and the security protocol map;
+//! * [`broker_config`], [`topic_config`], `background_config` and `flush_policy`: typed values;
+//! * [`describe`]: DescribeConfigs results;
+//! * [`alter`]: changes by CreateTopics, AlterConfigs and IncrementalAlterConfigs;
+//! * [`error`]: errors and their Kafka error codes.
 //!
-//! Only config providers read a file or the environment, and nothing here reads a clock.
+//! Only config providers read files or the environment, and nothing here reads a clock.
 
 pub mod alter;
 pub(crate) mod background_config;

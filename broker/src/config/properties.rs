@@ -1,4 +1,4 @@
-//! The text of a `.properties` file; see [`tidemill_config::parse_properties`].
+//! Parses `.properties` files with [`tidemill_config::parse_properties`].
 
 use tidemill_config::InvalidEscape;
 pub use tidemill_config::Properties;

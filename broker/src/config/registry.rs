@@ -2,8 +2,8 @@
 //!
 //! The keys are declared in `broker_keys.txt` and `topic_keys.txt`, in the format of [`Catalog`].
 //!
-//! Defaults are Kafka's except where one node needs another: replication of internal topics is 1, and request
-//! memory, the number of connections and the size of a group are finite.
+//! Defaults are Kafka's, except where a single node needs different ones: internal topics have replication
+//! factor 1, and request memory, connection count and group size are bounded.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -13,7 +13,7 @@ use tidemill_config::{Catalog, Key, Status};
 use super::error::ConfigError;
 use super::kind::{self, Accepts, Kind};
 
-/// The start of the documentation of a key that has no effect in this broker.
+/// The prefix of the documentation of a key that has no effect in this broker.
 pub const NO_EFFECT: &str = "No effect. ";
 /// Why `listener.name.<listener>.<key>` has no effect.
 pub(super) const NO_LISTENER_OVERRIDES: &str = "Settings apply to all listeners alike.";
@@ -23,7 +23,7 @@ pub(super) const NO_LISTENER_OVERRIDES: &str = "Settings apply to all listeners 
 pub struct BrokerSynonym {
     /// The broker key.
     pub name: &'static str,
-    /// What the broker's value is multiplied by to give the topic's.
+    /// The multiplier that converts the broker's value to the topic key's unit.
     pub factor: i64,
 }
 
@@ -34,7 +34,7 @@ pub struct ConfigKey {
     pub name: &'static str,
     /// The type of its value.
     pub kind: Kind,
-    /// Its value when nobody sets it; `None` is null.
+    /// The default value; `None` means null.
     pub default: Option<&'static str>,
     /// Bounds of its value.
     pub accepts: Accepts,
@@ -44,7 +44,7 @@ pub struct ConfigKey {
     pub dynamic: bool,
     /// Whether it is accepted but not listed.
     pub internal: bool,
-    /// For a topic key: the broker keys behind its default, strongest first.
+    /// For a topic key, the broker keys that supply its default, in order of precedence.
     pub broker_keys: Vec<BrokerSynonym>,
 }
 
@@ -52,19 +52,19 @@ impl ConfigKey {
     /// Checks a value and returns it as DescribeConfigs shows it.
     ///
     /// # Errors
-    /// [`ConfigError::InvalidValue`] if the value does not fit.
+    /// [`ConfigError::InvalidValue`] if the value is invalid.
     pub fn check(&self, value: &str) -> Result<String, ConfigError> {
         kind::check(self.name, self.kind, &self.accepts, value)
     }
 
-    /// Tells whether the value must not be shown.
+    /// Returns whether the value is a secret that must not be shown.
     #[must_use]
     pub fn is_sensitive(&self) -> bool {
         self.kind == Kind::Password
     }
 
     fn new(key: &Key) -> Self {
-        let synonym = |column| BrokerSynonym::from_column(column).expect("a test parses the tables");
+        let synonym = |column| BrokerSynonym::from_column(column).expect("key tables are checked by a test");
         Self {
             name: key.name,
             kind: key.kind,
@@ -136,13 +136,13 @@ pub fn topic_key(name: &str) -> Option<&'static ConfigKey> {
     TOPIC_KEYS.get(name)
 }
 
-/// Tells whether `name` is a broker key.
+/// Returns whether `name` is a broker key.
 #[must_use]
 pub fn is_known_broker_key(name: &str) -> bool {
     broker_key(name).is_some()
 }
 
-/// Tells whether `name` is a key of one listener (`listener.name.<listener>.<key>`).
+/// Returns whether `name` is a per-listener key (`listener.name.<listener>.<key>`).
 pub(super) fn is_listener_override(name: &str) -> bool {
     base_name(name).len() < name.len()
 }
@@ -159,7 +159,7 @@ pub(super) fn base_name(name: &str) -> &str {
         .map_or(rest, |(_mechanism, key)| if BROKER_KEYS.contains_key(key) { key } else { rest })
 }
 
-/// The broker keys that set the same thing in different units, strongest first.
+/// Groups of broker keys that set the same value in different units, in order of precedence.
 const UNIT_FAMILIES: [&[&str]; 4] = [
     &["log.retention.ms", "log.retention.minutes", "log.retention.hours"],
     &["log.roll.ms", "log.roll.hours"],
@@ -167,7 +167,7 @@ const UNIT_FAMILIES: [&[&str]; 4] = [
     &["log.flush.interval.ms", "log.flush.scheduler.interval.ms"],
 ];
 
-/// Returns `name` and the broker keys that stand in for it when it is not set, strongest first.
+/// Returns `name` and the broker keys that it falls back to, in order of precedence.
 pub(super) fn stand_ins(name: &str) -> &[&'static str] {
     UNIT_FAMILIES
         .iter()

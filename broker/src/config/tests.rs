@@ -1,4 +1,4 @@
-//! The registry against Kafka's rules, and configurations from text to answers.
+//! Tests of the key registry, source precedence, validation and DescribeConfigs results.
 
 use std::path::Path;
 use std::time::Duration;
@@ -46,7 +46,7 @@ fn every_line_of_both_tables_is_a_key_whose_default_it_accepts() {
     assert_eq!(registry::broker_keys().count(), 365);
     assert_eq!(registry::topic_keys().count(), 34);
     for key in keys {
-        // Kafka's own defaults of these are empty although it refuses to be given nothing.
+        // Some Kafka keys default to the empty string but reject it as an explicit value.
         let is_empty_default = key.default == Some("") && key.check("").is_err();
         if let Some(default) = key.default.filter(|_| !is_empty_default) {
             let shown = key.check(default);
@@ -212,7 +212,7 @@ fn a_broker_lists_every_public_key_and_hides_secrets() {
 }
 
 #[test]
-fn the_default_of_all_brokers_lists_only_what_was_altered_there() {
+fn the_cluster_default_lists_only_dynamic_keys() {
     let mut sources = Sources::fixed(&[("message.max.bytes", "1"), ("num.partitions", "3")]);
     sources.dynamic_broker = properties(&[("message.max.bytes", "2")]);
     sources.dynamic_default = properties(&[("message.max.bytes", "3")]);

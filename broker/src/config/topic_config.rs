@@ -1,4 +1,4 @@
-//! The typed configuration of one topic: its overrides over the broker's defaults.
+//! Typed topic configuration, resolved from the topic's overrides and the broker defaults.
 
 use std::time::Duration;
 
@@ -46,13 +46,13 @@ pub struct TopicConfig {
     pub delete: bool,
     /// `cleanup.policy` contains `compact`.
     pub compact: bool,
-    /// `min.cleanable.dirty.ratio`: share of a log that must be dirty before it is compacted.
+    /// `min.cleanable.dirty.ratio`: fraction of a log that must be dirty before it is compacted.
     pub min_cleanable_ratio: f64,
-    /// `delete.retention.ms`: how long a tombstone stays once it was compacted.
+    /// `delete.retention.ms`: how long a tombstone is retained after its first compaction.
     pub delete_retention: Duration,
     /// `min.compaction.lag.ms`: age below which records are not compacted.
     pub min_compaction_lag: Duration,
-    /// `max.compaction.lag.ms`: age at which dirty records are compacted whatever the ratio.
+    /// `max.compaction.lag.ms`: age at which dirty records are compacted regardless of the ratio.
     pub max_compaction_lag: Duration,
     /// `compression.type` and its level.
     pub compression: TopicCompression,
@@ -62,9 +62,9 @@ pub struct TopicConfig {
     pub max_message_bytes: u32,
     /// `message.timestamp.type`.
     pub timestamp_type: TopicTimestampType,
-    /// `message.timestamp.before.max.ms`: how far a timestamp may lie in the past.
+    /// `message.timestamp.before.max.ms`: how far a timestamp may be in the past.
     pub timestamp_before_max: Duration,
-    /// `message.timestamp.after.max.ms`: how far a timestamp may lie in the future.
+    /// `message.timestamp.after.max.ms`: how far a timestamp may be in the future.
     pub timestamp_after_max: Duration,
     /// `retention.ms`; `None` (-1) keeps segments for ever.
     pub retention: Option<Duration>,
@@ -74,9 +74,9 @@ pub struct TopicConfig {
     pub segment_bytes: u32,
     /// `segment.index.bytes`: largest index of a segment.
     pub segment_index_bytes: u32,
-    /// `segment.ms`: age at which a segment is closed.
+    /// `segment.ms`: age at which a segment is rolled.
     pub segment_age: Duration,
-    /// `segment.jitter.ms`: how much earlier a segment may be closed.
+    /// `segment.jitter.ms`: maximum jitter subtracted from `segment.ms`.
     pub segment_jitter: Duration,
 }
 
@@ -84,7 +84,7 @@ impl TopicConfig {
     /// Computes a topic's configuration from its `overrides` and the broker's values.
     ///
     /// # Errors
-    /// [`ConfigError`] that names the key whose value does not fit.
+    /// [`ConfigError`] naming the key with the invalid value.
     pub fn new(overrides: &Properties, broker: BrokerLayers<'_>) -> Result<Self, ConfigError> {
         let values = TopicValues { overrides, broker };
         let cleanup = values.text("cleanup.policy")?;
@@ -119,7 +119,7 @@ impl TopicConfig {
     }
 }
 
-/// The texts behind a [`TopicConfig`].
+/// The unparsed values for a [`TopicConfig`].
 struct TopicValues<'a> {
     overrides: &'a Properties,
     broker: BrokerLayers<'a>,

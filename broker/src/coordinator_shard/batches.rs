@@ -1,4 +1,5 @@
-//! From the entries of a step to record batches: consecutive records share one, each transaction has its own.
+//! Packs a step's log entries into record batches. Consecutive records share a batch; each transaction gets
+//! its own.
 
 use bytes::Bytes;
 use tidemill_protocol::records::{
@@ -7,7 +8,7 @@ use tidemill_protocol::records::{
 
 use super::step::{CoordinatorRecord, LogEntry, OffsetsMarker, TransactionProducer};
 
-/// Size of a batch; a step that deletes very much writes several.
+/// Maximum batch size. A larger step, such as a bulk deletion, is split into several batches.
 const MAX_BATCH_BYTES: usize = 512 * 1024;
 
 /// Packs entries into batches, in order.
@@ -25,7 +26,7 @@ pub(super) fn batches(entries: impl Iterator<Item = LogEntry>, now_ms: i64) -> V
 }
 
 struct Packed {
-    /// The batch that takes records, and whose transaction they belong to.
+    /// The open batch and the transaction it belongs to, if any.
     open: Option<(Option<TransactionProducer>, BatchBuilder)>,
     batches: Vec<Bytes>,
     now_ms: i64,
@@ -44,7 +45,7 @@ impl Packed {
         if !try_append(&mut self.open) {
             self.close();
             let appended = try_append(&mut self.open);
-            assert!(appended, "the first record of a batch is taken whatever its size");
+            assert!(appended, "an empty batch accepts a record of any size");
         }
     }
 
@@ -55,7 +56,7 @@ impl Packed {
             EndTransactionMarker { committed: marker.committed, coordinator_epoch: marker.coordinator_epoch };
         let mut batch = builder(Some(producer), true);
         let appended = batch.try_append(self.now_ms, Some(&content.key()), Some(&content.value()), &[]);
-        assert!(appended.is_some(), "the first record of a batch is taken whatever its size");
+        assert!(appended.is_some(), "an empty batch accepts a record of any size");
         self.batches.push(build(batch));
     }
 
@@ -82,7 +83,7 @@ fn builder(transaction: Option<TransactionProducer>, control: bool) -> BatchBuil
 }
 
 fn build(batch: BatchBuilder) -> Bytes {
-    batch.build().expect("only compression fails, and there is none")
+    batch.build().expect("building an uncompressed batch cannot fail")
 }
 
 #[cfg(test)]

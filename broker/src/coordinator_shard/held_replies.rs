@@ -1,16 +1,16 @@
-//! Answers that wait until what they say is durable.
+//! Holds replies until the state that they reflect is durable.
 //!
-//! Every answer of a shard says something about its records, reads included: each waits until the high watermark
-//! reaches the end of the log as it was when the answer was made.
+//! Every reply, even to a read, depends on the shard's records. It is released when the high watermark
+//! reaches the log end offset at the time the reply was created.
 
 use std::collections::VecDeque;
 
 use super::step::ReplyToken;
 
-/// Answers of one shard in the order they were made.
+/// A shard's held replies, in creation order.
 #[derive(Debug)]
 pub struct HeldReplies<R> {
-    /// End offset of the log, exclusive, and the answers made then; offsets never decrease.
+    /// Log end offsets (exclusive, non-decreasing) and the replies that wait for each.
     queue: VecDeque<(i64, Vec<(ReplyToken, R)>)>,
 }
 
@@ -21,28 +21,27 @@ impl<R> Default for HeldReplies<R> {
 }
 
 impl<R> HeldReplies<R> {
-    /// Holds `replies` until the high watermark reaches `end_offset`, the end of the log after the records that
-    /// the replies came with.
+    /// Holds `replies` until the high watermark reaches `end_offset`, the log end offset after their records.
     pub fn hold(&mut self, end_offset: i64, replies: Vec<(ReplyToken, R)>) {
-        debug_assert!(self.queue.back().is_none_or(|(last, _)| *last <= end_offset), "a log only grows");
+        debug_assert!(self.queue.back().is_none_or(|(last, _)| *last <= end_offset), "end offset decreased");
         if !replies.is_empty() {
             self.queue.push_back((end_offset, replies));
         }
     }
 
-    /// Takes the answers that the high watermark covers.
+    /// Removes and returns the replies that the high watermark covers.
     pub fn release(&mut self, high_watermark: i64) -> Vec<(ReplyToken, R)> {
         let covered = self.queue.partition_point(|(end_offset, _)| *end_offset <= high_watermark);
         self.queue.drain(..covered).flat_map(|(_, replies)| replies).collect()
     }
 
-    /// Returns the high watermark that the oldest answers wait for.
+    /// Returns the offset that the oldest held replies wait for.
     #[must_use]
     pub fn next_offset(&self) -> Option<i64> {
         self.queue.front().map(|(end_offset, _)| *end_offset)
     }
 
-    /// Throws the answers away with their shard and returns who waits for them.
+    /// Discards all replies and returns their tokens.
     pub fn discard(&mut self) -> Vec<ReplyToken> {
         self.queue.drain(..).flat_map(|(_, replies)| replies).map(|(token, _)| token).collect()
     }
@@ -61,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_leaves_when_the_high_watermark_covers_the_records_before_it() {
+    fn a_reply_is_released_when_the_high_watermark_covers_its_records() {
         let mut held = HeldReplies::default();
         held.hold(3, vec![reply(1)]);
         held.hold(3, vec![reply(2)]);
@@ -74,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_that_are_thrown_away_leave_their_tokens() {
+    fn discard_returns_the_tokens_of_held_replies() {
         let mut held = HeldReplies::default();
         held.hold(3, vec![reply(1), reply(2)]);
         assert_eq!(held.discard(), [ReplyToken(1), ReplyToken(2)]);

@@ -1,23 +1,24 @@
-//! What coordinators share: a state machine per partition of their topic, and the task that drives it over its log.
+//! The runtime shared by the group and transaction coordinators. A shard is the state machine for one
+//! partition of a coordinator's internal topic, and a task drives it.
 //!
 //! ```text
 //! handlers -> Shards -> a bounded queue per shard -> ShardTask: a Shard + HeldReplies -> ShardLog
 //! ```
-//! The state is a fold over the records of the partition; an answer leaves only when the high watermark covers every
-//! record appended before it.
+//! A shard's state is rebuilt by replaying its partition. A reply is sent only when the high watermark covers
+//! every record appended before it.
 //!
 //! Reading order:
-//! * [`step`]: what one step of a shard leaves behind (records, replies);
-//! * `record_bytes`: the bytes of those records;
-//! * [`shard`]: what the state machine of a coordinator's shard can do;
+//! * [`step`]: the output of one step of a shard (records and replies);
+//! * `record_bytes`: encoding of record keys and values;
+//! * [`shard`]: the state machine trait;
 //! * [`timers`]: a queue of deadlines;
-//! * [`held_replies`]: answers that wait until what they say is durable;
-//! * [`shard_log`]: what a shard needs of its partition;
-//! * `partition_shard_log`: that log, a partition of this broker;
-//! * `batches`: how entries become record batches;
-//! * `shard_task`: load, serve, and load again after a failed append;
-//! * [`partitioning`]: which shard an id lives in;
-//! * [`shards`]: who owns the tasks and finds the shard of an id.
+//! * [`held_replies`]: replies waiting for durability;
+//! * [`shard_log`]: the log interface that a shard uses;
+//! * `partition_shard_log`: its implementation on a local partition;
+//! * `batches`: packs entries into record batches;
+//! * `shard_task`: loads a shard, serves requests and reloads after a failed append;
+//! * [`partitioning`]: maps an id to its shard;
+//! * [`shards`]: owns the tasks and routes requests.
 
 mod batches;
 pub mod held_replies;

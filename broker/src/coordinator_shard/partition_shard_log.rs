@@ -1,4 +1,4 @@
-//! A partition of a coordinator's topic as the log of a shard.
+//! Implements `ShardLog` on a local partition of a coordinator's internal topic.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::handlers::errors;
 use crate::partition::group_commit::{AppendFailure, GroupCommit};
 use crate::partition::partition::{Isolation, Partition, ReadOptions};
 
-/// Bytes read at once while a shard is loaded.
+/// Read size while loading a shard, in bytes.
 const READ_BYTES: u32 = 5 * 1024 * 1024;
 
 /// A partition and the threads that write it.
@@ -24,7 +24,6 @@ pub(crate) struct PartitionShardLog {
 }
 
 impl PartitionShardLog {
-    /// Joins a partition and the threads that write it.
     pub(crate) fn new(partition: Arc<Partition>, group_commit: Arc<GroupCommit>) -> Self {
         Self { partition, group_commit }
     }
@@ -35,7 +34,7 @@ impl ShardLog for PartitionShardLog {
         let leader_epoch = self.partition.leader_epoch();
         let options = AppendOptions { origin: AppendOrigin::Coordinator, leader_epoch };
         let appended = self.group_commit.submit(&self.partition, batch, options).await;
-        // The append thread ended without an answer: it stops.
+        // The channel closes without a result if the append thread is shutting down.
         let appended = appended.await.unwrap_or(Err(AppendFailure::Closed));
         appended.map(|appended| appended.last_offset + 1).map_err(|failure| match failure {
             AppendFailure::Refused(AppendError::Invalid(
@@ -52,7 +51,7 @@ impl ShardLog for PartitionShardLog {
                 self.partition.with_log(|log| log.check_transactional(producer.id, producer.epoch, admission))
             }
             ProducerCheck::Marker(OffsetsMarker { producer_id, producer_epoch, .. }) if producer_id < 0 => {
-                tracing::warn!(producer_id, producer_epoch, "refused a marker that names no producer");
+                tracing::warn!(producer_id, producer_epoch, "rejected a marker with an invalid producer id");
                 return Err(ErrorCode::InvalidProducerIdMapping);
             }
             ProducerCheck::Marker(marker) => {
@@ -73,7 +72,7 @@ impl ShardLog for PartitionShardLog {
         let durable = self.partition.when_durable(end_offset);
         Box::pin(async move {
             let unavailable = |reason: String| ShardLogError::Unavailable { reason };
-            let durable = durable.await.map_err(|_| unavailable("the partition is gone".to_owned()))?;
+            let durable = durable.await.map_err(|_| unavailable("the partition is closed".to_owned()))?;
             durable.map_err(|closed| unavailable(closed.to_string()))
         })
     }

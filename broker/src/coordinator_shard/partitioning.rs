@@ -1,9 +1,9 @@
-//! Which partition of its coordinator's topic holds a group or a transactional id.
+//! Maps a group id or transactional id to a partition of the coordinator's internal topic, as Kafka does.
 
 /// Returns the partition of a group or transactional id: Java's `abs(id.hashCode()) % partitions`, where the absolute
 /// value of the smallest integer is 0 (Kafka `Utils.abs`).
 ///
-/// `partitions` is how many the coordinator's topic has, at least 1.
+/// `partitions` is the partition count of the internal topic, at least 1.
 #[must_use]
 pub fn partition_of(id: &str, partitions: i32) -> i32 {
     let hash = java_hash_code(id);

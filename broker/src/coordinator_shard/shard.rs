@@ -1,4 +1,4 @@
-//! What the state machine of a coordinator's shard can do.
+//! The trait that a coordinator's per-partition state machine implements.
 
 use std::time::Duration;
 
@@ -8,40 +8,40 @@ use tidemill_protocol::records::RecordBatch;
 
 use super::step::{LogEntry, Output, ProducerCheck, ReplyToken};
 
-/// Everything of one partition of a coordinator's topic: a pure state machine.
+/// The state machine for one partition of a coordinator's internal topic. It performs no I/O.
 ///
-/// The shard applies its records when it makes them. If their append fails it is thrown away, everybody who waits is
-/// answered COORDINATOR_NOT_AVAILABLE, and a new one is loaded from the log.
+/// A shard applies its records as it generates them. If the append fails, the shard is discarded, pending
+/// requests fail with COORDINATOR_NOT_AVAILABLE, and a new shard is loaded from the log.
 pub trait Shard: Sized + Send + 'static {
-    /// Values it goes by.
+    /// The shard's configuration.
     type Config: Clone + Send + Sync + 'static;
-    /// What it can be asked.
+    /// The request type.
     type Request: Send + 'static;
-    /// What it answers.
+    /// The reply type.
     type Reply: Send + 'static;
-    /// What it appends: [`LogEntry`] if it takes part in transactions, otherwise records.
+    /// The appended type: [`LogEntry`] if the shard takes part in transactions, otherwise plain records.
     type Entry: Into<LogEntry> + Send + 'static;
-    /// Whose shard it is, for the log.
+    /// The coordinator's name, for log messages.
     const NAME: &'static str;
 
-    /// Makes an empty shard. What the partition holds is replayed into it, then [`Self::finish_loading`].
+    /// Creates an empty shard. The caller replays the partition into it, then calls [`Self::finish_loading`].
     fn new(config: Self::Config) -> Self;
 
     /// Applies a batch of the partition.
     ///
     /// # Errors
-    /// What is wrong with the batch.
+    /// A description of why the batch is invalid.
     fn replay(&mut self, batch: &RecordBatch) -> Result<(), String>;
 
-    /// Learns where the log ends, after the last batch was replayed: its next entry will lie there.
+    /// Sets the log end offset after replay. The shard's next entry is written at this offset.
     fn note_end_offset(&mut self, _end_offset: i64) {}
 
-    /// Says what the log must agree to before this request is handled.
+    /// Returns the producer check that the log must pass before this request is handled, if any.
     fn producer_check(_request: &Self::Request) -> Option<ProducerCheck> {
         None
     }
 
-    /// Begins to serve, after the last batch was replayed.
+    /// Starts serving, after the last batch has been replayed.
     fn finish_loading(&mut self, now: Now) -> Output<Self::Reply, Self::Entry>;
 
     /// Handles a request.
@@ -49,7 +49,7 @@ pub trait Shard: Sized + Send + 'static {
     /// The reply to `token` is in this output or in that of a later call; it is never lost while the shard lives.
     ///
     /// # Errors
-    /// The code of the answer if nothing was done.
+    /// The error code to respond with. The state is unchanged.
     fn handle(
         &mut self,
         now: Now,
@@ -58,18 +58,18 @@ pub trait Shard: Sized + Send + 'static {
         token: ReplyToken,
     ) -> Result<Output<Self::Reply, Self::Entry>, ErrorCode>;
 
-    /// Returns when [`Self::on_time`] has something to do (monotonic time).
+    /// Returns the monotonic time at which [`Self::on_time`] must next be called.
     fn next_deadline(&self) -> Option<Duration>;
 
-    /// Does what is due.
+    /// Runs the timers that are due.
     fn on_time(&mut self, now: Now) -> Output<Self::Reply, Self::Entry>;
 
-    /// Forgets what belongs to topics that were deleted.
+    /// Removes the state that belongs to deleted topics.
     fn on_topics_deleted(&mut self, now: Now, topics: &[String]) -> Output<Self::Reply, Self::Entry>;
 
-    /// Returns the answers that are parked; the shard is being thrown away.
+    /// Consumes the shard and returns the tokens of the requests that still wait for a reply.
     fn into_parked(self) -> Vec<ReplyToken>;
 
-    /// Counts what it looks after.
+    /// Returns the number of groups or transactional ids in the shard.
     fn entry_count(&self) -> usize;
 }

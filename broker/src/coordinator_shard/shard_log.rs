@@ -1,4 +1,4 @@
-//! A coordinator's partition, as its shard needs it.
+//! The interface through which a coordinator shard reads and appends to its partition.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -8,24 +8,24 @@ use tidemill_protocol::ErrorCode;
 
 use super::step::ProducerCheck;
 
-/// Why a shard's log did not do what it was asked.
+/// A failure of a shard's log.
 #[derive(Debug, thiserror::Error)]
 pub enum ShardLogError {
-    /// The batch is larger than the topic allows: trying again is useless.
+    /// The batch exceeds the topic's size limit. Not retriable.
     #[error("the batch is larger than the topic allows")]
     TooLarge,
     /// The batch was not appended, or is not durable.
     #[error("the log is not available: {reason}")]
     Unavailable {
-        /// What the log said.
+        /// The log's error message.
         reason: String,
     },
-    /// What is stored cannot be read.
+    /// The stored data cannot be read.
     #[error("the log cannot be read at offset {offset}: {reason}")]
     Damaged {
-        /// Where.
+        /// The offset of the failed read.
         offset: i64,
-        /// What is wrong.
+        /// The cause.
         reason: String,
     },
 }
@@ -33,27 +33,27 @@ pub enum ShardLogError {
 /// Whole batches of a log.
 #[derive(Debug, Clone)]
 pub struct StoredBatches {
-    /// The batches, one after the other.
+    /// The concatenated batches.
     pub bytes: Bytes,
     /// The offset after the last one.
     pub end_offset: i64,
 }
 
-/// Becomes ready when what was asked for is durable, or never will be.
+/// A future that resolves when the requested offset is durable, or fails if it never will be.
 pub type WhenDurable = Pin<Box<dyn Future<Output = Result<(), ShardLogError>> + Send>>;
 
-/// A log that one shard writes and that only holds its records.
+/// A log that is written by exactly one shard and contains only that shard's records.
 pub trait ShardLog: Send + Sync + 'static {
-    /// Appends a batch and returns the end of the log after it.
+    /// Appends a batch and returns the new log end offset.
     ///
     /// # Errors
     /// [`ShardLogError`] if the batch was not appended.
     fn append(&self, batch: Bytes) -> impl Future<Output = Result<i64, ShardLogError>> + Send;
 
-    /// Tells whether the log takes what a request is about to write.
+    /// Checks a pending write against the log's producer state.
     ///
     /// # Errors
-    /// The code that the sender is answered.
+    /// The error code to respond with.
     fn check(&self, check: ProducerCheck) -> Result<(), ErrorCode>;
 
     /// Returns the offset after the last batch, durable or not.
@@ -68,7 +68,7 @@ pub trait ShardLog: Send + Sync + 'static {
     /// Returns the first offset that can be read.
     fn start_offset(&self) -> i64;
 
-    /// Reads batches from `offset` on, below the high watermark; nothing at its end. Blocks on the disk.
+    /// Reads batches from `offset` up to the high watermark; returns `None` at the end. Blocks on disk I/O.
     ///
     /// # Errors
     /// [`ShardLogError::Damaged`] or [`ShardLogError::Unavailable`].

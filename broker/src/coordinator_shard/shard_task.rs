@@ -1,7 +1,8 @@
-//! One shard at work: loads it from its log, serves requests, and loads it again after a failed append.
+//! The task that runs one coordinator shard: loads it from its log, serves requests, and reloads it after a
+//! failed append.
 //!
-//! The task is the only one that touches its shard. Requests wait in a bounded queue; those that came in while one
-//! batch was appended share the next.
+//! The task has exclusive access to its shard. Requests wait in a bounded queue, and those that arrive during
+//! an append share the next batch.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,15 +19,15 @@ use super::shard::Shard;
 use super::shard_log::{ShardLog, ShardLogError, WhenDurable};
 use super::step::{Output, ProducerCheck, ReplyToken};
 
-/// Requests that are handled before their records are appended together.
+/// Maximum number of requests whose records are appended together.
 const MAX_REQUESTS_PER_APPEND: usize = 64;
 
-/// What a request is answered.
+/// The result of a request.
 pub(super) type Answer<S> = Result<<S as Shard>::Reply, ErrorCode>;
 
-/// What a shard's queue carries.
+/// An item in a shard's queue.
 pub(super) enum Job<S: Shard> {
-    /// A request and who waits for its reply.
+    /// A request and the channel for its reply.
     Request { request: S::Request, answer: oneshot::Sender<Answer<S>> },
     /// Topics that were deleted.
     TopicsDeleted(Vec<String>),
@@ -41,14 +42,14 @@ impl<S: Shard> Job<S> {
     }
 }
 
-/// What a shard is made of.
+/// The dependencies of a shard task.
 pub(super) struct ShardOptions<S: Shard, L> {
     pub(super) log: Arc<L>,
     pub(super) config: S::Config,
     pub(super) clock: Arc<dyn Clock>,
-    /// Seeds what the shard chooses at random.
+    /// The seed of the shard's random number generator.
     pub(super) seed: u64,
-    /// How long a shard whose log failed waits before it is loaded again.
+    /// Backoff before reloading a shard whose log failed.
     pub(super) reload_pause: Duration,
 }
 
@@ -60,28 +61,28 @@ pub(super) struct ShardTask<S: Shard, L> {
     random: SeededRandom,
     reload_pause: Duration,
     jobs: mpsc::Receiver<Job<S>>,
-    /// Taken from the queue, but to be handled in a step of its own.
+    /// A dequeued job that must be handled in its own step.
     next_job: Option<Job<S>>,
     waiting: HashMap<ReplyToken, oneshot::Sender<Answer<S>>>,
     next_token: u64,
-    /// Topics that were deleted while the shard was not there to be told.
+    /// Topics deleted while the shard was not loaded.
     deleted_topics: Vec<String>,
 }
 
 /// Why a shard stopped serving.
 enum Stopped {
-    /// The queue was closed: the broker stops.
+    /// The queue was closed because the broker is shutting down.
     Closed,
     /// The log failed.
     LogFailed(ShardLogError),
 }
 
-/// A loaded shard and the answers it holds.
+/// A loaded shard and its held replies.
 struct Serving<S: Shard> {
     shard: S,
     held: HeldReplies<S::Reply>,
     end_offset: i64,
-    /// Ready when the log is durable up to `end_offset` as it was when this was made.
+    /// Resolves when the log is durable up to the offset that the oldest held replies wait for.
     durable: Option<WhenDurable>,
 }
 
@@ -113,7 +114,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
             match stopped {
                 Stopped::Closed => return self.answer_all(ErrorCode::CoordinatorNotAvailable),
                 Stopped::LogFailed(error) => {
-                    tracing::error!(coordinator = S::NAME, %error, "a shard lost its log and is loaded again");
+                    tracing::error!(coordinator = S::NAME, %error, "coordinator log failed; reloading the shard");
                     self.answer_all(match error {
                         ShardLogError::TooLarge => ErrorCode::UnknownServerError,
                         _ => ErrorCode::CoordinatorNotAvailable,
@@ -128,9 +129,9 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
         }
     }
 
-    /// Replays the log into a new shard; requests that come meanwhile are told to try again.
+    /// Replays the log into a new shard. Meanwhile requests fail with COORDINATOR_LOAD_IN_PROGRESS.
     async fn load(&mut self) -> Result<Serving<S>, Stopped> {
-        // What a shard before this one wrote last may not be durable yet, but it will be.
+        // Wait until the last writes of the previous shard instance are durable.
         let durable = self.log.when_durable(self.log.end_offset());
         let durable = self.refuse_until(durable, ErrorCode::CoordinatorLoadInProgress).await;
         durable.ok_or(Stopped::Closed)?.map_err(Stopped::LogFailed)?;
@@ -138,7 +139,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
         let loading = tokio::task::spawn_blocking(move || replay::<S, L>(log.as_ref(), config));
         let loaded =
             self.refuse_until(loading, ErrorCode::CoordinatorLoadInProgress).await.ok_or(Stopped::Closed)?;
-        // A panic is a bug of the replay: the shard stays unavailable, the broker goes on.
+        // A panic is a replay bug. The shard stays unavailable, but the broker keeps running.
         let loaded = loaded.map_err(|panic| ShardLogError::Unavailable { reason: panic.to_string() });
         let (mut shard, end_offset) = loaded.and_then(|loaded| loaded).map_err(Stopped::LogFailed)?;
         shard.note_end_offset(end_offset);
@@ -152,7 +153,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
         Ok(serving)
     }
 
-    /// Answers every request with `error` until `done` is; `None` if the queue is closed before.
+    /// Fails every request with `error` until `done` resolves. Returns `None` if the queue closes first.
     async fn refuse_until<T>(&mut self, done: impl Future<Output = T>, error: ErrorCode) -> Option<T> {
         tokio::pin!(done);
         loop {
@@ -175,7 +176,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
                     serving.durable = None;
                     match durable {
                         Ok(()) => Output::default(),
-                        Err(error) => return self.throw_away(serving, error),
+                        Err(error) => return self.discard_shard(serving, error),
                     }
                 }
                 job = next_job(&mut self.next_job, &mut self.jobs) => match job {
@@ -185,12 +186,12 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
                 () = sleep(until_deadline) => serving.shard.on_time(self.clock.now()),
             };
             if let Err(error) = self.append(&mut serving, step).await {
-                return self.throw_away(serving, error);
+                return self.discard_shard(serving, error);
             }
         }
     }
 
-    /// Sends what can still become durable before the broker stops.
+    /// At shutdown, waits for pending records to become durable and sends their replies.
     async fn finish(&mut self, mut serving: Serving<S>) -> Stopped {
         while let Some(durable) = serving.durable.take() {
             let sent = match durable.await {
@@ -198,16 +199,16 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
                 Err(error) => Err(error),
             };
             if let Err(error) = sent {
-                tracing::warn!(coordinator = S::NAME, %error, "a shard stopped with answers it could not give");
+                tracing::warn!(coordinator = S::NAME, %error, "shard stopped with unsent replies");
                 break;
             }
         }
         Stopped::Closed
     }
 
-    /// Handles `job` and those behind it that are there already.
+    /// Handles `job` and the jobs already queued after it.
     ///
-    /// What the log must agree to is asked when everything before it was appended: a step of its own.
+    /// A job with a producer check runs in its own step, because the check must see all earlier appends.
     fn handle_queued(&mut self, shard: &mut S, job: Job<S>) -> Output<S::Reply, S::Entry> {
         let now = self.clock.now();
         let is_alone = job.producer_check().is_some();
@@ -251,7 +252,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
         }
     }
 
-    /// Appends the records of a step and sends what is durable.
+    /// Appends the records of a step and sends the replies that are durable.
     async fn append(
         &mut self,
         serving: &mut Serving<S>,
@@ -275,10 +276,10 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
         Ok(())
     }
 
-    /// Gives a shard up whose records are lost: nobody may learn what it said.
-    fn throw_away(&mut self, mut serving: Serving<S>, error: ShardLogError) -> Stopped {
+    /// Discards a shard whose records were lost. Its held replies must never be sent.
+    fn discard_shard(&mut self, mut serving: Serving<S>, error: ShardLogError) -> Stopped {
         let lost = serving.held.discard().len() + serving.shard.into_parked().len();
-        tracing::warn!(coordinator = S::NAME, lost, "threw answers away that were not durable");
+        tracing::warn!(coordinator = S::NAME, lost, "discarded replies whose records were not durable");
         Stopped::LogFailed(error)
     }
 
@@ -289,7 +290,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
     }
 }
 
-/// Nobody waits any longer when the connection was closed.
+/// Sends a reply. The receiver may have been dropped if the connection closed.
 fn send<R>(answer: oneshot::Sender<Result<R, ErrorCode>>, reply: Result<R, ErrorCode>) {
     let _ = answer.send(reply);
 }
@@ -315,7 +316,7 @@ async fn sleep(duration: Option<Duration>) {
     }
 }
 
-/// Replays what the log holds; returns the shard and the end of what was read.
+/// Replays the log and returns the shard and the end offset.
 fn replay<S: Shard, L: ShardLog>(log: &L, config: S::Config) -> Result<(S, i64), ShardLogError> {
     let mut shard = S::new(config);
     let mut offset = log.start_offset();

@@ -1,4 +1,4 @@
-//! The shards of a coordinator on this broker, and which one an id lives in.
+//! Owns a coordinator's shard tasks and routes each request to the shard for its id.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,9 +14,9 @@ use super::shard::Shard;
 use super::shard_log::ShardLog;
 use super::shard_task::{Answer, Job, ShardOptions, ShardTask};
 
-/// Requests that may wait for a shard; more wait at their connections, which stops reading.
+/// Capacity of a shard's queue. When it is full, connections stop reading requests.
 const QUEUE_LENGTH: usize = 1024;
-/// How long a shard whose log failed answers COORDINATOR_NOT_AVAILABLE before it is loaded again.
+/// How long a shard whose log failed returns COORDINATOR_NOT_AVAILABLE before it is reloaded.
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 
 /// The shards of one coordinator, none until its topic exists.
@@ -29,14 +29,14 @@ pub struct Shards<S: Shard> {
 }
 
 impl<S: Shard> Shards<S> {
-    /// Makes a coordinator without shards.
+    /// Creates a coordinator with no shards.
     #[must_use]
     pub fn new(config: S::Config, clock: Arc<dyn Clock>) -> Self {
         let (queues, tasks) = (RwLock::default(), Mutex::default());
         Self { config, clock, reload_pause: RELOAD_PAUSE, queues, tasks }
     }
 
-    /// Changes how long a shard whose log failed waits before it is loaded again.
+    /// Sets the backoff before reloading a shard whose log failed.
     #[cfg(test)]
     pub(crate) fn with_reload_pause(self, reload_pause: Duration) -> Self {
         Self { reload_pause, ..self }
@@ -44,7 +44,7 @@ impl<S: Shard> Shards<S> {
 
     /// Starts one shard for each partition of the coordinator's topic, in order of their indexes, and loads it.
     ///
-    /// Does nothing if shards run already. Call inside the network runtime.
+    /// Does nothing if the shards are already running. Call inside the network runtime.
     pub fn start<L: ShardLog>(&self, logs: Vec<L>, random: &mut dyn Random) {
         let mut queues = self.queues.write();
         if !queues.is_empty() {
@@ -65,27 +65,27 @@ impl<S: Shard> Shards<S> {
         }
     }
 
-    /// Tells whether shards run.
+    /// Returns whether the shards are running.
     #[must_use]
     pub fn is_started(&self) -> bool {
         !self.queues.read().is_empty()
     }
 
-    /// Returns the number of shards, 0 if they do not run.
+    /// Returns the number of shards, or 0 if they are not running.
     #[must_use]
     pub fn count(&self) -> i32 {
         i32::try_from(self.queues.read().len()).unwrap_or(i32::MAX)
     }
 
-    /// Asks the shard that `id` lives in; the answer comes when it is durable.
+    /// Sends a request to the shard that owns `id` and returns the reply once it is durable.
     ///
     /// # Errors
-    /// COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, or what [`Shard::handle`] refuses.
+    /// COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, or an error from [`Shard::handle`].
     pub async fn ask(&self, id: &str, request: S::Request) -> Answer<S> {
         self.ask_at(partition_of(id, self.count()), request).await
     }
 
-    /// Asks the shard of partition `index`; see [`Self::ask`].
+    /// Sends a request to the shard of partition `index`; see [`Self::ask`].
     ///
     /// # Errors
     /// As [`Self::ask`].
@@ -94,7 +94,7 @@ impl<S: Shard> Shards<S> {
         ask_shard(queue, request).await
     }
 
-    /// Asks every shard, one after the other.
+    /// Sends a request to every shard, sequentially.
     pub async fn ask_all(&self, request: S::Request) -> Vec<Answer<S>>
     where
         S::Request: Clone,
@@ -107,16 +107,16 @@ impl<S: Shard> Shards<S> {
         replies
     }
 
-    /// Tells every shard of topics that were deleted.
+    /// Notifies every shard of deleted topics.
     pub async fn forget_topics(&self, topics: &[String]) {
         let queues = self.queues.read().clone();
         for queue in queues {
-            // A closed queue means that the broker stops.
+            // A closed queue means that the broker is shutting down.
             let _ = queue.send(Job::TopicsDeleted(topics.to_vec())).await;
         }
     }
 
-    /// Ends every shard: answers whoever waits with COORDINATOR_NOT_AVAILABLE and lets go of the logs.
+    /// Stops every shard and releases the logs. Pending requests fail with COORDINATOR_NOT_AVAILABLE.
     pub async fn stop(&self) {
         self.queues.write().clear();
         let tasks = std::mem::take(&mut *self.tasks.lock());
@@ -132,7 +132,7 @@ async fn ask_shard<S: Shard>(queue: Option<mpsc::Sender<Job<S>>>, request: S::Re
     let (answer, answered) = oneshot::channel();
     let sent = queue.send(Job::Request { request, answer }).await;
     sent.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
-    // The queue must be able to close while the answer is parked.
+    // Drop the sender so that the queue can close while this request is parked.
     drop(queue);
     answered.await.unwrap_or(Err(ErrorCode::CoordinatorNotAvailable))
 }

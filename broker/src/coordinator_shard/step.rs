@@ -1,15 +1,15 @@
-//! What one step of a shard leaves behind.
+//! The output of one step of a coordinator shard: log entries to append and replies to send.
 
 use bytes::Bytes;
 
-/// Names one answer that somebody waits for. The shell chooses it and never uses it twice.
+/// Identifies a request that waits for a reply. The shard task assigns tokens and never reuses them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplyToken(pub u64);
 
 /// One record of a coordinator's partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CoordinatorRecord {
-    /// What the record is about: two bytes of type, then the key's fields.
+    /// A two-byte record type, followed by the key's fields.
     pub key: Bytes,
     /// Two bytes of version, then the value's fields; `None` deletes the key.
     pub value: Option<Bytes>,
@@ -24,27 +24,27 @@ pub struct TransactionProducer {
     pub epoch: i16,
 }
 
-/// The end of a transaction in one partition of `__consumer_offsets`.
+/// A transaction marker in a partition of `__consumer_offsets`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OffsetsMarker {
-    /// Whose transaction ends.
+    /// The producer whose transaction ends.
     pub producer_id: i64,
-    /// The epoch that ends it; from transaction version 2 on that after the one of the records (KIP-890).
+    /// The marker's epoch. From transaction version 2 on, it is one above the records' epoch (KIP-890).
     pub producer_epoch: i16,
-    /// Epoch of the transaction coordinator; the log refuses older ones.
+    /// The transaction coordinator's epoch. The log rejects stale ones.
     pub coordinator_epoch: i32,
-    /// Whether the offsets count from now on, or never did.
+    /// True for a commit, false for an abort.
     pub committed: bool,
 }
 
 /// One entry of a shard's log; it has one offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LogEntry {
-    /// A record that counts at once.
+    /// A record that takes effect immediately.
     Record(CoordinatorRecord),
-    /// A record that counts once the producer's transaction is committed.
+    /// A record that takes effect when the producer's transaction commits.
     Transactional(TransactionProducer, CoordinatorRecord),
-    /// The end of a transaction.
+    /// A commit or abort marker.
     Marker(OffsetsMarker),
 }
 
@@ -54,31 +54,31 @@ impl From<CoordinatorRecord> for LogEntry {
     }
 }
 
-/// What the log must agree to before a request is handled, because the log knows what its producers may write.
+/// A check against the log's producer state that must pass before a request is handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProducerCheck {
     /// The request writes records of this producer's transaction.
     Records {
         /// The producer.
         producer: TransactionProducer,
-        /// Where the log ended when the transaction's coordinator was asked: a transaction that ended since is
-        /// another one (KIP-890).
+        /// The log end offset when the transaction coordinator was consulted. A marker written since then
+        /// means that the verified transaction has ended (KIP-890).
         asked_at: i64,
     },
     /// The request writes this marker.
     Marker(OffsetsMarker),
 }
 
-/// What a step of a shard leaves behind; `E` is what it appends, [`LogEntry`] if it takes part in transactions.
+/// The output of a step. `E` is the appended type: [`LogEntry`] if the shard takes part in transactions.
 ///
-/// The records are appended in order. The replies are sent when the high watermark covers everything the
-/// shard has appended so far, these records included; if the append fails the shard is thrown away and loaded
-/// again, and the replies with it.
+/// The records are appended in order. The replies are sent when the high watermark covers everything that the
+/// shard has appended so far, including these records. If the append fails, the replies are discarded and the
+/// shard is reloaded.
 #[derive(Debug)]
 pub struct Output<R, E = CoordinatorRecord> {
     /// Records to append, in order.
     pub records: Vec<E>,
-    /// Answers to send once the records are durable.
+    /// Replies to send once the records are durable.
     pub replies: Vec<(ReplyToken, R)>,
 }
 
@@ -89,7 +89,7 @@ impl<R, E> Default for Output<R, E> {
 }
 
 impl<R, E> Output<R, E> {
-    /// Adds what a later step left behind.
+    /// Appends the output of a later step.
     pub fn extend(&mut self, later: Self) {
         self.records.extend(later.records);
         self.replies.extend(later.replies);

@@ -1,6 +1,6 @@
 //! A queue of deadlines, one for each key.
 //!
-//! It knows no clock: the shell asks for the next deadline, waits, and comes back with the time.
+//! It reads no clock: the caller gets the next deadline, sleeps, and passes in the current time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +26,7 @@ impl<K: Ord + Clone> TimerQueue<K> {
         self.by_key.insert(key, deadline);
     }
 
-    /// Forgets `key`.
+    /// Cancels the timer for `key`.
     pub fn cancel(&mut self, key: &K) {
         if let Some((key, deadline)) = self.by_key.remove_entry(key) {
             self.by_deadline.remove(&(deadline, key));

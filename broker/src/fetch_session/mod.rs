@@ -1,14 +1,15 @@
-//! Incremental fetch sessions (KIP-227): a consumer names its partitions once, then only what changes; the response
-//! names only what changed.
+//! Incremental fetch sessions (KIP-227). A consumer sends its full partition list once. Later requests and
+//! responses contain only changes.
 //!
 //! ```text
-//! epoch 0   opens a session, closing the one that is named     epoch n   continues it
+//! epoch 0   opens a session, closing the given one     epoch n   continues it
 //! epoch -1  closes it and opens none
 //! ```
-//! Reading order: [`session`] (the partitions of one, what of a response its client must learn), [`slots`] (which
-//! sessions are kept: their number and partitions are bounded), [`sessions`] (a request on its way through both).
+//! Reading order: [`session`] (one session's partitions and response filtering), [`slots`] (the bounded cache
+//! and its eviction policy), [`sessions`] (request handling on top of both).
 //!
-//! Sessions live in memory: after a restart a client is told FETCH_SESSION_ID_NOT_FOUND and begins anew.
+//! Sessions are held in memory. After a restart, clients get FETCH_SESSION_ID_NOT_FOUND and open a new
+//! session.
 
 pub mod session;
 pub mod sessions;

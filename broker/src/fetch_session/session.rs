@@ -1,4 +1,4 @@
-//! One session: the partitions a client reads, and what it knows of each.
+//! One fetch session: the partitions that a client fetches and the offsets last sent for each.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use tidemill_protocol::{ErrorCode, Records, Uuid};
 pub const INITIAL_EPOCH: i32 = 0;
 /// The epoch of a request that closes a session and opens none.
 pub const FINAL_EPOCH: i32 = -1;
-/// What a client knows of a partition's offsets before it was told, or after an error.
+/// The cached offset before the first response and after an error.
 const UNKNOWN_OFFSET: i64 = -1;
 
 /// A topic as the session's requests name it.
@@ -28,54 +28,54 @@ type PartitionKey = (TopicKey, i32);
 #[derive(Debug, Clone)]
 struct CachedPartition {
     topic: TopicKey,
-    /// What the client asked last.
+    /// The latest fetch parameters.
     wanted: FetchPartition,
-    /// The offsets that the client was told last.
+    /// The offsets last sent to the client.
     high_watermark: i64,
     log_start_offset: i64,
 }
 
-/// A session.
+/// An incremental fetch session.
 ///
-/// Invariant: `places` holds the place in `order` of every partition there.
+/// Invariant: `positions` maps every partition in `order` to its key there.
 #[derive(Debug)]
 pub struct FetchSession {
     by_id: bool,
     epoch: i32,
-    /// The partitions in the order in which they are read: whoever was given data goes to the end.
+    /// The partitions in read order. A partition that returned records moves to the end.
     order: BTreeMap<u64, CachedPartition>,
-    places: HashMap<PartitionKey, u64>,
-    next_place: u64,
+    positions: HashMap<PartitionKey, u64>,
+    next_position: u64,
 }
 
 impl FetchSession {
-    /// Opens a session with the partitions of a full request; `by_id` says how it names topics.
+    /// Opens a session with the partitions of a full request. `by_id` is true if it identifies topics by id.
     #[must_use]
     pub fn open(topics: &[FetchTopic], by_id: bool) -> Self {
         let mut session = Self {
             by_id,
             epoch: epoch_after(INITIAL_EPOCH),
             order: BTreeMap::new(),
-            places: HashMap::new(),
-            next_place: 0,
+            positions: HashMap::new(),
+            next_position: 0,
         };
         session.update(topics, &[]);
         session
     }
 
-    /// Counts the partitions.
+    /// Returns the number of partitions.
     #[must_use]
     pub fn len(&self) -> usize {
         self.order.len()
     }
 
-    /// Tells whether there is no partition.
+    /// Returns whether the session has no partitions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.order.is_empty()
     }
 
-    /// Checks that a request is the next of this session.
+    /// Checks that a request has the expected epoch and identifies topics as the session does.
     ///
     /// # Errors
     /// [`ErrorCode::InvalidFetchSessionEpoch`] or [`ErrorCode::FetchSessionTopicIdError`].
@@ -89,18 +89,18 @@ impl FetchSession {
         }
     }
 
-    /// Expects the request after the one that is being answered.
+    /// Advances to the next expected epoch.
     pub fn advance(&mut self) {
         self.epoch = epoch_after(self.epoch);
     }
 
-    /// Tells whether nothing was asked since the request of `epoch`, which may be answered then.
+    /// Returns whether the request with `epoch` is still the latest one.
     #[must_use]
     pub fn is_answering(&self, epoch: i32) -> bool {
         self.epoch == epoch_after(epoch)
     }
 
-    /// Adds or changes partitions, then forgets others.
+    /// Adds or updates the partitions in `topics`, then removes those in `forgotten`.
     pub fn update(&mut self, topics: &[FetchTopic], forgotten: &[ForgottenTopic]) {
         for topic in topics {
             let key = self.key(&topic.topic, topic.topic_id);
@@ -111,14 +111,14 @@ impl FetchSession {
         for topic in forgotten {
             let key = self.key(&topic.topic, topic.topic_id);
             for index in &topic.partitions {
-                if let Some(place) = self.places.remove(&(key.clone(), *index)) {
-                    self.order.remove(&place);
+                if let Some(position) = self.positions.remove(&(key.clone(), *index)) {
+                    self.order.remove(&position);
                 }
             }
         }
     }
 
-    /// Returns what is to be read, in order, as a full request would name it.
+    /// Returns the partitions to read, in order, in the form of a full request.
     #[must_use]
     pub fn wanted(&self) -> Vec<FetchTopic> {
         let mut topics: Vec<FetchTopic> = Vec::new();
@@ -140,10 +140,10 @@ impl FetchSession {
         topics
     }
 
-    /// Notes what the client is told, leaving out of `topics` what it knows already.
+    /// Removes unchanged partitions from `topics` and caches the offsets that are sent.
     ///
-    /// It must learn of records, errors, a diverging epoch, a preferred replica, and of a high watermark or log start
-    /// that moved. A last stable offset that moved alone is not told, as in Kafka: only records show it.
+    /// A partition is sent if it has records, an error, a diverging epoch, a preferred replica, or a new high
+    /// watermark or log start offset. As in Kafka, a change of only the last stable offset is not sent.
     pub fn note_response(&mut self, topics: &mut Vec<FetchableTopicResponse>) {
         for topic in topics.iter_mut() {
             let key = self.key(&topic.topic, topic.topic_id);
@@ -152,7 +152,7 @@ impl FetchSession {
         topics.retain(|topic| !topic.partitions.is_empty());
     }
 
-    /// Notes what a full response tells, which leaves nothing out.
+    /// Caches the offsets of a full response, which is not filtered.
     pub fn note_full_response(&mut self, topics: &[FetchableTopicResponse]) {
         for topic in topics {
             let key = self.key(&topic.topic, topic.topic_id);
@@ -163,46 +163,46 @@ impl FetchSession {
     }
 
     fn note(&mut self, topic: &TopicKey, data: &PartitionData) -> bool {
-        let Some(place) = self.places.get_mut(&(topic.clone(), data.partition_index)) else {
+        let Some(position) = self.positions.get_mut(&(topic.clone(), data.partition_index)) else {
             return true;
         };
-        let Some(partition) = self.order.get_mut(place) else {
+        let Some(partition) = self.order.get_mut(position) else {
             return true;
         };
         let has_records = data.records.as_ref().map_or(0, Records::size_bytes) > 0;
         let is_error = data.error_code != ErrorCode::None.code();
-        let is_told = has_records
+        let is_sent = has_records
             || is_error
             || data.high_watermark != partition.high_watermark
             || data.log_start_offset != partition.log_start_offset
             || data.preferred_read_replica >= 0
             || data.diverging_epoch != EpochEndOffset::default();
-        // After an error the client is told again, whatever it knew.
+        // Reset the cached offset so that the partition is sent again after an error.
         partition.high_watermark = if is_error { UNKNOWN_OFFSET } else { data.high_watermark };
         partition.log_start_offset = data.log_start_offset;
-        if has_records && let Some(partition) = self.order.remove(place) {
-            // To the end, so that a full response does not always hold the same partitions.
-            *place = self.next_place;
-            self.next_place += 1;
-            self.order.insert(*place, partition);
+        if has_records && let Some(partition) = self.order.remove(position) {
+            // Rotate to the end, so that size-limited responses do not starve other partitions.
+            *position = self.next_position;
+            self.next_position += 1;
+            self.order.insert(*position, partition);
         }
-        is_told
+        is_sent
     }
 
     fn set(&mut self, topic: &TopicKey, wanted: &FetchPartition) {
-        let place = *self.places.entry((topic.clone(), wanted.partition)).or_insert(self.next_place);
-        if let Some(partition) = self.order.get_mut(&place) {
+        let position = *self.positions.entry((topic.clone(), wanted.partition)).or_insert(self.next_position);
+        if let Some(partition) = self.order.get_mut(&position) {
             partition.wanted = wanted.clone();
             return;
         }
-        self.next_place += 1;
+        self.next_position += 1;
         let partition = CachedPartition {
             topic: topic.clone(),
             wanted: wanted.clone(),
             high_watermark: UNKNOWN_OFFSET,
             log_start_offset: UNKNOWN_OFFSET,
         };
-        self.order.insert(place, partition);
+        self.order.insert(position, partition);
     }
 
     fn key(&self, name: &str, id: Uuid) -> TopicKey {
@@ -210,7 +210,7 @@ impl FetchSession {
     }
 }
 
-/// The epoch that follows; it never becomes one that opens or closes.
+/// Returns the next epoch, wrapping around to 1 to skip the initial and final epochs.
 fn epoch_after(epoch: i32) -> i32 {
     epoch.checked_add(1).unwrap_or(INITIAL_EPOCH + 1)
 }
@@ -240,7 +240,7 @@ mod tests {
         PartitionData { records: Some(Records::Deferred(10)), ..quiet(partition_index) }
     }
 
-    /// Answers with `data` of topic `t` and returns the partitions that are told.
+    /// Responds with `data` for topic `t` and returns the partitions that are sent.
     fn answer(session: &mut FetchSession, data: Vec<PartitionData>) -> Vec<i32> {
         let topic = FetchableTopicResponse { topic: "t".to_owned(), topic_id: Uuid::ZERO, partitions: data };
         let mut topics = vec![topic];
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_client_knows_is_left_out() {
+    fn unchanged_partitions_are_omitted() {
         let mut session = open(&[(0, 0), (1, 0)]);
         assert!(answer(&mut session, vec![quiet(0), quiet(1)]).is_empty());
         assert_eq!(answer(&mut session, vec![quiet(0), with_records(1)]), [1]);
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn a_high_watermark_or_log_start_that_moved_is_told_once() {
+    fn a_new_high_watermark_or_log_start_is_sent_once() {
         let mut session = open(&[(0, 0)]);
         let moved = PartitionData { high_watermark: 6, ..quiet(0) };
         assert_eq!(answer(&mut session, vec![moved.clone()]), [0]);
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_told_every_time_and_its_end_too() {
+    fn an_error_is_sent_every_time_and_recovery_once() {
         let mut session = open(&[(0, 0)]);
         let failed = PartitionData {
             error_code: ErrorCode::NotLeaderOrFollower.code(),
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_diverging_epoch_and_a_preferred_replica_are_told() {
+    fn a_diverging_epoch_and_a_preferred_replica_are_sent() {
         let mut session = open(&[(0, 0)]);
         let diverging = EpochEndOffset { epoch: 1, end_offset: 2 };
         assert_eq!(answer(&mut session, vec![PartitionData { diverging_epoch: diverging, ..quiet(0) }]), [0]);
@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_was_given_data_is_read_last_next_time() {
+    fn partitions_that_returned_records_rotate_to_the_end() {
         let mut session = open(&[(0, 0), (1, 0), (2, 0)]);
         answer(&mut session, vec![with_records(0), quiet(1), quiet(2)]);
         let indexes =
@@ -332,7 +332,7 @@ mod tests {
             ForgottenTopic { topic: "t".to_owned(), partitions: vec![0, 1, 9], ..ForgottenTopic::default() };
         session.update(&[], &[forgotten]);
         assert_eq!((order(&session), session.len()), (vec![of("u", 0, 1)], 1));
-        // A partition that comes back is told of from the start.
+        // A partition that is added again is sent in full.
         session.update(&[topic("t", &[(0, 0)])], &[]);
         assert_eq!(answer(&mut session, vec![quiet(0)]), [0]);
     }

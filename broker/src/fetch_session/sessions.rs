@@ -1,4 +1,4 @@
-//! A Fetch request on its way through its session.
+//! Applies fetch sessions to requests: expands an incremental request, then filters its response.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,9 +11,9 @@ use tidemill_protocol::messages::fetch::{FetchRequest, FetchResponse};
 use super::session::{FINAL_EPOCH, FetchSession, INITIAL_EPOCH};
 use super::slots::{SessionSlots, SlotLimits};
 
-/// The id that stands for no session.
+/// The session id that means "no session".
 const NO_SESSION: i32 = 0;
-/// Partitions that all sessions hold together; about 250 bytes each.
+/// Limit on the partitions of all sessions combined. Each takes about 250 bytes.
 const MAX_PARTITIONS: usize = 200_000;
 
 /// All sessions of a broker.
@@ -22,21 +22,21 @@ const MAX_PARTITIONS: usize = 200_000;
 #[derive(Debug)]
 pub struct FetchSessions {
     slots: Mutex<SessionSlots<Arc<Mutex<FetchSession>>>>,
-    /// As many as the slots counted when somebody last asked.
-    evictions_told: AtomicU64,
+    /// The eviction count at the last call to `counts`.
+    evictions_reported: AtomicU64,
 }
 
-/// What a request has to do with sessions.
+/// The session context of a request, passed from `begin` to `finish`.
 #[derive(Debug)]
 pub enum Ticket {
-    /// Nothing, or it closed one.
+    /// The request has no session, or closed one.
     Sessionless,
-    /// It opens one with the partitions it names.
+    /// The request opens a session with its partitions.
     Opens {
-        /// Whether it names topics by id.
+        /// Whether the request identifies topics by id.
         by_id: bool,
     },
-    /// It continues one; it was `epoch`.
+    /// The request continues a session.
     Continues {
         /// The session's id.
         id: i32,
@@ -47,26 +47,28 @@ pub enum Ticket {
     },
 }
 
-/// How many sessions there are.
+/// Session cache metrics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SessionCounts {
-    /// Sessions.
+    /// The number of sessions.
     pub sessions: usize,
-    /// Their partitions.
+    /// The number of partitions in all sessions.
     pub partitions: usize,
-    /// Sessions closed to make room since this was last asked.
+    /// Evictions since the previous call to `counts`.
     pub new_evictions: u64,
 }
 
 impl FetchSessions {
-    /// Makes room for `max_sessions` (`max.incremental.fetch.session.cache.slots`); their ids come from `seed`.
+    /// Creates a cache of `max_sessions` (`max.incremental.fetch.session.cache.slots`). `seed` seeds the
+    /// session ids.
     #[must_use]
     pub fn new(max_sessions: usize, seed: u64) -> Self {
         let limits = SlotLimits { sessions: max_sessions, partitions: MAX_PARTITIONS };
-        Self { slots: Mutex::new(SessionSlots::new(limits, seed)), evictions_told: AtomicU64::new(0) }
+        Self { slots: Mutex::new(SessionSlots::new(limits, seed)), evictions_reported: AtomicU64::new(0) }
     }
 
-    /// Finds the session of a request and puts all it reads into the request; `by_id` says how it names topics.
+    /// Looks up the request's session and expands `request` to all of its partitions. `by_id` is true if the
+    /// request identifies topics by id.
     ///
     /// # Errors
     /// The code of the response: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH or
@@ -92,7 +94,7 @@ impl FetchSessions {
             return Ok(Ticket::Sessionless);
         }
         open.advance();
-        // One that was closed meanwhile, or has grown too large, is gone: the client asks for everything again.
+        // The session was closed concurrently or grew too large. The client falls back to a full fetch.
         if !self.slots.lock().touch(now, id, open.len()) {
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
@@ -101,7 +103,7 @@ impl FetchSessions {
         Ok(Ticket::Continues { id, epoch, session })
     }
 
-    /// Notes what the client is told, and leaves out what it knows.
+    /// Updates the session from `response` and removes unchanged partitions from the response.
     pub fn finish(
         &self,
         now: Duration,
@@ -136,7 +138,7 @@ impl FetchSessions {
     /// Counts sessions, for metrics.
     pub fn counts(&self) -> SessionCounts {
         let slots = self.slots.lock();
-        let told = self.evictions_told.swap(slots.evictions(), Ordering::AcqRel);
+        let told = self.evictions_reported.swap(slots.evictions(), Ordering::AcqRel);
         SessionCounts {
             sessions: slots.len(),
             partitions: slots.partitions(),
@@ -171,14 +173,14 @@ mod tests {
 
     struct Answered {
         session_id: i32,
-        /// What was read.
+        /// The partitions that were read.
         read: Vec<i32>,
-        /// What was told of that.
+        /// The partitions that were sent.
         told: Vec<i32>,
         error_code: i16,
     }
 
-    /// Reads what the request names, all of it without records, and answers.
+    /// Responds with empty data for every partition in the request.
     fn answer(sessions: &FetchSessions, request: &FetchRequest, ticket: Ticket) -> Answered {
         let read: Vec<i32> = request
             .topics
@@ -205,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn an_incremental_request_reads_everything_and_tells_what_is_new() {
+    fn an_incremental_request_reads_all_partitions_and_sends_changes() {
         let sessions = FetchSessions::new(10, 1);
         let opened = ask(&sessions, request(0, 0, &[0, 1])).unwrap();
         assert!(opened.session_id != 0);

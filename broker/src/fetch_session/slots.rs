@@ -1,17 +1,18 @@
-//! Which sessions are kept: so many, with so many partitions together, and who has to go for a new one.
+//! The fetch session cache: bounds the number of sessions and their total partitions, and chooses evictions.
 //!
-//! As in Kafka's cache, a session that was not used for two minutes goes first; after two minutes of life one may
-//! have to go for a new one with at least as many partitions, because large sessions save the most.
+//! As in Kafka, a session that has been idle for two minutes is evicted first. A session older than two
+//! minutes may also be evicted for a new one with at least as many partitions, because large sessions save
+//! the most.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use tidemill_environment::{Random, SeededRandom};
 
-/// How long a session is safe after its last use, or after it was opened.
+/// How long a session is protected from eviction after it is opened or last used.
 const SAFE_FOR: Duration = Duration::from_secs(120);
 
-/// The bounds of all sessions together.
+/// Limits on all sessions combined.
 #[derive(Debug, Clone, Copy)]
 pub struct SlotLimits {
     /// `max.incremental.fetch.session.cache.slots`: sessions.
@@ -20,18 +21,18 @@ pub struct SlotLimits {
     pub partitions: usize,
 }
 
-/// Sessions by id; `S` is whatever a session is held by.
+/// Sessions by id. `S` is the handle to a session.
 ///
-/// Invariants: the sets hold each session at most once, under the values its slot has; `partitions` is the sum of
-/// the sizes.
+/// Invariants: each set contains a session at most once, keyed by its slot's current values; `partitions` is
+/// the sum of the sizes.
 #[derive(Debug)]
 pub struct SessionSlots<S> {
     limits: SlotLimits,
-    /// Ids are drawn, so that one of before a restart is hardly ever given out again.
+    /// Ids are random, so that an id from before a restart is unlikely to be reused.
     random: SeededRandom,
     slots: HashMap<i32, Slot<S>>,
     by_last_use: BTreeSet<(Duration, i32)>,
-    /// Sessions that may have to go for a new one, the smallest first.
+    /// Sessions old enough to be evicted for a larger one, smallest first.
     by_size: BTreeSet<(usize, i32)>,
     partitions: usize,
     evictions: u64,
@@ -46,7 +47,7 @@ struct Slot<S> {
 }
 
 impl<S: Clone> SessionSlots<S> {
-    /// Makes room for sessions, whose ids come from `seed`.
+    /// Creates an empty cache. `seed` seeds the session ids.
     #[must_use]
     pub fn new(limits: SlotLimits, seed: u64) -> Self {
         Self {
@@ -60,7 +61,8 @@ impl<S: Clone> SessionSlots<S> {
         }
     }
 
-    /// Keeps a session of `size` partitions under a new id, or does not make it if there is no room.
+    /// Adds a session of `size` partitions and returns its id. Returns `None`, without calling `make`, if
+    /// there is no room.
     pub fn open(&mut self, now: Duration, size: usize, make: impl FnOnce() -> S) -> Option<i32> {
         if size == 0 || size > self.limits.partitions {
             return None;
@@ -83,7 +85,8 @@ impl<S: Clone> SessionSlots<S> {
         self.slots.get(&id).map(|slot| slot.session.clone())
     }
 
-    /// Notes that a session is used and has `size` partitions now; says no, and closes it, if those are too many.
+    /// Marks a session as used and updates its size. Returns false if the session is unknown, or was closed
+    /// because it is empty or too large.
     pub fn touch(&mut self, now: Duration, id: i32, size: usize) -> bool {
         let Some(slot) = self.slots.get_mut(&id) else {
             return false;
@@ -112,31 +115,31 @@ impl<S: Clone> SessionSlots<S> {
         }
     }
 
-    /// Counts the sessions.
+    /// Returns the number of sessions.
     #[must_use]
     pub fn len(&self) -> usize {
         self.slots.len()
     }
 
-    /// Tells whether there is no session.
+    /// Returns whether the cache is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.slots.is_empty()
     }
 
-    /// Counts the partitions of all sessions.
+    /// Returns the number of partitions in all sessions.
     #[must_use]
     pub fn partitions(&self) -> usize {
         self.partitions
     }
 
-    /// Counts the sessions that had to go for others.
+    /// Returns the total number of evictions.
     #[must_use]
     pub fn evictions(&self) -> u64 {
         self.evictions
     }
 
-    /// Finds a session that has to go for a new one of `size` partitions.
+    /// Finds a session to evict for a new one of `size` partitions.
     fn evictable(&self, now: Duration, size: usize) -> Option<i32> {
         let (last_used, stale) = *self.by_last_use.first()?;
         if now.saturating_sub(last_used) > SAFE_FOR {
@@ -194,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_nobody_uses_goes_first() {
+    fn an_idle_session_is_evicted_first() {
         let mut bench = Bench::new(2, 100);
         let stale = bench.open(0, "stale", 50).unwrap();
         let used = bench.open(0, "used", 1).unwrap();
@@ -205,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_session_goes_for_one_that_is_not_smaller() {
+    fn an_old_session_is_evicted_for_one_at_least_as_large() {
         let mut bench = Bench::new(2, 100);
         let [small, large] =
             [("small", 5), ("large", 9)].map(|(name, size)| bench.open(0, name, size).unwrap());

@@ -1,23 +1,23 @@
 //! The group coordinator: membership of consumer groups and their committed offsets.
 //!
-//! Everything but [`service`] is a pure state machine: inputs and the time go in, records to append and answers
-//! to give come out. The state is a fold over the records of `__consumer_offsets`; an answer leaves only when
-//! the high watermark covers every record appended before it.
+//! Everything except [`service`] is a state machine without I/O: it takes requests and the time, and returns
+//! records to append and replies to send. The state is rebuilt by replaying `__consumer_offsets`. A reply is
+//! sent only when the high watermark covers every record appended before it.
 //!
 //! Reading order:
-//! * [`turn`]: what one step of a group reads and leaves behind (records, replies, timers);
-//! * [`classic_group`]: the classic rebalance protocol of one group;
+//! * [`turn`]: the context and output of one step (records, replies, timers);
+//! * [`classic_group`]: the classic rebalance protocol;
 //! * [`offsets`]: committed offsets;
-//! * [`pending_offsets`]: those of open transactions;
-//! * [`records`]: the bytes of `__consumer_offsets`;
-//! * [`timers`]: what the timers of a shard are for;
-//! * [`coordinator`]: a shard, all groups of one partition of `__consumer_offsets`;
+//! * [`pending_offsets`]: offsets of open transactions;
+//! * [`records`]: the record format of `__consumer_offsets`;
+//! * [`timers`]: timer keys;
+//! * [`coordinator`]: a shard, which holds all groups of one partition of `__consumer_offsets`;
 //! * [`api`]: the group APIs in all their versions;
-//! * [`service`]: the shards at work (what it shares with other coordinators is in [`crate::coordinator_shard`]);
-//! * `offsets_topic`: the topic `__consumer_offsets`.
+//! * [`service`]: runs the shards on [`crate::coordinator_shard`];
+//! * `offsets_topic`: the definition of `__consumer_offsets`.
 //!
-//! Groups of the consumer protocol (KIP-848) get modules of their own beside these: a shard is the only place that
-//! knows which kind a group is.
+//! The consumer protocol (KIP-848) is not implemented. It would go in sibling modules, since only the shard
+//! knows a group's type.
 
 pub mod api;
 pub mod classic_group;

@@ -1,15 +1,14 @@
-//! Committed offsets: what each group has read of each partition.
+//! The in-memory store of committed offsets, by group, topic and partition.
 //!
-//! The store is a fold over offset records: [`OffsetStore::apply`] is the only way to change it, for commits of
-//! now and for records that are loaded. Offsets of open transactions are kept apart, by producer id, until
-//! their marker arrives (`pending_offsets`).
+//! All changes, whether live or replayed, go through [`OffsetStore::apply`]. Offsets of open transactions are
+//! kept separately, by producer id, until their marker arrives (`pending_offsets`).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::classic_group::OffsetRetention;
 
-/// Whose offset of what.
+/// The key of a committed offset.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OffsetKey {
     /// The group.
@@ -27,19 +26,19 @@ pub struct CommittedOffset {
     pub offset: i64,
     /// The leader epoch of the last record read, or -1.
     pub leader_epoch: i32,
-    /// What the client wants to remember with it.
+    /// Client-supplied metadata.
     pub metadata: String,
     /// When it was committed, wall clock.
     pub commit_timestamp_ms: i64,
-    /// When it expires, if the commit said so (OffsetCommit versions 2 to 4).
+    /// The expiry time, if the commit specified a retention (OffsetCommit versions 2 to 4).
     pub expire_timestamp_ms: Option<i64>,
-    /// Where its record lies in the log: of two commits of a partition the later record counts, whenever the
-    /// marker of its transaction comes.
+    /// The log offset of the commit record. Of two commits for a partition, the later record wins, regardless
+    /// of the order of their transaction markers.
     pub record_offset: i64,
 }
 
 impl CommittedOffset {
-    /// Tells whether the offset may be forgotten at `now_ms`.
+    /// Returns whether the offset has expired at `now_ms`.
     fn is_expired(&self, since: OffsetRetention, retention: Duration, now_ms: i64) -> bool {
         let base_ms = match since {
             OffsetRetention::Forever => return false,
@@ -85,7 +84,7 @@ impl OffsetStore {
         }
     }
 
-    /// Sets an offset whose transaction was committed, unless a later record has set another.
+    /// Applies an offset from a committed transaction, unless a later record has superseded it.
     pub fn apply_committed(&mut self, key: &OffsetKey, offset: CommittedOffset) {
         let existing = self.get(&key.group_id, &key.topic, key.partition);
         if existing.is_none_or(|existing| existing.record_offset < offset.record_offset) {
@@ -104,7 +103,7 @@ impl OffsetStore {
         self.by_group.get(group_id).into_iter().flatten()
     }
 
-    /// Tells whether a group has committed anything.
+    /// Returns whether a group has any committed offsets.
     #[must_use]
     pub fn has_group(&self, group_id: &str) -> bool {
         self.by_group.contains_key(group_id)
@@ -128,9 +127,7 @@ impl OffsetStore {
         keys
     }
 
-    /// Returns the keys of a group's offsets that may be forgotten at `now_ms`.
-    ///
-    /// Offsets of topics that `is_subscribed` are in use.
+    /// Returns the keys of a group's expired offsets. Offsets of subscribed topics never expire.
     pub fn expired(&self, group_id: &str, expiry: &OffsetExpiry<'_>) -> Vec<OffsetKey> {
         self.keys_of(group_id, |topic, offset| {
             !(expiry.is_subscribed)(topic) && offset.is_expired(expiry.since, expiry.retention, expiry.now_ms)
@@ -145,15 +142,15 @@ impl OffsetStore {
     }
 }
 
-/// When the offsets of a group expire.
+/// The parameters of an expiry check.
 pub struct OffsetExpiry<'a> {
-    /// From when the retention counts.
+    /// When the retention period starts.
     pub since: OffsetRetention,
     /// `offsets.retention.minutes`.
     pub retention: Duration,
-    /// The wall clock.
+    /// The current wall-clock time, in milliseconds.
     pub now_ms: i64,
-    /// Tells whether a member reads a topic.
+    /// Returns whether a member subscribes to a topic.
     pub is_subscribed: &'a dyn Fn(&str) -> bool,
 }
 

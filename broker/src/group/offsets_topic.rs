@@ -1,14 +1,13 @@
-//! The topic that groups and their offsets live in.
+//! The definition of `__consumer_offsets`, the compacted topic that stores groups and their offsets.
 
 use std::collections::BTreeMap;
 
 use crate::catalog::topics::NewTopic;
 use crate::config::broker_config::GroupCoordinatorConfig;
 
-/// Its name.
 pub(crate) const TOPIC: &str = "__consumer_offsets";
 
-/// Describes the topic as it is created: compacted, so that it keeps the last record of every key.
+/// Returns the topic to create.
 pub(crate) fn topic(config: &GroupCoordinatorConfig) -> NewTopic {
     let overrides = [
         ("cleanup.policy", "compact".to_owned()),

@@ -1,11 +1,11 @@
-//! Offsets of open transactions: nobody sees them until a marker says what became of them (KIP-98, KIP-447).
+//! Offsets of open transactions. They stay invisible until a marker commits or aborts them (KIP-98, KIP-447).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use super::offsets::{CommittedOffset, OffsetKey};
 
-/// What the open transactions of a shard have committed, by producer.
+/// The offsets committed by a shard's open transactions, by producer.
 ///
 /// Invariant: both maps hold the same pairs of producer and key, and no empty inner map.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -15,13 +15,13 @@ pub struct PendingOffsets {
 }
 
 impl PendingOffsets {
-    /// Notes an offset that counts once the transaction of `producer_id` is committed.
+    /// Adds an offset that takes effect when the transaction of `producer_id` commits.
     pub fn insert(&mut self, producer_id: i64, key: OffsetKey, offset: CommittedOffset) {
         self.producers_of.entry(key.clone()).or_default().insert(producer_id);
         self.by_producer.entry(producer_id).or_default().insert(key, offset);
     }
 
-    /// Takes what a producer has pending: its transaction ended.
+    /// Removes and returns a producer's pending offsets when its transaction ends.
     pub fn take(&mut self, producer_id: i64) -> BTreeMap<OffsetKey, CommittedOffset> {
         let taken = self.by_producer.remove(&producer_id).unwrap_or_default();
         for key in taken.keys() {
@@ -35,7 +35,7 @@ impl PendingOffsets {
         taken
     }
 
-    /// Forgets an offset in every transaction: it was deleted.
+    /// Removes a deleted offset from every transaction.
     pub fn forget(&mut self, key: &OffsetKey) {
         for producer_id in self.producers_of.remove(key).unwrap_or_default() {
             if let Some(offsets) = self.by_producer.get_mut(&producer_id) {
@@ -47,10 +47,10 @@ impl PendingOffsets {
         }
     }
 
-    /// Tells whether a transaction has committed this partition for the group and not ended.
+    /// Returns whether the group has a pending offset for this partition.
     #[must_use]
     pub fn contains(&self, group_id: &str, topic: &str, partition: i32) -> bool {
-        // Nearly always nothing is pending, and the key costs two allocations.
+        // Fast path: usually nothing is pending, and building the key takes two allocations.
         !self.producers_of.is_empty()
             && self.producers_of.contains_key(&OffsetKey {
                 group_id: group_id.to_owned(),
@@ -59,7 +59,7 @@ impl PendingOffsets {
             })
     }
 
-    /// Tells whether a transaction has committed anything for the group and not ended.
+    /// Returns whether the group has any pending offsets.
     #[must_use]
     pub fn has_group(&self, group_id: &str) -> bool {
         self.keys_of(group_id).next().is_some()
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn the_keys_of_a_group_are_those_of_no_other() {
+    fn keys_of_returns_only_the_given_group() {
         let mut pending = PendingOffsets::default();
         for group_id in ["a", "aa", "b"] {
             pending.insert(1, key(group_id, "t"), offset());

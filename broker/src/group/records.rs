@@ -1,12 +1,13 @@
-//! The bytes of `__consumer_offsets`, as Kafka writes them.
+//! The record format of `__consumer_offsets`, byte-compatible with Kafka.
 //!
 //! ```text
 //! key    i16 type   fields          0, 1: offset of (group, topic, partition)    2: a classic group
 //! value  i16 version   fields       absent: the key is deleted
 //! ```
-//! Offsets are written in version 3 of their value, or 1 when the commit names its own expiry, groups in version
-//! 3: every Kafka since 2.3 reads those. Reading accepts all versions. Keys of other types (KIP-848 groups and
-//! later) belong to nobody here and are skipped. Whether a record belongs to a transaction its batch says.
+//! Offset values are written in version 3, or version 1 if the commit has its own expiry time. Group values
+//! are written in version 3. Kafka 2.3 and later read these. All versions are accepted on read, and keys of
+//! other types (KIP-848 groups and later) are skipped. The batch header indicates whether a record is
+//! transactional.
 
 use bytes::{Buf, Bytes};
 use tidemill_protocol::messages::group_metadata_record::{GroupMetadataKey, GroupMetadataValue};
@@ -17,7 +18,7 @@ use super::offsets::{CommittedOffset, OffsetKey};
 use super::turn::CoordinatorRecord;
 use crate::coordinator_shard::record_bytes::encode;
 
-/// Version of the fields of every key this module knows: keys are told apart by type.
+/// The schema version of all keys. Keys are distinguished by type, not version.
 const KEY_VERSION: i16 = 0;
 /// Offsets were written under this type before Kafka 0.8.2; the fields are the same.
 const OLD_OFFSET_KEY_TYPE: i16 = 0;
@@ -25,50 +26,50 @@ const OFFSET_VALUE_VERSION: i16 = 3;
 const OFFSET_VALUE_VERSION_WITH_EXPIRY: i16 = 1;
 const GROUP_VALUE_VERSION: i16 = 3;
 
-/// The place of an offset that was read from a record alone.
+/// Placeholder `record_offset` of a decoded record, until the caller sets it.
 const UNPLACED: i64 = -1;
 
-/// Longest text a record holds, in bytes. Requests with longer ones are refused before they reach a record.
+/// Maximum length of a string in a record, in bytes. Requests with longer strings are rejected.
 pub(super) const MAX_TEXT_BYTES: usize = 32_000;
 
-/// A record of `__consumer_offsets`, read.
+/// A decoded record of `__consumer_offsets`.
 #[derive(Debug, Clone, PartialEq)]
 pub enum StoredRecord {
-    /// A committed offset, its place in the log not known yet; `None` deletes it.
+    /// A committed offset, with `record_offset` unset; `None` is a tombstone.
     Offset(OffsetKey, Option<CommittedOffset>),
     /// A classic group; `None` deletes it.
     Group(String, Option<GroupMetadataValue>),
-    /// A key of another kind of group.
+    /// A key of an unsupported group type.
     Other {
         /// The key's type.
         key_type: i16,
     },
 }
 
-/// A record of `__consumer_offsets` that cannot be read.
+/// An error decoding a record of `__consumer_offsets`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// The record ends within its type or version.
-    #[error("the {part} of a record has {found} bytes, too few for its type")]
+    #[error("record {part} of {found} bytes is too short to contain its type or version")]
     TooShort {
         /// `key` or `value`.
         part: &'static str,
         /// Its length.
         found: usize,
     },
-    /// The fields are damaged, or of a version of the future.
-    #[error("the {part} of a record of type {key_type} cannot be read")]
+    /// The fields are corrupt or use an unknown version.
+    #[error("cannot decode the {part} of a record of type {key_type}")]
     Fields {
         /// `key` or `value`.
         part: &'static str,
         /// The key's type.
         key_type: i16,
-        /// What is wrong.
+        /// The underlying error.
         source: DecodeError,
     },
 }
 
-/// Writes the record of a committed offset; `None` deletes it.
+/// Encodes an offset commit record; `None` encodes a tombstone.
 #[must_use]
 pub fn offset_commit(key: &OffsetKey, offset: Option<&CommittedOffset>) -> CoordinatorRecord {
     let fields =
@@ -92,23 +93,23 @@ pub fn offset_commit(key: &OffsetKey, offset: Option<&CommittedOffset>) -> Coord
     CoordinatorRecord { key: encode(OffsetCommitKey::RECORD_TYPE, &fields, KEY_VERSION), value }
 }
 
-/// Writes the record of a classic group.
+/// Encodes the metadata record of a classic group.
 #[must_use]
 pub fn group_metadata(group_id: &str, group: &GroupMetadataValue) -> CoordinatorRecord {
     let value = encode(GROUP_VALUE_VERSION, group, GROUP_VALUE_VERSION);
     CoordinatorRecord { key: group_key(group_id), value: Some(value) }
 }
 
-/// Writes the record that deletes a classic group.
+/// Encodes the tombstone of a classic group.
 #[must_use]
 pub fn group_tombstone(group_id: &str) -> CoordinatorRecord {
     CoordinatorRecord { key: group_key(group_id), value: None }
 }
 
-/// Reads a record.
+/// Decodes a record.
 ///
 /// # Errors
-/// [`RecordError`] if the key or the value is damaged.
+/// [`RecordError`] if the key or the value is corrupt.
 pub fn read(key: Bytes, value: Option<Bytes>) -> Result<StoredRecord, RecordError> {
     let (key_type, fields) = split_number(key, "key")?;
     match key_type {
@@ -235,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_other_kinds_of_groups_are_told_apart_and_damage_is_named() {
+    fn unknown_key_types_are_recognized_and_corruption_is_reported() {
         assert_eq!(read(Bytes::from_static(b"\x00\x05xyz"), None), Ok(StoredRecord::Other { key_type: 5 }));
         assert_eq!(
             read(Bytes::from_static(b"\x00"), None),

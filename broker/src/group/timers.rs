@@ -1,25 +1,25 @@
-//! What the timers of a shard are for.
+//! The timer keys of a group shard.
 
-/// What a timer is for.
+/// Identifies a timer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TimerKey {
-    /// A group waits for its members to join: completes the join.
+    /// The join timeout, which ends the join phase.
     Join {
         /// The group.
         group_id: String,
     },
-    /// A group waits for its members to sync: removes those that did not.
+    /// The sync timeout, which removes members that have not synced.
     Sync {
         /// The group.
         group_id: String,
     },
-    /// A group waits for a member's heartbeat: removes the member.
+    /// A session timeout, which removes the member.
     Session {
         /// The group.
         group_id: String,
-        /// The member, or a member id that was given out and not used yet.
+        /// The member, or a pending member id.
         member_id: String,
     },
-    /// The shard looks for expired offsets.
+    /// The periodic check for expired offsets.
     OffsetExpiry,
 }

@@ -1,4 +1,5 @@
-//! What one step of a group reads, and what it leaves behind.
+//! The context of one step (a "turn") of a group shard, and the records, replies and timer changes it
+//! produces.
 
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ pub use crate::coordinator_shard::step::{
     CoordinatorRecord, LogEntry, OffsetsMarker, ReplyToken, TransactionProducer,
 };
 
-/// An answer of a shard.
+/// A shard's reply to a request.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Reply {
     /// To JoinGroup; comes when the group's next generation is formed.
@@ -51,7 +52,7 @@ pub enum Reply {
     TransactionEnded,
 }
 
-/// What a step of a shard leaves behind.
+/// The output of one step of a group shard.
 pub type Output = step::Output<Reply, LogEntry>;
 
 /// A change of the shard's timers.
@@ -95,11 +96,11 @@ impl<'a> Turn<'a> {
 
     /// Returns the offset of the entry that is appended next.
     pub(super) fn next_offset(&self) -> i64 {
-        let count = i64::try_from(self.output.records.len()).expect("a step fits into memory");
+        let count = i64::try_from(self.output.records.len()).expect("record count fits in i64");
         self.first_offset + count
     }
 
-    /// Sets the timer `key` to go off after `delay`, instead of when it was set to before.
+    /// Schedules the timer `key` to fire after `delay`, replacing any previous deadline.
     pub(super) fn schedule(&mut self, key: TimerKey, delay: Duration) {
         self.timers.push(TimerChange::Schedule(key, self.now.monotonic.saturating_add(delay)));
     }

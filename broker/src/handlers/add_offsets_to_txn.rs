@@ -12,7 +12,7 @@ use crate::transaction::coordinator::TransactionRequest;
 use crate::transaction::transactional_id::Producer;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=4;
-/// First version that knows PRODUCER_FENCED.
+/// First version that supports PRODUCER_FENCED.
 const FENCED_SINCE: i16 = 2;
 
 pub(super) async fn handle(

@@ -1,7 +1,7 @@
-//! AddPartitionsToTxn: adds partitions to one transaction (versions 0 to 3, clients of protocol version 1), or adds
-//! to and verifies several (version 4 and later, KIP-890).
+//! AddPartitionsToTxn: adds partitions to one transaction (versions 0 to 3, used by transaction protocol 1),
+//! or adds or verifies them for a batch of transactions (version 4 and later, KIP-890).
 //!
-//! A transaction gets all of the partitions or none: if one is unknown the others are OPERATION_NOT_ATTEMPTED.
+//! Adding is atomic: if one partition is unknown, the others fail with OPERATION_NOT_ATTEMPTED.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -20,7 +20,7 @@ use crate::transaction::coordinator::{TransactionReply, TransactionRequest};
 use crate::transaction::transactional_id::{Producer, TopicPartition};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=5;
-/// First version that knows PRODUCER_FENCED.
+/// First version that supports PRODUCER_FENCED.
 const FENCED_SINCE: i16 = 2;
 /// First version with several transactions.
 const SEVERAL_SINCE: i16 = 4;

@@ -1,4 +1,4 @@
-//! AlterConfigs: replaces all overrides of a resource; what is not named goes back to its default.
+//! AlterConfigs: replaces all overrides of a resource. Omitted keys revert to their defaults.
 
 use std::ops::RangeInclusive;
 
@@ -42,7 +42,7 @@ fn replace(
             Target::ClusterDefault => alter::replace_broker(BrokerResource::ClusterDefault, wanted()),
         })
     });
-    let (error_code, error_message) = configs::told(result);
+    let (error_code, error_message) = configs::code_and_message(result);
     AlterConfigsResourceResponse {
         error_code,
         error_message,

@@ -1,4 +1,4 @@
-//! AlterPartitionReassignments: every replica is on the one broker and stays there (KIP-455).
+//! AlterPartitionReassignments (KIP-455). On a single node, the only valid assignment is this broker.
 
 use std::ops::RangeInclusive;
 
@@ -46,7 +46,7 @@ pub(super) async fn handle(
     }
 }
 
-/// No replicas means: cancel what is in progress.
+/// A null replica list cancels a reassignment.
 fn outcome(node_id: i32, replicas: Option<&[i32]>) -> ErrorCode {
     match replicas {
         None => ErrorCode::NoReassignmentInProgress,

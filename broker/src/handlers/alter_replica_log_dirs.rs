@@ -1,4 +1,5 @@
-//! AlterReplicaLogDirs: there is one data directory, so a partition is where it is asked to be or cannot go there (KIP-113).
+//! AlterReplicaLogDirs (KIP-113). There is one data directory: moving to it is a no-op, and other targets
+//! fail.
 
 use std::ops::RangeInclusive;
 

@@ -1,7 +1,8 @@
-//! ApiVersions: what this broker serves. The first request of every client.
+//! ApiVersions: lists the supported APIs, versions and features. It is the first request of every client.
 //!
-//! An unknown version is answered in version 0 with UNSUPPORTED_VERSION and the list (KIP-511), so that newer
-//! clients find a version in common. A client name or version that breaks KIP-511's pattern is INVALID_REQUEST.
+//! An unknown version gets a version 0 response with UNSUPPORTED_VERSION and the API list (KIP-511), so that
+//! newer clients can find a common version. A client software name or version that violates KIP-511 gets
+//! INVALID_REQUEST.
 
 use std::ops::RangeInclusive;
 
@@ -15,7 +16,7 @@ use crate::broker_state::BrokerState;
 use crate::network::response_writer::EncodedResponse;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=4;
-/// The transaction protocols that are served; the newest is in force (KIP-890).
+/// The supported transaction protocol levels. The highest is finalized (KIP-890).
 const TRANSACTION_VERSION: (&str, RangeInclusive<i16>) = ("transaction.version", 0..=2);
 /// First version whose clients decode features with levels from 0.
 const FEATURES_FROM_ZERO_SINCE: i16 = 4;
@@ -46,7 +47,7 @@ fn response(error: ErrorCode, version: i16) -> ApiVersionsResponse {
     };
     let features = error == ErrorCode::None;
     let (name, levels) = TRANSACTION_VERSION;
-    // A client that knows no feature whose lowest level is 0 does not decode one (KIP-1022).
+    // Older clients cannot decode a feature whose minimum level is 0 (KIP-1022).
     let min_version = if version >= FEATURES_FROM_ZERO_SINCE { *levels.start() } else { 1 };
     let supported = SupportedFeatureKey { name: name.to_owned(), min_version, max_version: *levels.end() };
     let finalized = FinalizedFeatureKey {

@@ -1,4 +1,4 @@
-//! What the config APIs share: which resource is meant, its values, and the changes that replace them.
+//! Shared code of the config APIs: resolves a resource, describes it and commits changes to its overrides.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::create_topics::CreatableTopicConfig;
@@ -17,22 +17,22 @@ use super::errors;
 pub(super) const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 
-/// Why a config request is refused for one resource.
+/// An error for one resource of a config request.
 #[derive(Debug)]
 pub(super) struct RefusedConfig {
     pub(super) error: ErrorCode,
     pub(super) message: String,
 }
 
-/// The error code and message that tell a client what became of its change.
-pub(super) fn told(changed: Result<(), RefusedConfig>) -> (i16, Option<String>) {
+/// Converts the result of a change into the response's error code and message.
+pub(super) fn code_and_message(changed: Result<(), RefusedConfig>) -> (i16, Option<String>) {
     match changed {
         Ok(()) => (ErrorCode::None.code(), None),
         Err(refused) => (refused.error.code(), Some(refused.message)),
     }
 }
 
-/// A resource of a request that exists.
+/// The resource that a config request targets.
 pub(super) enum Target<'a> {
     Topic(&'a str),
     ThisBroker,
@@ -40,7 +40,7 @@ pub(super) enum Target<'a> {
 }
 
 impl<'a> Target<'a> {
-    /// Finds out what `resource_type` and `name` of a request mean.
+    /// Resolves a request's `resource_type` and `name`.
     pub(super) fn parse(
         broker: &BrokerState,
         resource_type: i8,
@@ -77,7 +77,7 @@ impl<'a> Target<'a> {
         }
     }
 
-    /// Replaces the resource's overrides by what `decide` makes of them, in one metadata change.
+    /// Replaces the resource's overrides with the result of `decide`, in one metadata change.
     pub(super) fn change(
         &self,
         broker: &BrokerState,

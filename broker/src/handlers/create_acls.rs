@@ -1,4 +1,4 @@
-//! CreateAcls: refused with SECURITY_DISABLED, since a rule that nobody enforces must not be accepted (KIP-140).
+//! CreateAcls (KIP-140). Fails with SECURITY_DISABLED, because the broker would not enforce the ACLs.
 
 use std::ops::RangeInclusive;
 

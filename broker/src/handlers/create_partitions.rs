@@ -1,4 +1,4 @@
-//! CreatePartitions: more partitions for topics that exist; never fewer.
+//! CreatePartitions: increases the partition count of existing topics.
 
 use std::ops::RangeInclusive;
 

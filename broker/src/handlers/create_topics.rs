@@ -1,4 +1,4 @@
-//! CreateTopics: new topics, each on its own; `validate_only` decides and stores nothing.
+//! CreateTopics: creates each topic independently. With `validate_only`, nothing is stored.
 
 use std::ops::RangeInclusive;
 
@@ -22,11 +22,11 @@ pub(super) async fn handle(
     let validate_only = request.validate_only;
     let partitions = |topic: &CreatableTopic| match topic.num_partitions {
         -1 if topic.assignments.is_empty() => broker.config.topics.num_partitions.into(),
-        -1 => i64::try_from(topic.assignments.len()).expect("a frame holds fewer assignments"),
+        -1 => i64::try_from(topic.assignments.len()).expect("assignment count fits in i64"),
         count => i64::from(count.max(0)),
     };
     let total: i64 = request.topics.iter().map(partitions).sum();
-    // A single topic gets the error of its own limit.
+    // A single oversized topic gets the per-topic error instead.
     if total > MAX_PARTITIONS_PER_REQUEST && request.topics.len() > 1 {
         let message = format!(
             "the request has {total} partitions; create at most {MAX_PARTITIONS_PER_REQUEST} per request"
@@ -35,7 +35,7 @@ pub(super) async fn handle(
         let topics = request.topics.into_iter().map(refuse).collect();
         return CreateTopicsResponse { topics, ..CreateTopicsResponse::default() };
     }
-    // A topic named twice in one request is refused in every place, as in Kafka: which one is meant is unknown.
+    // As in Kafka, a topic that appears twice in a request is rejected, because the request is ambiguous.
     let names: Vec<String> = request.topics.iter().map(|topic| topic.name.clone()).collect();
     let mut topics: Vec<CreatableTopicResult> = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
@@ -92,7 +92,7 @@ fn created(broker: &BrokerState, name: String, wanted: &NewTopic) -> CreatableTo
         result.topic_id = topic.id;
         result.num_partitions = topic.partition_count();
         let factor = topic.partitions.first().map_or(0, Vec::len);
-        result.replication_factor = i16::try_from(factor).expect("a partition has few replicas");
+        result.replication_factor = i16::try_from(factor).expect("replica count fits in i16");
     } else {
         result.num_partitions = wanted.partitions.unwrap_or(broker.config.topics.num_partitions);
         result.replication_factor = wanted.replication_factor.unwrap_or(1);

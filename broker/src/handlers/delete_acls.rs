@@ -1,4 +1,4 @@
-//! DeleteAcls: there is no access control, which Kafka says as SECURITY_DISABLED when it has no authorizer (KIP-140).
+//! DeleteAcls (KIP-140). Fails with SECURITY_DISABLED, like Kafka without an authorizer.
 
 use std::ops::RangeInclusive;
 

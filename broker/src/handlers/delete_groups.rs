@@ -1,4 +1,4 @@
-//! DeleteGroups: see `group::api::delete_groups`.
+//! DeleteGroups: delegates to the group coordinator (`group::api::delete_groups`).
 
 use tidemill_protocol::messages::delete_groups::{DeleteGroupsRequest, DeleteGroupsResponse};
 

@@ -1,4 +1,4 @@
-//! DeleteRecords: moves the log start of partitions forward; -1 means up to the high watermark (KIP-107).
+//! DeleteRecords (KIP-107): advances the log start offset of partitions. Offset -1 means the high watermark.
 
 use std::ops::RangeInclusive;
 

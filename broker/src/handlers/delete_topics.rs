@@ -1,4 +1,4 @@
-//! DeleteTopics: by name or (since version 6) by id. The name is free again when the response leaves.
+//! DeleteTopics: by name or, from version 6, by id. The name can be reused as soon as the response is sent.
 
 use std::ops::RangeInclusive;
 
@@ -12,7 +12,7 @@ use crate::broker_state::BrokerState;
 use crate::catalog::change::{Change, TopicId};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 1..=6;
-/// The first version whose topics may be named by id.
+/// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 6;
 
 pub(super) async fn handle(

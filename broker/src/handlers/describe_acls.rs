@@ -1,4 +1,4 @@
-//! DescribeAcls: there is no access control, which Kafka says as SECURITY_DISABLED when it has no authorizer (KIP-140).
+//! DescribeAcls (KIP-140). Fails with SECURITY_DISABLED, like Kafka without an authorizer.
 
 use std::ops::RangeInclusive;
 

@@ -1,4 +1,4 @@
-//! DescribeClientQuotas: there are no quotas, so nothing matches (KIP-546). Setting one is not served.
+//! DescribeClientQuotas (KIP-546). Always empty: the broker has no quotas and does not support setting them.
 
 use std::ops::RangeInclusive;
 

@@ -1,6 +1,6 @@
 //! DescribeConfigs: every key of a topic or broker with value, source, type and synonyms.
 //!
-//! All keys are listed, defaults included: tools that read, modify and write would otherwise lose what they do not see.
+//! Defaults are listed too, because read-modify-write tools would otherwise lose the keys they do not see.
 
 use std::ops::RangeInclusive;
 

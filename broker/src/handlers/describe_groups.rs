@@ -1,4 +1,4 @@
-//! DescribeGroups: see `group::api::describe_groups`.
+//! DescribeGroups: delegates to the group coordinator (`group::api::describe_groups`).
 
 use tidemill_protocol::messages::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
 

@@ -1,4 +1,4 @@
-//! DescribeLogDirs: the size of each partition in the data directory, and the room left (KIP-113, KIP-827).
+//! DescribeLogDirs: partition sizes and free space of the data directory (KIP-113, KIP-827).
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

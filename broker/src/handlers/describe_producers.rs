@@ -1,4 +1,4 @@
-//! DescribeProducers (KIP-664): what partitions know of idempotent and transactional producers.
+//! DescribeProducers (KIP-664): the state of idempotent and transactional producers in each partition.
 
 use std::ops::RangeInclusive;
 
@@ -12,7 +12,7 @@ use crate::broker_state::BrokerState;
 use crate::catalog::topics;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=0;
-/// What `coordinator_epoch` and `current_txn_start_offset` say when there is none.
+/// The value of `current_txn_start_offset` when no transaction is open.
 const NONE: i64 = -1;
 
 pub(super) async fn handle(

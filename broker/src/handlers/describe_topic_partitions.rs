@@ -1,7 +1,7 @@
-//! DescribeTopicPartitions: topics in pages (KIP-966), so that a client need not hold a cluster's metadata at once.
+//! DescribeTopicPartitions: paginated topic metadata (KIP-966).
 //!
-//! Topics come in the order of their names; a page ends after `response_partition_limit` partitions, at most
-//! `max.request.partition.size.limit`, and says where the next one begins.
+//! Topics are returned in name order. A page holds up to `response_partition_limit` partitions, capped by
+//! `max.request.partition.size.limit`, and includes a cursor for the next page.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;

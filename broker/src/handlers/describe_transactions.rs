@@ -1,4 +1,4 @@
-//! DescribeTransactions: what is known of transactional ids (KIP-664).
+//! DescribeTransactions (KIP-664): the state, producer and partitions of each transactional id.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

@@ -1,4 +1,4 @@
-//! DescribeUserScramCredentials: no user has credentials here, so each one asked for is not found (KIP-554).
+//! DescribeUserScramCredentials (KIP-554). The broker stores no credentials, so no user is ever found.
 
 use std::collections::HashSet;
 use std::ops::RangeInclusive;

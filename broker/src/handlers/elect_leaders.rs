@@ -19,7 +19,8 @@ pub(super) async fn handle(
 ) -> ElectLeadersResponse {
     let image = broker.metadata.image();
     let Some(asked) = request.topic_partitions else {
-        // Asked for all, Kafka names every topic and leaves out the partitions that need no election.
+        // For a request for all partitions, Kafka lists every topic and omits partitions that need no
+        // election.
         let of_topic = |topic: &std::sync::Arc<crate::catalog::image::TopicImage>| ReplicaElectionResult {
             topic: topic.name.to_string(),
             ..ReplicaElectionResult::default()

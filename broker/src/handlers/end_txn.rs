@@ -1,6 +1,8 @@
-//! EndTxn: decides the outcome of a transaction. Answered when the decision is durable; the markers follow.
+//! EndTxn: commits or aborts a transaction. Responds once the decision is durable; markers are written
+//! afterwards.
 //!
-//! From version 5 the answer holds the producer's next epoch (KIP-890), which the markers raise in every partition.
+//! From version 5, the response carries the producer's bumped epoch (KIP-890), which the markers propagate to
+//! every partition.
 
 use std::ops::RangeInclusive;
 
@@ -13,9 +15,9 @@ use crate::transaction::coordinator::{TransactionReply, TransactionRequest};
 use crate::transaction::transactional_id::{End, Producer};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=5;
-/// First version that knows PRODUCER_FENCED.
+/// First version that supports PRODUCER_FENCED.
 const FENCED_SINCE: i16 = 2;
-/// First version whose clients take a new epoch with the answer.
+/// First version whose response carries a bumped producer epoch.
 const RAISES_EPOCH_SINCE: i16 = 5;
 
 pub(super) async fn handle(

@@ -1,4 +1,4 @@
-//! From our errors to Kafka's codes: the one place that maps them.
+//! Maps internal errors to Kafka error codes.
 
 use tidemill_log::{AppendError, ProducerError, ReadError, ScanError, ValidationError};
 use tidemill_protocol::ErrorCode;
@@ -28,7 +28,7 @@ pub(super) fn of_topic(error: &TopicError) -> ErrorCode {
 pub(crate) fn of_commit(error: &CommitError) -> ErrorCode {
     tracing::error!(error = crate::error_chain::chain(error), "metadata change failed");
     match error {
-        CommitError::Fold(_) => ErrorCode::UnknownServerError,
+        CommitError::Apply(_) => ErrorCode::UnknownServerError,
         CommitError::Log(_) | CommitError::Partition(_) => ErrorCode::KafkaStorageError,
     }
 }
@@ -47,7 +47,7 @@ pub(crate) fn of_closed(closed: Closed) -> ErrorCode {
     }
 }
 
-/// The code of a fenced producer; old clients know only another one.
+/// Maps PRODUCER_FENCED to INVALID_PRODUCER_EPOCH for clients that do not support it.
 pub(super) fn of_fenced(error: ErrorCode, knows_fenced: bool) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced if !knows_fenced => ErrorCode::InvalidProducerEpoch,
@@ -55,9 +55,9 @@ pub(super) fn of_fenced(error: ErrorCode, knows_fenced: bool) -> ErrorCode {
     }
 }
 
-/// A coordinator that answers what was not asked: a bug of ours.
+/// Handles a coordinator reply that does not match the request, which is a broker bug.
 pub(super) fn of_wrong_reply(reply: &TransactionReply) -> ErrorCode {
-    tracing::error!(?reply, "the transaction coordinator answered another request");
+    tracing::error!(?reply, "unexpected reply from the transaction coordinator");
     ErrorCode::UnknownServerError
 }
 
@@ -86,7 +86,7 @@ fn of_validation(error: &ValidationError) -> ErrorCode {
 fn of_batch(error: &BatchError) -> ErrorCode {
     match error {
         BatchError::UnsupportedMagic { .. } => ErrorCode::UnsupportedForMessageFormat,
-        // Not CORRUPT_MESSAGE: the checksum holds, so sending it again cannot help.
+        // Not CORRUPT_MESSAGE, which is retriable: the checksum is valid, so a retry cannot help.
         BatchError::InvalidOffsetDelta { .. }
         | BatchError::Record { .. }
         | BatchError::Decompression { .. } => ErrorCode::InvalidRecord,
@@ -111,7 +111,7 @@ pub(crate) fn of_producer(error: &ProducerError) -> ErrorCode {
 pub(super) fn of_read(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange,
-        // Loud: Kafka's consumer throws on it, and retries the other code for ever.
+        // Kafka's consumer throws on CORRUPT_MESSAGE, but would retry KAFKA_STORAGE_ERROR forever.
         ReadError::Damaged(_) | ReadError::Scan(ScanError::Damaged { .. }) => ErrorCode::CorruptMessage,
         ReadError::Scan(ScanError::Storage(_)) => ErrorCode::KafkaStorageError,
     }

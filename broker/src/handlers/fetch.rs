@@ -1,11 +1,11 @@
-//! Fetch: whole batches from several partitions, now or as soon as there are enough.
+//! Fetch: returns whole batches from several partitions, long-polling until `min_bytes` are available.
 //!
-//! Parks on every partition of the request, then reads; too little data waits for an advance of a high watermark and
-//! reads again, until `max_wait_ms` is over. Record data is not touched: the response holds file regions that the
-//! connection sends.
+//! The handler registers a waiter on every partition, then reads. If there is too little data, it waits for a
+//! high watermark to advance and reads again, until `max_wait_ms` expires. Record data is not copied: the
+//! response holds file regions, which the connection sends.
 //!
-//! Sessions (KIP-227, see `fetch_session`) make a full request out of an incremental one before all this, and leave
-//! out of the response what the client knows after it.
+//! Fetch sessions (KIP-227, see `fetch_session`) expand an incremental request beforehand and remove
+//! unchanged partitions from the response afterwards.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -25,12 +25,12 @@ use crate::partition::partition::{Isolation, Partition, PartitionId, PartitionRe
 use crate::partition::waiters::FetchWaiter;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 4..=18;
-/// The first version whose topics are named by id.
+/// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 13;
-/// Zstandard came with this version (KIP-110).
+/// First version that supports Zstandard (KIP-110).
 const ZSTD_SINCE: i16 = 10;
 
-/// A response and the data for the holes in it.
+/// A response and the record data for its deferred `records` fields.
 pub(super) struct Reply {
     pub(super) response: FetchResponse,
     pub(super) fillings: Vec<Vec<Chunk>>,
@@ -47,7 +47,7 @@ struct Round {
     response: FetchResponse,
     fillings: Vec<Vec<Chunk>>,
     size_bytes: u64,
-    /// An error or a diverging epoch, which a client must learn at once.
+    /// The round has an error or a diverging epoch, so the response must be sent immediately.
     urgent: bool,
 }
 
@@ -74,7 +74,7 @@ pub(super) async fn handle(
     }
 }
 
-/// Reads all partitions that the request names, as soon as they have enough.
+/// Reads all requested partitions, waiting for `min_bytes` if necessary.
 async fn read(broker: &BrokerState, context: &RequestContext, request: &FetchRequest) -> Reply {
     let topics: Vec<(&FetchTopic, Vec<Target<'_>>)> =
         request.topics.iter().map(|topic| (topic, resolve(broker, context, topic))).collect();
@@ -98,7 +98,7 @@ async fn read(broker: &BrokerState, context: &RequestContext, request: &FetchReq
     }
 }
 
-/// Waits for an advance of a high watermark; says no when the time is over or the broker stops.
+/// Waits for a high watermark to advance. Returns false at the deadline or at shutdown.
 async fn may_find_more(broker: &BrokerState, waiter: &FetchWaiter, deadline: tokio::time::Instant) -> bool {
     let mut stopping = broker.stopping.clone();
     tokio::select! {
@@ -108,7 +108,7 @@ async fn may_find_more(broker: &BrokerState, waiter: &FetchWaiter, deadline: tok
     }
 }
 
-/// Counts the bytes that leave for each topic.
+/// Updates the bytes-out metric of each topic.
 fn count(broker: &BrokerState, topics: &[(&FetchTopic, Vec<Target<'_>>)], response: &FetchResponse) {
     for ((_, targets), answers) in topics.iter().zip(&response.responses) {
         for (target, answer) in targets.iter().zip(&answers.partitions) {
@@ -190,7 +190,7 @@ fn read_all(
     round
 }
 
-/// What is left of the response's size, and whether it is still empty.
+/// The remaining response size, and whether the response is still empty.
 #[derive(Clone, Copy)]
 struct Budget {
     left: u32,
@@ -213,7 +213,7 @@ fn read_one(
     let refuse = |error: ErrorCode| Box::new(refused(wanted.partition, error));
     let partition = target.partition.as_ref().map_err(|error| refuse(*error))?;
     check_leader_epoch(partition, wanted.current_leader_epoch).map_err(refuse)?;
-    // As Kafka does: by the topic's own codec; what a producer chose for itself is sent as it is.
+    // As in Kafka, only the topic's codec is checked. Batches that a producer compressed are sent as is.
     if version < ZSTD_SINCE && partition.with_log(|log| stores_zstd(log.config())) {
         return Err(refuse(ErrorCode::UnsupportedCompressionType));
     }
@@ -258,7 +258,7 @@ fn read_one(
     Ok(Found { data, chunks: read.chunks, size_bytes })
 }
 
-/// Kafka's fencing of clients with stale or too new metadata (KIP-320); -1 skips it.
+/// Fences clients whose leader epoch is stale or from the future (KIP-320). -1 skips the check.
 pub(super) fn check_leader_epoch(partition: &Partition, claimed: i32) -> Result<(), ErrorCode> {
     match claimed {
         -1 => Ok(()),
@@ -268,7 +268,7 @@ pub(super) fn check_leader_epoch(partition: &Partition, claimed: i32) -> Result<
     }
 }
 
-/// KIP-595: tells a reader whose history differs from ours where the two part.
+/// Returns the point where the client's log diverges from this one, if it does (KIP-595).
 fn diverging(partition: &Partition, wanted: &FetchPartition) -> Option<EpochEndOffset> {
     if wanted.last_fetched_epoch < 0 {
         return None;

@@ -1,6 +1,7 @@
-//! FindCoordinator: on one node this broker, once the coordinator's topic exists.
+//! FindCoordinator. On a single node, the coordinator is always this broker.
 //!
-//! The first group creates `__consumer_offsets`, the first transactional id `__transaction_state`.
+//! The first group lookup creates `__consumer_offsets`, and the first transactional id lookup creates
+//! `__transaction_state`.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};

@@ -1,4 +1,4 @@
-//! Heartbeat: see `group::api::heartbeat`.
+//! Heartbeat: delegates to the group coordinator (`group::api::heartbeat`).
 
 use tidemill_protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 

@@ -53,7 +53,7 @@ fn alter(
             }
         })
     });
-    let (error_code, error_message) = configs::told(result);
+    let (error_code, error_message) = configs::code_and_message(result);
     AlterConfigsResourceResponse {
         error_code,
         error_message,

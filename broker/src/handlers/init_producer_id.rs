@@ -1,8 +1,8 @@
-//! InitProducerId: gives producers their id, and transactional ids their producer.
+//! InitProducerId: assigns a producer id and epoch to an idempotent or transactional producer.
 //!
-//! Ids come from blocks that are reserved in metadata before the first id of a block is given out, so no id is ever
-//! given out twice. A transactional id is answered by its coordinator, which fences the producer before (KIP-98) or
-//! lets the same producer go on (KIP-360). Clients before version 4 know INVALID_PRODUCER_EPOCH for PRODUCER_FENCED.
+//! Ids come from blocks that are reserved in the metadata log before use, so no id is assigned twice. For a
+//! transactional id, the coordinator fences the previous producer (KIP-98) or bumps the epoch of the current
+//! one (KIP-360). Clients before version 4 get INVALID_PRODUCER_EPOCH instead of PRODUCER_FENCED.
 
 use std::ops::RangeInclusive;
 
@@ -15,7 +15,7 @@ use crate::transaction::coordinator::{TransactionReply, TransactionRequest};
 use crate::transaction::transactional_id::{Initialize, Producer};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=5;
-/// First version that knows PRODUCER_FENCED.
+/// First version that supports PRODUCER_FENCED.
 const FENCED_SINCE: i16 = 4;
 
 pub(super) async fn handle(

@@ -1,4 +1,4 @@
-//! JoinGroup: see `group::api::join_group`.
+//! JoinGroup: delegates to the group coordinator (`group::api::join_group`).
 
 use tidemill_protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
 

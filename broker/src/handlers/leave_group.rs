@@ -1,4 +1,4 @@
-//! LeaveGroup: see `group::api::leave_group`.
+//! LeaveGroup: delegates to the group coordinator (`group::api::leave_group`).
 
 use tidemill_protocol::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse};
 

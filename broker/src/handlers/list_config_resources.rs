@@ -1,7 +1,7 @@
-//! ListConfigResources: what has a configuration that can be described (KIP-1142).
+//! ListConfigResources (KIP-1142): lists the resources that have a configuration.
 //!
-//! Topics and this broker have; groups, client metrics and broker loggers are kinds of which there is none here.
-//! Version 0 knows client metrics only (KIP-1000).
+//! These are the topics and this broker. Groups, client metrics and broker loggers are valid types with no
+//! instances. Version 0 covers only client metrics (KIP-1000).
 
 use std::ops::RangeInclusive;
 

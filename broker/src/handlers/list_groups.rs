@@ -1,4 +1,4 @@
-//! ListGroups: see `group::api::list_groups`.
+//! ListGroups: delegates to the group coordinator (`group::api::list_groups`).
 
 use tidemill_protocol::messages::list_groups::{ListGroupsRequest, ListGroupsResponse};
 

@@ -1,8 +1,9 @@
-//! ListOffsets: from a time, or from Kafka's special times, to an offset.
+//! ListOffsets: looks up an offset by timestamp or by one of Kafka's sentinel values.
 //!
-//! -1 latest (high watermark, or last stable offset for read_committed), -2 earliest, -3 the record with the highest
-//! timestamp (KIP-734), -4 earliest local (KIP-405; equals earliest without tiers), -5 latest tiered (KIP-1005; none),
-//! -6 earliest pending upload (KIP-1023; none). A time that no record reaches gives offset -1 and no error.
+//! The sentinels are -1 latest (high watermark, or last stable offset for read_committed), -2 earliest, -3
+//! the record with the highest timestamp (KIP-734), -4 earliest local (KIP-405; equals earliest without
+//! tiered storage), -5 latest tiered (KIP-1005; none) and -6 earliest pending upload (KIP-1023; none). A
+//! timestamp after the last record returns offset -1 and no error.
 
 use std::ops::RangeInclusive;
 
@@ -25,13 +26,13 @@ const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
-/// The first version whose answer has room for the leader epoch.
+/// First version whose response includes the leader epoch.
 const LEADER_EPOCH_SINCE: i16 = 4;
-/// The first version that understands each special time below -2.
+/// The first version that supports each sentinel below -2.
 const SPECIAL_SINCE: [(i64, i16); 4] =
     [(MAX_TIMESTAMP, 7), (EARLIEST_LOCAL, 8), (LATEST_TIERED, 9), (EARLIEST_PENDING_UPLOAD, 11)];
 
-/// An offset with what is known of it.
+/// The result of a lookup.
 struct Answer {
     timestamp: i64,
     offset: i64,
@@ -44,7 +45,7 @@ pub(super) async fn handle(
     request: ListOffsetsRequest,
 ) -> ListOffsetsResponse {
     let committed = request.isolation_level == 1;
-    // A search by time reads batches: not for a network thread.
+    // A timestamp lookup reads batches from disk, so it must not block the network runtime.
     tokio::task::block_in_place(|| {
         let topics = request
             .topics

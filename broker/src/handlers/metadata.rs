@@ -1,7 +1,7 @@
-//! Metadata: brokers, topics, partitions and their leaders; creates topics that are asked for by name if allowed.
+//! Metadata: returns brokers, topics, partitions and leaders, and auto-creates requested topics if allowed.
 //!
-//! No list of topics (null; in version 0 an empty one) means all, an empty list means none. A topic that this request
-//! creates is there when the response leaves, so a client need not ask again.
+//! A null topic list (an empty one in version 0) means all topics, and an empty list means none. An
+//! auto-created topic is included in the same response, so the client need not retry.
 
 use std::ops::RangeInclusive;
 
@@ -79,7 +79,7 @@ fn named(
                 Some(found) => describe(broker, found),
                 None => MetadataResponseTopic {
                     error_code: ErrorCode::UnknownTopicId.code(),
-                    // Versions below 12 cannot say "no name".
+                    // The name is not nullable before version 12.
                     name: (context.version < 12).then(String::new),
                     topic_id: topic.topic_id,
                     ..MetadataResponseTopic::default()
@@ -113,7 +113,7 @@ fn unknown(broker: &BrokerState, name: &str, allow_creation: bool) -> MetadataRe
     }
 }
 
-/// Creates a topic with the broker's defaults; one that exists by now is fine too.
+/// Creates a topic with the broker's defaults. Succeeds if it was created concurrently.
 fn create(broker: &BrokerState, name: &str) -> Result<std::sync::Arc<MetadataImage>, ErrorCode> {
     let topic = NewTopic { name: name.to_owned(), ..NewTopic::default() };
     let created = tokio::task::block_in_place(|| broker.create_topic(&topic, false));

@@ -1,8 +1,9 @@
-//! One file for each Kafka API; the table here is their only registration and what ApiVersions advertises.
+//! Request handlers, one file per Kafka API. The `registry!` table dispatches requests and defines what
+//! ApiVersions advertises. `configs` and `errors` hold shared code.
 //!
-//! A handler takes a decoded request and returns a response. It touches no socket and no file: it asks partitions,
-//! metadata and coordinators. Errors of a request are data in its response; [`RequestError`] is for what Kafka
-//! answers by closing the connection.
+//! A handler takes a decoded request and returns a response. It works through partitions, metadata and
+//! coordinators, and never uses sockets or files directly. Most errors are returned in the response;
+//! [`RequestError`] covers the cases in which Kafka closes the connection.
 
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
@@ -67,7 +68,7 @@ mod sync_group;
 mod txn_offset_commit;
 mod write_txn_markers;
 
-/// What a handler knows of its connection and request.
+/// Connection and request details passed to a handler.
 #[derive(Debug, Clone)]
 pub(crate) struct RequestContext {
     pub(crate) peer: SocketAddr,
@@ -77,36 +78,36 @@ pub(crate) struct RequestContext {
 }
 
 impl RequestContext {
-    /// Makes the context of a new connection.
+    /// Creates the context of a new connection.
     pub(crate) fn new(peer: SocketAddr, endpoint: Endpoint) -> Self {
         Self { peer, endpoint, client_id: None, version: 0 }
     }
 }
 
-/// A request that cannot be answered in its own protocol; Kafka closes the connection.
+/// A request failure that has no protocol response. As in Kafka, the connection is closed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
     /// The frame does not begin with a request header of an API that exists.
     #[error("cannot decode the request header")]
     Header(#[source] DecodeError),
-    /// The API is unknown or its version not served.
+    /// The API or version is not supported.
     #[error("api key {api_key} version {api_version} is not supported")]
     Unsupported { api_key: i16, api_version: i16 },
-    /// The bytes are not what the version says.
+    /// The body is malformed.
     #[error("cannot decode {api:?} version {version}")]
     Decode { api: ApiKey, version: i16, source: DecodeError },
-    /// The response cannot be expressed in the request's version: a bug of the handler.
+    /// The response cannot be encoded in the request's version. This is a handler bug.
     #[error("cannot encode the response to {api:?} version {version}")]
     Encode { api: ApiKey, version: i16, source: EncodeError },
-    /// A Produce request with acks=0 failed; closing is the only way to tell.
+    /// A Produce request with acks=0 failed. Closing the connection is the only way to signal it.
     #[error("produce with acks=0 failed")]
     UnacknowledgedProduce,
 }
 
-/// Declares the registry: which APIs are served, in which versions, and by which file.
+/// Declares the supported APIs and the module that handles each.
 macro_rules! registry {
     ($($api:ident => $module:path),* $(,)?) => {
-        /// The APIs and versions that this broker serves, as ApiVersions tells them.
+        /// Returns the APIs and versions that ApiVersions advertises.
         pub(crate) fn served() -> Vec<(ApiKey, RangeInclusive<i16>)> {
             let mut served = vec![
                 (ApiKey::Produce, produce::ADVERTISED),
@@ -184,15 +185,16 @@ registry! {
     ListTransactions => list_transactions,
 }
 
-/// Says whether the request in `frame` may overlap with others of its kind (see `network::connection`).
+/// Returns whether the request in `frame` may be pipelined with others of its type (see
+/// `network::connection`).
 pub(crate) fn overlaps(frame: &Bytes) -> bool {
     frame.first_chunk::<2>().is_some_and(|key| i16::from_be_bytes(*key) == ApiKey::Produce.code())
 }
 
 /// Starts the request in `frame`.
 ///
-/// A Produce request has its place in the order of its partitions when this returns; everything else happens in the
-/// returned future.
+/// For a Produce request, the append order in each partition is fixed when this returns. All other work
+/// happens in the returned future.
 pub(crate) async fn start<'a>(
     broker: &'a BrokerState,
     context: &mut RequestContext,
@@ -251,7 +253,7 @@ impl Call {
         Ok(Self { api: header.api_key, version: header.api_version, header, body })
     }
 
-    /// Lets go of the request's bytes, whose memory the connection can use again once they are written.
+    /// Releases the request body, so that the connection can reuse its buffer once the batches are written.
     fn forget_body(&mut self) {
         self.body = Reader::new(Bytes::new());
     }
@@ -265,7 +267,7 @@ impl Call {
             return Err(self.unsupported());
         }
         let mut reader = self.body.clone();
-        // What follows the last field is ignored, as Kafka does: librdkafka sends such bytes with Metadata version 13.
+        // Trailing bytes are ignored, as in Kafka. librdkafka sends some with Metadata version 13.
         R::decode(&mut reader, self.version).map_err(|source| RequestError::Decode {
             api: self.api,
             version: self.version,

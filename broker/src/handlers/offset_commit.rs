@@ -1,4 +1,4 @@
-//! OffsetCommit: see `group::api::offset_commit`.
+//! OffsetCommit: delegates to the group coordinator (`group::api::offset_commit`).
 
 use tidemill_protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
 

@@ -1,4 +1,4 @@
-//! OffsetDelete: see `group::api::offset_delete`.
+//! OffsetDelete: delegates to the group coordinator (`group::api::offset_delete`).
 
 use tidemill_protocol::messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 

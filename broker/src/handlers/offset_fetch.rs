@@ -1,4 +1,4 @@
-//! OffsetFetch: see `group::api::offset_fetch`.
+//! OffsetFetch: delegates to the group coordinator (`group::api::offset_fetch`).
 
 use tidemill_protocol::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchResponse};
 

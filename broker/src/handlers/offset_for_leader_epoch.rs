@@ -1,4 +1,5 @@
-//! OffsetForLeaderEpoch: where the largest epoch up to the asked one ends (KIP-101, KIP-320).
+//! OffsetForLeaderEpoch: returns the end offset of the largest epoch up to the requested one (KIP-101,
+//! KIP-320).
 
 use std::ops::RangeInclusive;
 

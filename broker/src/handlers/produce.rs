@@ -1,10 +1,11 @@
-//! Produce: hands batches to their partitions, then waits until they are as safe as `acks` asks.
+//! Produce: submits batches to their partitions, then waits for the durability that `acks` requires.
 //!
-//! Advertised from version 0 because older librdkafka turns compression off otherwise (KAFKA-18659); versions 0 to 2
-//! cannot carry batches of format 2 and are refused by closing the connection, as Kafka 4 does.
-//! With acks=0 nothing is answered; an error closes the connection.
+//! Version 0 is advertised because older librdkafka otherwise disables compression (KAFKA-18659). Versions 0
+//! to 2 cannot carry format 2 batches, so they close the connection, as in Kafka 4. With acks=0 there is no
+//! response, and an error closes the connection.
 //!
-//! The batches of a connection keep their order: while the coordinator is asked about one request the next waits.
+//! Batches from one connection stay in order: while a request waits for the transaction coordinator, the next
+//! one waits too.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -31,19 +32,19 @@ use crate::partition::partition::{Partition, PartitionId};
 use crate::transaction::admission::TransactionalProduce;
 
 pub(super) const ADVERTISED: RangeInclusive<i16> = 0..=13;
-/// The first version whose topics are named by id.
+/// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 13;
-/// Zstandard came with this version (KIP-110).
+/// First version that supports Zstandard (KIP-110).
 const ZSTD_SINCE: i16 = 7;
 
-/// What is sent back.
+/// How to complete a Produce request.
 pub(super) enum Answer {
     Respond(ProduceResponse),
     Silence,
     Close,
 }
 
-/// A request whose batches have their place in the order of their partitions.
+/// A request whose batches have been submitted, which fixes their append order.
 pub(super) struct Submitted {
     acks: Acks,
     timeout: Duration,
@@ -63,16 +64,16 @@ struct SubmittedTopic {
     partitions: Vec<(i32, Result<Appending, Refusal>)>,
 }
 
-/// A batch that has not got its place yet.
+/// A batch that has not been submitted yet.
 struct Target {
     partition: Arc<Partition>,
     records: Bytes,
-    /// `None` until the coordinator of its transaction agrees.
+    /// `None` until the transaction coordinator has admitted the batch.
     origin: Option<AppendOrigin>,
 }
 
 impl Target {
-    /// Says how the batch is appended; `admitted` holds what the coordinator said, in the order of the batches.
+    /// Resolves the batch's origin. `admitted` holds the coordinator's results, in batch order.
     fn admit(
         self,
         admitted: &mut Result<std::vec::IntoIter<AppendOrigin>, ErrorCode>,
@@ -92,7 +93,7 @@ struct Appending {
     appended: oneshot::Receiver<Result<AppendedInfo, AppendFailure>>,
 }
 
-/// Why one partition of the request got nothing.
+/// The error for one partition of the request.
 struct Refusal {
     error: ErrorCode,
     message: Option<String>,
@@ -105,7 +106,7 @@ impl From<ErrorCode> for Refusal {
     }
 }
 
-/// Hands every batch of the request to its partition; those of a transaction after its coordinator agreed.
+/// Submits every batch to its partition. Transactional batches are first verified with the coordinator.
 pub(super) async fn submit(broker: &BrokerState, version: i16, request: ProduceRequest) -> Submitted {
     let acks = match request.acks {
         0 => Ok(Acks::None),
@@ -154,13 +155,13 @@ pub(super) async fn submit(broker: &BrokerState, version: i16, request: ProduceR
     Submitted { acks: acks.unwrap_or(Acks::Leader), timeout, topics }
 }
 
-/// Looks at a batch of a transaction, and leaves others as they are.
+/// Registers a transactional batch for verification. Other batches pass through unchanged.
 fn note_transaction(
     target: Target,
     (transaction, version, transactional_id): (&mut Option<TransactionalProduce>, i16, &Option<String>),
 ) -> Result<Target, Refusal> {
     let Ok(header) = RecordBatch::peek_header(&target.records) else {
-        // The log says what is wrong with it.
+        // The log's validation will report the error.
         return Ok(target);
     };
     if !header.attributes.is_transactional() || !header.has_producer_id() {
@@ -180,7 +181,7 @@ async fn append(broker: &BrokerState, target: Target, origin: AppendOrigin) -> A
     Appending { partition, size_bytes, appended }
 }
 
-/// Finds the topic's id, or says why clients may not write to it.
+/// Returns the topic's id, or the reason why clients may not write to it.
 fn find_topic(image: &MetadataImage, topic: &TopicProduceData, version: i16) -> Result<Uuid, ErrorCode> {
     let found = if version >= TOPIC_IDS_SINCE {
         image.topic_by_id(topic.topic_id).ok_or(ErrorCode::UnknownTopicId)?
@@ -203,7 +204,7 @@ fn find_partition(
     let id = PartitionId { topic_id, index: data.index };
     let partition = broker.partitions.get(id).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     let Some(Records::Inline(records)) = data.records else {
-        let message = Some("the request holds no records for this partition".to_owned());
+        let message = Some("the request contains no records for this partition".to_owned());
         return Err(Refusal { error: ErrorCode::InvalidRecord, message, record_errors: Vec::new() });
     };
     if version < ZSTD_SINCE && is_zstd(&records) {
@@ -213,7 +214,7 @@ fn find_partition(
 }
 
 impl Submitted {
-    /// Waits as `acks` asks and tells what became of each batch.
+    /// Waits as `acks` requires and builds the response.
     pub(super) async fn answer(self, broker: &BrokerState) -> Answer {
         let deadline = tokio::time::Instant::now() + self.timeout;
         let mut failed = false;
@@ -232,7 +233,7 @@ impl Submitted {
                         topic = topic.name,
                         partition = index,
                         error = refusal.error.name(),
-                        "refused a batch"
+                        "rejected a batch"
                     );
                 }
                 partition_responses.push(partition_response(index, result));

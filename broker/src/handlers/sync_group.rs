@@ -1,4 +1,4 @@
-//! SyncGroup: see `group::api::sync_group`.
+//! SyncGroup: delegates to the group coordinator (`group::api::sync_group`).
 
 use tidemill_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 

@@ -1,4 +1,5 @@
-//! TxnOffsetCommit: see `group::api::txn_offset_commit`. The transaction's coordinator is asked first.
+//! TxnOffsetCommit: checks with the transaction coordinator, then delegates to
+//! `group::api::txn_offset_commit`.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
@@ -10,7 +11,7 @@ use crate::transaction::service::{Admission, AdmissionMode};
 
 pub(super) use crate::group::api::txn_offset_commit::VERSIONS;
 
-/// First version whose clients know TRANSACTION_ABORTABLE.
+/// First version that supports TRANSACTION_ABORTABLE.
 const ABORTABLE_SINCE: i16 = 4;
 /// First version that adds the group's partition to the transaction.
 const ADDS_SINCE: i16 = 5;
@@ -45,12 +46,13 @@ async fn admit(
     broker.transactions.admit_noting(admission, || partition.with_log(|log| log.end_offset())).await
 }
 
-/// The code that clients of this version act upon.
+/// Maps an error to a code that clients of this version handle.
 fn error_for(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         ErrorCode::TransactionAbortable if version < ABORTABLE_SINCE => ErrorCode::InvalidTxnState,
-        // About the other coordinator: clients must not look for this one again, only wait.
+        // These errors come from the transaction coordinator, not the group coordinator, so clients should
+        // only retry.
         ErrorCode::ConcurrentTransactions if version < ADDS_SINCE => ErrorCode::CoordinatorNotAvailable,
         ErrorCode::CoordinatorLoadInProgress | ErrorCode::NotCoordinator => {
             ErrorCode::CoordinatorNotAvailable

@@ -1,5 +1,5 @@
-//! WriteTxnMarkers: ends transactions in single partitions, past their coordinator. Administrators abort hanging
-//! transactions with it (KIP-664, `kafka-transactions.sh abort`).
+//! WriteTxnMarkers: writes markers directly to partitions, bypassing the transaction coordinator.
+//! Administrators use it to abort hanging transactions (KIP-664, `kafka-transactions.sh abort`).
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -35,14 +35,14 @@ async fn write(broker: &BrokerState, request: WritableTxnMarker) -> WritableTxnM
         committed: request.transaction_result,
         coordinator_epoch: request.coordinator_epoch,
     };
-    // All are handed over before the first is waited for.
+    // Submit all markers before waiting for any.
     let mut in_flight = Vec::new();
     for topic in request.topics {
         let name: Arc<str> = topic.name.into();
         let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
         for index in topic.partition_indexes {
             let submitted = if marker.coordinator_epoch > broker.metadata_leader_epoch() {
-                // No coordinator has it yet: it would fence the one there is, and its transactions stayed open.
+                // A future epoch would fence the current coordinator and leave its transactions open.
                 MarkerInFlight::Failed(ErrorCode::InvalidRequest)
             } else {
                 broker.submit_marker(&(Arc::clone(&name), index), marker).await

@@ -1,14 +1,14 @@
-//! One client connection: requests in, responses out in the same order.
+//! Serves one client connection: reads requests and writes their responses in the same order.
 //!
 //! ```text
 //! socket -> FrameReader -> [held: one request that must wait] -> handlers::start -> in flight, oldest first -> socket
 //! ```
 //!
-//! Kafka processes one request of a connection at a time. Here consecutive Produce requests overlap: each has been
-//! handed to its partitions, in order, before the next is looked at, and only the wait for durability overlaps, so
-//! that one sync covers many of them. Every other request starts alone, when all before it are answered.
+//! Kafka processes one request per connection at a time. This broker pipelines consecutive Produce requests:
+//! each is submitted to its partitions before the next starts, and only the waits for durability overlap, so
+//! that one fsync covers many requests. Any other request starts only after all earlier ones have completed.
 //!
-//! A panic in a handler ends this connection's task and no other.
+//! A panic in a handler ends only this connection's task.
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
@@ -32,29 +32,29 @@ use crate::handlers::{self, RequestContext, RequestError};
 #[cfg(test)]
 mod tests;
 
-/// Produce requests of one connection that may wait for durability at once.
+/// Maximum pipelined Produce requests per connection.
 const MAX_REQUESTS_IN_FLIGHT: usize = 16;
 
-/// What becomes of a request that was started.
+/// The result of a request.
 pub(crate) enum Outcome {
-    /// Send this.
+    /// Send this response.
     Respond(EncodedResponse),
     /// Send nothing (Produce with acks=0).
     Silence,
-    /// Kafka answers this case by closing the connection.
+    /// Close the connection, as Kafka does for this error.
     Close(RequestError),
 }
 
 /// A started request.
 pub(crate) type Pending<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
 
-/// Why a connection ended other than by the peer closing it between frames.
+/// The reason for an abnormal end of a connection.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConnectionError {
-    /// The stream of frames broke.
+    /// A frame could not be read.
     #[error(transparent)]
     Frame(#[from] FrameError),
-    /// A request cannot be answered in its own protocol.
+    /// A request failed in a way that has no protocol response.
     #[error(transparent)]
     Request(#[from] RequestError),
     /// A response could not be sent.
@@ -65,23 +65,23 @@ pub(crate) enum ConnectionError {
     Idle,
 }
 
-/// What a connection is told about itself.
+/// The parameters of a connection.
 pub(crate) struct ConnectionOptions {
     pub(crate) broker: Arc<BrokerState>,
     pub(crate) peer: SocketAddr,
     pub(crate) endpoint: Endpoint,
-    /// Turns true when the broker stops: requests in flight are answered, no new one is read.
+    /// Becomes true at shutdown. In-flight requests complete, but no new ones are read.
     pub(crate) stopping: watch::Receiver<bool>,
 }
 
-/// Serves one connection until the peer closes it, it breaks a rule, or the broker stops.
+/// Serves one connection until the peer closes it, an error occurs or the broker shuts down.
 pub(crate) async fn serve(mut stream: TcpStream, options: ConnectionOptions) -> Result<(), ConnectionError> {
     let (mut incoming, outgoing) = stream.split();
     let mut responses = ResponseWriter::new(outgoing.as_ref());
     let ended = serve_frames(&mut incoming, &mut responses, options).await;
     match ended {
         Err(ConnectionError::Write(_)) => {}
-        // What was answered before the connection broke a rule still leaves.
+        // Still send the responses that were completed before the error.
         _ => responses.flush().await.map_err(ConnectionError::Write)?,
     }
     ended
@@ -110,7 +110,8 @@ async fn serve_frames(
             let overlaps = handlers::overlaps(&frame);
             let future = handlers::start(&broker, &mut context, frame).await?;
             in_flight.push_back(InFlight { overlaps, future, _memory: frames.take_reservation() });
-            // While whole frames are there and their answers too, nothing is sent: one call sends them all.
+            // Do not flush while buffered frames complete immediately, so that one system call sends all
+            // responses.
             if let Some(outcome) = poll_once(&mut in_flight).await {
                 in_flight.pop_front();
                 answer(responses, outcome).await?;
@@ -147,7 +148,7 @@ async fn answer(responses: &mut ResponseWriter<'_>, outcome: Outcome) -> Result<
     }
 }
 
-/// The outcome of the oldest request in flight, if it is there already.
+/// Returns the outcome of the oldest in-flight request if it is ready.
 async fn poll_once(in_flight: &mut VecDeque<InFlight<'_>>) -> Option<Outcome> {
     let mut oldest = pin!(oldest(in_flight));
     poll_fn(|context| match oldest.as_mut().poll(context) {
@@ -177,7 +178,7 @@ async fn oldest(in_flight: &mut VecDeque<InFlight<'_>>) -> Outcome {
     }
 }
 
-/// Says whether the request in `frame` may start beside those in flight.
+/// Returns whether the request in `frame` may start while the others are in flight.
 fn may_start(frame: &Bytes, in_flight: &VecDeque<InFlight<'_>>) -> bool {
     in_flight.is_empty()
         || (handlers::overlaps(frame)

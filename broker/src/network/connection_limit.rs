@@ -1,4 +1,4 @@
-//! The limit on open connections of all listeners together (`max.connections`).
+//! Limits the open connections across all listeners (`max.connections`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,7 @@ impl ConnectionLimit {
     }
 
     /// Waits until another connection may be served; `None` if the broker stops first.
-    pub(super) async fn wait_for_place(&self, broker: &BrokerState) -> Option<OwnedSemaphorePermit> {
+    pub(super) async fn acquire(&self, broker: &BrokerState) -> Option<OwnedSemaphorePermit> {
         let mut has_warned = false;
         while !*broker.stopping.borrow() {
             let altered = broker.layers(&broker.metadata.image()).altered_integer("max.connections");

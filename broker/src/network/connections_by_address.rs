@@ -1,7 +1,7 @@
-//! How many connections each address has open (`max.connections.per.ip`).
+//! Limits the open connections per client address (`max.connections.per.ip` and its overrides).
 //!
-//! Kafka closes a connection above the limit without a word, and so does this broker. Both keys may be altered while the
-//! broker runs; the limit holds for connections that come after that.
+//! As in Kafka, a connection above the limit is closed without a response. Both keys are dynamic, and a new
+//! limit applies only to new connections.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// Open connections by the peer's address; only addresses that have one.
+/// The number of open connections per peer address. Addresses with none are removed.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ConnectionsByAddress(Arc<Mutex<HashMap<IpAddr, usize>>>);
 
@@ -21,7 +21,7 @@ pub(super) struct Admitted {
 }
 
 impl ConnectionsByAddress {
-    /// Counts a connection from `address`, unless it has `limit` already.
+    /// Counts a connection from `address`. Returns `None` if the address is already at `limit`.
     pub(super) fn admit(&self, address: IpAddr, limit: usize) -> Option<Admitted> {
         let address = address.to_canonical();
         let mut open = self.0.lock();
@@ -46,8 +46,8 @@ impl Drop for Admitted {
     }
 }
 
-/// The limit that `max.connections.per.ip.overrides` (`HOST:COUNT,...`) has for `address`; entries that say nothing are
-/// passed over.
+/// Returns the limit for `address` from `max.connections.per.ip.overrides` (`HOST:COUNT,...`). Malformed
+/// entries are skipped.
 pub(super) fn override_for(address: IpAddr, overrides: &str) -> Option<usize> {
     let entries = overrides.split(',').filter_map(|entry| entry.trim().rsplit_once(':'));
     let names = |host: &str| {
@@ -74,7 +74,7 @@ mod tests {
         assert!(open.admit(there, 2).is_some());
         drop(first);
         assert!(open.admit(here, 2).is_some());
-        // Addresses without connections leave nothing behind.
+        // An address without connections has no entry.
         assert_eq!(open.0.lock().len(), 1);
     }
 

@@ -1,16 +1,16 @@
-//! Buffers that connections read into: a few, used again and again by whichever connection has something to read.
+//! A small pool of read buffers shared by all connections.
 //!
-//! Reused memory is mapped and warm in the caches; a fresh buffer for every frame costs a page fault for each of its
-//! pages. A frame is a slice of its buffer, so a buffer is used again only after its frames are gone.
+//! Reused memory is already mapped and cached, whereas a fresh buffer for every frame costs one page fault
+//! per page. A frame is a slice of its buffer, so a buffer is reused only after its frames are dropped.
 
 use bytes::BytesMut;
 use parking_lot::Mutex;
 
 /// Size of a new buffer.
 pub(super) const BUFFER_BYTES: usize = 128 * 1024;
-/// A buffer that a large frame made larger than this is not kept.
+/// Buffers that have grown beyond this size are not returned to the pool.
 const MAX_KEPT_BYTES: usize = 1280 * 1024;
-/// Buffers that wait for their next use.
+/// Maximum number of idle buffers.
 const MAX_KEPT: usize = 8;
 
 /// The buffers that no connection is using. At most [`MAX_KEPT`] of at most [`MAX_KEPT_BYTES`].
@@ -20,7 +20,7 @@ pub(crate) struct FrameBuffers {
 }
 
 impl FrameBuffers {
-    /// Hands out an empty buffer with room for at least [`BUFFER_BYTES`].
+    /// Returns an empty buffer with a capacity of at least [`BUFFER_BYTES`].
     pub(super) fn take(&self) -> BytesMut {
         let kept = self.kept.lock().pop();
         if let Some(mut buffer) = kept
@@ -28,11 +28,12 @@ impl FrameBuffers {
         {
             return buffer;
         }
-        // If there was one, frames of it are still in use: they keep its memory until they are gone.
+        // The pool is empty, or frames still reference the pooled buffer and will free it when they are
+        // dropped.
         BytesMut::with_capacity(BUFFER_BYTES)
     }
 
-    /// Takes back a buffer that holds nothing any more; `size_bytes` is the largest it has been.
+    /// Returns a drained buffer to the pool. `size_bytes` is its peak size.
     pub(super) fn give_back(&self, mut buffer: BytesMut, size_bytes: usize) {
         if size_bytes == 0 || size_bytes > MAX_KEPT_BYTES {
             return;

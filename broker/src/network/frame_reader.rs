@@ -1,11 +1,11 @@
-//! Cuts length-prefixed frames out of a stream of bytes.
+//! Reads length-prefixed request frames from a socket.
 //!
 //! ```text
 //! size: i32 (big endian, of what follows) | size bytes of request header and body
 //! ```
 //!
-//! A frame that is larger than one buffer first waits for a reservation of [`RequestMemory`]. A connection that has
-//! sent no part of a frame has no buffer at all.
+//! A frame larger than one buffer first waits for a [`RequestMemory`] reservation. A connection with no
+//! partial frame holds no buffer.
 
 use std::future::poll_fn;
 use std::io;
@@ -22,12 +22,12 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::frame_buffers::{BUFFER_BYTES, FrameBuffers};
 use super::request_memory::{LARGE_REQUEST_BYTES, RequestMemory};
 
-/// Least room for one read, so that small frames come many at a time.
+/// Minimum free space for a read, so that one read can return many small frames.
 const MIN_READ_BYTES: usize = 32 * 1024;
 /// How long a peer may send nothing while its frame holds request memory.
 const STALL_LIMIT: Duration = Duration::from_secs(30);
 
-/// Why the next frame cannot be had. The connection cannot go on after any of these.
+/// An error reading a frame. All of these are fatal to the connection.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FrameError {
     /// The size prefix is negative or above `socket.request.max.bytes`.
@@ -47,17 +47,17 @@ pub(crate) enum FrameError {
 /// Reads frames from one connection. Dropping a pending [`FrameReader::next`] loses no byte.
 pub(crate) struct FrameReader<'a> {
     buffer: BytesMut,
-    /// Bytes that the buffer was made for, at most.
+    /// The peak size of the buffer.
     buffer_bytes: usize,
     limit: usize,
     buffers: &'a FrameBuffers,
     memory: &'a RequestMemory,
-    /// The memory of the frame that is being read or was returned last.
+    /// The memory reservation of the frame being read, or of the last one returned.
     reservation: Option<OwnedSemaphorePermit>,
 }
 
 impl<'a> FrameReader<'a> {
-    /// Makes a reader that refuses frames above `limit` bytes and borrows its buffers.
+    /// Creates a reader that rejects frames above `limit` bytes and takes its buffers from `buffers`.
     pub(crate) fn new(limit: usize, buffers: &'a FrameBuffers, memory: &'a RequestMemory) -> Self {
         Self { buffer: BytesMut::new(), buffer_bytes: 0, limit, buffers, memory, reservation: None }
     }
@@ -77,7 +77,7 @@ impl<'a> FrameReader<'a> {
                 Some(Ok(0)) if self.buffer.is_empty() => return Ok(None),
                 Some(Ok(0)) => return Err(FrameError::Torn { received: self.buffer.len() }),
                 Some(Ok(_)) => {}
-                // Nothing was there after all, or this task has used up its share of the thread.
+                // The readiness was spurious, or the task has exhausted its Tokio coop budget.
                 None => {
                     if self.buffer.is_empty() {
                         self.give_back();
@@ -89,7 +89,8 @@ impl<'a> FrameReader<'a> {
         }
     }
 
-    /// Hands over the memory reservation of the frame that was returned last, to be held until it is answered.
+    /// Takes the memory reservation of the last returned frame. The caller holds it until the request
+    /// completes.
     pub(crate) fn take_reservation(&mut self) -> Option<OwnedSemaphorePermit> {
         self.reservation.take()
     }
@@ -113,7 +114,7 @@ impl<'a> FrameReader<'a> {
         }
     }
 
-    /// Takes a frame that has arrived whole.
+    /// Returns the next frame if it is completely buffered.
     pub(crate) fn take_buffered(&mut self) -> Result<Option<Bytes>, FrameError> {
         match self.frame_bytes()? {
             Some(needed) if self.buffer.len() >= needed => {
@@ -134,7 +135,7 @@ impl<'a> FrameReader<'a> {
         Ok(Some(size + SIZE_PREFIX_BYTES))
     }
 
-    /// Sees to it that the next read has somewhere to go.
+    /// Ensures that the buffer has space for the next read.
     fn make_room(&mut self) -> Result<(), FrameError> {
         if self.buffer.is_empty() {
             self.give_back();
@@ -143,7 +144,7 @@ impl<'a> FrameReader<'a> {
             return Ok(());
         }
         let missing = self.frame_bytes()?.unwrap_or(SIZE_PREFIX_BYTES).saturating_sub(self.buffer.len());
-        // At most doubles what has arrived, so the copies of growing stay linear in the frame's size.
+        // Grow by at most a factor of two, so that the total copying stays linear in the frame size.
         let step = missing.clamp(MIN_READ_BYTES, self.buffer.len().max(BUFFER_BYTES));
         self.buffer_bytes = self.buffer_bytes.max(self.buffer.len() + step);
         self.buffer.reserve(step);
@@ -162,8 +163,8 @@ impl Drop for FrameReader<'_> {
     }
 }
 
-/// Reads what is there; `None` if nothing is. A read that does not fill the buffer tells the runtime that the socket is
-/// empty, which saves the system call that would find that out.
+/// Reads without waiting; returns `None` if no data is available. A short read clears the runtime's readiness
+/// flag, which saves a system call that would return `EAGAIN`.
 async fn read_once(stream: &mut ReadHalf<'_>, buffer: &mut BytesMut) -> Option<io::Result<usize>> {
     let mut reading = pin!(stream.read_buf(buffer));
     poll_fn(|context| match reading.as_mut().poll(context) {
@@ -209,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_negative_or_oversized_announcement_is_refused_before_any_allocation() {
+    fn an_invalid_size_prefix_is_rejected_before_any_allocation() {
         let buffers = FrameBuffers::default();
         for prefix in [-1_i32, i32::MIN, 101, i32::MAX] {
             let mut reader = reader_holding(&prefix.to_be_bytes(), &buffers);
@@ -222,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_large_announcement_reserves_only_one_step() {
+    fn a_large_size_prefix_reserves_only_one_step() {
         let buffers = FrameBuffers::default();
         let mut reader = reader_holding(&(90 * 1024 * 1024_i32).to_be_bytes(), &buffers);
         reader.limit = 100 * 1024 * 1024;
@@ -241,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn a_task_that_has_used_up_its_turn_yields_and_reads_in_the_next() {
+    fn a_task_without_coop_budget_yields_and_then_reads() {
         let (done, read) = std::sync::mpsc::sync_channel(1);
         std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().unwrap();

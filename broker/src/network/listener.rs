@@ -1,4 +1,4 @@
-//! Accepts connections and gives each a task of its own.
+//! Accepts connections and spawns a task for each.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -33,12 +33,12 @@ pub(crate) async fn run(
                         tracing::info!(%peer, limit, "closed a connection above max.connections.per.ip");
                         continue;
                     };
-                    let Some(place) = broker.connection_limit.wait_for_place(&broker).await else { break };
+                    let Some(place) = broker.connection_limit.acquire(&broker).await else { break };
                     let served = serve(stream, peer, Arc::clone(&name), Arc::clone(&broker), stopping.clone());
                     connections.spawn(async move { served.await; drop((place, admitted)) });
                 }
                 Err(error) => {
-                    // Out of descriptors, most likely: accepting at once again would only spin.
+                    // Most likely out of file descriptors. Back off instead of spinning.
                     tracing::warn!(%error, "cannot accept a connection");
                     tokio::time::sleep(std::time::Duration::from_millis(100)).await;
                 }
@@ -55,7 +55,7 @@ pub(crate) async fn run(
     }
 }
 
-/// Connections that `address` may have open at once, as configured now.
+/// Returns the current connection limit for `address`.
 fn limit_for(broker: &BrokerState, address: IpAddr) -> usize {
     let image = broker.metadata.image();
     let layers = broker.layers(&image);
@@ -70,11 +70,11 @@ fn report(broker: &BrokerState, ended: Result<(), tokio::task::JoinError>) {
         && error.is_panic()
     {
         broker.metrics.request_panics.inc();
-        tracing::error!(%error, "a request panicked; its connection was closed, the others go on");
+        tracing::error!(%error, "a request panicked; only its connection was closed");
     }
 }
 
-/// Sets what every connection needs; returns the address that the client reached.
+/// Sets the socket options and returns the local address.
 fn prepare(stream: &TcpStream, send_buffer_bytes: Option<usize>) -> io::Result<SocketAddr> {
     stream.set_nodelay(true)?;
     if let Some(bytes) = send_buffer_bytes {

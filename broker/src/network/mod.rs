@@ -1,8 +1,9 @@
-//! Sockets in and out: nothing here knows what a request means.
+//! The network layer: accepts connections, reads request frames and writes responses. Handlers interpret the
+//! requests.
 //!
-//! Reading order: `listener` accepts what `connections_by_address` and `connection_limit` admit, `connection` takes requests one by
-//! one, `frame_reader` cuts frames out of the stream, into one of a few `frame_buffers` and within `request_memory`,
-//! `response_writer` sends an encoded response and the file regions in its holes.
+//! Reading order: `listener` accepts connections within the limits of `connections_by_address` and
+//! `connection_limit`; `connection` runs the request loop; `frame_reader` reads frames into `frame_buffers`,
+//! within `request_memory`; `response_writer` sends responses, including file regions.
 
 pub(crate) mod connection;
 pub(crate) mod connection_limit;

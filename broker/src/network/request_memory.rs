@@ -1,9 +1,9 @@
-//! The memory of requests that are being received or processed, for all connections together
+//! Bounds the memory of requests being received or processed, across all connections
 //! (`queued.max.request.bytes`, KIP-72).
 //!
-//! A request reserves its announced size before the rest of it is read, and waits while that much is not free. Large
-//! requests have a pool of their own, so that they cannot delay ordinary produce requests. A request that fits one
-//! read buffer needs no reservation; `max.connections` bounds those.
+//! A request reserves the size in its length prefix before the rest is read, and waits if that much is not
+//! free. Large requests have a separate pool, so that they cannot delay ordinary produce requests. A request
+//! that fits in one read buffer needs no reservation; `max.connections` bounds that memory.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Sends an encoded response; record data that lies in log files goes from page cache to socket by `sendfile`.
+//! Writes responses to a socket. Record data goes from the page cache to the socket by `sendfile`.
 //!
 //! ```text
 //! size: i32 | bytes ... [hole 0: region 0] ... bytes ... [hole 1: region 1] ... bytes
@@ -14,16 +14,16 @@ use tidemill_protocol::frame::{EncodedFrame, FramePart};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-/// One call of `sendfile` moves at most this much, so that a fast peer does not keep a network thread.
+/// Maximum bytes per `sendfile` call, so that a fast peer cannot monopolize a network thread.
 const SENDFILE_STEP_BYTES: u64 = 256 * 1024;
 
-/// Responses up to this size are copied into one buffer and sent together; what is larger is sent from where it lies.
+/// Responses up to this size are coalesced in one buffer. Larger ones are sent without copying.
 const MAX_PENDING_BYTES: usize = 32 * 1024;
 
-/// Size of the buffer that stays between two sends.
+/// The buffer capacity that is retained between sends.
 const KEPT_BYTES: usize = 256;
 
-/// A response as it goes on the wire: an encoded frame, and what fills each of its holes, in order.
+/// An encoded response frame and the record data for each of its holes, in order.
 #[derive(Debug)]
 pub(crate) struct EncodedResponse {
     /// Size prefix, header and body, with holes where deferred records belong.
@@ -32,10 +32,10 @@ pub(crate) struct EncodedResponse {
     pub(crate) fillings: Vec<Vec<Chunk>>,
 }
 
-/// Sends responses over one connection; small ones together.
+/// Sends responses over one connection, coalescing small ones.
 pub(crate) struct ResponseWriter<'a> {
     stream: &'a TcpStream,
-    /// What is written and not sent.
+    /// Buffered bytes that have not been sent yet.
     pending: Vec<u8>,
 }
 
@@ -44,8 +44,8 @@ impl<'a> ResponseWriter<'a> {
         Self { stream, pending: Vec::new() }
     }
 
-    /// Writes `response`, whose last bytes may wait for [`ResponseWriter::flush`]. Not dropped half-way by its caller
-    /// except to close the connection.
+    /// Writes `response`. Its last bytes may stay buffered until [`ResponseWriter::flush`]. Not
+    /// cancellation-safe: drop the future only to close the connection.
     pub(crate) async fn write(&mut self, response: EncodedResponse) -> io::Result<()> {
         let mut fillings = response.fillings.into_iter();
         for part in response.frame.into_parts() {
@@ -73,7 +73,7 @@ impl<'a> ResponseWriter<'a> {
         Ok(())
     }
 
-    /// Sends what was written.
+    /// Sends the buffered bytes.
     pub(crate) async fn flush(&mut self) -> io::Result<()> {
         self.send_pending(SendFlags::empty()).await
     }
@@ -84,13 +84,13 @@ impl<'a> ResponseWriter<'a> {
         }
         send_bytes(self.stream, &self.pending, flags).await?;
         self.pending.clear();
-        // An idle connection keeps next to nothing.
+        // Keep the memory of idle connections small.
         self.pending.shrink_to(KEPT_BYTES);
         Ok(())
     }
 }
 
-/// Sends bytes; [`SendFlags::MORE`] says that others follow at once, with which they may share a packet.
+/// Sends bytes. [`SendFlags::MORE`] lets the kernel put them in the same packet as the data that follows.
 async fn send_bytes(stream: &TcpStream, mut bytes: &[u8], flags: SendFlags) -> io::Result<()> {
     while !bytes.is_empty() {
         let send = || Ok(rustix::net::send(stream, bytes, flags | SendFlags::NOSIGNAL)?);
@@ -142,7 +142,8 @@ async fn load_into_page_cache(region: &FileRegion, position: u64, len: u64) -> i
     let is_cached = |at: u64| {
         let mut probe = [0_u8; 1];
         let slices = &mut [io::IoSliceMut::new(&mut probe)];
-        // Anything but "it would block" is for sendfile to report, a kernel without the flag included.
+        // Only `EAGAIN` means "not cached". Other errors, including a kernel without the flag, are left to
+        // `sendfile`.
         region.file.as_fd().is_none_or(|file| {
             !matches!(
                 rustix::io::preadv2(file, slices, at, ReadWriteFlags::NOWAIT),
@@ -158,7 +159,7 @@ async fn load_into_page_cache(region: &FileRegion, position: u64, len: u64) -> i
         position,
         len: u32::try_from(len).expect("a step is at most 256 KiB"),
     };
-    // Read, not announced by `fadvise`, which fills the cache with single pages: sending them takes twice the time.
+    // Read the data instead of using `fadvise`, which caches single pages that take twice as long to send.
     let read = tokio::task::spawn_blocking(move || step.read().map(drop));
     read.await.map_err(io::Error::other)?.map_err(io::Error::other)
 }

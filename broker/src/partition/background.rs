@@ -1,4 +1,4 @@
-//! The threads that work in the background: cleaner and scrub. They end before the logs are closed.
+//! Starts and stops the log cleaner and scrubber threads. They stop before the logs are closed.
 
 use std::io;
 use std::sync::Arc;
@@ -9,17 +9,17 @@ use super::io_pace::IoPace;
 use super::scrubber::Scrubber;
 use crate::broker_state::BrokerState;
 
-/// Running threads.
+/// Handles of the running threads.
 pub(crate) struct BackgroundThreads {
     paces: [Arc<IoPace>; 2],
     threads: Vec<JoinHandle<()>>,
 }
 
 impl BackgroundThreads {
-    /// Starts them.
+    /// Starts the cleaner and the scrubber.
     ///
     /// # Errors
-    /// When the operating system gives no thread.
+    /// If a thread cannot be spawned.
     pub(crate) fn start(broker: &Arc<BrokerState>) -> io::Result<Self> {
         let paces = [0, 1].map(|_| Arc::new(IoPace::new(Arc::clone(&broker.clock))));
         let mut running = Self { paces, threads: Vec::new() };
@@ -30,12 +30,12 @@ impl BackgroundThreads {
         Ok(running)
     }
 
-    /// Ends the threads in the middle of what they do, which loses nothing. Blocks until they have ended.
+    /// Interrupts the threads, which is safe at any point, and waits for them to exit.
     pub(crate) fn stop(&mut self) {
         self.paces.iter().for_each(|pace| pace.stop());
         for thread in self.threads.drain(..) {
             if thread.join().is_err() {
-                tracing::error!("a thread in the background had panicked");
+                tracing::error!("a background thread panicked");
             }
         }
     }

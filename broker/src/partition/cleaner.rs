@@ -1,7 +1,8 @@
-//! The cleaner's threads: which log is compacted next, how fast, and what happens when one cannot be.
+//! The log cleaner threads: select logs for compaction, throttle I/O and handle failures.
 //!
-//! Each thread takes the dirtiest log that is due and that no other thread has, and rests when there is none. An
-//! error or a panic makes one partition uncleanable until the broker is restarted; all others go on.
+//! Each thread takes the dirtiest eligible log that no other thread is compacting, and backs off when there
+//! is none. A storage error is retried in the next round. Any other error or a panic marks only that
+//! partition as uncleanable until the broker restarts.
 
 use std::collections::HashSet;
 use std::panic::{self, AssertUnwindSafe};
@@ -23,7 +24,7 @@ use crate::broker_state::BrokerState;
 use crate::config::background_config::CleanerConfig;
 use crate::error_chain::chain;
 
-/// Shortest rest between two looks for work.
+/// Minimum backoff between checks for work.
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
 
 /// Why a pass over a partition ended early.
@@ -35,7 +36,7 @@ enum PassError {
     Log(#[from] MaintenanceError),
 }
 
-/// What the threads share.
+/// State shared by the cleaner threads.
 pub(super) struct Cleaner {
     broker: Arc<BrokerState>,
     pace: Arc<IoPace>,
@@ -46,15 +47,15 @@ pub(super) struct Cleaner {
 
 #[derive(Default)]
 struct Progress {
-    /// Compacted by a thread now.
+    /// Partitions that are being compacted.
     busy: HashSet<PartitionId>,
-    /// Failed before.
+    /// Partitions whose compaction failed.
     uncleanable: HashSet<PartitionId>,
     /// Where the last pass over each log ended.
     cleaned: CleanedOffsets,
 }
 
-/// A log that is due.
+/// A log that is due for compaction.
 struct Work {
     partition: Arc<Partition>,
     state: CompactionState,
@@ -75,11 +76,11 @@ impl Cleaner {
         Self { broker, pace, seed, checkpoint_path, progress }
     }
 
-    /// What the configuration says now.
+    /// Returns the current configuration.
     fn config(&self) -> CleanerConfig {
         let image = self.broker.metadata.image();
         CleanerConfig::new(self.broker.layers(&image)).unwrap_or_else(|error| {
-            tracing::error!(%error, "the cleaner rests until its configuration is right");
+            tracing::error!(%error, "invalid cleaner configuration; compaction is paused");
             CleanerConfig {
                 enabled: false,
                 threads: 1,
@@ -137,7 +138,7 @@ impl Cleaner {
         }
     }
 
-    /// The dirtiest log that is due, not in `tried`, and with no other thread.
+    /// Claims the dirtiest log that is due, not in `tried`, and not being compacted by another thread.
     fn take_dirtiest(&self, tried: &HashSet<PartitionId>) -> Option<Work> {
         let mut progress = self.progress.lock();
         let (now, mut max_dirty, mut dirtiest) = (self.broker.clock.now(), 0.0_f64, None::<Work>);
@@ -168,7 +169,7 @@ impl Cleaner {
                 }
                 Some(Err(error)) => {
                     tracing::error!(topic = %partition.topic(), partition = id.index, error = chain(&error),
-                        "partition is not compacted any more until the broker is restarted");
+                        "partition is uncleanable until the broker is restarted");
                     progress.uncleanable.insert(id);
                 }
             }
@@ -181,10 +182,10 @@ impl Cleaner {
         dirtiest
     }
 
-    /// One pass. `None` if it had to stop early, and may be tried again later.
+    /// Runs one compaction pass. Returns `None` if it was interrupted and can be retried later.
     fn compact(&self, work: &Work, config: &CleanerConfig) -> Result<Option<CompactionReport>, PassError> {
         let partition = &work.partition;
-        // Whoever removes the partition's directory waits for this.
+        // Deleting the partition's directory waits for this guard.
         let _gate = partition.background_gate();
         if partition.is_closed() {
             return Ok(None);
@@ -196,7 +197,7 @@ impl Cleaner {
             seed: self.seed,
         };
         let options = CompactionOptions { key_map, io_buffer_bytes: share(config.io_buffer_bytes) };
-        // A pass that is abandoned starts again under the new configuration.
+        // A configuration change aborts the pass, which later restarts with the new values.
         let goes_on = || !partition.is_closed() && self.config() == *config;
         let mut pace = |bytes| self.pace.spend(bytes, config.bytes_per_second, goes_on);
         let now = self.broker.clock.now();
@@ -218,7 +219,7 @@ impl Cleaner {
         }
     }
 
-    /// Notes how a pass ended; says whether the same partition may be looked at again at once.
+    /// Records the result of a pass. Returns whether the partition may be selected again without a backoff.
     fn note(&self, work: &Work, result: thread::Result<Result<Option<CompactionReport>, PassError>>) -> bool {
         let partition = &work.partition;
         let (topic, index) = (partition.topic(), partition.id().index);
@@ -228,16 +229,16 @@ impl Cleaner {
                 return true;
             }
             Ok(Ok(None)) => return false,
-            // The disk may have room again at the next round.
+            // The disk may have free space again in the next round.
             Ok(Err(PassError::Compaction(CompactionError::Storage(error)))) => {
-                tracing::error!(%topic, partition = index, error = chain(&error), "cannot compact now");
+                tracing::error!(%topic, partition = index, error = chain(&error), "compaction failed; will retry");
                 return false;
             }
             Ok(Err(error)) => chain(&error),
             Err(_) => "the compaction panicked".to_owned(),
         };
         tracing::error!(%topic, partition = index, reason,
-            "partition is not compacted any more until the broker is restarted");
+            "partition is uncleanable until the broker is restarted");
         let mut progress = self.progress.lock();
         progress.uncleanable.insert(partition.id());
         let count = i64::try_from(progress.uncleanable.len()).unwrap_or(i64::MAX);
@@ -263,7 +264,7 @@ impl Cleaner {
         progress.cleaned.retain(|id, _| present.contains(id));
         let storage: &dyn Storage = &**self.broker.partitions.storage();
         if let Err(error) = cleaner_checkpoint::store(storage, &self.checkpoint_path, &progress.cleaned) {
-            tracing::warn!(error = chain(&error), "cannot store how far logs were compacted");
+            tracing::warn!(error = chain(&error), "cannot write the cleaner checkpoint");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! How far each log was compacted (`cleaner-offset-checkpoint` in the data directory).
+//! The `cleaner-offset-checkpoint` file in the data directory, which stores the first dirty offset of each
+//! log.
 //!
 //! ```text
 //! 1                               version
@@ -7,9 +8,9 @@
 //! 4L6g3nShT-eMCtK--X86sw 3 17
 //! ```
 //!
-//! Kafka's format (version 0) has names: a topic that was deleted and created again would count as compacted where it never
-//! was, and get deleted keys back. A file that is lost, damaged or of that version costs passes that read more than they must,
-//! nothing else.
+//! Kafka's format (version 0) uses topic names, so a recreated topic would inherit the old checkpoint, skip
+//! compaction of those offsets and resurrect deleted keys. A missing, corrupt or version 0 file only causes
+//! extra compaction work.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -30,18 +31,18 @@ pub(super) fn path(data_dir: &Path) -> PathBuf {
     data_dir.join(NAME)
 }
 
-/// Reads the file; one that cannot be used counts as empty.
+/// Reads the checkpoint. An unreadable file is treated as empty.
 pub(super) fn load(storage: &dyn Storage, path: &Path) -> CleanedOffsets {
     let content = match read_file(storage, path) {
         Ok(content) => content.unwrap_or_default(),
         Err(error) => {
-            tracing::warn!(%error, "cannot read how far logs were compacted");
+            tracing::warn!(%error, "cannot read the cleaner checkpoint");
             Vec::new()
         }
     };
     let offsets = std::str::from_utf8(&content).ok().and_then(parse);
     if offsets.is_none() && !content.is_empty() {
-        tracing::warn!(path = %path.display(), "file is damaged and not used");
+        tracing::warn!(path = %path.display(), "ignoring a corrupt or unsupported cleaner checkpoint");
     }
     offsets.unwrap_or_default()
 }

@@ -1,14 +1,14 @@
-//! Appending to partitions, and syncing what was appended.
+//! The write path: appends batches to partitions and syncs them with group commit.
 //!
 //! ```text
-//! handlers --the shard rests: append here------------+
+//! handlers --shard is idle: append inline------------+
 //!     |                                              v
 //!     +--bounded queue--> append thread --list of logs with unsynced bytes--> sync thread --> waiters
 //! ```
 //!
-//! While a sync runs, further appends gather; the next sync covers all of them (group commit). A partition always
-//! belongs to the same shard, and a shard appends one batch at a time, so the batches of a partition are appended in
-//! the order in which they were handed in. Decision record 0005 says why a caller may append itself.
+//! Appends accumulate while a sync runs, and the next sync covers all of them. A partition always belongs to
+//! the same shard, and a shard appends one batch at a time, so a partition's batches are appended in
+//! submission order. Decision record 0005 explains why callers may append inline.
 
 use std::sync::Arc;
 
@@ -20,30 +20,30 @@ use tokio::sync::{Semaphore, oneshot};
 use super::partition::Partition;
 use super::shard::{AppendJob, Shard};
 
-/// Why an append did not happen.
+/// An append failure.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AppendFailure {
-    /// The log refused the batch.
+    /// The log rejected the batch.
     #[error(transparent)]
     Refused(#[from] AppendError),
-    /// The partition is gone or the broker stops.
+    /// The partition was deleted or the broker is shutting down.
     #[error("the partition is closed")]
     Closed,
 }
 
-/// All shards.
+/// The append and sync threads of all shards.
 pub(crate) struct GroupCommit {
     shards: Vec<Shard>,
-    /// Callers that may append themselves at once.
+    /// Limits concurrent inline appends.
     callers: Semaphore,
 }
 
-/// What [`GroupCommit::start`] is told.
+/// Options for [`GroupCommit::start`].
 pub(crate) struct GroupCommitOptions {
     pub(crate) shards: usize,
     /// `queued.max.requests`: batches that may wait for one shard's append thread.
     pub(crate) queue_length: usize,
-    /// Callers that may append themselves at once; the others of their threads stay free of the disk.
+    /// Maximum concurrent inline appends. The remaining network threads stay free of disk I/O.
     pub(crate) callers: usize,
 }
 
@@ -51,7 +51,7 @@ impl GroupCommit {
     /// Starts the threads of every shard.
     ///
     /// # Errors
-    /// When the operating system gives no thread.
+    /// If a thread cannot be spawned.
     pub(crate) fn start(options: &GroupCommitOptions, clock: &Arc<dyn Clock>) -> std::io::Result<Self> {
         let shards = (0..options.shards.max(1))
             .map(|number| Shard::start(number, options.queue_length, Arc::clone(clock)))
@@ -59,10 +59,10 @@ impl GroupCommit {
         Ok(Self { shards, callers: Semaphore::new(options.callers) })
     }
 
-    /// Appends batches to the partition: at once, on this thread, if nothing else of the shard is being appended;
-    /// otherwise on the shard's thread, waiting while its queue is full.
+    /// Appends batches to the partition: inline if the shard is idle, otherwise on the shard's thread,
+    /// waiting while its queue is full.
     ///
-    /// Returns when the batch has its place in the order of the partition; the receiver tells its offsets.
+    /// Returns once the append order is fixed. The receiver yields the offsets.
     pub(crate) async fn submit(
         &self,
         partition: &Arc<Partition>,
@@ -85,7 +85,7 @@ impl GroupCommit {
         }
     }
 
-    /// Does what is queued, syncs it, and ends the threads. Blocks; later appends fail.
+    /// Drains the queues, syncs and stops the threads. Blocks; later appends fail.
     pub(crate) fn stop(&self) {
         self.shards.iter().for_each(Shard::stop);
     }

@@ -1,4 +1,4 @@
-//! How fast work in the background may read and write, and when it has to end.
+//! An I/O throttle for background threads, with waits that shutdown can interrupt.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,16 +6,16 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use tidemill_environment::Clock;
 
-/// Longest wait without a look at whether there is still something to wait for.
+/// Maximum sleep between checks for cancellation.
 const SLICE: Duration = Duration::from_millis(100);
 
-/// How soon a resting thread notices a configuration change.
+/// How often a sleeping thread checks for a configuration change.
 pub(super) const CONFIG_POLL: Duration = Duration::from_secs(1);
 
-/// Debts shorter than this gather instead of being slept off one by one.
+/// Shorter delays accumulate instead of causing a sleep each.
 const MIN_WAIT: Duration = Duration::from_millis(10);
 
-/// One limit for several threads.
+/// A rate limit shared by several threads.
 pub(super) struct IoPace {
     clock: Arc<dyn Clock>,
     state: Mutex<State>,
@@ -25,7 +25,7 @@ pub(super) struct IoPace {
 #[derive(Default)]
 struct State {
     stopping: bool,
-    /// When what was done so far is paid for.
+    /// The time at which the I/O done so far is within the limit.
     paid_at: Duration,
     /// The limit under which `paid_at` was computed.
     bytes_per_second: f64,
@@ -36,7 +36,8 @@ impl IoPace {
         Self { clock, state: Mutex::default(), stopped: Condvar::new() }
     }
 
-    /// Rests for `duration`, which is evaluated again every second because it is configurable; `false` if the broker stops.
+    /// Sleeps for `duration`, which is re-evaluated every second because it is configurable. Returns false at
+    /// shutdown.
     pub(super) fn rest_for(&self, duration: impl Fn() -> Duration) -> bool {
         let mut rested = Duration::ZERO;
         loop {
@@ -51,8 +52,8 @@ impl IoPace {
         }
     }
 
-    /// Waits until `bytes` more are within `bytes_per_second`; `false` if the work has to end, also because `goes_on`
-    /// says no.
+    /// Accounts for `bytes` and sleeps as needed to stay within `bytes_per_second`. Returns false at
+    /// shutdown, or when `goes_on` returns false.
     pub(super) fn spend(&self, bytes: u64, bytes_per_second: f64, goes_on: impl Fn() -> bool) -> bool {
         #[expect(clippy::cast_precision_loss, reason = "a duration, which may be rounded")]
         let seconds = bytes as f64 / bytes_per_second.max(1.0);
@@ -74,7 +75,7 @@ impl IoPace {
         false
     }
 
-    /// Waits for `duration`; `false` if the work has to end.
+    /// Sleeps for `duration`. Returns false at shutdown.
     pub(super) fn rest(&self, duration: Duration) -> bool {
         let mut state = self.state.lock();
         let until = self.clock.now().monotonic.saturating_add(duration);
@@ -102,20 +103,20 @@ mod tests {
 
     use super::*;
 
-    /// A clock that a test moves.
+    /// A clock that advances on every read.
     #[derive(Default)]
     struct Hand(AtomicU64);
 
     impl Clock for Hand {
         fn now(&self) -> Now {
-            // Each look takes a millisecond, so that waits end.
+            // Each read advances by 1 ms, so that waits terminate.
             let ms = self.0.fetch_add(1, Ordering::Relaxed);
             Now { monotonic: Duration::from_millis(ms), wall_ms: 0 }
         }
     }
 
     #[test]
-    fn work_within_the_limit_never_waits_and_debts_add_up() {
+    fn work_within_the_limit_never_waits_and_delays_accumulate() {
         let pace = IoPace::new(Arc::new(Hand::default()));
         assert!(pace.spend(u64::MAX, f64::MAX, || true));
         assert!((0..9).all(|_| pace.spend(1_000, 1_000_000.0, || true)));
@@ -123,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_ends_waits_and_rests() {
+    fn stop_interrupts_throttling_and_sleeps() {
         let pace = IoPace::new(Arc::new(Hand::default()));
         std::thread::scope(|scope| {
             let waiting = scope.spawn(|| pace.spend(u64::MAX, 1.0, || true));

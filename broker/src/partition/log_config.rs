@@ -1,4 +1,4 @@
-//! From a topic's configuration to what its logs are told.
+//! Converts a `TopicConfig` into the `LogConfig` of the topic's partitions.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tidemill_protocol::records::{Compression, TimestampType};
 
 use crate::config::topic_config::{TopicCompression, TopicConfig, TopicTimestampType};
 
-/// A bound this wide is none: Kafka's default for `message.timestamp.before.max.ms` is the largest i64.
+/// Means "unbounded": Kafka's default for `message.timestamp.before.max.ms` is `i64::MAX`.
 const NO_BOUND: Duration = Duration::from_millis(i64::MAX.unsigned_abs());
 
 /// Translates the values that logs honour.

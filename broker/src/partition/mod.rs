@@ -1,13 +1,15 @@
-//! Partitions as the broker sees them: a log, what of it may be seen, and who waits for more.
+//! The broker's partitions: logs, high watermarks, waiting requests and background maintenance.
 //!
-//! Reading order: `partition` joins log, high watermark and waiters; `group_commit` orders appends and syncs, `shard`
-//! and `sync_list` own the threads that do them; `waiters` are the requests parked on a partition; `partitions` holds
-//! all of them and opens them at start, many `at_once`, after `strays` are moved aside;
-//! `background` runs `cleaner` (compaction) and `scrubber`, both
-//! at the speed of their `io_pace`.
-//! Nothing here touches a socket.
+//! Reading order:
+//! * `partition`: one log with its high watermark; `waiters`: the requests parked on it;
+//! * `group_commit`: orders appends and syncs; `shard` and `sync_list` own its threads;
+//! * `partitions`: the set of all partitions, opened in `parallel` at startup after `strays` are moved aside;
+//!   `log_config` configures their logs;
+//! * `background`: runs `cleaner` (compaction) and `scrubber`, each throttled by an `io_pace`; see also
+//!   `cleaner_checkpoint` and `cleaner_metrics`.
+//!
+//! Nothing here uses a socket.
 
-mod at_once;
 pub(crate) mod background;
 mod cleaner;
 mod cleaner_checkpoint;
@@ -15,7 +17,8 @@ pub(crate) mod cleaner_metrics;
 pub(crate) mod group_commit;
 mod io_pace;
 pub(crate) mod log_config;
-#[expect(clippy::module_inception, reason = "the file of the type that gives the folder its name")]
+mod parallel;
+#[expect(clippy::module_inception, reason = "holds `Partition`, the main type of this module")]
 pub(crate) mod partition;
 pub(crate) mod partitions;
 mod scrubber;

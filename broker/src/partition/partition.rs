@@ -1,7 +1,7 @@
-//! One partition: its log, its high watermark, and the requests that wait for either to grow.
+//! One partition: its log, its high watermark, and the requests that wait for the high watermark to advance.
 //!
-//! Appends come from one thread (see `group_commit`); reads come from any. The log sits behind a lock that a reader
-//! holds only while it looks up positions: data leaves by file region, after the lock.
+//! Appends are serialized (see `group_commit`), and reads may come from any thread. A reader holds the log's
+//! lock only to look up file positions. The data is sent as file regions after the lock is released.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
@@ -48,10 +48,11 @@ pub(crate) struct Partition {
     log: RwLock<PartitionLog>,
     high_watermark: AtomicI64,
     waiters: Mutex<Waiters>,
-    /// Set while the partition stands in its shard's list of logs to sync.
+    /// Set while the partition is in its shard's sync list.
     awaits_sync: AtomicBool,
     closed: AtomicBool,
-    /// Set from an append that the disk rejected until one succeeds, so that the failure is logged once.
+    /// Set after an append fails with a storage error and cleared on success, so that the failure is logged
+    /// once.
     writes_fail: AtomicBool,
     /// Set after a failed sync.
     failed: AtomicBool,
@@ -59,7 +60,7 @@ pub(crate) struct Partition {
     background: Mutex<()>,
 }
 
-/// What [`Partition::new`] is told.
+/// Options for [`Partition::new`].
 pub(crate) struct PartitionOptions {
     pub(crate) id: PartitionId,
     pub(crate) topic: Arc<str>,
@@ -67,18 +68,18 @@ pub(crate) struct PartitionOptions {
     pub(crate) flush_before_ack: FlushBeforeAck,
 }
 
-/// What a reader gets, with the bounds that held at that moment.
+/// The result of a read, with the partition's offsets at that time.
 #[derive(Debug)]
 pub(crate) struct PartitionRead {
     pub(crate) read: LogRead,
     pub(crate) high_watermark: i64,
     pub(crate) last_stable_offset: i64,
     pub(crate) log_start_offset: i64,
-    /// The transactions that a reader of committed records has to skip, by rising first offset.
+    /// Aborted transactions that a read_committed consumer must skip, ordered by first offset.
     pub(crate) aborted_transactions: Option<Vec<AbortedTransaction>>,
 }
 
-/// What [`Partition::read`] is asked.
+/// Options for [`Partition::read`].
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReadOptions {
     pub(crate) fetch_offset: i64,
@@ -93,7 +94,8 @@ pub(crate) struct ReadOptions {
 pub(super) struct MustSync(pub(super) bool);
 
 impl Partition {
-    /// Makes a partition over an opened log. What the log holds at open was recovered, hence is visible.
+    /// Wraps an opened log. Its contents have been recovered, so the high watermark starts at the log end
+    /// offset.
     pub(crate) fn new(options: PartitionOptions, log: PartitionLog) -> Self {
         let PartitionOptions { id, topic, leader_epoch, flush_before_ack } = options;
         Self {
@@ -138,20 +140,20 @@ impl Partition {
         self.high_watermark.load(Ordering::Acquire)
     }
 
-    /// Looks at the log without changing it.
+    /// Calls `look` with the log under a read lock.
     pub(crate) fn with_log<T>(&self, look: impl FnOnce(&PartitionLog) -> T) -> T {
         look(&self.log.read())
     }
 
-    /// Changes the log other than by an append, then shows what became visible.
+    /// Calls `change` with the log under the write lock. Not for appends.
     pub(crate) fn with_log_mut<T>(&self, change: impl FnOnce(&mut PartitionLog) -> T) -> T {
         change(&mut self.log.write())
     }
 
-    /// Appends; says whether the caller must now put the partition on its shard's list of logs to sync.
+    /// Appends batches and returns whether the caller must add the partition to its shard's sync list.
     ///
-    /// Called by one thread at a time, the one that has the shard's turn. Batches are checked before the log is locked,
-    /// so that readers do not wait for a compressed batch to be unfolded.
+    /// The caller must hold the shard's append lock. Batches are validated before the log is locked, so that
+    /// readers do not wait for decompression.
     pub(super) fn append(
         &self,
         records: Bytes,
@@ -173,7 +175,7 @@ impl Partition {
             }
             FlushBeforeAck::All | FlushBeforeAck::Never => true,
         };
-        // The first to ask puts the partition on the list; it stands there until the sync begins.
+        // Only the first append adds the partition to the list, where it stays until the sync begins.
         Ok((appended, MustSync(wanted && !self.awaits_sync.swap(true, Ordering::AcqRel))))
     }
 
@@ -183,7 +185,7 @@ impl Partition {
         self.awaits_sync.store(false, Ordering::Release);
         let ticket = {
             let mut log = self.log.write();
-            // Its directory may be that of another topic by now.
+            // The directory may belong to a recreated topic by now.
             if self.is_closed() {
                 return;
             }
@@ -206,7 +208,7 @@ impl Partition {
     pub(crate) fn when_durable(&self, end_offset: i64) -> oneshot::Receiver<Result<(), Closed>> {
         let mut waiters = self.waiters.lock();
         let waiter = waiters.park_durable(end_offset);
-        // Looked at under the waiters' lock, so that no advance falls between the look and the park.
+        // Checked under the waiters' lock, so that an advance between the check and the park is not missed.
         if self.closed.load(Ordering::Acquire) {
             waiters.close(Closed::Gone);
         } else if self.high_watermark() >= end_offset {
@@ -215,7 +217,7 @@ impl Partition {
         waiter
     }
 
-    /// Parks a fetch until the next advance of the high watermark. Park first, then read: nothing is missed.
+    /// Parks a fetch until the high watermark advances. Call it before reading, so that no wake-up is missed.
     pub(crate) fn park_fetch(&self, waiter: &Arc<FetchWaiter>) {
         self.waiters.lock().park_fetch(waiter);
     }
@@ -230,7 +232,8 @@ impl Partition {
             Isolation::ReadCommitted => last_stable_offset,
         };
         let read = log.read(options.fetch_offset, options.max_bytes, end_offset, options.at_least_one)?;
-        // Under the same lock: retention removes what it knows of them together with the records.
+        // Under the same lock, because retention removes transaction index entries together with their
+        // records.
         let aborted_transactions = match options.isolation {
             Isolation::ReadUncommitted => None,
             Isolation::ReadCommitted => {
@@ -241,14 +244,14 @@ impl Partition {
         Ok(PartitionRead { read, high_watermark, last_stable_offset, log_start_offset, aborted_transactions })
     }
 
-    /// Lets go of every waiting request; later appends and waits fail. Returns once no append is running.
+    /// Fails every waiting request and all later appends and waits. Returns once no append is running.
     pub(crate) fn close(&self, reason: Closed) {
         self.closed.store(true, Ordering::Release);
         drop(self.log.write());
         self.waiters.lock().close(reason);
     }
 
-    /// Waits until nobody else writes into the partition's directory besides its log, and keeps it so.
+    /// Returns a guard that excludes other background writers from the partition's directory.
     pub(super) fn background_gate(&self) -> MutexGuard<'_, ()> {
         self.background.lock()
     }
@@ -257,7 +260,7 @@ impl Partition {
         self.closed.load(Ordering::Acquire)
     }
 
-    /// Says whether a sync has failed, after which the log rejects writes.
+    /// Returns whether a sync has failed, after which the log rejects writes.
     pub(crate) fn has_failed(&self) -> bool {
         self.failed.load(Ordering::Acquire)
     }
@@ -276,7 +279,7 @@ impl Partition {
         }
     }
 
-    /// Takes the log out of a partition that nobody else uses.
+    /// Consumes the partition and returns its log.
     pub(super) fn into_log(self) -> PartitionLog {
         self.log.into_inner()
     }
@@ -290,7 +293,7 @@ impl Partition {
 
     fn fail(&self, error: &SyncError) {
         tracing::error!(topic = %self.topic, partition = self.id.index, %error,
-            "sync failed: the log refuses writes until the broker is restarted");
+            "sync failed: the log rejects writes until the broker is restarted");
         self.failed.store(true, Ordering::Release);
         self.waiters.lock().close(Closed::SyncFailed);
     }

@@ -1,4 +1,4 @@
-//! All partitions of this broker, by identity: opened at start, created and removed as metadata changes.
+//! The set of all partitions on this broker: opened at startup, and created or deleted as metadata changes.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use tidemill_log::{
 
 use tidemill_protocol::Uuid;
 
-use super::at_once;
+use super::parallel;
 use super::partition::{Partition, PartitionId, PartitionOptions};
 use super::waiters::Closed;
 use crate::catalog::image::{MetadataImage, TopicImage};
@@ -37,7 +37,7 @@ pub(crate) struct Partitions {
     log_config_of: LogConfigOf,
 }
 
-/// What [`Partitions::new`] is told.
+/// Options for [`Partitions::new`].
 pub(crate) struct PartitionsOptions {
     pub(crate) node_id: i32,
     pub(crate) storage: Arc<dyn Storage>,
@@ -47,8 +47,8 @@ pub(crate) struct PartitionsOptions {
     pub(crate) log_config_of: LogConfigOf,
 }
 
-/// A partition's log that does not open. The broker does not start with it: serving the topic without the partition
-/// would look like loss.
+/// A partition log cannot be opened. This is fatal at startup, because serving the topic without the
+/// partition would look like data loss.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot open partition {index} of topic {topic} in {path}")]
 pub(crate) struct OpenPartitionError {
@@ -58,7 +58,7 @@ pub(crate) struct OpenPartitionError {
     source: Box<OpenPartitionReason>,
 }
 
-/// What stands in the way.
+/// The cause of an `OpenPartitionError`.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum OpenPartitionReason {
     #[error(transparent)]
@@ -92,24 +92,23 @@ fn added<'a>(old: &MetadataImage, new: &'a MetadataImage) -> Vec<(&'a TopicImage
 }
 
 impl Partitions {
-    /// Makes an empty set over a data directory.
+    /// Creates an empty set for a data directory.
     pub(crate) fn new(options: PartitionsOptions) -> Self {
         let PartitionsOptions { node_id, storage, data_dir, clock, flush_before_ack, log_config_of } =
             options;
         Self { by_id: RwLock::default(), node_id, storage, data_dir, clock, flush_before_ack, log_config_of }
     }
 
-    /// Finds a partition.
     pub(crate) fn get(&self, id: PartitionId) -> Option<Arc<Partition>> {
         self.by_id.read().get(&id).cloned()
     }
 
-    /// The disk under all of them.
+    /// Returns the storage that holds all partitions.
     pub(crate) fn storage(&self) -> &Arc<dyn Storage> {
         &self.storage
     }
 
-    /// All partitions now, in no order.
+    /// Returns all partitions, in unspecified order.
     pub(crate) fn all(&self) -> Vec<Arc<Partition>> {
         self.by_id.read().values().cloned().collect()
     }
@@ -130,10 +129,10 @@ impl Partitions {
 
     /// Deletes the partitions that `new` has and `old` does not.
     pub(crate) fn discard_added(&self, old: &MetadataImage, new: &MetadataImage) {
-        // All are renamed before the first is deleted: a crash meanwhile leaves little that nothing explains.
+        // Rename all directories before deleting any, so that a crash leaves few that look like strays.
         let deleted = Mutex::new(Vec::new());
-        at_once::for_each(added(old, new), |(topic, index)| deleted.lock().extend(self.detach(topic, index)));
-        at_once::for_each(deleted.into_inner(), |path| {
+        parallel::for_each(added(old, new), |(topic, index)| deleted.lock().extend(self.detach(topic, index)));
+        parallel::for_each(deleted.into_inner(), |path| {
             if let Err(error) = PartitionLog::delete_directory(&*self.storage, &path) {
                 tracing::error!(error = chain(&error), "cannot delete a partition's directory");
             }
@@ -166,7 +165,7 @@ impl Partitions {
         opening: Opening,
     ) -> Result<(), OpenPartitionError> {
         let failed = Mutex::new(None);
-        at_once::for_each(wanted, |(topic, index)| {
+        parallel::for_each(wanted, |(topic, index)| {
             let go_on = failed.lock().is_none();
             if go_on && let Err(error) = self.open(image, topic, index, opening) {
                 failed.lock().get_or_insert(error);
@@ -176,17 +175,18 @@ impl Partitions {
     }
 
     /// Applies retention and time-based rolls to every log.
-    pub(crate) fn tidy(&self, now: Now) {
+    pub(crate) fn apply_retention(&self, now: Now) {
         for partition in self.all() {
             let deleted = partition.with_log_mut(|log| {
-                // Its directory may be that of another topic by now.
+                // The directory may belong to a recreated topic by now.
                 if partition.is_closed() {
                     return Ok(0);
                 }
                 log.roll_if_due(now)?;
                 log.apply_retention(partition.high_watermark(), now)
             });
-            // Nobody may append for long: until they are synced, closed segments keep files open and are not compacted.
+            // An idle partition may get no further sync. Unsynced closed segments keep files open and are not
+            // compacted.
             if partition.with_log(PartitionLog::has_unsynced_closed_segments) {
                 partition.sync();
             }
@@ -200,10 +200,10 @@ impl Partitions {
         }
     }
 
-    /// Closes every log; says whether all of them closed cleanly. Nothing else uses the partitions any more.
+    /// Closes every log and returns whether all closed cleanly. The partitions must no longer be in use.
     pub(crate) fn close_all(self) -> bool {
         let clean = AtomicBool::new(true);
-        at_once::for_each(self.by_id.into_inner().into_values().collect(), |partition| {
+        parallel::for_each(self.by_id.into_inner().into_values().collect(), |partition| {
             if !close(partition) {
                 clean.store(false, Ordering::Relaxed);
             }
@@ -240,7 +240,7 @@ impl Partitions {
             let metadata = PartitionMetadata { topic_id: topic.id };
             metadata.write(&*self.storage, &path).map_err(|error| failed(error.into()))?;
         }
-        tell_of_recovery(&topic.name, index, &report);
+        log_recovery(&topic.name, index, &report);
         let options = PartitionOptions {
             id: PartitionId { topic_id: topic.id, index },
             topic: Arc::clone(&topic.name),
@@ -253,7 +253,8 @@ impl Partitions {
         Ok(())
     }
 
-    /// Says whether the directory is marked with `topic_id`. A new partition replaces the remains of a deleted topic.
+    /// Returns whether the directory is marked with `topic_id`. For a new partition, removes the remains of a
+    /// deleted topic.
     fn check_owner(
         &self,
         image: &MetadataImage,
@@ -271,28 +272,28 @@ impl Partitions {
             }
             (Opening::New, Some(owner)) => Err(OpenPartitionReason::SameDirectory(Arc::clone(&owner.name))),
             (Opening::New, None) => {
-                tracing::warn!(path = %path.display(), topic_id = %found, "removing what is left of a deleted topic");
+                tracing::warn!(path = %path.display(), topic_id = %found, "removing the remains of a deleted topic");
                 PartitionLog::delete_directory(&*self.storage, path)?;
                 Ok(false)
             }
         }
     }
 
-    /// Takes a partition out of service and gives its directory a name of its own, which is returned.
+    /// Takes a partition out of service, renames its directory for deletion and returns the new path.
     fn detach(&self, topic: &TopicImage, index: i32) -> Option<PathBuf> {
         let partition = self.by_id.write().remove(&PartitionId { topic_id: topic.id, index })?;
         partition.close(Closed::Gone);
-        // A compaction notices and ends.
+        // A running compaction sees the closed flag and stops.
         let _gate = partition.background_gate();
         partition.with_log_mut(PartitionLog::retire);
         let path = self.directory(&topic.name, index);
         let unique = u128::from_be_bytes(topic.id.0);
         let deleted = self.data_dir.join(deleted_directory_name(&topic.name, index, unique));
-        // So that a topic of the same name can be created at once.
+        // Renaming lets a topic of the same name be created immediately.
         match self.storage.rename(&path, &deleted) {
             Ok(()) => Some(deleted),
             Err(error) => {
-                tracing::error!(error = chain(&error), "cannot put a deleted partition aside");
+                tracing::error!(error = chain(&error), "cannot rename the directory of a deleted partition");
                 None
             }
         }
@@ -303,7 +304,7 @@ impl Partitions {
     }
 }
 
-/// Closes one log; says whether it closed cleanly.
+/// Closes one log and returns whether it closed cleanly.
 fn close(partition: Arc<Partition>) -> bool {
     partition.close(Closed::Gone);
     let (topic, index) = (Arc::clone(partition.topic()), partition.id().index);
@@ -314,15 +315,15 @@ fn close(partition: Arc<Partition>) -> bool {
             false
         }
         None => {
-            tracing::error!(%topic, partition = index, "the log is still in use at the end of the stop");
+            tracing::error!(%topic, partition = index, "cannot close the log: still in use at shutdown");
             false
         }
     }
 }
 
-fn tell_of_recovery(topic: &str, index: i32, report: &RecoveryReport) {
+fn log_recovery(topic: &str, index: i32, report: &RecoveryReport) {
     if let Some(cut) = &report.cut {
         tracing::warn!(topic, partition = index, path = %cut.path.display(), bytes = cut.bytes, reason = cut.reason,
-            end_offset = cut.end_offset, "cut the torn end that a crash left; nothing that was synced was in it");
+            end_offset = cut.end_offset, "truncated a torn write left by a crash; no synced data was lost");
     }
 }

@@ -1,4 +1,4 @@
-//! The scrub's thread: walks over the closed segments of all logs, slowly, again and again.
+//! The scrubber thread: periodically verifies the checksums of all closed segments, at a throttled rate.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::broker_state::BrokerState;
 use crate::config::background_config::ScrubConfig;
 use crate::error_chain::chain;
 
-/// Longest time from the start of the broker to the first walk.
+/// Maximum delay between startup and the first pass.
 const FIRST_WALK: Duration = Duration::from_mins(10);
 
 pub(super) struct Scrubber {
@@ -27,12 +27,12 @@ impl Scrubber {
     fn config(&self) -> Option<(Duration, f64)> {
         let image = self.broker.metadata.image();
         let config = ScrubConfig::new(self.broker.layers(&image))
-            .inspect_err(|error| tracing::error!(%error, "the scrub rests until its configuration is right"));
+            .inspect_err(|error| tracing::error!(%error, "invalid scrub configuration; scrubbing is paused"));
         let config = config.ok()?;
         config.interval.map(|interval| (interval, config.bytes_per_second))
     }
 
-    /// Walks until the broker stops.
+    /// Runs passes until the broker shuts down.
     pub(super) fn run(&self) {
         let interval = || self.config().map_or(Duration::MAX, |(interval, _)| interval);
         let mut longest_rest = FIRST_WALK;
@@ -44,7 +44,7 @@ impl Scrubber {
         }
     }
 
-    /// One walk over all logs; `false` if the broker stops.
+    /// Verifies all logs once. Returns false at shutdown.
     fn walk(&self, bytes_per_second: f64) -> bool {
         let metrics = &self.broker.metrics.cleaner;
         let is_current = || self.config().is_some_and(|(_, now)| now == bytes_per_second);
@@ -67,7 +67,7 @@ impl Scrubber {
                     }
                     Err(error) => {
                         tracing::error!(topic = %partition.topic(), partition = partition.id().index,
-                        error = chain(&error), "cannot read a segment again")
+                        error = chain(&error), "cannot scrub a segment")
                     }
                 }
             }
@@ -87,13 +87,13 @@ fn next_segment(partition: &Partition, offset: i64) -> Option<SegmentToScrub> {
         Ok(segment) => segment,
         Err(error) => {
             tracing::error!(topic = %partition.topic(), partition = partition.id().index,
-                error = chain(&error), "cannot open a segment to read it again");
+                error = chain(&error), "cannot open a segment for scrubbing");
             None
         }
     }
 }
 
-/// Tells of damage, and lets the log refuse it. Damage that is known was told of before.
+/// Marks corrupt batches so that the log rejects reads of them. Logs them unless all were already known.
 fn report(partition: &Partition, segment: &SegmentToScrub, found: Vec<tidemill_log::DamagedBatch>) {
     let told = found.clone();
     if partition.with_log_mut(|log| log.note_damage(segment, found)) == 0 {
@@ -102,6 +102,6 @@ fn report(partition: &Partition, segment: &SegmentToScrub, found: Vec<tidemill_l
     for batch in told {
         tracing::error!(topic = %partition.topic(), partition = partition.id().index,
             path = %batch.path.display(), position = batch.position, offset = batch.offset, reason = batch.reason,
-            "a stored batch is damaged: reads of it are refused");
+            "a stored batch is corrupt; reads of it will fail");
     }
 }

@@ -1,7 +1,8 @@
-//! One shard: partitions whose batches are appended one at a time, by a thread or by whoever hands one in.
+//! An append shard: a set of partitions whose batches are appended one at a time, inline or by the shard's
+//! thread.
 //!
-//! Who appends holds `turn`. A caller takes it only if it is free and the queue has been worked off, so nobody
-//! overtakes a batch that is waiting, and no caller ever waits for another's disk.
+//! An append holds the `turn` lock. A caller appends inline only if the lock is free and the queue is empty,
+//! so it never overtakes a queued batch or waits for another caller's disk I/O.
 
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
@@ -19,12 +20,13 @@ use super::partition::{MustSync, Partition};
 use super::sync_list::SyncList;
 use super::waiters::Closed;
 
-/// Larger batches go to the append thread: checking and copying them would hold up the caller's other work.
+/// Larger batches go to the append thread, because validating and copying them would delay the caller's other
+/// work.
 const MAX_BYTES_HERE: usize = 2 * 1024 * 1024;
-/// The same for compressed batches, which are unfolded to be checked.
+/// The same limit for compressed batches, which must be decompressed for validation.
 const MAX_COMPRESSED_BYTES_HERE: usize = 128 * 1024;
 
-/// An append that was asked for.
+/// A pending append.
 pub(super) struct AppendJob {
     pub(super) partition: Arc<Partition>,
     pub(super) records: Bytes,
@@ -32,21 +34,21 @@ pub(super) struct AppendJob {
     pub(super) answer: oneshot::Sender<Result<AppendedInfo, AppendFailure>>,
 }
 
-/// Threads of a shard and the way to them.
+/// A shard's threads and their job queue.
 pub(super) struct Shard {
     jobs: mpsc::Sender<Job>,
     lane: Arc<Lane>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
-/// What an append thread is told.
+/// A message to the append thread.
 enum Job {
     Append(AppendJob, Waiting),
-    /// Do nothing after what is queued before this.
+    /// Exit after the jobs queued before this one.
     Stop,
 }
 
-/// What an append needs, whoever does it.
+/// State shared by inline appends and the append thread.
 struct Lane {
     turn: Mutex<Turn>,
     /// Batches that were handed to the thread and are not appended yet.
@@ -61,7 +63,7 @@ struct Turn {
     stopped: bool,
 }
 
-/// Counts a batch as waiting until it was appended or given up.
+/// Counts a batch as queued until it is appended or dropped.
 struct Waiting(Arc<Lane>);
 
 impl Waiting {
@@ -96,7 +98,7 @@ impl Shard {
         Ok(Self { jobs, lane, threads: Mutex::new(vec![appends, syncs]) })
     }
 
-    /// Appends on this thread, or gives the job back if that would overtake another, wait, or take long.
+    /// Appends inline. Returns the job if the batch is too large, or if the shard is busy or has queued jobs.
     pub(super) fn append_here(&self, job: AppendJob) -> Result<(), AppendJob> {
         let limit = if is_compressed(&job.records) { MAX_COMPRESSED_BYTES_HERE } else { MAX_BYTES_HERE };
         if job.records.len() > limit {
@@ -118,29 +120,29 @@ impl Shard {
         if let Err(mpsc::error::SendError(Job::Append(refused, _))) =
             self.jobs.send(Job::Append(job, waiting)).await
         {
-            // The receiver is with the caller, which may have gone.
+            // The caller may have dropped the receiver.
             let _ = refused.answer.send(Err(AppendFailure::Closed));
         }
     }
 
-    /// Does what is queued, syncs it, and ends the threads.
+    /// Drains the queue, syncs and stops the threads.
     pub(super) fn stop(&self) {
-        // A closed queue means that the thread has ended already.
+        // A closed queue means that the thread has already exited.
         let _ = self.jobs.blocking_send(Job::Stop);
-        // In the order of their creation: what was appended last is still synced.
+        // Join the append thread first, so that its last appends are still synced.
         for thread in self.threads.lock().drain(..) {
             if thread.join().is_err() {
-                tracing::error!("a storage thread had panicked");
+                tracing::error!("a storage thread panicked");
             }
-            // Nobody appends from here on, so the list only gets shorter.
+            // No appends happen from here on, so the sync list only shrinks.
             self.lane.turn.lock().stopped = true;
             self.lane.syncs.stop();
         }
     }
 }
 
-/// Bits 0 to 2 of the attributes, two bytes at offset 21 of a batch, name the codec. A batch too short to have them is
-/// refused by whoever appends it.
+/// The codec is in bits 0 to 2 of the two-byte attributes field at offset 21. A batch that is too short to
+/// have it fails validation later.
 fn is_compressed(records: &[u8]) -> bool {
     records.get(22).is_some_and(|attributes| attributes & 0b111 != 0)
 }
@@ -154,14 +156,14 @@ impl Lane {
         }
     }
 
-    /// Appends one batch; the caller holds the turn.
+    /// Appends one batch. The caller holds the `turn` lock.
     fn append(&self, job: AppendJob) {
         let AppendJob { partition, records, options, answer } = job;
         let append = || partition.append(records, options, self.clock.now());
         let result = if partition.is_closed() {
             Err(AppendFailure::Closed)
         } else {
-            // A bug that one batch meets must not stop the other partitions of this shard.
+            // A panic on one batch must not stop the shard's other partitions.
             match panic::catch_unwind(AssertUnwindSafe(append)) {
                 Ok(result) => result.map_err(AppendFailure::from),
                 Err(_) => {
@@ -178,7 +180,7 @@ impl Lane {
             }
             appended
         });
-        // The receiver is gone when its connection closed; the batch stays appended, as in Kafka.
+        // The receiver is dropped if the connection closed. The batch stays appended, as in Kafka.
         let _ = answer.send(result);
     }
 }

@@ -1,4 +1,4 @@
-//! Partition directories that the metadata does not know, as found at startup.
+//! Startup cleanup of stray partition directories, which belong to no topic in the metadata.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -38,7 +38,7 @@ pub(crate) fn clean_up(
     let mut expected: HashSet<String> = image.topics().flat_map(|topic| directories(topic)).collect();
     expected.insert(metadata_log::DIRECTORY.to_owned());
     let entries = storage.list(data_dir).unwrap_or_else(|error| {
-        tracing::warn!(%error, "cannot look for left-over directories");
+        tracing::warn!(%error, "cannot list the data directory to find stray partitions");
         Vec::new()
     });
     let unknown = entries.into_iter().filter(|entry| entry.is_directory && !expected.contains(&entry.name));
@@ -56,13 +56,13 @@ pub(crate) fn clean_up(
             move_aside(storage, data_dir, &name)
         };
         if let Err(error) = cleaned {
-            tracing::warn!(directory = name, %error, "cannot clean up a left-over directory");
+            tracing::warn!(directory = name, %error, "cannot clean up a stray directory");
         }
     }
     Ok(())
 }
 
-/// Says whether a directory holds nothing but the files of a partition that was never written to.
+/// Returns whether a directory contains only the files of a partition that was never written to.
 fn is_unused(storage: &dyn Storage, path: &Path) -> bool {
     storage.list(path).is_ok_and(|entries| {
         entries.iter().all(|entry| {

@@ -8,7 +8,7 @@ use parking_lot::{Condvar, Mutex};
 use super::partition::Partition;
 use super::waiters::Closed;
 
-/// Logs with unsynced bytes; each stands here at most once, so its length is bounded by the partitions.
+/// Logs with unsynced bytes. Each appears at most once, so the length is bounded by the partition count.
 #[derive(Debug, Default)]
 pub(super) struct SyncList {
     state: Mutex<SyncState>,
@@ -32,7 +32,7 @@ impl SyncList {
         self.changed.notify_one();
     }
 
-    /// Syncs what is listed, until stopped and empty.
+    /// Syncs the listed logs until the list is stopped and empty.
     pub(super) fn run(&self) {
         loop {
             let batch = {
@@ -50,10 +50,10 @@ impl SyncList {
     }
 }
 
-/// A bug that one log meets must not stop the syncs of the shard's other partitions.
+/// Syncs one partition. A panic must not stop the syncs of the shard's other partitions.
 fn sync(partition: &Partition) {
     if panic::catch_unwind(AssertUnwindSafe(|| partition.sync())).is_err() {
-        // Nobody knows what reached the disk: nothing more is acknowledged.
+        // The state on disk is unknown, so acknowledge nothing further.
         partition.close(Closed::SyncFailed);
         tracing::error!(topic = %partition.topic(), partition = partition.id().index,
             "a sync panicked; the partition is closed until the broker is restarted");

@@ -11,7 +11,6 @@ pub(crate) struct FetchWaiter {
 }
 
 impl FetchWaiter {
-    /// Makes a waiter that nothing has woken yet.
     pub(crate) fn new() -> Arc<Self> {
         Arc::default()
     }
@@ -26,7 +25,7 @@ impl FetchWaiter {
     }
 }
 
-/// Everything parked on one partition. Holds no lock and no clock: the owner does.
+/// The requests parked on one partition. The owner provides locking and timeouts.
 #[derive(Debug, Default)]
 pub(crate) struct Waiters {
     fetches: Vec<Weak<FetchWaiter>>,
@@ -40,19 +39,19 @@ struct DurableWaiter {
     release: oneshot::Sender<Result<(), Closed>>,
 }
 
-/// The partition stopped taking part before the awaited offset became durable.
+/// The partition was closed before the awaited offset became durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Closed {
-    /// A sync failed: what was written since the last good one may be lost.
+    /// A sync failed. Writes since the last successful sync may be lost.
     #[error("the log could not be synced")]
     SyncFailed,
-    /// The topic was deleted or the broker stops.
+    /// The topic was deleted or the broker is shutting down.
     #[error("the partition was closed")]
     Gone,
 }
 
 impl Waiters {
-    /// Parks a fetch. A fetch that has been answered is forgotten at the next park or wake.
+    /// Parks a fetch. Completed fetches are pruned at a later park or wake.
     pub(crate) fn park_fetch(&mut self, waiter: &Arc<FetchWaiter>) {
         // Amortised: the list at most doubles between two clean-ups.
         if self.fetches.len() == self.fetches.capacity() {
@@ -68,16 +67,16 @@ impl Waiters {
         released
     }
 
-    /// Wakes whatever waits for offsets below `high_watermark`.
+    /// Releases the waiters that `high_watermark` satisfies, and wakes all fetches.
     pub(crate) fn advance(&mut self, high_watermark: i64) {
         for waiter in self.durable.extract_if(.., |waiter| waiter.end_offset <= high_watermark) {
-            // The receiver is gone when the connection closed: nobody is left to tell.
+            // The receiver is dropped if the connection closed.
             let _ = waiter.release.send(Ok(()));
         }
         self.wake_fetches();
     }
 
-    /// Releases everything because the partition stops.
+    /// Releases all waiters because the partition is closing.
     pub(crate) fn close(&mut self, reason: Closed) {
         for waiter in self.durable.drain(..) {
             let _ = waiter.release.send(Err(reason));

@@ -1,12 +1,12 @@
-//! Which batches of a produce request may be appended: those whose transaction is open in their partition already, and
-//! those that the coordinator vouches for.
+//! Verifies transactional batches before they are appended (KIP-890). A batch is admitted if its transaction
+//! is already open in the partition, or if the transaction coordinator confirms it.
 //!
 //! ```text
-//! the partition knows a later epoch          refused, before anybody is asked (KAFKA-19690)
-//! the transaction is open in the partition   appended, if it still is then
-//! otherwise                                  the coordinator is asked; appended unless a marker came meanwhile
+//! the partition has seen a later epoch       rejected without asking the coordinator (KAFKA-19690)
+//! the transaction is open in the partition   appended, if it is still open at append time
+//! otherwise                                  verified with the coordinator; appended unless a marker intervened
 //! ```
-//! The log itself refuses what was not admitted, so that no batch opens a transaction that nobody will end (KIP-890).
+//! The log itself rejects unadmitted batches, so that no batch can open a hanging transaction.
 
 use std::sync::Arc;
 
@@ -19,29 +19,29 @@ use super::transactional_id::Producer;
 use crate::broker_state::BrokerState;
 use crate::partition::partition::Partition;
 
-/// First version of Produce whose clients know TRANSACTION_ABORTABLE.
+/// First Produce version that supports TRANSACTION_ABORTABLE.
 const ABORTABLE_SINCE: i16 = 11;
-/// First version of Produce whose partitions are added by the broker.
+/// First Produce version in which the broker adds partitions to the transaction.
 const ADDS_SINCE: i16 = 12;
 
-/// Whose transaction the batches of one produce request belong to.
+/// The verification state of the transactional batches in one Produce request.
 #[derive(Debug)]
 pub(crate) struct TransactionalProduce {
     version: i16,
     transactional_id: String,
     producer: Option<Producer>,
-    /// What the coordinator must vouch for.
+    /// The partitions to verify with the coordinator.
     unknown: Vec<Arc<Partition>>,
 }
 
 impl TransactionalProduce {
-    /// Begins to look at a request in `version`.
+    /// Starts verifying a request of the given `version`.
     pub(crate) fn new(version: i16, transactional_id: Option<String>) -> Self {
         let transactional_id = transactional_id.unwrap_or_default();
         Self { version, transactional_id, producer: None, unknown: Vec::new() }
     }
 
-    /// Looks at a transactional batch; `None` if the coordinator must be asked about it.
+    /// Registers a transactional batch. Returns its origin, or `None` if the coordinator must verify it.
     ///
     /// # Errors
     /// INVALID_PRODUCER_EPOCH if its producer was fenced; INVALID_PRODUCER_ID_MAPPING if the request has two producers.
@@ -67,7 +67,7 @@ impl TransactionalProduce {
         }
     }
 
-    /// Asks the coordinator about the batches that [`Self::note`] could not judge; how to append them, in their order.
+    /// Verifies the batches for which [`Self::note`] returned `None`, and returns their origins in order.
     ///
     /// # Errors
     /// The code for all of those batches.
@@ -94,12 +94,12 @@ impl TransactionalProduce {
     }
 }
 
-/// The code that clients of this version of Produce act upon.
+/// Maps an error to a code that clients of this Produce version handle.
 fn produce_error(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         ErrorCode::TransactionAbortable if version < ABORTABLE_SINCE => ErrorCode::InvalidTxnState,
-        // Clients try this again without fetching metadata.
+        // Clients retry NOT_ENOUGH_REPLICAS without refreshing metadata.
         ErrorCode::ConcurrentTransactions if version < ADDS_SINCE => ErrorCode::NotEnoughReplicas,
         ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::CoordinatorNotAvailable

@@ -1,7 +1,7 @@
-//! The tasks that write markers, one for each decided transaction.
+//! Supervises the tasks that write markers, one per decided transaction.
 //!
-//! A transaction whose task ends without its markers, by a panic, would stay undecided in its partitions and hold back
-//! their readers: its task begins again.
+//! A task that panics is restarted. Otherwise its transaction would stay open in its partitions and block
+//! read_committed consumers.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use tokio::task::{Id, JoinSet};
 
 use super::coordinator::DecidedTransaction;
 
-/// The tasks of one shard; `W` makes what a task does.
+/// The marker tasks of one shard. `W` creates a task's future.
 pub(super) struct MarkerTasks<W> {
     write: W,
-    /// Pause before a task that panicked begins again.
+    /// Backoff before restarting a task that panicked.
     pause: Duration,
     tasks: JoinSet<()>,
-    /// What each task writes.
+    /// The transaction of each running task.
     decided: HashMap<Id, DecidedTransaction>,
 }
 
@@ -25,20 +25,19 @@ where
     W: Fn(DecidedTransaction) -> F,
     F: Future<Output = ()> + Send + 'static,
 {
-    /// Makes no task yet.
     pub(super) fn new(write: W, pause: Duration) -> Self {
         Self { write, pause, tasks: JoinSet::new(), decided: HashMap::new() }
     }
 
-    /// Begins to write the markers of a transaction. Call inside the network runtime.
+    /// Spawns a task that writes a transaction's markers. Call inside the network runtime.
     pub(super) fn begin(&mut self, decided: DecidedTransaction) {
         let task = self.tasks.spawn((self.write)(decided.clone()));
         self.decided.insert(task.id(), decided);
     }
 
-    /// Waits until a task ends, and begins it again if it panicked; `None` if there are none.
+    /// Waits for a task to end, and restarts it if it panicked. Returns `None` if there are no tasks.
     ///
-    /// Nothing is lost when the wait is given up.
+    /// Cancellation-safe.
     pub(super) async fn tend(&mut self) -> Option<()> {
         match self.tasks.join_next_with_id().await? {
             Ok((id, ())) => {
@@ -47,7 +46,7 @@ where
             Err(error) => {
                 if let Some(decided) = self.decided.remove(&error.id()) {
                     let transactional_id = &decided.transactional_id;
-                    tracing::error!(transactional_id, %error, "writing markers failed and begins again");
+                    tracing::error!(transactional_id, %error, "marker task failed; restarting it");
                     self.begin_after_pause(decided);
                 }
             }
@@ -64,7 +63,7 @@ where
         self.decided.insert(task.id(), decided);
     }
 
-    /// Ends all tasks; returns when none runs.
+    /// Aborts all tasks and waits for them to stop.
     pub(super) async fn end_all(&mut self) {
         self.tasks.shutdown().await;
         self.decided.clear();

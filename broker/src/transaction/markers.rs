@@ -1,11 +1,11 @@
-//! Markers: what ends a transaction in each of its partitions.
+//! Writes commit and abort markers to the partitions of decided transactions.
 //!
 //! ```text
 //! shard --decided, durable--> writer of the shard --control batch--> every partition --all durable--> shard
 //! ```
-//! A marker is written again until it is durable or its partition is gone. Each shard has one writer, and each decided
-//! transaction one task of it (`marker_tasks`). When the shard is loaded again its tasks are ended before new ones
-//! begin: a marker that comes late would end the transaction after.
+//! A marker is retried until it is durable or its partition is deleted. Each shard has one writer, which runs
+//! one task per transaction (`marker_tasks`). When a shard is reloaded, its old tasks are stopped before new
+//! ones start, because a late marker would end the producer's next transaction.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,10 +28,10 @@ use crate::handlers::errors;
 use crate::partition::group_commit::AppendFailure;
 use crate::partition::partition::Partition;
 
-/// Pause before a marker that could not be written, or a shard that could not answer, is tried again.
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// The pause doubles up to this one: a log that refuses writes does so until the broker is restarted.
-const MAX_RETRY_PAUSE: Duration = Duration::from_secs(3);
+/// Backoff before retrying a marker write or a request to a shard.
+const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+/// Limit of the exponential backoff. A log that rejects writes may do so until the broker is restarted.
+const MAX_RETRY_BACKOFF: Duration = Duration::from_secs(3);
 /// Sequence number of a control batch.
 const NO_SEQUENCE: i32 = -1;
 
@@ -56,8 +56,8 @@ impl Marker {
         });
         let marker = EndTransactionMarker { committed, coordinator_epoch };
         let appended = batch.try_append(now_ms, Some(&marker.key()), Some(&marker.value()), &[]);
-        assert!(appended.is_some(), "the first record of a batch is taken whatever its size");
-        batch.build().expect("only compression fails, and there is none")
+        assert!(appended.is_some(), "an empty batch accepts a record of any size");
+        batch.build().expect("building an uncompressed batch cannot fail")
     }
 }
 
@@ -68,18 +68,18 @@ impl From<Marker> for OffsetsMarker {
     }
 }
 
-/// A marker on its way into a partition.
+/// A marker that has been submitted but is not yet durable.
 pub(crate) enum MarkerInFlight {
-    /// It has its place in the order of the partition.
+    /// Submitted to a regular partition, which fixes its append order.
     Appending { partition: Arc<Partition>, appended: oneshot::Receiver<Result<AppendedInfo, AppendFailure>> },
     /// A partition of `__consumer_offsets`: its shard writes the marker.
     Offsets { index: i32, marker: Marker },
-    /// It could not be handed over.
+    /// The submission failed.
     Failed(ErrorCode),
 }
 
 impl BrokerState {
-    /// Hands a marker to its partition.
+    /// Submits a marker to its partition.
     pub(crate) async fn submit_marker(&self, partition: &TopicPartition, marker: Marker) -> MarkerInFlight {
         let (topic, index) = partition;
         if **topic == *offsets_topic::TOPIC {
@@ -100,7 +100,7 @@ impl BrokerState {
     /// Waits until a marker is durable.
     ///
     /// # Errors
-    /// Why it is not.
+    /// The error code of the failed append or sync.
     pub(crate) async fn finish_marker(&self, marker: MarkerInFlight) -> Result<(), ErrorCode> {
         match marker {
             MarkerInFlight::Failed(error) => Err(error),
@@ -118,7 +118,7 @@ impl BrokerState {
         }
     }
 
-    /// Tells whether a partition is in the metadata, so that its marker must not be skipped.
+    /// Returns whether a partition still exists in the metadata.
     fn has_partition(&self, (topic, index): &TopicPartition) -> bool {
         self.metadata.image().topic(topic).is_some_and(|topic| (0..topic.partition_count()).contains(index))
     }
@@ -142,15 +142,15 @@ pub(crate) async fn write_all(broker: Arc<BrokerState>) {
     }
 }
 
-/// Writes the markers of one shard, and never ends.
+/// Writes the markers of one shard. Never returns.
 async fn write_of_shard(broker: Arc<BrokerState>, index: i32) {
     let write = |decided| write_markers(Arc::clone(&broker), index, decided);
-    let mut tasks = MarkerTasks::new(write, RETRY_PAUSE);
+    let mut tasks = MarkerTasks::new(write, RETRY_BACKOFF);
     let mut shard_life = None;
     loop {
         let next = broker.transactions.ask_at(index, TransactionRequest::NextDecided);
         tokio::pin!(next);
-        // What was handed out must not get lost: the question is never given up before its answer.
+        // Never cancel the request: its reply may carry transactions that are handed out only once.
         let answer = loop {
             tokio::select! {
                 answer = &mut next => break answer,
@@ -164,35 +164,35 @@ async fn write_of_shard(broker: Arc<BrokerState>, index: i32) {
                 }
                 decided.transactions.into_iter().for_each(|decided| tasks.begin(decided));
             }
-            // The shard is being loaded or the broker stops.
+            // The shard is loading or the broker is shutting down.
             _ => {
                 tasks.end_all().await;
-                tokio::time::sleep(RETRY_PAUSE).await;
+                tokio::time::sleep(RETRY_BACKOFF).await;
             }
         }
     }
 }
 
-/// Writes the marker of one transaction into all its partitions and tells its shard.
+/// Writes a transaction's marker to all its partitions, then reports completion to the shard.
 async fn write_markers(broker: Arc<BrokerState>, index: i32, decided: DecidedTransaction) {
     let DecidedTransaction { transactional_id, handed, producer, committed, partitions } = decided;
     let marker = Marker { producer, committed, coordinator_epoch: broker.metadata_leader_epoch() };
     let mut missing = partitions;
-    let mut pause = RETRY_PAUSE;
+    let mut pause = RETRY_BACKOFF;
     loop {
         missing = write_once(&broker, marker, missing).await;
         if missing.is_empty() {
             break;
         }
         tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(MAX_RETRY_PAUSE);
+        pause = (pause * 2).min(MAX_RETRY_BACKOFF);
     }
     let written = TransactionRequest::MarkersWritten { transactional_id, handed };
-    // A shard that is gone hands the transaction out again.
+    // If the shard was discarded, its successor hands the transaction out again.
     let _ = broker.transactions.ask_at(index, written).await;
 }
 
-/// Writes a marker into partitions, into all at once; returns those that must be tried again.
+/// Writes a marker to all `partitions` concurrently and returns those that need a retry.
 async fn write_once(
     broker: &BrokerState,
     marker: Marker,
@@ -209,14 +209,14 @@ async fn write_once(
         let (topic, index) = (&partition.0, partition.1);
         match error {
             ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced => {
-                // Something newer has written there: this marker will never be taken.
+                // The partition has seen a newer epoch, so it will never accept this marker.
                 tracing::error!(%topic, partition = index, ?marker, error = error.name(), "skipped a marker");
             }
             _ if !broker.has_partition(&partition) => {
                 tracing::info!(%topic, partition = index, "skipped the marker of a partition that was deleted");
             }
             _ => {
-                tracing::warn!(%topic, partition = index, error = error.name(), "a marker is written again");
+                tracing::warn!(%topic, partition = index, error = error.name(), "retrying a marker write");
                 missing.insert(partition);
             }
         }

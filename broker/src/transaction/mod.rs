@@ -1,4 +1,5 @@
-//! The transaction coordinator: who may write under a transactional id, and how each of its transactions ends.
+//! The transaction coordinator: assigns producers to transactional ids, and commits or aborts their
+//! transactions.
 //!
 //! ```text
 //! Empty --add--> Ongoing --end--> PrepareCommit | PrepareAbort --markers written--> CompleteCommit | CompleteAbort
@@ -6,23 +7,24 @@
 //!   |                \-----------------------------add---------------------------------------+
 //!   +-----------------------------new producer (epoch + 1)-----------------------------------+
 //! ```
-//! The decision is the record of a Prepare state: once it is durable the outcome never changes, and markers are
-//! written until every partition has one, across restarts. The state is a fold over `__transaction_state` (KIP-98).
+//! The commit point is the Prepare record. Once it is durable the outcome never changes, and markers are
+//! retried, across restarts, until every partition has one. The state is rebuilt by replaying
+//! `__transaction_state` (KIP-98).
 //!
-//! Both protocols are served. In the first the producer adds each partition before it writes there and keeps its
-//! epoch; a produce request is checked against what was added. In the second (KIP-890, `transaction.version=2`) the
-//! broker adds partitions as the producer writes, and every end raises the epoch: what is left of an old transaction
-//! can never reach a later one.
+//! Both transaction protocols are supported. In version 1, the producer adds each partition before writing to
+//! it and keeps its epoch; the broker verifies produce requests against the added partitions. In version 2
+//! (KIP-890, `transaction.version=2`), the broker adds partitions as the producer writes, and every EndTxn
+//! bumps the epoch, so that late writes can never join a later transaction.
 //!
 //! Reading order:
 //! * [`state`]: the states and their names;
-//! * [`transactional_id`]: what is known of one transactional id, and its transitions;
-//! * [`records`]: the bytes of `__transaction_state`;
-//! * [`coordinator`]: a shard, all transactional ids of one partition of `__transaction_state`;
-//! * [`service`]: the shards at work, and the check of what a producer writes;
-//! * [`admission`]: which batches of a produce request may be appended;
-//! * [`markers`]: the writers of markers;
-//! * `marker_tasks`: their tasks.
+//! * [`transactional_id`]: the state machine of one transactional id;
+//! * [`records`]: the record format of `__transaction_state`;
+//! * [`coordinator`]: a shard, which holds all transactional ids of one partition of `__transaction_state`;
+//! * [`service`]: runs the shards and verifies partitions for producers;
+//! * [`admission`]: verification of the batches in a produce request;
+//! * [`markers`]: the marker writers;
+//! * `marker_tasks`: supervision of their tasks.
 
 pub(crate) mod admission;
 pub(crate) mod coordinator;

@@ -1,11 +1,12 @@
-//! The bytes of `__transaction_state`, as Kafka writes them, and the topic itself.
+//! The `__transaction_state` topic and its record format, byte-compatible with Kafka.
 //!
 //! ```text
 //! key    i16 0   fields                the transactional id
 //! value  i16 version   fields          absent: the transactional id expired
 //! ```
-//! Values are written in version 1, which Kafka reads since 3.8; reading accepts 0 too. The epoch before the current
-//! one is not stored: it follows from the state where a client's end raised the epoch, and is unknown elsewhere.
+//! Values are written in version 1, which Kafka 3.8 and later read. Version 0 is also accepted on read. The
+//! previous epoch is not stored: it is derived if a client's EndTxn bumped the epoch, and is unknown
+//! otherwise.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,24 +29,24 @@ pub(crate) const TOPIC: &str = "__transaction_state";
 const KEY_VERSION: i16 = 0;
 const VALUE_VERSION: i16 = 1;
 
-/// Longest transactional id, in bytes. Requests with longer ones are refused before they reach a record.
+/// Maximum length of a transactional id, in bytes. Requests with longer ids are rejected.
 pub(crate) const MAX_ID_BYTES: usize = 32_000;
 
-/// A record of `__transaction_state` that cannot be read.
+/// An error decoding a record of `__transaction_state`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RecordError {
     /// The record ends within its version.
-    #[error("the {part} of a record has {found} bytes, too few for a version")]
+    #[error("record {part} of {found} bytes is too short to contain a version")]
     TooShort { part: &'static str, found: usize },
-    /// The fields are damaged, or of a version of the future.
-    #[error("the {part} of a record of version {version} cannot be read")]
+    /// The fields are corrupt or use an unknown version.
+    #[error("cannot decode the {part} of a record of version {version}")]
     Fields { part: &'static str, version: i16, source: DecodeError },
-    /// The state is none that is ever stored.
+    /// The state id is invalid.
     #[error("a record of transactional id {transactional_id:?} has the unknown state {state}")]
     State { transactional_id: String, state: i8 },
 }
 
-/// Describes the topic as it is created: compacted, so that it keeps the last record of every transactional id.
+/// Returns the topic to create. It is compacted, so it keeps the last record of every transactional id.
 pub(crate) fn topic(config: &TransactionConfig) -> NewTopic {
     let overrides = [
         ("cleanup.policy", "compact".to_owned()),
@@ -61,7 +62,7 @@ pub(crate) fn topic(config: &TransactionConfig) -> NewTopic {
     }
 }
 
-/// Writes the record of a transactional id; `None` deletes it.
+/// Encodes the record of a transactional id; `None` encodes a tombstone.
 pub(crate) fn write(transactional_id: &str, transaction: Option<&Transaction>) -> CoordinatorRecord {
     let key = TransactionLogKey { transactional_id: transactional_id.to_owned() };
     let key = encode(TransactionLogKey::RECORD_TYPE, &key, KEY_VERSION);
@@ -93,12 +94,12 @@ fn value_of(transaction: &Transaction) -> TransactionLogValue {
     }
 }
 
-/// Reads a record: the transactional id and what is known of it, nothing if it expired.
+/// Decodes a record into the transactional id and its state, which is `None` for a tombstone.
 ///
-/// `None` for a key of a version of the future, which Kafka skips too.
+/// Returns `None` for an unknown key version, which Kafka also skips.
 ///
 /// # Errors
-/// [`RecordError`] if the key or the value is damaged.
+/// [`RecordError`] if the key or the value is corrupt.
 pub(crate) fn read(
     key: Bytes,
     value: Option<Bytes>,
@@ -134,7 +135,7 @@ fn transaction_of(state: TransactionState, value: TransactionLogValue) -> Transa
         client_version: value.client_transaction_version,
     };
     if transaction.client_version >= EPOCH_PER_TRANSACTION {
-        // Epoch 0 is that of a new producer id, which comes after the last epoch of the one before.
+        // Epoch 0 means a new producer id, which follows the last epoch of the previous id.
         let before = value.producer_epoch.checked_sub(1).filter(|epoch| *epoch >= 0);
         transaction.last_epoch = before.unwrap_or(i16::MAX - 1);
     }

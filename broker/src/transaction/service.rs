@@ -1,4 +1,5 @@
-//! The transaction coordinator of this broker.
+//! The transaction coordinator service: starts the shards, routes requests and verifies partitions for
+//! producers.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,12 +16,12 @@ use crate::config::broker_config::TransactionConfig;
 use crate::coordinator_shard::shard_log::ShardLog;
 use crate::coordinator_shard::shards::Shards;
 
-/// How a producer's partitions come into its transaction.
+/// How partitions join a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AdmissionMode {
     /// The producer must have added them (protocol version 1).
     Verify,
-    /// They are added now if they are not in it (KIP-890).
+    /// The broker adds them implicitly (KIP-890).
     Add,
 }
 
@@ -36,7 +37,7 @@ pub(crate) struct Admission {
 
 /// The transaction coordinator of a broker.
 ///
-/// It has no shards until `__transaction_state` exists; until then no transactional id does.
+/// It has no shards, and therefore no transactional ids, until `__transaction_state` exists.
 pub(crate) struct TransactionService {
     shards: Shards<TransactionShard>,
     config: TransactionConfig,
@@ -44,43 +45,43 @@ pub(crate) struct TransactionService {
 }
 
 impl TransactionService {
-    /// Makes a coordinator without shards.
+    /// Creates a coordinator with no shards.
     pub(crate) fn new(config: TransactionConfig, clock: Arc<dyn Clock>) -> Self {
         Self { shards: Shards::new(config, clock), config, started: watch::Sender::new(false) }
     }
 
     /// Starts one shard for each partition of `__transaction_state`, in order of their indexes, and loads it.
     ///
-    /// Does nothing if shards run already. Call inside the network runtime.
+    /// Does nothing if the shards are already running. Call inside the network runtime.
     pub(crate) fn start<L: ShardLog>(&self, logs: Vec<L>, random: &mut dyn Random) {
         self.shards.start(logs, random);
         self.started.send_replace(true);
     }
 
-    /// Turns true when shards run.
+    /// Returns a receiver that becomes true when the shards start.
     pub(crate) fn started(&self) -> watch::Receiver<bool> {
         self.started.subscribe()
     }
 
-    /// Tells whether shards run.
+    /// Returns whether the shards are running.
     pub(crate) fn is_started(&self) -> bool {
         self.shards.is_started()
     }
 
-    /// Returns the number of shards, 0 if they do not run.
+    /// Returns the number of shards, or 0 if they are not running.
     pub(crate) fn shard_count(&self) -> i32 {
         self.shards.count()
     }
 
-    /// Ends every shard: answers whoever waits with COORDINATOR_NOT_AVAILABLE and lets go of the logs.
+    /// Stops every shard and releases the logs. Pending requests fail with COORDINATOR_NOT_AVAILABLE.
     pub(crate) async fn stop(&self) {
         self.shards.stop().await;
     }
 
-    /// Asks the shard of a transactional id; the answer comes when it is durable.
+    /// Sends a request to the shard of a transactional id and returns the reply once it is durable.
     ///
     /// # Errors
-    /// The code that the shard refuses with, or why there is no shard that could.
+    /// The shard's error code, or the reason why the shard is unavailable.
     pub(crate) async fn ask(
         &self,
         transactional_id: &str,
@@ -89,7 +90,7 @@ impl TransactionService {
         refused_as_error(self.shards.ask(transactional_id, request).await)
     }
 
-    /// Asks the shard of partition `index`.
+    /// Sends a request to the shard of partition `index`.
     ///
     /// # Errors
     /// As [`Self::ask`].
@@ -101,7 +102,7 @@ impl TransactionService {
         refused_as_error(self.shards.ask_at(index, request).await)
     }
 
-    /// Asks every shard.
+    /// Sends a request to every shard.
     pub(crate) async fn ask_all(
         &self,
         request: TransactionRequest,
@@ -109,15 +110,16 @@ impl TransactionService {
         self.shards.ask_all(request).await
     }
 
-    /// Makes sure that partitions are in their producer's open transaction.
+    /// Verifies that partitions are in the producer's open transaction, or adds them.
     ///
-    /// Where the markers of the transaction before are being written it tries again for a short while
-    /// (`add.partitions.to.txn.retry.backoff.max.ms`), so that the client need not. Returns what `note` saw just before
-    /// the coordinator was asked the question it agreed to.
+    /// If the previous transaction's markers are still being written, an add is retried for up to
+    /// `add.partitions.to.txn.retry.backoff.max.ms`, which saves the client a retry. Calls `note` before each
+    /// attempt and returns its value from the successful one.
     ///
     /// # Errors
-    /// TRANSACTION_ABORTABLE if one is not in it and may not be added; else what the coordinator says of the producer:
-    /// INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS, or that it is not available.
+    /// TRANSACTION_ABORTABLE if a partition is not in the transaction and may not be added. Otherwise the
+    /// coordinator's error: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS, or an
+    /// unavailability code.
     pub(crate) async fn admit_noting<T>(
         &self,
         admission: Admission,
@@ -159,7 +161,8 @@ fn refused_as_error(reply: Result<TransactionReply, ErrorCode>) -> Result<Transa
 }
 
 impl BrokerState {
-    /// Asks the shard of a transactional id, with a producer id that nobody had if the shard needs one.
+    /// Sends a request to the shard of a transactional id, allocating a new producer id if the shard needs
+    /// one.
     ///
     /// # Errors
     /// As [`TransactionService::ask`]; KAFKA_STORAGE_ERROR if no producer id could be reserved.

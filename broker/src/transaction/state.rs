@@ -1,15 +1,15 @@
-//! The states of a transactional id.
+//! Transaction states, with Kafka's numeric ids and names.
 
-/// What the last transaction of a transactional id has come to.
+/// The state of the latest transaction of a transactional id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TransactionState {
     /// A producer was initialised and has begun no transaction.
     Empty,
     /// Partitions were added.
     Ongoing,
-    /// It is decided to commit; markers are being written.
+    /// The decision is to commit; markers are being written.
     PrepareCommit,
-    /// It is decided to abort; markers are being written.
+    /// The decision is to abort; markers are being written.
     PrepareAbort,
     /// Every partition has its commit marker.
     CompleteCommit,
@@ -17,8 +17,8 @@ pub(crate) enum TransactionState {
     CompleteAbort,
 }
 
-/// Names that Kafka knows and that no transactional id here is ever seen in.
-const PASSING_NAMES: [&str; 2] = ["Dead", "PrepareEpochFence"];
+/// Kafka state names that are valid in filters but never occur in this broker.
+const UNUSED_STATE_NAMES: [&str; 2] = ["Dead", "PrepareEpochFence"];
 
 impl TransactionState {
     const ALL: [Self; 6] = [
@@ -59,9 +59,9 @@ impl TransactionState {
         }
     }
 
-    /// Tells whether Kafka has a state of this name.
+    /// Returns whether Kafka has a state with this name.
     pub(crate) fn is_name(name: &str) -> bool {
-        PASSING_NAMES.contains(&name) || Self::ALL.iter().any(|state| state.name() == name)
+        UNUSED_STATE_NAMES.contains(&name) || Self::ALL.iter().any(|state| state.name() == name)
     }
 
     /// The state in which markers of this outcome are written.
@@ -69,7 +69,7 @@ impl TransactionState {
         if committed { Self::PrepareCommit } else { Self::PrepareAbort }
     }
 
-    /// The outcome whose markers are being written.
+    /// In a Prepare state, returns whether the transaction is committing.
     pub(crate) fn preparing(self) -> Option<bool> {
         match self {
             Self::PrepareCommit => Some(true),
@@ -78,7 +78,7 @@ impl TransactionState {
         }
     }
 
-    /// The outcome that every partition knows.
+    /// In a Complete state, returns whether the transaction committed.
     pub(crate) fn completed(self) -> Option<bool> {
         match self {
             Self::CompleteCommit => Some(true),
@@ -87,7 +87,7 @@ impl TransactionState {
         }
     }
 
-    /// Tells whether the transactional id may be forgotten.
+    /// Returns whether a transactional id in this state may expire.
     pub(crate) fn may_expire(self) -> bool {
         matches!(self, Self::Empty | Self::CompleteCommit | Self::CompleteAbort)
     }

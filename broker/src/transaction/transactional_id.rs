@@ -1,6 +1,6 @@
-//! What is known of one transactional id, and what may become of it.
+//! The state machine of one transactional id: producer epochs, fencing and transaction state transitions.
 //!
-//! Every method that changes something returns whether the caller must append a record; nothing here knows the log.
+//! It performs no I/O. The caller appends a record after a transition changes the state.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,9 +9,9 @@ use tidemill_protocol::ErrorCode;
 
 use super::state::TransactionState;
 
-/// The last epoch a producer is given. The one above it stays for fencing it.
+/// The highest epoch assigned to a producer. `i16::MAX` is reserved for fencing.
 const LAST_GIVEN_EPOCH: i16 = i16::MAX - 1;
-/// The protocol whose ends raise the epoch (KIP-890).
+/// The transaction protocol version in which every EndTxn bumps the epoch (KIP-890).
 pub(crate) const EPOCH_PER_TRANSACTION: i16 = 2;
 
 /// A partition by its topic's name.
@@ -33,12 +33,12 @@ impl Producer {
     }
 }
 
-/// Why a request changes nothing.
+/// The reason why a request was not applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Refusal {
-    /// The answer.
+    /// The error code for the client.
     Error(ErrorCode),
-    /// The request must come again with a producer id that nobody had.
+    /// The caller must retry with a newly allocated producer id.
     NeedsProducerId,
 }
 
@@ -48,34 +48,34 @@ impl From<ErrorCode> for Refusal {
     }
 }
 
-/// What InitProducerId asks.
+/// The parameters of InitProducerId.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Initialize {
     /// `transaction.timeout.ms` of the producer.
     pub(crate) timeout_ms: i32,
-    /// Who the producer says it is already (KIP-360).
+    /// The producer's current id and epoch, if it has any (KIP-360).
     pub(crate) current: Option<Producer>,
-    /// A producer id that nobody had, if one was asked for.
+    /// A newly allocated producer id, supplied after `NeedsProducerId`.
     pub(crate) fresh_id: Option<i64>,
 }
 
-/// What InitProducerId came to.
+/// The result of InitProducerId.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Initialized {
     /// The transactional id belongs to this producer.
     As(Producer),
-    /// The open transaction of the producer before is being aborted; ask again.
+    /// The previous producer's open transaction is being aborted. The client must retry.
     AbortsFirst,
 }
 
-/// What EndTxn asks.
+/// The parameters of EndTxn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct End {
     pub(crate) producer: Producer,
     pub(crate) committed: bool,
-    /// Whether the client takes a new epoch with the answer (EndTxn version 5, KIP-890).
+    /// Whether the client accepts a bumped epoch in the response (EndTxn version 5, KIP-890).
     pub(crate) raises_epoch: bool,
-    /// A producer id that nobody had, if one was asked for.
+    /// A newly allocated producer id, supplied after `NeedsProducerId`.
     pub(crate) fresh_id: Option<i64>,
 }
 
@@ -90,26 +90,26 @@ pub(crate) enum Change {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Transaction {
     pub(crate) state: TransactionState,
-    /// Who may write. In a Prepare state its epoch is the markers'.
+    /// The current producer. In a Prepare state, its epoch is used for the markers.
     pub(crate) producer: Producer,
-    /// The epoch before, if whoever holds it may not have heard of the current one. Not stored.
+    /// The previous epoch, if the producer may not have learned the current one; otherwise -1. Not stored.
     pub(crate) last_epoch: i16,
-    /// The producer id before, -1 if there was none.
+    /// The previous producer id, or -1.
     pub(crate) previous_id: i64,
-    /// The producer id after the markers are written, -1 if it stays.
+    /// The producer id that takes effect once the markers are written, or -1 if it does not change.
     pub(crate) next_id: i64,
     pub(crate) timeout_ms: i32,
     pub(crate) partitions: BTreeSet<TopicPartition>,
     /// When the transaction began, -1 if none has.
     pub(crate) start_ms: i64,
     pub(crate) updated_ms: i64,
-    /// [`EPOCH_PER_TRANSACTION`] if the last transaction was ended by a client that takes the new epoch from the
-    /// answer, else 0. It tells the repetition of that request from a request that is late.
+    /// [`EPOCH_PER_TRANSACTION`] if the last EndTxn bumped the epoch, otherwise 0. Distinguishes a retry of
+    /// that request from a stale request.
     pub(crate) client_version: i16,
 }
 
 impl Transaction {
-    /// Makes a transactional id that no producer was initialised for.
+    /// Creates a transactional id with no initialised producer.
     pub(crate) fn new(producer_id: i64, now_ms: i64) -> Self {
         Self {
             state: TransactionState::Empty,
@@ -125,10 +125,12 @@ impl Transaction {
         }
     }
 
-    /// Gives the transactional id to a producer and fences the one before (InitProducerId; KIP-98, KIP-360).
+    /// Assigns the transactional id to a producer and fences the previous one (InitProducerId; KIP-98,
+    /// KIP-360).
     ///
     /// # Errors
-    /// PRODUCER_FENCED if the caller is not the producer it says, CONCURRENT_TRANSACTIONS while markers are written.
+    /// PRODUCER_FENCED if the caller's id or epoch is stale, CONCURRENT_TRANSACTIONS while markers are being
+    /// written.
     pub(crate) fn initialize(&mut self, request: &Initialize, now_ms: i64) -> Result<Initialized, Refusal> {
         if !request.current.is_none_or(|current| self.knows(current)) {
             return Err(ErrorCode::ProducerFenced.into());
@@ -138,7 +140,7 @@ impl Transaction {
                 Err(ErrorCode::ConcurrentTransactions.into())
             }
             TransactionState::Ongoing => {
-                // Whoever is not the owner of the transaction must not end it.
+                // A producer with a stale identity must not abort the current owner's transaction.
                 if request.current.is_some_and(|current| current != self.producer) {
                     return Err(ErrorCode::ProducerFenced.into());
                 }
@@ -157,12 +159,14 @@ impl Transaction {
         }
     }
 
-    /// The producer after the markers are written, if its id is new: its client may know it already.
+    /// Returns the new producer id that takes effect once the markers are written. The client may already
+    /// have it.
     pub(crate) fn pending_producer(&self) -> Option<Producer> {
         (self.next_id >= 0).then_some(Producer { id: self.next_id, epoch: 0 })
     }
 
-    /// Tells whether `current` may be the producer of this transactional id, or was until its answer got lost.
+    /// Returns whether `current` may be this id's producer, or its predecessor retrying after a lost
+    /// response.
     fn knows(&self, current: Producer) -> bool {
         self.producer.epoch < 0
             || self.pending_producer() == Some(current)
@@ -183,7 +187,7 @@ impl Transaction {
         match request.current {
             None => self.last_epoch = -1,
             Some(current) if epoch < 0 || current.epoch == epoch => self.last_epoch = epoch,
-            // The answer to the same request got lost: nobody else was initialised since.
+            // A retry after a lost response: no other producer has been initialised since.
             Some(current) if self.last_epoch >= 0 && current.epoch == self.last_epoch => return Ok(()),
             Some(_) => return Err(ErrorCode::ProducerFenced.into()),
         }
@@ -195,7 +199,8 @@ impl Transaction {
     /// Adds partitions, beginning a transaction if none is open (AddPartitionsToTxn).
     ///
     /// # Errors
-    /// As [`Self::check_producer`], or CONCURRENT_TRANSACTIONS while markers of the transaction before are written.
+    /// As [`Self::check_producer`], or CONCURRENT_TRANSACTIONS while the previous transaction's markers are
+    /// being written.
     pub(crate) fn add(
         &mut self,
         producer: Producer,
@@ -212,7 +217,7 @@ impl Transaction {
         self.state = TransactionState::Ongoing;
         self.partitions.extend(partitions.iter().cloned());
         self.updated_ms = now_ms;
-        // Whoever uses the epoch has heard of it.
+        // The producer uses the current epoch, so the previous one is no longer needed.
         self.last_epoch = -1;
         self.client_version = 0;
         Ok(Change::Append)
@@ -239,7 +244,7 @@ impl Transaction {
         }
     }
 
-    /// Tells whether `producer` owns the transactional id.
+    /// Checks that `producer` owns the transactional id.
     ///
     /// # Errors
     /// INVALID_PRODUCER_ID_MAPPING or PRODUCER_FENCED; CONCURRENT_TRANSACTIONS if it will own it soon.
@@ -255,11 +260,11 @@ impl Transaction {
         }
     }
 
-    /// Decides the outcome (EndTxn). The same request again is answered as the first.
+    /// Commits or aborts the transaction (EndTxn). Retries are idempotent.
     ///
     /// # Errors
-    /// INVALID_TXN_STATE if there is nothing to end this way, CONCURRENT_TRANSACTIONS while markers are written, and
-    /// as [`Self::check_producer`].
+    /// INVALID_TXN_STATE if the state does not allow this outcome, CONCURRENT_TRANSACTIONS while markers are
+    /// being written, or an error from [`Self::check_producer`].
     pub(crate) fn end(&mut self, request: &End, now_ms: i64) -> Result<Change, Refusal> {
         if request.raises_epoch && self.was_ended_by(request.producer) {
             return Ok(self.repeat(request.committed)?);
@@ -268,14 +273,14 @@ impl Transaction {
         let nothing_to_commit = request.raises_epoch && !request.committed;
         match self.state {
             TransactionState::Ongoing => self.decide(request, now_ms),
-            // No partition was added, but the producer cannot know: what it sent may be on its way.
+            // No partition was added, but writes may still be in flight, so the abort must bump the epoch.
             TransactionState::Empty | TransactionState::CompleteCommit | TransactionState::CompleteAbort
                 if nothing_to_commit =>
             {
                 self.start_ms = now_ms;
                 self.decide(request, now_ms)
             }
-            // With the new protocol the markers of the transaction before this one are being written.
+            // Under protocol 2, these are the markers of the previous transaction.
             TransactionState::PrepareCommit | TransactionState::PrepareAbort if request.raises_epoch => {
                 Err(ErrorCode::ConcurrentTransactions.into())
             }
@@ -284,7 +289,7 @@ impl Transaction {
         }
     }
 
-    /// Tells whether `producer` has ended the last transaction and got this producer's present id and epoch for it.
+    /// Returns whether the current id and epoch resulted from an EndTxn by `producer`.
     fn was_ended_by(&self, producer: Producer) -> bool {
         let raised =
             producer.id == self.producer.id && producer.epoch.checked_add(1) == Some(self.producer.epoch);
@@ -309,7 +314,7 @@ impl Transaction {
                 self.next_id = request.fresh_id.ok_or(Refusal::NeedsProducerId)?;
             }
             self.last_epoch = self.producer.epoch;
-            // At most the largest epoch, which nobody is ever given.
+            // This reaches at most `i16::MAX`, which is never assigned to a producer.
             self.producer.epoch = self.producer.epoch.saturating_add(1);
             self.client_version = EPOCH_PER_TRANSACTION;
         } else {
@@ -320,7 +325,7 @@ impl Transaction {
         Ok(Change::Append)
     }
 
-    /// Decides to abort the open transaction and takes the epoch from whoever writes in it.
+    /// Moves the open transaction to PrepareAbort and bumps the epoch to fence its producer.
     pub(crate) fn abort_and_fence(&mut self, now_ms: i64) {
         debug_assert_eq!(self.state, TransactionState::Ongoing, "only an open transaction is aborted");
         self.state = TransactionState::PrepareAbort;
@@ -330,13 +335,13 @@ impl Transaction {
         self.updated_ms = now_ms;
     }
 
-    /// Tells whether the open transaction is older than its producer allows.
+    /// Returns whether the open transaction has exceeded its timeout.
     pub(crate) fn has_timed_out(&self, now_ms: i64) -> bool {
         self.state == TransactionState::Ongoing
             && self.start_ms.saturating_add(i64::from(self.timeout_ms)) < now_ms
     }
 
-    /// Notes that every partition has its marker.
+    /// Completes the transaction after all markers are written.
     pub(crate) fn complete(&mut self, now_ms: i64) {
         self.state = match self.state {
             TransactionState::PrepareCommit => TransactionState::CompleteCommit,

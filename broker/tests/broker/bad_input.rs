@@ -1,4 +1,4 @@
-//! Input that no good client sends: each has a defined answer, and the broker goes on serving others.
+//! Tests of malformed requests: each has a defined outcome, and the broker keeps serving other clients.
 
 use tidemill_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use tidemill_protocol::messages::metadata::MetadataRequest;
@@ -163,7 +163,7 @@ fn a_batch_that_lies_about_its_records_is_refused() {
 }
 
 #[test]
-fn a_compressed_batch_that_cannot_be_unfolded_is_refused() {
+fn a_batch_that_cannot_be_decompressed_is_rejected() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);

@@ -1,5 +1,5 @@
-//! What the coordinators keep in their own topics survives compaction: a broker that reads compacted
-//! `__consumer_offsets` and `__transaction_state` again knows the same, and holds no transaction for open.
+//! Tests that coordinator state survives compaction. A broker that reloads compacted `__consumer_offsets` and
+//! `__transaction_state` has the same state, and no finished transaction appears open.
 
 use std::collections::HashMap;
 
@@ -246,13 +246,13 @@ fn life(txn_offset_commit: i16, end_txn: i16) {
 }
 
 #[test]
-fn compacted_coordinator_topics_tell_what_they_told_before_with_the_first_protocol() {
+fn coordinator_state_survives_compaction_with_protocol_1() {
     let (txn_offset_commit, end_txn) = PROTOCOLS[0];
     life(txn_offset_commit, end_txn);
 }
 
 #[test]
-fn compacted_coordinator_topics_tell_what_they_told_before_with_the_second_protocol() {
+fn coordinator_state_survives_compaction_with_protocol_2() {
     let (txn_offset_commit, end_txn) = PROTOCOLS[1];
     life(txn_offset_commit, end_txn);
 }

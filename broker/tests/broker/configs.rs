@@ -1,4 +1,4 @@
-//! Configuration over the wire: everything is listed, and what is set takes effect.
+//! Tests of the config APIs: every key is listed, and changes take effect.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::describe_configs::{

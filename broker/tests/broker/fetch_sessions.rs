@@ -1,4 +1,4 @@
-//! Fetch sessions (KIP-227) over the wire.
+//! End-to-end tests of incremental fetch sessions (KIP-227).
 
 use std::time::{Duration, Instant};
 
@@ -51,7 +51,7 @@ fn produce(wire: &mut Wire, partition: i32, values: &[&str]) {
 }
 
 #[test]
-fn a_session_tells_only_what_is_new() {
+fn a_session_sends_only_changes() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 3, &[]);
@@ -110,7 +110,7 @@ fn requests_out_of_order_and_of_unknown_sessions_are_refused() {
 }
 
 #[test]
-fn a_session_by_topic_id_tells_that_its_topic_is_gone() {
+fn a_session_by_topic_id_reports_a_deleted_topic() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);

@@ -1,4 +1,4 @@
-//! A consumer group over a real socket: joins, commits, and goes on after the broker restarted.
+//! End-to-end tests of consumer groups: joining, committing and resuming after a broker restart.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::delete_groups::DeleteGroupsRequest;
@@ -167,7 +167,7 @@ fn a_member_that_waits_in_a_rebalance_does_not_hold_up_the_stop() {
 }
 
 #[test]
-fn an_offset_expires_when_its_commit_said_and_stays_away_after_a_restart() {
+fn a_per_commit_retention_expires_the_offset_permanently() {
     let mut broker = TestBroker::with(&[("offsets.retention.check.interval.ms", "20")]);
     let mut wire = broker.connect();
     for topic in ["brief", "lasting"] {

@@ -1,4 +1,4 @@
-//! Limits that hold for the whole broker: connections, partitions and request memory.
+//! Tests of broker-wide limits on connections, partitions and request memory.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;

@@ -1,4 +1,4 @@
-//! Each listener advertises its own address.
+//! Tests that each listener advertises its own address.
 
 use std::net::{SocketAddr, TcpListener};
 

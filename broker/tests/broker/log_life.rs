@@ -1,4 +1,4 @@
-//! What happens to stored records in the background and by a change of configuration: compaction, scrub, retention.
+//! End-to-end tests of compaction, scrubbing and retention, and of changing their configuration at run time.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! A broker over a real socket, driven by requests in the protocol's own terms.
+//! Integration tests that send raw Kafka protocol requests to a broker over a socket.
 
 #![expect(clippy::unwrap_used, reason = "a test stops at what it did not expect")]
 #![expect(clippy::disallowed_methods, reason = "these tests wait for a real broker in real time")]

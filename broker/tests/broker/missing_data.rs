@@ -1,4 +1,4 @@
-//! The broker's own files are protected from clients, and missing files stop a start with their name.
+//! Tests that clients cannot overwrite the metadata log, and that missing files fail startup with their name.
 
 use std::error::Error;
 use std::fs;

@@ -1,4 +1,4 @@
-//! What an operator sees over HTTP.
+//! Tests of the HTTP metrics and health endpoints.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

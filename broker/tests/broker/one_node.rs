@@ -1,4 +1,4 @@
-//! What a cluster of one broker without access control answers about replicas, elections, quorums, ACLs and quotas.
+//! Tests of the reassignment, election, quorum, ACL and quota APIs on a single node without access control.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::alter_partition_reassignments::{
@@ -29,7 +29,7 @@ fn node_id(wire: &mut Wire) -> i32 {
 }
 
 #[test]
-fn acls_are_neither_kept_nor_denied_to_exist_but_switched_off() {
+fn acl_requests_return_security_disabled() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     let disabled = ErrorCode::SecurityDisabled.code();

@@ -1,4 +1,4 @@
-//! Records in, records out: acknowledgements, order, waiting, bounds.
+//! Tests of Produce, Fetch and ListOffsets: acknowledgements, ordering, long polling and size limits.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! What readers see of transactions: the last stable offset, aborted transactions, markers, waiting, DescribeProducers.
+//! Tests of read_committed fetches: the last stable offset, aborted transactions, markers and
+//! DescribeProducers.
 
 use std::time::{Duration, Instant};
 
@@ -174,7 +175,7 @@ fn an_open_transaction_hides_itself_and_what_follows_until_it_ends() {
 }
 
 #[test]
-fn aborted_transactions_are_told_by_rising_first_offset_and_only_where_they_overlap() {
+fn only_overlapping_aborted_transactions_are_returned_in_offset_order() {
     let (_broker, mut wire) = broker();
     let [mut first, mut second] = ["first", "second"].map(|id| Producer::start(&mut wire, id));
     first.produce(&mut wire, "a");

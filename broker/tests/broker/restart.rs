@@ -1,4 +1,4 @@
-//! What survives a stop, and what stands in the way of a start.
+//! Tests of the state that survives a restart, and of conditions that prevent startup.
 
 use std::net::TcpListener;
 

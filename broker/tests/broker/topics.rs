@@ -1,4 +1,4 @@
-//! Topics come, grow and go.
+//! Tests of creating, describing, growing and deleting topics.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
@@ -78,7 +78,7 @@ fn auto_creation_can_be_switched_off() {
 }
 
 #[test]
-fn a_topic_made_again_has_another_id_and_no_old_records() {
+fn a_recreated_topic_has_a_new_id_and_no_old_records() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -109,7 +109,7 @@ fn partitions_can_be_added_and_not_taken_away() {
 }
 
 #[test]
-fn creation_says_why_it_refuses() {
+fn failed_creation_reports_the_reason() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("orders", 1, &[]);
@@ -170,7 +170,7 @@ fn deleted_records_are_out_of_range() {
 }
 
 #[test]
-fn partitions_come_in_pages_that_meet() {
+fn partition_pages_are_contiguous() {
     let broker = TestBroker::start();
     let mut wire = broker.connect();
     wire.create_topic("a", 3, &[]);

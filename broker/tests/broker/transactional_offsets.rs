@@ -1,4 +1,4 @@
-//! Offsets that are committed in transactions, and transactions whose partitions are deleted, over a real socket.
+//! End-to-end tests of transactional offset commits, and of transactions whose partitions are deleted.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;

@@ -1,4 +1,4 @@
-//! Transactions over a real socket: both protocols, fencing, timeouts, restarts, and requests that come too late.
+//! End-to-end tests of transactions: both protocol versions, fencing, timeouts, restarts and late requests.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::add_partitions_to_txn::{

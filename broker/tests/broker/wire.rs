@@ -1,4 +1,4 @@
-//! A client that sends exactly what a test says, and a broker in a folder of its own.
+//! Test helpers: a raw protocol client, and a broker in a temporary directory.
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -1,4 +1,4 @@
-//! Tests of the decisions about topics.
+//! Tests of topic creation and partition growth: names, counts and replica assignments.
 
 use tidemill_environment::SeededRandom;
 
@@ -27,7 +27,7 @@ fn names_follow_kafkas_rules() {
 }
 
 #[test]
-fn counts_that_are_left_out_take_the_brokers_defaults() {
+fn omitted_counts_use_the_broker_defaults() {
     let image = create_in(&MetadataImage::default(), &named("orders")).unwrap();
     assert_eq!(image.topic("orders").unwrap().partitions, vec![vec![1]; 3]);
 }

@@ -1,4 +1,4 @@
-//! Alterations of topics and brokers, right and wrong.
+//! Tests of valid and invalid changes to topic and broker configuration.
 
 use tidemill_protocol::ErrorCode;
 

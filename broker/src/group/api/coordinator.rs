@@ -1,4 +1,4 @@
-//! What the group APIs ask: the shards, wherever they are.
+//! The interface through which the group APIs reach the coordinator shards.
 
 use std::future::Future;
 
@@ -7,19 +7,19 @@ use tidemill_protocol::ErrorCode;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// Answers requests about groups.
+/// Routes group requests to their shards.
 ///
 /// An error means that no shard handled the request: COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE,
-/// NOT_COORDINATOR, or what [`crate::group::coordinator::GroupShard::handle`] refuses. A reply always is the one
-/// that belongs to the request.
+/// NOT_COORDINATOR, or an error from [`crate::group::coordinator::GroupShard::handle`]. The reply variant
+/// always matches the request.
 pub trait Coordinator: Sync {
-    /// Asks the shard of `group_id`; the answer comes when it is durable.
+    /// Sends a request to the shard of `group_id` and returns the reply once it is durable.
     fn ask(
         &self,
         group_id: &str,
         request: GroupRequest,
     ) -> impl Future<Output = Result<Reply, ErrorCode>> + Send;
 
-    /// Asks every shard.
+    /// Sends a request to every shard.
     fn ask_all(&self, request: GroupRequest) -> impl Future<Output = Vec<Result<Reply, ErrorCode>>> + Send;
 }

@@ -1,4 +1,4 @@
-//! DescribeGroups.
+//! DescribeGroups: returns the state, members and assignments of each group.
 
 use std::ops::RangeInclusive;
 
@@ -11,14 +11,14 @@ use super::coordinator::Coordinator;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=6;
-/// First version that tells a group that does not exist from a dead one (KIP-1043).
+/// First version that returns GROUP_ID_NOT_FOUND for an unknown group (KIP-1043).
 const NOT_FOUND_SINCE: i16 = 6;
 /// READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS and ALTER_CONFIGS, as bits of their ACL codes: there is no access control.
 const ALL_GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
-/// Answers a request.
+/// Handles a request.
 pub async fn handle(
     groups: &impl Coordinator,
     request: DescribeGroupsRequest,
@@ -31,7 +31,7 @@ pub async fn handle(
             .await
         {
             Ok(Reply::Describe(group)) => group,
-            Ok(other) => unreachable!("a describe was answered with {other:?}"),
+            Ok(other) => unreachable!("unexpected reply to describe: {other:?}"),
             Err(error) => DescribedGroup { error_code: error.code(), group_id, ..DescribedGroup::default() },
         };
         if version < NOT_FOUND_SINCE {

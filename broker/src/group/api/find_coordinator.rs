@@ -1,4 +1,4 @@
-//! FindCoordinator: one key before version 4, several since (KIP-699).
+//! FindCoordinator: one key before version 4, a batch of keys from version 4 on (KIP-699).
 
 use std::ops::RangeInclusive;
 
@@ -7,12 +7,12 @@ use tidemill_protocol::messages::find_coordinator::{
     Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
 };
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=6;
-/// First version with several keys; it leaves the fields for one empty.
+/// First version with batched keys. It leaves the single-key fields empty.
 const KEYS_SINCE: i16 = 4;
 
-/// What a key names.
+/// The type of a coordinator key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CoordinatorKind {
     /// A group: key type 0.
@@ -21,18 +21,18 @@ pub enum CoordinatorKind {
     Transaction,
 }
 
-/// A broker that coordinates.
+/// The address of a coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
-    /// Its id.
+    /// The broker id.
     pub node_id: i32,
-    /// Where clients connect.
+    /// The advertised host.
     pub host: String,
-    /// The port there.
+    /// The advertised port.
     pub port: i32,
 }
 
-/// Answers a request; `find` names the coordinator of a key.
+/// Handles a request. `find` returns the coordinator of a key.
 pub fn handle(
     request: FindCoordinatorRequest,
     version: i16,
@@ -42,7 +42,7 @@ pub fn handle(
         let found = match request.key_type {
             0 => find(CoordinatorKind::Group, &key),
             1 => find(CoordinatorKind::Transaction, &key),
-            // Share groups (2) are not served.
+            // Share groups (2) are not supported.
             _ => Err(ErrorCode::InvalidRequest),
         };
         coordinator(key, found)

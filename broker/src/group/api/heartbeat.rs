@@ -1,4 +1,4 @@
-//! Heartbeat. While its shard is loaded a member is not told to look for another coordinator: this one is right.
+//! Heartbeat. Succeeds while the shard is loading, so that members do not look up the coordinator again.
 
 use std::ops::RangeInclusive;
 
@@ -9,15 +9,15 @@ use super::coordinator::Coordinator;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=4;
 
-/// Answers a request.
+/// Handles a request.
 pub async fn handle(groups: &impl Coordinator, request: HeartbeatRequest) -> HeartbeatResponse {
     let group_id = request.group_id.clone();
     match groups.ask(&group_id, GroupRequest::Heartbeat(request)).await {
         Ok(Reply::Heartbeat(response)) => response,
-        Ok(other) => unreachable!("a heartbeat was answered with {other:?}"),
+        Ok(other) => unreachable!("unexpected reply to heartbeat: {other:?}"),
         Err(ErrorCode::CoordinatorLoadInProgress) => HeartbeatResponse::default(),
         Err(error) => HeartbeatResponse { error_code: error.code(), ..HeartbeatResponse::default() },
     }

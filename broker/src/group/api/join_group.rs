@@ -1,4 +1,4 @@
-//! JoinGroup: the answer comes when the group's next generation is formed, which may take minutes.
+//! JoinGroup. The response is delayed until the group's next generation forms, which may take minutes.
 
 use std::ops::RangeInclusive;
 
@@ -9,12 +9,12 @@ use super::coordinator::Coordinator;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=9;
 /// First version whose response may have no protocol.
 const NULL_PROTOCOL_SINCE: i16 = 7;
 
-/// Who sent a request, as DescribeGroups shows it.
+/// The client that sent a request, as shown by DescribeGroups.
 #[derive(Debug, Clone)]
 pub struct ClientIdentity {
     /// The client id of the request header.
@@ -23,7 +23,7 @@ pub struct ClientIdentity {
     pub host: String,
 }
 
-/// Answers a request.
+/// Handles a request.
 pub async fn handle(
     groups: &impl Coordinator,
     request: JoinGroupRequest,
@@ -35,7 +35,7 @@ pub async fn handle(
     let mut response =
         match groups.ask(&group_id, GroupRequest::Join { request, version, client_id, client_host }).await {
             Ok(Reply::Join(response)) => response,
-            Ok(other) => unreachable!("a join was answered with {other:?}"),
+            Ok(other) => unreachable!("unexpected reply to join: {other:?}"),
             Err(error) => refusal(member_id, error),
         };
     if version < NULL_PROTOCOL_SINCE {

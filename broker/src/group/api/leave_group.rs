@@ -1,4 +1,4 @@
-//! LeaveGroup: one member in versions 0 to 2, several since (KIP-345).
+//! LeaveGroup: one member in versions 0 to 2, a list of members from version 3 on (KIP-345).
 
 use std::ops::RangeInclusive;
 
@@ -8,12 +8,12 @@ use super::coordinator::Coordinator;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=5;
 /// First version that names its members in a list.
 const MEMBERS_SINCE: i16 = 3;
 
-/// Answers a request.
+/// Handles a request.
 pub async fn handle(
     groups: &impl Coordinator,
     mut request: LeaveGroupRequest,
@@ -26,7 +26,7 @@ pub async fn handle(
     }
     let mut response = match groups.ask(&group_id, GroupRequest::Leave(request)).await {
         Ok(Reply::Leave(response)) => response,
-        Ok(other) => unreachable!("a leave was answered with {other:?}"),
+        Ok(other) => unreachable!("unexpected reply to leave: {other:?}"),
         Err(error) => LeaveGroupResponse { error_code: error.code(), ..LeaveGroupResponse::default() },
     };
     if version < MEMBERS_SINCE

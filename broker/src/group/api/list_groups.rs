@@ -8,18 +8,18 @@ use super::coordinator::Coordinator;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=5;
 
-/// Answers a request.
+/// Handles a request.
 pub async fn handle(groups: &impl Coordinator, request: ListGroupsRequest) -> ListGroupsResponse {
     let ListGroupsRequest { states_filter: states, types_filter: types } = request;
     let mut response = ListGroupsResponse::default();
     for reply in groups.ask_all(GroupRequest::List { states, types }).await {
         match reply {
             Ok(Reply::List(mut groups)) => response.groups.append(&mut groups),
-            Ok(other) => unreachable!("a list was answered with {other:?}"),
-            // A list that lacks a shard looks as if its groups were gone.
+            Ok(other) => unreachable!("unexpected reply to list: {other:?}"),
+            // Fail the request, because a partial list would suggest that this shard's groups were deleted.
             Err(error) => {
                 return ListGroupsResponse { error_code: error.code(), ..ListGroupsResponse::default() };
             }

@@ -1,7 +1,8 @@
-//! The group APIs: from requests of every version to requests of shards, and from their replies to responses.
+//! The group APIs: translate requests of every version into shard requests, and shard replies into responses.
 //!
-//! One file for each API, each with its `VERSIONS` and `handle`. They ask a `Coordinator`, which the service is,
-//! and see topics through a `TopicView`; they know no socket, no log and no clock.
+//! Each API has one file with its `VERSIONS` and `handle`. They reach the shards through a `Coordinator`,
+//! which the group service implements, and look up topics through a `TopicView`. They use no sockets, logs or
+//! clocks.
 
 pub mod coordinator;
 pub mod delete_groups;

@@ -1,4 +1,4 @@
-//! OffsetCommit: topics by name, since version 10 by id; only partitions that exist have offsets.
+//! OffsetCommit. Topics are identified by name, or by id from version 10 on. Unknown partitions are rejected.
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
@@ -14,12 +14,12 @@ use super::topics::TopicView;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 2..=10;
 /// First version that names topics by id.
 const TOPIC_IDS_SINCE: i16 = 10;
 
-/// Answers a request.
+/// Handles a request.
 pub async fn handle(
     groups: &impl Coordinator,
     topics: &impl TopicView,
@@ -39,7 +39,7 @@ pub async fn handle(
     let (group_id, known) = (request.group_id.clone(), request.topics.clone());
     let codes = match groups.ask(&group_id, GroupRequest::CommitOffsets { request, version }).await {
         Ok(Reply::OffsetCommit(committed)) => codes_of(&committed),
-        Ok(other) => unreachable!("a commit was answered with {other:?}"),
+        Ok(other) => unreachable!("unexpected reply to commit: {other:?}"),
         Err(error) => codes_for(&known, error),
     };
     for topic in &mut response.topics {
@@ -73,7 +73,8 @@ fn codes_for(topics: &[OffsetCommitRequestTopic], error: ErrorCode) -> Codes {
         .collect()
 }
 
-/// Separates a topic into what a shard shall commit, by name, and an answer in which the rest has its error.
+/// Splits a topic into the existing partitions for the shard to commit, and a response with errors for the
+/// rest.
 fn separate(
     topics: &impl TopicView,
     mut topic: OffsetCommitRequestTopic,

@@ -1,4 +1,4 @@
-//! OffsetDelete (KIP-496): forgets offsets of topics that the group does not read.
+//! OffsetDelete (KIP-496): deletes committed offsets of topics that the group is not subscribed to.
 
 use std::ops::RangeInclusive;
 
@@ -12,10 +12,10 @@ use super::topics::TopicView;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=0;
 
-/// Answers a request.
+/// Handles a request.
 pub async fn handle(
     groups: &impl Coordinator,
     topics: &impl TopicView,
@@ -42,7 +42,7 @@ pub async fn handle(
     let group_id = request.group_id.clone();
     let mut response = match groups.ask(&group_id, GroupRequest::DeleteOffsets(request)).await {
         Ok(Reply::OffsetDelete(response)) => response,
-        Ok(other) => unreachable!("an offset delete was answered with {other:?}"),
+        Ok(other) => unreachable!("unexpected reply to offset delete: {other:?}"),
         Err(error) => OffsetDeleteResponse { error_code: error.code(), ..OffsetDeleteResponse::default() },
     };
     if response.error_code == ErrorCode::None.code() {

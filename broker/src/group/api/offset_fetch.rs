@@ -1,6 +1,8 @@
-//! OffsetFetch: one group in versions 1 to 7, several since 8 (KIP-709), topics by id since 10.
+//! OffsetFetch: one group in versions 1 to 7, batched groups from version 8 (KIP-709), topic ids from version
+//! 10.
 //!
-//! With `require_stable` (KIP-447) a partition that an open transaction has committed is UNSTABLE_OFFSET_COMMIT.
+//! With `require_stable` (KIP-447), a partition with a pending transactional commit returns
+//! UNSTABLE_OFFSET_COMMIT.
 
 use std::ops::RangeInclusive;
 
@@ -16,18 +18,18 @@ use super::topics::TopicView;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 1..=10;
 /// First version with several groups.
 const GROUPS_SINCE: i16 = 8;
 /// First version that names topics by id.
 const TOPIC_IDS_SINCE: i16 = 10;
-/// First version with an error of the whole group.
+/// First version with a group-level error code.
 const GROUP_ERROR_SINCE: i16 = 2;
-/// The offset of a partition that has none.
+/// The offset returned for a partition with no committed offset.
 const NO_OFFSET: i64 = -1;
 
-/// Answers a request.
+/// Handles a request.
 pub async fn handle(
     groups: &impl Coordinator,
     topics: &impl TopicView,
@@ -51,7 +53,8 @@ pub async fn handle(
     response
 }
 
-/// Asks for one group, topics by name. An error of the group leaves no topics but those asked for, without offsets.
+/// Fetches one group's offsets by topic name. On a group-level error, returns the requested topics without
+/// offsets.
 async fn fetch_group(
     groups: &impl Coordinator,
     group: OffsetFetchRequestGroup,
@@ -60,7 +63,7 @@ async fn fetch_group(
     let (group_id, topics) = (group.group_id.clone(), group.topics.clone());
     match groups.ask(&group_id, GroupRequest::FetchOffsets { group, require_stable }).await {
         Ok(Reply::OffsetFetch(fetched)) => fetched,
-        Ok(other) => unreachable!("an offset fetch was answered with {other:?}"),
+        Ok(other) => unreachable!("unexpected reply to offset fetch: {other:?}"),
         Err(error) => OffsetFetchResponseGroup {
             group_id,
             topics: topics.into_iter().flatten().map(|topic| without_offsets(topic, error)).collect(),
@@ -90,7 +93,7 @@ async fn fetch_by_id(
         group.topics = Some(known);
     }
     let mut fetched = fetch_group(groups, group, require_stable).await;
-    // A topic that was deleted since has no id to be named by.
+    // Omit deleted topics, which no longer have an id.
     fetched.topics.retain_mut(|topic| match topics.id_of(&topic.name) {
         Some(id) => {
             topic.topic_id = id;
@@ -117,7 +120,7 @@ fn group_of(request: OffsetFetchRequest) -> OffsetFetchRequestGroup {
     OffsetFetchRequestGroup { group_id: request.group_id, topics, ..OffsetFetchRequestGroup::default() }
 }
 
-/// Turns the answer for one group into a response before version 8.
+/// Converts one group's result into a response for versions before 8.
 fn single(group: OffsetFetchResponseGroup, version: i16) -> OffsetFetchResponse {
     let partition = |partition: OffsetFetchResponsePartitions| OffsetFetchResponsePartition {
         partition_index: partition.partition_index,

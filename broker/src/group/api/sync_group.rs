@@ -1,4 +1,4 @@
-//! SyncGroup: a follower's answer comes when the leader has assigned.
+//! SyncGroup. A follower's response is delayed until the leader sends the assignment.
 
 use std::ops::RangeInclusive;
 
@@ -8,15 +8,15 @@ use super::coordinator::Coordinator;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=5;
 
-/// Answers a request.
+/// Handles a request.
 pub async fn handle(groups: &impl Coordinator, request: SyncGroupRequest) -> SyncGroupResponse {
     let group_id = request.group_id.clone();
     match groups.ask(&group_id, GroupRequest::Sync(request)).await {
         Ok(Reply::Sync(response)) => response,
-        Ok(other) => unreachable!("a sync was answered with {other:?}"),
+        Ok(other) => unreachable!("unexpected reply to sync: {other:?}"),
         Err(error) => SyncGroupResponse { error_code: error.code(), ..SyncGroupResponse::default() },
     }
 }

@@ -1,4 +1,4 @@
-//! The group APIs over one shard that answers at once.
+//! Tests of the group APIs in every version, against one in-memory shard.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -39,7 +39,7 @@ use crate::group::turn::{Reply, ReplyToken};
 
 const TOPIC_ID: Uuid = Uuid([7; 16]);
 
-/// A shard whose log is durable at once, or a coordinator that fails.
+/// A shard whose writes are immediately durable, or a coordinator that always fails.
 enum Groups {
     Shard(Box<Mutex<(GroupShard, SeededRandom, u64)>>),
     Failing(ErrorCode),
@@ -172,7 +172,7 @@ async fn a_member_joins_syncs_and_leaves_in_every_version() {
 }
 
 #[tokio::test]
-async fn a_refused_join_can_be_told_in_every_version() {
+async fn a_join_error_encodes_in_every_version() {
     let groups = Groups::Failing(ErrorCode::CoordinatorLoadInProgress);
     for version in super::join_group::VERSIONS {
         let joined = join(&groups, "me", version).await;
@@ -194,7 +194,7 @@ async fn the_one_member_of_an_old_leave_has_its_error_at_the_top() {
 }
 
 #[tokio::test]
-async fn a_heartbeat_is_fine_while_the_shard_is_loaded() {
+async fn a_heartbeat_succeeds_while_the_shard_is_loading() {
     let groups = Groups::Failing(ErrorCode::CoordinatorLoadInProgress);
     assert_eq!(super::heartbeat::handle(&groups, HeartbeatRequest::default()).await.error_code, 0);
     let groups = Groups::Failing(ErrorCode::NotCoordinator);
@@ -265,7 +265,7 @@ async fn a_transactional_commit_without_a_group_or_a_producer_is_refused() {
 }
 
 #[tokio::test]
-async fn producers_before_version_2_are_not_told_that_the_shard_is_being_loaded() {
+async fn producers_before_version_2_never_get_load_in_progress() {
     let groups = Groups::Failing(ErrorCode::CoordinatorLoadInProgress);
     let request = TxnOffsetCommitRequest { group_id: "group".to_owned(), ..Default::default() };
     for (version, error) in
@@ -331,7 +331,7 @@ async fn all_offsets_of_a_group_are_fetched_by_name_and_by_id() {
 }
 
 #[tokio::test]
-async fn an_error_of_a_fetched_group_is_told_where_its_version_has_room() {
+async fn offset_fetch_reports_a_group_error_in_every_version() {
     let groups = Groups::Failing(ErrorCode::CoordinatorLoadInProgress);
     let code = ErrorCode::CoordinatorLoadInProgress.code();
     let fetch = |version| {

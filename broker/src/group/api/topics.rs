@@ -1,16 +1,16 @@
-//! What the group APIs know of topics.
+//! Topic lookups for the group APIs.
 
 use tidemill_protocol::Uuid;
 
 use crate::catalog::image::MetadataImage;
 
-/// The topics of the cluster at one moment.
+/// A snapshot of the cluster's topics.
 pub trait TopicView: Sync {
     /// Returns the id of the topic of this name.
     fn id_of(&self, name: &str) -> Option<Uuid>;
     /// Returns the name of the topic of this id.
     fn name_of(&self, id: Uuid) -> Option<String>;
-    /// Tells whether the topic of this name has this partition.
+    /// Returns whether the topic exists and has this partition.
     fn has_partition(&self, name: &str, index: i32) -> bool;
 }
 

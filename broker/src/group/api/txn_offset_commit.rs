@@ -1,7 +1,8 @@
-//! TxnOffsetCommit: offsets that count once their transaction is committed; only partitions that exist have them.
+//! TxnOffsetCommit: offsets that take effect when their transaction commits. Unknown partitions are rejected.
 //!
-//! Versions 3 and later name the member that commits (KIP-447). Up to version 4 the group's partition must have been
-//! added to the transaction, later versions add it (KIP-890): the caller sees to it.
+//! Versions 3 and later identify the committing member (KIP-447). Up to version 4, the group's offsets
+//! partition must already be in the transaction; later versions add it implicitly (KIP-890). The caller
+//! handles both cases.
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
@@ -17,13 +18,13 @@ use super::topics::TopicView;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// The versions that are served.
+/// The supported API versions.
 pub const VERSIONS: RangeInclusive<i16> = 0..=5;
 /// First version whose clients understand COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
 const LOADING_SINCE: i16 = 2;
 
-/// Answers a request; `admitted` is what the transaction's coordinator says of it, and where the log of the group's
-/// shard ended before it was asked.
+/// Handles a request. `admitted` is the transaction coordinator's verdict; on success it holds the end offset
+/// of the group shard's log from before the coordinator was consulted.
 pub async fn handle(
     groups: &impl Coordinator,
     topics: &impl TopicView,
@@ -49,7 +50,7 @@ pub async fn handle(
             let codes = codes_of(&committed);
             set_codes(&mut response, |topic, index| codes.get(&(topic, index)).copied());
         }
-        Ok(other) => unreachable!("a transactional commit was answered with {other:?}"),
+        Ok(other) => unreachable!("unexpected reply to transactional commit: {other:?}"),
         Err(error) => {
             let error = match error {
                 ErrorCode::CoordinatorLoadInProgress if version < LOADING_SINCE => {
@@ -75,7 +76,7 @@ fn check_identity(request: &TxnOffsetCommitRequest) -> Result<(), ErrorCode> {
     }
 }
 
-/// Answers partitions that do not exist; those that do have no error yet.
+/// Builds a response with errors for unknown partitions and no error for the rest.
 fn answer_of_topics(topics: &impl TopicView, request: &TxnOffsetCommitRequest) -> TxnOffsetCommitResponse {
     let mut response = TxnOffsetCommitResponse::default();
     for topic in &request.topics {
@@ -93,7 +94,8 @@ fn answer_of_topics(topics: &impl TopicView, request: &TxnOffsetCommitRequest) -
     response
 }
 
-/// What a shard shall commit: the partitions without an error in `response`, which names the same in the same order.
+/// Returns the request without the partitions that have an error in `response`. Both must list the same
+/// partitions in the same order.
 fn known_part(
     request: &TxnOffsetCommitRequest,
     response: &TxnOffsetCommitResponse,

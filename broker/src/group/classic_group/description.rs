@@ -1,4 +1,4 @@
-//! What DescribeGroups and ListGroups say about a group.
+//! Builds the DescribeGroups and ListGroups entries for a classic group.
 
 use bytes::Bytes;
 use tidemill_protocol::messages::describe_groups::{DescribedGroup, DescribedGroupMember};
@@ -10,7 +10,7 @@ use super::state::{ClassicGroup, GroupState};
 const GROUP_TYPE: &str = "Classic";
 
 impl ClassicGroup {
-    /// Describes the group; what members subscribe to is told when the group is stable.
+    /// Describes the group. Member subscriptions are included only when the group is stable.
     #[must_use]
     pub fn describe(&self) -> DescribedGroup {
         let protocol = self.protocol_name.as_deref().filter(|_| self.state == GroupState::Stable);
@@ -32,8 +32,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Lists the group if it is in one of the states and of one of the types; an empty filter takes all, and
-    /// case and surrounding blanks do not matter.
+    /// Returns the group's entry if it matches the state and type filters. An empty filter matches
+    /// everything; case and surrounding whitespace are ignored.
     #[must_use]
     pub fn list(&self, states: &[String], types: &[String]) -> Option<ListedGroup> {
         let passes = |filter: &[String], name: &str| {

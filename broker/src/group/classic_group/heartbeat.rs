@@ -1,4 +1,4 @@
-//! Heartbeat, and what happens when it does not come.
+//! Heartbeats and session expiry.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
@@ -7,7 +7,7 @@ use super::state::{ClassicGroup, GroupState};
 use crate::group::turn::{Reply, ReplyToken, Turn};
 
 impl ClassicGroup {
-    /// Handles a Heartbeat request. One that learns of a rebalance still counts as a sign of life.
+    /// Handles a Heartbeat request. It renews the session even if it returns REBALANCE_IN_PROGRESS.
     pub(in crate::group) fn heartbeat(
         &mut self,
         turn: &mut Turn<'_>,
@@ -23,7 +23,7 @@ impl ClassicGroup {
                 match self.state {
                     GroupState::Empty => ErrorCode::UnknownMemberId,
                     GroupState::PreparingRebalance => ErrorCode::RebalanceInProgress,
-                    // A consumer sends heartbeats from its join on, while it waits for its assignment too.
+                    // Consumers start heartbeating after JoinGroup, before they have their assignment.
                     GroupState::CompletingRebalance | GroupState::Stable => ErrorCode::None,
                 }
             }
@@ -32,14 +32,14 @@ impl ClassicGroup {
         turn.reply(token, Reply::Heartbeat(response));
     }
 
-    /// Counts an OffsetCommit of a member as a sign of life.
+    /// Treats a member's OffsetCommit as a heartbeat.
     pub(in crate::group) fn note_offset_commit(&self, turn: &mut Turn<'_>, member_id: &str) {
         if matches!(self.state, GroupState::PreparingRebalance | GroupState::Stable) {
             self.restart_session(turn, member_id);
         }
     }
 
-    /// The session timer of a member, or of a member id that was given out, went off.
+    /// Handles the session timeout of a member or a pending member id.
     pub(in crate::group) fn on_session_timer(&mut self, turn: &mut Turn<'_>, member_id: &str) {
         if self.pending_joins.contains(member_id) {
             self.remove(member_id);
@@ -50,10 +50,10 @@ impl ClassicGroup {
             return;
         };
         if member.is_excused_from_heartbeats() {
-            // Its session starts again with the answer it waits for.
+            // The session restarts when its parked request completes.
             return;
         }
-        tracing::info!(group_id = %self.group_id, member_id, "removed a member whose session ended");
+        tracing::info!(group_id = %self.group_id, member_id, "removed a member whose session expired");
         self.remove_member(turn, member_id);
         if self.state == GroupState::PreparingRebalance {
             self.complete_join_if_all_joined(turn);

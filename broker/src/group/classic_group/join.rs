@@ -1,4 +1,4 @@
-//! JoinGroup: who may join, under which member id, and whether that starts a rebalance.
+//! JoinGroup handling: admits members, assigns member ids and triggers rebalances.
 
 use std::time::Duration;
 
@@ -13,19 +13,19 @@ use super::members::{ClassicMember, MemberUpdate};
 use super::state::{ClassicGroup, GroupState};
 use crate::group::turn::{Reply, ReplyToken, Turn};
 
-/// The member id of somebody who has none yet.
+/// The member id sent by a client that has none yet.
 pub(in crate::group) const UNKNOWN_MEMBER_ID: &str = "";
 
-/// How long a member that was never in a generation may wait for one: it cannot send heartbeats, and a client
-/// that gave up would otherwise stay for ever (Kafka: a constant).
+/// How long a new member may wait for its first generation. It cannot heartbeat yet, so without this timeout
+/// an abandoned join would never expire. Also a constant in Kafka.
 const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
-/// First version whose members must come back with the id they are given (KIP-394).
+/// First version in which a new member must rejoin with its assigned id (KIP-394).
 const MEMBER_ID_REQUIRED_SINCE: i16 = 4;
 /// First version that lets a static leader skip the assignment (KIP-814).
 const SKIP_ASSIGNMENT_SINCE: i16 = 9;
 
-/// A JoinGroup request and whom to answer.
+/// A JoinGroup request and its reply token.
 #[derive(Debug)]
 pub(in crate::group) struct Join<'a> {
     pub(in crate::group) request: &'a JoinGroupRequest,
@@ -74,7 +74,7 @@ fn distinct(protocols: &[JoinGroupRequestProtocol]) -> Vec<JoinGroupRequestProto
     kept
 }
 
-/// Makes a member id: the instance or client id, a dash, and a random UUID.
+/// Generates a member id: the instance or client id, a dash, and a random UUID.
 fn new_member_id(prefix: &str, random: &mut dyn Random) -> String {
     let (high, low) = (random.next_u64(), random.next_u64());
     let version_4 = (high & !0xF000) | 0x4000;
@@ -108,8 +108,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Tells whether `group.max.size` leaves room. While members rejoin, those that wait are counted, so that a
-    /// group whose limit was lowered shrinks to it. Member ids that were given out take room too.
+    /// Returns whether `group.max.size` leaves room. During a rebalance only members that have rejoined
+    /// count, so that a group shrinks to a lowered limit. Pending member ids count too.
     fn accepts_one_more(&self, member_id: &str, max_size: usize) -> bool {
         let member = self.members.get(member_id);
         let is_pending = self.pending_joins.contains(member_id);
@@ -126,7 +126,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Tells whether the request shares the group's protocol type and a protocol of all its members.
+    /// Returns whether the request has the group's protocol type and a protocol that all members support.
     fn supports_protocols(&self, request: &JoinGroupRequest) -> bool {
         if self.state == GroupState::Empty {
             return !request.protocol_type.is_empty() && !request.protocols.is_empty();
@@ -157,7 +157,7 @@ impl ClassicGroup {
 
     fn join_with_given_id(&mut self, turn: &mut Turn<'_>, join: &Join<'_>) {
         let member_id = &join.request.member_id;
-        // Only dynamic members are given ids in advance: an instance id here belongs to nobody yet.
+        // Only dynamic members get pending ids, so this instance id is unknown.
         if join.request.group_instance_id.is_some() {
             join.refuse(turn, member_id, ErrorCode::UnknownMemberId);
             return;
@@ -202,7 +202,7 @@ impl ClassicGroup {
         let is_same = self.members.get(member_id).is_some_and(|member| member.protocols == protocols);
         match self.state {
             GroupState::Empty => join.refuse(turn, member_id, ErrorCode::UnknownMemberId),
-            // It missed the answer to its join: tell it again what it is part of.
+            // The member missed its JoinGroup response. Resend the current generation.
             GroupState::CompletingRebalance if is_same => {
                 let reply = self.joined(member_id, self.is_leader(member_id));
                 turn.reply(join.token, Reply::Join(reply));
@@ -211,7 +211,7 @@ impl ClassicGroup {
                 let reply = self.joined(member_id, false);
                 turn.reply(join.token, Reply::Join(reply));
             }
-            // A leader that joins a stable group asks for a new assignment, for example after topics changed.
+            // A leader rejoins a stable group to request a new assignment, for example after topics changed.
             _ => {
                 self.members.update(member_id, join.update());
                 self.park_join(turn, member_id, join.token);
@@ -254,7 +254,8 @@ impl ClassicGroup {
                 if join.version >= SKIP_ASSIGNMENT_SINCE {
                     reply.skip_assignment = self.is_leader(&new_id);
                 } else {
-                    // An old leader would assign again: let it believe that another one leads.
+                    // An older client would run the assignor again, so report a different member as the
+                    // leader.
                     reply.members.clear();
                     reply.leader = leader_before.unwrap_or_default();
                 }
@@ -272,7 +273,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Answers what the old holder of a static instance waits for.
+    /// Fails the parked requests of a static instance's previous member with FENCED_INSTANCE_ID.
     fn fence(&mut self, turn: &mut Turn<'_>, member_id: &str) {
         if let Some(token) = self.members.take_join(member_id) {
             turn.reply(token, refusal(member_id, ErrorCode::FencedInstanceId));
@@ -282,14 +283,14 @@ impl ClassicGroup {
         }
     }
 
-    /// Parks a join. An earlier one of the same member has been given up by its client and is answered.
+    /// Parks a join. An earlier join from the same member was abandoned by the client and gets an error.
     fn park_join(&mut self, turn: &mut Turn<'_>, member_id: &str, token: ReplyToken) {
         if let Some(earlier) = self.members.park_join(member_id, token) {
             turn.reply(earlier, refusal(member_id, ErrorCode::RebalanceInProgress));
         }
     }
 
-    /// Describes the current generation to one of its members; only the leader sees the others.
+    /// Builds the JoinGroup response for the current generation. Only the leader receives the member list.
     pub(super) fn joined(&self, member_id: &str, with_members: bool) -> JoinGroupResponse {
         let protocol = self.protocol_name.as_deref().unwrap_or_default();
         let member = |member: &ClassicMember| JoinGroupResponseMember {

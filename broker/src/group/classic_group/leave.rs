@@ -10,7 +10,7 @@ use super::state::{ClassicGroup, GroupState};
 use crate::group::turn::{Reply, ReplyToken, Turn};
 
 impl ClassicGroup {
-    /// Handles a LeaveGroup request; all that leave cause one rebalance.
+    /// Handles a LeaveGroup request. All of its members leave in a single rebalance.
     pub(in crate::group) fn leave(
         &mut self,
         turn: &mut Turn<'_>,
@@ -30,7 +30,7 @@ impl ClassicGroup {
                 error_code: error.code(),
             });
         }
-        // A member id that was never used takes nothing with it.
+        // Removing a pending member id does not trigger a rebalance.
         let has_left = self.members.len() < count_before;
         match self.state {
             GroupState::Stable | GroupState::CompletingRebalance if has_left => self.prepare_rebalance(turn),
@@ -43,7 +43,7 @@ impl ClassicGroup {
     fn remove_one(&mut self, turn: &mut Turn<'_>, identity: &MemberIdentity) -> Result<(), ErrorCode> {
         let instance_id = identity.group_instance_id.as_deref();
         let member_id = if identity.member_id == UNKNOWN_MEMBER_ID {
-            // An administrator knows the instance only.
+            // Admin clients remove a static member by instance id only.
             let current = instance_id.and_then(|instance_id| self.members.id_of_instance(instance_id));
             current.ok_or(ErrorCode::UnknownMemberId)?.to_owned()
         } else if self.pending_joins.contains(&identity.member_id) {

@@ -1,8 +1,8 @@
 //! The members of a classic group.
 //!
-//! Keeps three counts beside the members so that a join costs the same in a group of ten thousand: how many
-//! wait for their join to be answered, how many support each protocol, and which member id a static instance
-//! has. Only the methods here change them.
+//! Three derived values keep the cost of a join independent of the group size: the number of parked joins,
+//! the number of members that support each protocol, and the member id of each static instance. Only the
+//! methods here update them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,23 +21,23 @@ pub(super) struct ClassicMember {
     pub(super) client_host: String,
     pub(super) session_timeout: Duration,
     pub(super) rebalance_timeout: Duration,
-    /// The protocols it supports, most wanted first.
+    /// Supported protocols, in order of preference.
     pub(super) protocols: Vec<JoinGroupRequestProtocol>,
     pub(super) assignment: Bytes,
-    /// It has not been part of a generation yet: it cannot send heartbeats, so a timer limits its wait.
+    /// The member has not been in a generation yet. It cannot heartbeat, so a timer limits its wait.
     pub(super) is_new: bool,
     pub(super) awaiting_join: Option<ReplyToken>,
     pub(super) awaiting_sync: Option<ReplyToken>,
 }
 
 impl ClassicMember {
-    /// Returns what the member says about itself under `protocol`; nothing if it does not support it.
+    /// Returns the member's metadata for `protocol`; empty if it does not support the protocol.
     pub(super) fn metadata(&self, protocol: &str) -> Bytes {
         let known = self.protocols.iter().find(|supported| supported.name == protocol);
         known.map(|supported| supported.metadata.clone()).unwrap_or_default()
     }
 
-    /// Tells whether a parked request stands for the heartbeats the member cannot send meanwhile.
+    /// Returns whether the member has a parked request, during which it cannot heartbeat.
     pub(super) fn is_excused_from_heartbeats(&self) -> bool {
         !self.is_new && (self.awaiting_join.is_some() || self.awaiting_sync.is_some())
     }
@@ -82,7 +82,7 @@ impl Members {
         self.ids_by_instance.get(instance_id).map(String::as_str)
     }
 
-    /// Returns how many members wait for their join to be answered.
+    /// Returns the number of members with a parked join.
     pub(super) fn awaiting_join_count(&self) -> usize {
         self.awaiting_join
     }
@@ -155,14 +155,14 @@ impl Members {
         }
     }
 
-    /// Notes that the member is part of a generation and can send heartbeats from now on.
+    /// Marks the member as part of a generation, so that it is expected to heartbeat.
     pub(super) fn settle(&mut self, member_id: &str) {
         if let Some(member) = self.by_id.get_mut(member_id) {
             member.is_new = false;
         }
     }
 
-    /// Tells whether every member supports at least one of `names`.
+    /// Returns whether at least one of `names` is supported by every member.
     pub(super) fn all_support_one_of<'a>(&self, mut names: impl Iterator<Item = &'a str>) -> bool {
         names.any(|name| self.supporters.get(name).copied().unwrap_or(0) == self.len())
     }
@@ -198,7 +198,7 @@ impl Members {
     }
 }
 
-/// What a join may change about a member.
+/// The member properties that a rejoin may change.
 #[derive(Debug, Clone)]
 pub(super) struct MemberUpdate {
     pub(super) session_timeout: Duration,

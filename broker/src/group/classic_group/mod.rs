@@ -1,16 +1,17 @@
 //! The classic rebalance protocol of one group.
 //!
 //! ```text
-//!            first join            all joined, or time is up        the leader syncs
+//!            first join            all joined, or timeout           the leader syncs
 //!   Empty ----------------> Preparing ---------------> Completing ------------------> Stable
 //!     ^                     Rebalance  generation + 1   Rebalance                       |
-//!     |  nobody is left      |   ^  ^                       |                           |
+//!     |  no members left     |   ^  ^                       |                           |
 //!     +----------------------+   |  +-----------------------+---------------------------+
 //!                                +-- a member joins, leaves, dies or changes its protocols
 //! ```
-//! Members join and are parked until the generation is formed; the leader, one of them, assigns; members sync
-//! and are parked until it has. A record of the group is written when the leader has assigned, when a static
-//! member is replaced in a stable group (KIP-345), when the group becomes empty, and when it is created.
+//! JoinGroup requests are parked until the generation forms. SyncGroup requests are parked until the leader,
+//! one of the members, sends the assignment. The group's metadata record is written when the group is
+//! created, when the leader assigns, when a static member is replaced in a stable group (KIP-345), and when
+//! the group becomes empty.
 //!
 //! Reading order: `members`, `state`, `join` (KIP-394, KIP-345, KIP-814), `rebalance`, `sync`, `heartbeat`,
 //! `leave`, `persistence`, `description`.

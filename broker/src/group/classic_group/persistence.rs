@@ -1,4 +1,4 @@
-//! What of a group is stored, and a group made of it.
+//! Converts a classic group to and from its group metadata record in `__consumer_offsets`.
 
 use std::time::Duration;
 
@@ -11,13 +11,13 @@ use crate::group::records;
 use crate::group::turn::Turn;
 
 impl ClassicGroup {
-    /// Appends the group as it is.
+    /// Appends the group's current metadata.
     pub(in crate::group) fn write_record(&self, turn: &mut Turn<'_>) {
         turn.append(records::group_metadata(&self.group_id, &self.to_record()));
     }
 
-    /// Appends a group that was just created, unless the step already did: memory never knows a group that the
-    /// log does not.
+    /// Appends the record of a newly created group, unless this step already wrote one. Every group in memory
+    /// must also be in the log.
     pub(in crate::group) fn write_new_record(&self, turn: &mut Turn<'_>) {
         if turn.output.records.is_empty() {
             turn.append(records::group_metadata(
@@ -27,7 +27,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Returns what is stored of the group.
+    /// Returns the group's metadata record.
     #[must_use]
     pub fn to_record(&self) -> GroupMetadataValue {
         let protocol = self.protocol_name.as_deref().unwrap_or_default();
@@ -41,7 +41,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Makes the group that `record` describes: stable if it has members, otherwise empty.
+    /// Restores a group from `record`: stable if it has members, otherwise empty.
     #[must_use]
     pub fn from_record(group_id: String, record: GroupMetadataValue) -> Self {
         let mut members = Members::default();
@@ -66,7 +66,7 @@ impl ClassicGroup {
         group
     }
 
-    /// Starts the sessions of members after the group was loaded, and shrinks a group that became too large.
+    /// Starts the member sessions after loading, and rebalances a group that exceeds `group.max.size`.
     pub(in crate::group) fn on_loaded(&mut self, turn: &mut Turn<'_>) {
         for member_id in self.members.ids() {
             self.restart_session(turn, &member_id);
@@ -99,7 +99,7 @@ impl ClassicMember {
             client_id: record.client_id,
             client_host: record.client_host,
             session_timeout,
-            // Records of version 0 have none.
+            // Version 0 records have no rebalance timeout.
             rebalance_timeout: if record.rebalance_timeout < 0 {
                 session_timeout
             } else {

@@ -1,4 +1,4 @@
-//! From one generation to the next: collect joins, form the generation, hand out its description.
+//! The join phase of a rebalance: collects joins, forms the next generation and responds to its members.
 
 use std::time::Duration;
 
@@ -10,11 +10,12 @@ use super::state::{ClassicGroup, GroupState, InitialDelay};
 use super::sync;
 use crate::group::turn::{Reply, Turn};
 
-/// How soon a join that nobody joined is looked at again, if members named no rebalance timeout.
+/// Minimum delay before rechecking a rebalance that no member has joined, in case the rebalance timeout is
+/// zero.
 const MIN_JOIN_RETRY: Duration = Duration::from_secs(1);
 
 impl ClassicGroup {
-    /// Starts a rebalance, or moves the one that is going on forward.
+    /// Starts a rebalance, or completes the current one if all members have joined.
     pub(super) fn rebalance_or_complete(&mut self, turn: &mut Turn<'_>) {
         if self.state == GroupState::PreparingRebalance {
             self.complete_join_if_all_joined(turn);
@@ -23,11 +24,11 @@ impl ClassicGroup {
         }
     }
 
-    /// Asks all members to join again.
+    /// Starts a rebalance, which requires all members to rejoin.
     ///
-    /// The first rebalance of an empty group waits `group.initial.rebalance.delay.ms`, and again each time
-    /// somebody joins meanwhile, up to the rebalance timeout; others wait until all members joined or the
-    /// longest rebalance timeout has passed.
+    /// The first rebalance of an empty group waits `group.initial.rebalance.delay.ms`, and repeats the delay
+    /// if a member joins during it, up to the rebalance timeout. Other rebalances wait until all members have
+    /// joined or the longest rebalance timeout expires.
     pub(super) fn prepare_rebalance(&mut self, turn: &mut Turn<'_>) {
         if self.state == GroupState::CompletingRebalance {
             self.cancel_syncs(turn);
@@ -48,7 +49,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Forms the next generation if nobody has to be waited for any longer.
+    /// Forms the next generation if all members have joined.
     pub(super) fn complete_join_if_all_joined(&mut self, turn: &mut Turn<'_>) {
         let is_collecting = self.state == GroupState::PreparingRebalance && self.initial_delay.is_none();
         if is_collecting && self.has_all_joined() {
@@ -56,8 +57,8 @@ impl ClassicGroup {
         }
     }
 
-    /// The join timer went off: forms the next generation from those who joined, unless the initial delay is
-    /// extended.
+    /// Handles the join timeout: extends the initial delay, or forms the next generation from the members
+    /// that joined.
     pub(in crate::group) fn on_join_timer(&mut self, turn: &mut Turn<'_>) {
         if self.state != GroupState::PreparingRebalance {
             return;
@@ -74,8 +75,8 @@ impl ClassicGroup {
         self.complete_join(turn);
     }
 
-    /// Ends the phase of joining. Dynamic members that did not join are removed; static ones stay until their
-    /// session ends, so that a restart does not move partitions (KIP-345).
+    /// Ends the join phase. Dynamic members that did not join are removed. Static members stay until their
+    /// session expires, so that a restart does not move partitions (KIP-345).
     fn complete_join(&mut self, turn: &mut Turn<'_>) {
         turn.cancel(self.join_timer());
         self.initial_delay = None;
@@ -89,7 +90,7 @@ impl ClassicGroup {
             self.remove(member_id);
         }
         if !self.members.is_empty() && !self.elect_leader_who_joined() {
-            // Only static members are left and none came back yet: their sessions decide.
+            // Only static members remain and none has rejoined. Wait until one does or their sessions expire.
             turn.schedule(self.join_timer(), self.members.rebalance_timeout().max(MIN_JOIN_RETRY));
             return;
         }
@@ -114,7 +115,7 @@ impl ClassicGroup {
         );
     }
 
-    /// Answers the parked joins and waits for everybody to sync.
+    /// Completes the parked joins and starts the sync timer.
     fn announce_generation(&mut self, turn: &mut Turn<'_>) {
         for member_id in self.members.ids() {
             let reply = self.joined(&member_id, self.is_leader(&member_id));
@@ -128,7 +129,7 @@ impl ClassicGroup {
         turn.schedule(self.sync_timer(), self.members.rebalance_timeout());
     }
 
-    /// Makes sure that the leader is somebody who joined; returns false if nobody did.
+    /// Ensures that the leader is a member that has joined. Returns false if none has.
     fn elect_leader_who_joined(&mut self) -> bool {
         let has_joined = |id: &str| self.members.get(id).is_some_and(|member| member.awaiting_join.is_some());
         if self.leader_id.as_deref().is_some_and(has_joined) {
@@ -144,7 +145,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Tells members that wait for their assignment to join again.
+    /// Fails the parked syncs with REBALANCE_IN_PROGRESS, so that their members rejoin.
     fn cancel_syncs(&mut self, turn: &mut Turn<'_>) {
         for member_id in self.members.ids() {
             self.members.assign(&member_id, Bytes::new());
@@ -155,8 +156,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Removes a member that left, died or did not sync. A join of it that is still parked is answered, so that
-    /// a client that lives after all comes back.
+    /// Removes a member that left, expired or did not sync. Its parked requests fail, so that the client
+    /// rejoins if it is still alive.
     pub(super) fn remove_member(&mut self, turn: &mut Turn<'_>, member_id: &str) {
         if let Some(token) = self.members.take_join(member_id) {
             turn.reply(token, join::refusal(UNKNOWN_MEMBER_ID, ErrorCode::UnknownMemberId));
@@ -169,7 +170,7 @@ impl ClassicGroup {
     }
 }
 
-/// Generations count up; after the largest number they start again, since negative ones mean "none".
+/// Returns the next generation id. It wraps to 1, because negative ids mean "no generation".
 fn next_generation(generation_id: i32) -> i32 {
     generation_id.checked_add(1).unwrap_or(1)
 }

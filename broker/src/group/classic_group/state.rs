@@ -1,4 +1,4 @@
-//! The state of a classic group, and the checks every request passes.
+//! The state of a classic group, and validation of requests against it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::group::turn::{ReplyToken, Turn};
 /// The protocol type of consumers, whose subscriptions the coordinator can read.
 const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 
-/// Where a group is in its rebalance.
+/// The rebalance state of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GroupState {
     /// No members.
@@ -56,29 +56,29 @@ pub struct ClassicGroup {
     pub(super) protocol_name: Option<String>,
     pub(super) leader_id: Option<String>,
     pub(super) members: Members,
-    /// Member ids that were given out and have not joined yet (KIP-394).
+    /// Member ids that were assigned but have not joined yet (KIP-394).
     pub(super) pending_joins: BTreeSet<String>,
     /// Members of the generation that have not synced yet.
     pub(super) pending_syncs: BTreeSet<String>,
-    /// The rest of the initial delay while the first rebalance of an empty group collects members.
+    /// The remaining initial delay, during the first rebalance of an empty group.
     pub(super) initial_delay: Option<InitialDelay>,
-    /// Topics of all members as of the last generation; `None` if they cannot be read.
+    /// The topics subscribed to in the last generation; `None` if the subscriptions cannot be parsed.
     pub(super) subscribed_topics: Option<BTreeSet<String>>,
 }
 
 /// How long the first rebalance may still wait for more members (`group.initial.rebalance.delay.ms`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct InitialDelay {
-    /// The part that is being waited for.
+    /// The length of the current wait.
     pub(super) step: Duration,
-    /// What may be added when somebody joins meanwhile.
+    /// The time left for extensions.
     pub(super) remaining: Duration,
-    /// Somebody joined meanwhile.
+    /// A member joined during the current wait.
     pub(super) is_extended: bool,
 }
 
 impl ClassicGroup {
-    /// Makes an empty group that nobody has joined yet.
+    /// Creates an empty group.
     #[must_use]
     pub fn new(group_id: String, now_ms: i64) -> Self {
         Self {
@@ -109,20 +109,20 @@ impl ClassicGroup {
         self.generation_id
     }
 
-    /// Tells whether nobody is in the group and nobody was just given a member id.
+    /// Returns whether the group has neither members nor pending member ids.
     #[must_use]
     pub fn is_vacant(&self) -> bool {
         self.state == GroupState::Empty && self.pending_joins.is_empty()
     }
 
-    /// Returns the answers that are parked, in no order that matters, and forgets them.
+    /// Removes and returns the tokens of all parked requests, in unspecified order.
     pub(in crate::group) fn take_parked(&mut self) -> Vec<ReplyToken> {
         let ids = self.members.ids();
         let members = &mut self.members;
         ids.iter().flat_map(|id| [members.take_join(id), members.take_sync(id)]).flatten().collect()
     }
 
-    /// Checks that a request comes from a member, and from the one its instance id names (KIP-345).
+    /// Checks that the member exists and is the current holder of `instance_id` (KIP-345).
     pub(super) fn check_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<(), ErrorCode> {
         if let Some(instance_id) = instance_id {
             match self.members.id_of_instance(instance_id) {
@@ -136,10 +136,11 @@ impl ClassicGroup {
 
     /// Checks that an OffsetCommit may change the group's offsets.
     ///
-    /// Members may commit while the group prepares a rebalance: they must, before partitions are taken from them.
+    /// Commits are allowed in PreparingRebalance, because members must commit before their partitions are
+    /// revoked.
     ///
     /// # Errors
-    /// The code of Kafka's answer.
+    /// The error code that Kafka responds with.
     pub fn check_offset_commit(
         &self,
         member_id: &str,
@@ -162,12 +163,13 @@ impl ClassicGroup {
         Ok(())
     }
 
-    /// Checks that a TxnOffsetCommit may change the group's offsets, at whatever point of a rebalance (KIP-447).
+    /// Checks that a TxnOffsetCommit may change the group's offsets. It is allowed in any rebalance state
+    /// (KIP-447).
     ///
-    /// Versions 0 to 2 name no member, and are not checked.
+    /// Versions 0 to 2 identify no member and are not checked.
     ///
     /// # Errors
-    /// The code of Kafka's answer.
+    /// The error code that Kafka responds with.
     pub fn check_transactional_commit(
         &self,
         member_id: &str,
@@ -203,7 +205,8 @@ impl ClassicGroup {
         if self.state == GroupState::Empty { Ok(()) } else { Err(ErrorCode::NonEmptyGroup) }
     }
 
-    /// Tells whether a member reads `topic`; if the subscriptions cannot be read, a consumer group may.
+    /// Returns whether a member subscribes to `topic`. True for a consumer group whose subscriptions cannot
+    /// be parsed.
     #[must_use]
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         self.subscribed_topics
@@ -211,7 +214,7 @@ impl ClassicGroup {
             .map_or_else(|| self.is_consumer_group(), |topics| topics.contains(topic))
     }
 
-    /// Says from when the retention of an offset counts.
+    /// Returns when the retention period of the group's offsets starts.
     #[must_use]
     pub fn offset_retention(&self) -> OffsetRetention {
         match (&self.protocol_type, self.state) {
@@ -237,7 +240,7 @@ impl ClassicGroup {
         self.state_since_ms = now_ms;
     }
 
-    /// Removes a member or a pending member id; the next member in order succeeds a leader.
+    /// Removes a member or a pending member id. If it was the leader, the first remaining member takes over.
     pub(super) fn remove(&mut self, member_id: &str) {
         self.members.remove(member_id);
         self.pending_joins.remove(member_id);
@@ -251,7 +254,7 @@ impl ClassicGroup {
         self.members.awaiting_join_count() == self.members.len() && self.pending_joins.is_empty()
     }
 
-    /// Reads the topics of all members out of their subscriptions.
+    /// Parses the subscribed topics from the metadata of all members.
     pub(super) fn read_subscribed_topics(&self) -> Option<BTreeSet<String>> {
         if !self.is_consumer_group() {
             return None;
@@ -261,7 +264,8 @@ impl ClassicGroup {
         };
         let mut topics = BTreeSet::new();
         for member in self.members.iter() {
-            // Two bytes of version; later versions only append fields, so that version 0 reads them all.
+            // Skip the two-byte version. Later versions only append fields, so all can be decoded as version
+            // 0.
             let mut subscription = member.metadata(protocol);
             subscription.try_get_i16().ok()?;
             let mut reader = Reader::new(subscription);
@@ -270,7 +274,7 @@ impl ClassicGroup {
         Some(topics)
     }
 
-    /// Expects the next sign of life of a member after its session timeout.
+    /// Restarts a member's session timer.
     pub(super) fn restart_session(&self, turn: &mut Turn<'_>, member_id: &str) {
         if let Some(member) = self.members.get(member_id) {
             turn.schedule(self.session_timer(member_id), member.session_timeout);
@@ -290,7 +294,7 @@ impl ClassicGroup {
     }
 }
 
-/// From when the retention of a group's offsets counts (`offsets.retention.minutes`).
+/// When the retention period of a group's offsets starts (`offsets.retention.minutes`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OffsetRetention {
     /// Offsets are in use and do not expire.

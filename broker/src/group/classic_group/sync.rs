@@ -1,4 +1,4 @@
-//! SyncGroup: the leader's assignment reaches every member of its generation.
+//! SyncGroup handling: distributes the leader's assignment to the members of the generation.
 
 use std::collections::BTreeMap;
 
@@ -60,7 +60,7 @@ impl ClassicGroup {
         Ok(())
     }
 
-    /// Notes that a member synced; when all have, nobody has to be removed for not doing so.
+    /// Records that a member synced, and cancels the sync timer once all have.
     fn note_sync(&mut self, turn: &mut Turn<'_>, member_id: &str) {
         self.pending_syncs.remove(member_id);
         if self.pending_syncs.is_empty() {
@@ -68,7 +68,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Takes the leader's assignment; members it leaves out get empty bytes.
+    /// Stores the leader's assignment. Members that it omits get an empty assignment.
     fn assign(&mut self, turn: &mut Turn<'_>, request: &SyncGroupRequest) {
         let mut assignments: BTreeMap<&str, &Bytes> =
             request.assignments.iter().map(|entry| (entry.member_id.as_str(), &entry.assignment)).collect();
@@ -98,7 +98,7 @@ impl ClassicGroup {
         })
     }
 
-    /// The sync timer went off: removes members of the generation that did not sync, and rebalances the rest.
+    /// Handles the sync timeout: removes the members that did not sync and rebalances the rest.
     pub(in crate::group) fn on_sync_timer(&mut self, turn: &mut Turn<'_>) {
         let is_in_generation = matches!(self.state, GroupState::CompletingRebalance | GroupState::Stable);
         if !is_in_generation || self.pending_syncs.is_empty() {

@@ -1,4 +1,4 @@
-//! Describe and delete groups; forget what nobody uses any longer.
+//! Describes and deletes groups, and expires unused offsets and groups.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::group::records;
 use crate::group::timers::TimerKey;
 use crate::group::turn::Turn;
 
-/// The state DescribeGroups tells of a group that does not exist.
+/// The state that DescribeGroups reports for an unknown group.
 const DEAD: &str = "Dead";
 
 impl GroupShard {
@@ -32,7 +32,7 @@ impl GroupShard {
         )
     }
 
-    /// Deletes an empty group and its offsets, also those that open transactions would commit.
+    /// Deletes an empty group and its offsets, including pending transactional offsets.
     pub(super) fn delete(&mut self, turn: &mut Turn<'_>, group_id: &str) -> DeletableGroupResult {
         let checked = match self.groups.get(group_id) {
             None => Err(ErrorCode::GroupIdNotFound),
@@ -54,13 +54,13 @@ impl GroupShard {
     fn remove_group(&mut self, turn: &mut Turn<'_>, group_id: &str) {
         turn.append(records::group_tombstone(group_id));
         self.groups.remove(group_id);
-        // Sessions of member ids that were given out find no group when they end.
+        // Session timers of pending member ids are not cancelled. They do nothing once the group is removed.
         turn.cancel(TimerKey::Join { group_id: group_id.to_owned() });
         turn.cancel(TimerKey::Sync { group_id: group_id.to_owned() });
     }
 
-    /// Forgets offsets whose retention is over, and empty groups without offsets. What a transaction may still
-    /// change stays, and so does its group.
+    /// Deletes expired offsets, and empty groups without offsets. Offsets with a pending transactional commit
+    /// are kept, as are their groups.
     pub(super) fn expire_offsets(&mut self, turn: &mut Turn<'_>) {
         let group_ids: Vec<String> = self.groups.keys().cloned().collect();
         let mut forgotten = 0;
@@ -88,7 +88,7 @@ impl GroupShard {
             }
         }
         if forgotten > 0 {
-            tracing::info!(forgotten, "forgot expired offsets");
+            tracing::info!(removed = forgotten, "removed expired offsets");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Offsets: commit, fetch, delete.
+//! Commits, fetches and deletes consumer offsets in a group shard.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::offset_commit::{
@@ -18,9 +18,9 @@ use crate::group::offsets::{CommittedOffset, OffsetKey};
 use crate::group::records::{self, MAX_TEXT_BYTES};
 use crate::group::turn::Turn;
 
-/// First version that tells a member of an unknown group so (KIP-848).
+/// First version that returns GROUP_ID_NOT_FOUND for an unknown group (KIP-848).
 const UNKNOWN_GROUP_SINCE: i16 = 9;
-/// The offset of a partition that has none.
+/// The offset returned for a partition with no committed offset.
 const NO_OFFSET: i64 = -1;
 
 impl GroupShard {
@@ -52,7 +52,8 @@ impl GroupShard {
         OffsetCommitResponse { topics, ..OffsetCommitResponse::default() }
     }
 
-    /// Checks that the sender may commit. A group that does not exist is created by who manages its own partitions.
+    /// Checks that the sender may commit. A consumer with manual assignment (no generation) may create the
+    /// group.
     fn check_commit(&self, request: &OffsetCommitRequest, version: i16) -> Result<(), ErrorCode> {
         let generation_id = request.generation_id_or_member_epoch;
         match self.groups.get(&request.group_id) {
@@ -78,7 +79,8 @@ impl GroupShard {
         let has_own_expiry = request.retention_time_ms >= 0;
         let offset = CommittedOffset {
             offset: partition.committed_offset,
-            // Requests that name a retention know no epoch, and neither does the record they need.
+            // Neither requests with a retention time nor the record version that stores it have a leader
+            // epoch.
             leader_epoch: if has_own_expiry { -1 } else { partition.committed_leader_epoch },
             metadata,
             commit_timestamp_ms: now_ms,
@@ -92,7 +94,7 @@ impl GroupShard {
         Ok(())
     }
 
-    /// Returns what a client wants to remember with an offset, if it is not too much.
+    /// Returns the offset metadata, or OFFSET_METADATA_TOO_LARGE.
     pub(super) fn checked_metadata(&self, metadata: Option<&str>) -> Result<String, ErrorCode> {
         let metadata = metadata.unwrap_or_default();
         let length = metadata.encode_utf16().count();
@@ -108,8 +110,8 @@ impl GroupShard {
         self.apply_offset(key, None, None);
     }
 
-    /// Applies the record of an offset, of now or replayed: it counts, waits for the end of the `transaction` of
-    /// this producer, or deletes what there is.
+    /// Applies a new or replayed offset record. `None` deletes the offset. With `transaction` (a producer
+    /// id), the offset stays pending until that transaction ends.
     pub(super) fn apply_offset(
         &mut self,
         key: OffsetKey,
@@ -128,9 +130,9 @@ impl GroupShard {
         }
     }
 
-    /// Answers one group of OffsetFetch. A group that does not exist has no offsets, which is no error.
+    /// Handles one group of an OffsetFetch request. An unknown group has no offsets and is not an error.
     ///
-    /// If `require_stable`, a partition that an open transaction has committed is UNSTABLE_OFFSET_COMMIT.
+    /// With `require_stable`, a partition with a pending transactional commit returns UNSTABLE_OFFSET_COMMIT.
     pub(super) fn fetch_offsets(
         &self,
         request: &OffsetFetchRequestGroup,

@@ -1,4 +1,4 @@
-//! Requests of members, on their way to their group.
+//! Routes JoinGroup, SyncGroup, Heartbeat and LeaveGroup requests to their group.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::group::classic_group::{ClassicGroup, Join, UNKNOWN_MEMBER_ID};
 use crate::group::turn::{Reply, ReplyToken, Turn};
 
 impl GroupShard {
-    /// Joins a group; whoever has no member id yet creates it.
+    /// Handles a JoinGroup request. A client without a member id creates the group if it does not exist.
     pub(super) fn join(&mut self, turn: &mut Turn<'_>, join: &Join<'_>, random: &mut dyn Random) {
         let request = join.request;
         if let Err(error) = self.check_join(request.group_id.as_str(), request.session_timeout_ms) {
@@ -96,7 +96,7 @@ impl GroupShard {
     }
 }
 
-/// A member of a group that does not exist is unknown; a group without a name cannot exist.
+/// Returns the error for a member request to a group that does not exist.
 fn missing_group(group_id: &str) -> ErrorCode {
     if group_id.is_empty() { ErrorCode::InvalidGroupId } else { ErrorCode::UnknownMemberId }
 }

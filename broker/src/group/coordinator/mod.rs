@@ -3,12 +3,12 @@
 //! ```text
 //! request, now, random --> GroupShard --> records to append, replies to hold until they are durable
 //! ```
-//! The shard applies its records when it makes them. If their append fails the shell throws the shard away,
-//! answers everybody who waits with COORDINATOR_NOT_AVAILABLE, and loads a new one from the log.
+//! The shard applies its records as it generates them. If the append fails, the shard task discards the
+//! shard, fails pending requests with COORDINATOR_NOT_AVAILABLE, and loads a new shard from the log.
 //!
-//! Reading order: `request` (what can be asked), `shard` (who handles it, timers, loading), `membership`
-//! (requests of members), `commits` (offsets), `transactions` (offsets that wait for a marker), `administration`
-//! (describe, list, delete, expiry).
+//! Reading order: `request` (request types), `shard` (dispatch, timers, loading), `membership` (member
+//! requests), `commits` (offsets), `transactions` (offsets pending a marker), `administration` (describe,
+//! delete, expiry).
 
 mod administration;
 mod commits;

@@ -1,4 +1,4 @@
-//! What a shard can be asked.
+//! The requests that a group shard handles.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::heartbeat::HeartbeatRequest;
@@ -16,7 +16,7 @@ use crate::group::turn::OffsetsMarker;
 /// Longest `group.instance.id`, in bytes (Kafka: the rules of topic names).
 const MAX_INSTANCE_ID_BYTES: usize = 249;
 
-/// A request to one shard. Requests that name several groups are split before.
+/// A request to one shard. The caller splits requests that cover several groups.
 #[derive(Debug, Clone, PartialEq)]
 pub enum GroupRequest {
     /// JoinGroup.
@@ -40,7 +40,7 @@ pub enum GroupRequest {
     CommitOffsets {
         /// The request.
         request: OffsetCommitRequest,
-        /// Its version: 9 and later tell apart an unknown group.
+        /// The API version. 9 and later return GROUP_ID_NOT_FOUND for an unknown group.
         version: i16,
     },
     /// One group of OffsetFetch, topics by name.
@@ -54,10 +54,10 @@ pub enum GroupRequest {
     CommitTransactionalOffsets {
         /// The request.
         request: TxnOffsetCommitRequest,
-        /// Where the shard's log ended when the transaction's coordinator was asked.
+        /// The end offset of the shard's log when the transaction coordinator was consulted.
         asked_at: i64,
     },
-    /// A transaction ended: its offsets count, or are dropped.
+    /// A transaction marker, which commits or discards the transaction's offsets.
     EndTransaction(OffsetsMarker),
     /// OffsetDelete with topics that exist.
     DeleteOffsets(OffsetDeleteRequest),
@@ -81,7 +81,7 @@ pub enum GroupRequest {
 }
 
 impl GroupRequest {
-    /// Checks the texts that end up in records.
+    /// Checks the length of the strings that are stored in records.
     ///
     /// # Errors
     /// [`ErrorCode::InvalidGroupId`] or [`ErrorCode::InvalidRequest`] if one is too long to be stored.

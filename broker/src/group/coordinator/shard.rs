@@ -1,4 +1,4 @@
-//! The shard: its groups, offsets and timers, and the way of a request through it.
+//! The group shard: holds groups, offsets and timers, replays the log and dispatches requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,18 +22,18 @@ use crate::group::turn::{CoordinatorRecord, LogEntry, Output, Reply, ReplyToken,
 #[derive(Debug)]
 pub struct GroupShard {
     pub(super) config: GroupCoordinatorConfig,
-    /// Groups of the classic protocol; those of KIP-848 get a map beside it.
+    /// Groups that use the classic protocol. KIP-848 groups would need a separate map.
     pub(super) groups: BTreeMap<String, ClassicGroup>,
     pub(super) offsets: OffsetStore,
     /// Offsets of open transactions.
     pub(super) pending: PendingOffsets,
-    /// Where the next entry will lie in the log, which nobody else writes.
+    /// The log offset of the next entry. The shard is the log's only writer.
     next_offset: i64,
     timers: TimerQueue<TimerKey>,
 }
 
 impl GroupShard {
-    /// Makes a shard without groups. What the partition holds is replayed into it, then [`Self::finish_loading`].
+    /// Creates an empty shard. The caller replays the partition into it, then calls [`Self::finish_loading`].
     #[must_use]
     pub fn new(config: GroupCoordinatorConfig) -> Self {
         Self {
@@ -46,10 +46,10 @@ impl GroupShard {
         }
     }
 
-    /// Applies one entry of the partition, which lies at `offset`.
+    /// Applies the log entry stored at `offset`.
     ///
     /// # Errors
-    /// [`RecordError`] if the record is damaged; the shard is as it was.
+    /// [`RecordError`] if the record is corrupt. The shard is unchanged.
     pub fn replay(&mut self, offset: i64, entry: LogEntry) -> Result<(), RecordError> {
         match entry {
             LogEntry::Record(record) => self.replay_record(offset, record, None)?,
@@ -82,18 +82,18 @@ impl GroupShard {
                 }
             }
             StoredRecord::Other { key_type } => {
-                tracing::debug!(key_type, "skipped a record of another kind of group")
+                tracing::debug!(key_type, "skipped a record of an unsupported group type")
             }
         }
         Ok(())
     }
 
-    /// Learns where the log ends, after the last record was replayed.
+    /// Sets the log end offset after replay.
     pub fn note_end_offset(&mut self, end_offset: i64) {
         self.next_offset = end_offset;
     }
 
-    /// Starts the sessions of all members and the look for expired offsets, after the last record was replayed.
+    /// Starts the member sessions and the offset expiry timer after replay.
     pub fn finish_loading(&mut self, now: Now) -> Output {
         let config = self.config;
         let mut turn = Turn::new(now, &config, self.next_offset);
@@ -109,7 +109,7 @@ impl GroupShard {
     /// The reply to `token` is in this output or in that of a later call; it is never lost while the shard lives.
     ///
     /// # Errors
-    /// The code of the answer if the request holds a text that is too long to be stored; nothing was done then.
+    /// An error code if a string in the request is too long to store. The state is unchanged.
     pub fn handle(
         &mut self,
         now: Now,
@@ -166,20 +166,20 @@ impl GroupShard {
         Ok(self.finish(turn))
     }
 
-    /// Returns when [`Self::on_time`] has something to do (monotonic time).
+    /// Returns the monotonic time at which [`Self::on_time`] must next be called.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Duration> {
         self.timers.next_deadline()
     }
 
-    /// Does what is due: ends joins, syncs and sessions, forgets expired offsets.
+    /// Runs the join, sync, session and offset expiry timers that are due.
     pub fn on_time(&mut self, now: Now) -> Output {
         let config = self.config;
         let turn = Turn::new(now, &config, self.next_offset);
         self.finish(turn)
     }
 
-    /// Forgets the offsets of topics that were deleted.
+    /// Deletes the offsets of deleted topics.
     pub fn on_topics_deleted(&mut self, now: Now, topics: &[String]) -> Output {
         let config = self.config;
         let mut turn = Turn::new(now, &config, self.next_offset);
@@ -193,7 +193,7 @@ impl GroupShard {
         self.finish(turn)
     }
 
-    /// Returns the answers that are parked in groups; the shard is being thrown away.
+    /// Consumes the shard and returns the tokens of all parked requests.
     #[must_use]
     pub fn into_parked(mut self) -> Vec<ReplyToken> {
         self.groups.values_mut().flat_map(ClassicGroup::take_parked).collect()
@@ -234,7 +234,7 @@ impl GroupShard {
             .or_insert_with(|| ClassicGroup::new(group_id.to_owned(), now_ms))
     }
 
-    /// Sets the timers a step asked for and runs those that are due, until nothing is.
+    /// Applies the step's timer changes and runs due timers until none is left.
     fn finish(&mut self, mut turn: Turn<'_>) -> Output {
         let limit = turn.now.monotonic;
         loop {
@@ -272,7 +272,7 @@ impl GroupShard {
             }
             TimerKey::OffsetExpiry => {
                 self.expire_offsets(turn);
-                // At least a millisecond, so that a step ends.
+                // At least 1 ms, so that the loop in `finish` terminates.
                 let interval = turn.config.offsets_retention_check_interval.max(Duration::from_millis(1));
                 turn.schedule(TimerKey::OffsetExpiry, interval);
             }

@@ -1,4 +1,4 @@
-//! Offsets of transactions: TxnOffsetCommit, and the markers that decide what becomes of them.
+//! Transactional offsets: TxnOffsetCommit, and the markers that commit or discard them.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::txn_offset_commit::{
@@ -34,7 +34,8 @@ impl GroupShard {
         TxnOffsetCommitResponse { topics, ..TxnOffsetCommitResponse::default() }
     }
 
-    /// Checks that the sender may commit. A group that does not exist is created by who manages its own partitions.
+    /// Checks that the sender may commit. A consumer with manual assignment (no generation) may create the
+    /// group.
     fn check_transactional_commit(&self, request: &TxnOffsetCommitRequest) -> Result<(), ErrorCode> {
         match self.groups.get(&request.group_id) {
             Some(group) => {
@@ -69,7 +70,7 @@ impl GroupShard {
         Ok(())
     }
 
-    /// Applies a marker, of now or replayed. One that comes again, or late, finds nothing pending.
+    /// Applies a new or replayed marker. A duplicate or late marker finds nothing pending and has no effect.
     pub(super) fn apply_marker(&mut self, marker: &OffsetsMarker) {
         let ended = self.pending.take(marker.producer_id);
         if marker.committed {

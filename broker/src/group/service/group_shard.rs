@@ -1,4 +1,4 @@
-//! A shard of groups as the task that drives it sees it.
+//! Implements the `Shard` trait for `GroupShard`, including the replay of record batches.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use crate::group::turn::{
     CoordinatorRecord, LogEntry, OffsetsMarker, Output, Reply, ReplyToken, TransactionProducer,
 };
 
-/// Most bytes that a compressed batch of the log may grow to.
+/// Limit on the decompressed size of a batch, in bytes.
 const MAX_DECOMPRESSED_BYTES: usize = 64 * 1024 * 1024;
 
 impl Shard for GroupShard {
@@ -82,7 +82,7 @@ impl Shard for GroupShard {
     }
 }
 
-/// Replays every record of a batch: its header says whether they belong to a transaction or end one.
+/// Replays a batch. Its header indicates whether the records are plain, transactional or markers.
 fn replay_batch(shard: &mut GroupShard, batch: &RecordBatch) -> Result<(), String> {
     let BatchHeader { producer_id: id, producer_epoch: epoch, .. } = *batch.header();
     let records = batch.records(MAX_DECOMPRESSED_BYTES).map_err(|error| error.to_string())?;
@@ -105,7 +105,7 @@ fn replay_batch(shard: &mut GroupShard, batch: &RecordBatch) -> Result<(), Strin
     Ok(())
 }
 
-/// Reads a transaction marker; other control records say nothing about groups.
+/// Decodes a transaction marker. Returns `None` for other control records.
 fn marker(header: &BatchHeader, key: &[u8], value: Option<&[u8]>) -> Option<OffsetsMarker> {
     let marker = EndTransactionMarker::decode(key, value?).ok()?;
     Some(OffsetsMarker {

@@ -1,4 +1,4 @@
-//! The group coordinator of this broker.
+//! The group coordinator service: starts the shards and routes requests to them.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -18,19 +18,19 @@ use crate::group::turn::{OffsetsMarker, Reply};
 
 /// The group coordinator of a broker.
 ///
-/// It has no shards until `__consumer_offsets` exists; until then groups have no coordinator, and no group exists.
+/// It has no shards, and therefore no groups, until `__consumer_offsets` exists.
 pub struct GroupService {
     shards: Shards<GroupShard>,
 }
 
 impl GroupService {
-    /// Makes a coordinator without shards.
+    /// Creates a coordinator with no shards.
     #[must_use]
     pub fn new(config: GroupCoordinatorConfig, clock: Arc<dyn Clock>) -> Self {
         Self { shards: Shards::new(config, clock) }
     }
 
-    /// Changes how long a shard whose log failed waits before it is loaded again.
+    /// Sets the backoff before reloading a shard whose log failed.
     #[cfg(test)]
     pub(super) fn with_reload_pause(self, reload_pause: Duration) -> Self {
         Self { shards: self.shards.with_reload_pause(reload_pause) }
@@ -38,44 +38,44 @@ impl GroupService {
 
     /// Starts one shard for each partition of `__consumer_offsets`, in order of their indexes, and loads it.
     ///
-    /// Does nothing if shards run already. Call inside the network runtime.
+    /// Does nothing if the shards are already running. Call inside the network runtime.
     pub fn start<L: ShardLog>(&self, logs: Vec<L>, random: &mut dyn Random) {
         self.shards.start(logs, random);
     }
 
-    /// Tells whether shards run.
+    /// Returns whether the shards are running.
     #[must_use]
     pub fn is_started(&self) -> bool {
         self.shards.is_started()
     }
 
-    /// Ends a producer's transaction in partition `index` of `__consumer_offsets`: writes the marker, and makes the
-    /// offsets that the transaction committed there count or drops them. Comes back when that is durable.
+    /// Writes a transaction marker to partition `index` of `__consumer_offsets`, which commits or discards
+    /// the transaction's pending offsets. Returns once the marker is durable.
     ///
-    /// A marker that comes again is written again and changes nothing.
+    /// A duplicate marker is written again but has no effect.
     ///
     /// # Errors
-    /// COORDINATOR_NOT_AVAILABLE or COORDINATOR_LOAD_IN_PROGRESS: try again. INVALID_PRODUCER_EPOCH or
-    /// TRANSACTION_COORDINATOR_FENCED: the log has seen a later epoch, nothing was written.
+    /// COORDINATOR_NOT_AVAILABLE or COORDINATOR_LOAD_IN_PROGRESS, which are retriable. INVALID_PRODUCER_EPOCH
+    /// or TRANSACTION_COORDINATOR_FENCED if the log has seen a later epoch; nothing is written.
     pub async fn end_transaction(&self, index: i32, marker: OffsetsMarker) -> Result<(), ErrorCode> {
         match self.shards.ask_at(index, GroupRequest::EndTransaction(marker)).await? {
             Reply::TransactionEnded => Ok(()),
-            other => unreachable!("the end of a transaction was answered with {other:?}"),
+            other => unreachable!("unexpected reply to a transaction marker: {other:?}"),
         }
     }
 
-    /// Returns the partition of `__consumer_offsets` that a group's offsets live in, if that topic is there.
+    /// Returns the `__consumer_offsets` partition of a group, or `None` if the shards are not running.
     #[must_use]
     pub fn partition_of(&self, group_id: &str) -> Option<i32> {
         self.is_started().then(|| partition_of(group_id, self.shards.count()))
     }
 
-    /// Forgets the offsets of topics that were deleted.
+    /// Deletes the offsets of deleted topics.
     pub async fn forget_topics(&self, topics: &[String]) {
         self.shards.forget_topics(topics).await;
     }
 
-    /// Ends every shard: answers whoever waits with COORDINATOR_NOT_AVAILABLE and lets go of the logs.
+    /// Stops every shard and releases the logs. Pending requests fail with COORDINATOR_NOT_AVAILABLE.
     pub async fn stop(&self) {
         self.shards.stop().await;
     }

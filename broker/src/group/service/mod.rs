@@ -1,6 +1,6 @@
-//! The coordinator at work: shards over the partitions of `__consumer_offsets`.
+//! Runs one group shard per partition of `__consumer_offsets`.
 //!
-//! Reading order: `group_shard` (a shard of groups as `coordinator_shard` drives it), `groups` (the service).
+//! `group_shard` adapts a shard to `coordinator_shard`; `groups` is the service.
 
 mod group_shard;
 mod groups;

@@ -1,4 +1,4 @@
-//! The service over logs in memory whose durability the test decides.
+//! Tests of the group service on in-memory logs whose durability and failures the test controls.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ use crate::group::api::coordinator::Coordinator;
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
-/// What a log holds and what the test lets it do.
+/// The log's contents and injected failure state.
 #[derive(Default)]
 struct Stored {
     batches: Vec<Bytes>,
@@ -229,7 +229,7 @@ async fn a_service_without_shards_coordinates_nothing() {
 }
 
 #[tokio::test]
-async fn what_was_answered_is_there_after_a_restart() {
+async fn acknowledged_commits_survive_a_restart() {
     let log = MemoryLog::new();
     let first = service(&log);
     loaded(&first).await;
@@ -284,7 +284,7 @@ async fn requests_during_the_load_are_told_to_try_again() {
 }
 
 #[tokio::test]
-async fn a_failed_append_answers_everybody_and_loads_the_shard_again() {
+async fn a_failed_append_fails_requests_and_reloads_the_shard() {
     let log = MemoryLog::new();
     let service = Arc::new(service(&log));
     loaded(&service).await;
@@ -403,7 +403,7 @@ async fn a_marker_is_answered_when_it_is_durable() {
 }
 
 #[tokio::test]
-async fn a_shard_is_loaded_again_with_what_was_not_durable_when_it_was_thrown_away() {
+async fn a_reload_waits_for_the_discarded_shards_last_writes() {
     let log = MemoryLog::new();
     let service = Arc::new(service(&log));
     loaded(&service).await;

@@ -1,4 +1,4 @@
-//! What a bug in a request may cost.
+//! Tests that a panic in a handler closes only its own connection.
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -14,12 +14,12 @@ fn request(client_id: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_request_that_panics_costs_its_own_connection_and_no_other() {
+fn a_request_that_panics_closes_only_its_own_connection() {
     let dir = tempfile::tempdir().unwrap();
     let broker = Broker::start(BrokerConfig::for_tests(dir.path())).unwrap();
     let [sound, mut faulty] = [0; 2].map(|_| TcpStream::connect(broker.address()).unwrap());
     faulty.write_all(&request("planted")).unwrap();
-    // The broker says nothing and closes.
+    // The broker closes the connection without a response.
     let mut answer = Vec::new();
     assert!(!matches!(faulty.read_to_end(&mut answer), Ok(1..)), "{answer:?}");
     for mut client in [sound, TcpStream::connect(broker.address()).unwrap()] {

@@ -1,4 +1,4 @@
-//! The order of appends, and what a bug in a disk may cost.
+//! Tests of append ordering, and of isolating a panic in the storage layer to one partition.
 
 use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
@@ -59,10 +59,10 @@ fn submit(
 }
 
 #[test]
-fn a_batch_is_appended_by_its_caller_while_the_shard_rests() {
+fn a_batch_is_appended_inline_when_the_shard_is_idle() {
     let (commit, partition) = (started(1), partition(disk(), 0));
     let mut answered = submit(&commit, &partition, batch(10));
-    // There already: nobody else had a turn.
+    // The result is already available, because the append ran inline.
     assert_eq!(answered.try_recv().unwrap().unwrap().base_offset, 0);
     commit.stop();
 }
@@ -108,7 +108,7 @@ fn a_panic_while_syncing_closes_its_partition_and_no_other() {
     let durable = faulty.when_durable(1);
     submit(&commit, &faulty, batch(10)).blocking_recv().unwrap().unwrap();
     assert_eq!(durable.blocking_recv().unwrap(), Err(Closed::SyncFailed));
-    // Appending to it is over; the other partition of the shard does not notice.
+    // Further appends fail, but the shard's other partition is unaffected.
     let refused = submit(&commit, &faulty, batch(10)).blocking_recv().unwrap();
     assert!(matches!(refused, Err(AppendFailure::Closed)));
     submit(&commit, &sound, batch(10)).blocking_recv().unwrap().unwrap();

@@ -1,4 +1,4 @@
-//! Describe, list, and forgetting what nobody uses.
+//! Describes, lists and expires transactional ids.
 
 use tidemill_protocol::ErrorCode;
 
@@ -24,14 +24,15 @@ impl TransactionShard {
         TransactionReply::Listed(listed.collect())
     }
 
-    /// Forgets transactional ids without a transaction that were not used for `transactional.id.expiration.ms`.
+    /// Removes transactional ids that have no open transaction and were idle for
+    /// `transactional.id.expiration.ms`.
     pub(super) fn expire_ids(&mut self, now_ms: i64, output: &mut Output) {
         let expiration_ms = i64::try_from(self.config.id_expiration.as_millis()).unwrap_or(i64::MAX);
         let expired = self.transactions.extract_if(.., |_, transaction| {
             transaction.state.may_expire() && now_ms.saturating_sub(transaction.updated_ms) >= expiration_ms
         });
         for (transactional_id, _) in expired {
-            tracing::info!(transactional_id, "forgot a transactional id that nobody uses");
+            tracing::info!(transactional_id, "expired an idle transactional id");
             output.records.push(records::write(&transactional_id, None));
         }
     }

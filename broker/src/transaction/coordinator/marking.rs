@@ -1,8 +1,8 @@
-//! Transactions that are decided and whose markers are not all written.
+//! Tracks transactions in a Prepare state until all their markers are written.
 //!
-//! A writer asks for them and is answered when there are some, after the decision is durable. Each is handed out once
-//! in the life of a shard. A shard that was loaded again hands them out anew; what the writer of the old one reports
-//! is not believed, because that writer may still be at work when a later transaction is open.
+//! The marker writer long-polls for them and receives each once its decision is durable. A shard instance
+//! hands out each transaction once. After a reload, the new instance hands them out again and ignores
+//! completions from the old writer, which may still be running when a later transaction is open.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use super::request::TransactionReply;
 use crate::coordinator_shard::step::{Output, ReplyToken};
 use crate::transaction::transactional_id::{Producer, TopicPartition, Transaction};
 
-/// Names one handing over of a transaction to a writer of markers.
+/// Identifies one hand-off of a transaction to the marker writer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Handed(ReplyToken);
 
@@ -19,38 +19,38 @@ pub(crate) struct Handed(ReplyToken);
 pub(crate) struct DecidedTransaction {
     pub(crate) transactional_id: String,
     pub(crate) handed: Handed,
-    /// Who the markers are for; its epoch is theirs.
+    /// The producer id and epoch for the markers.
     pub(crate) producer: Producer,
     pub(crate) committed: bool,
     pub(crate) partitions: BTreeSet<TopicPartition>,
 }
 
-/// What a shard tells its writer of markers.
+/// A shard's reply to its marker writer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Decided {
-    /// Differs from shard to shard: all that an earlier one handed out is handed out again.
+    /// Identifies the shard instance. A new instance hands out all unfinished transactions again.
     pub(crate) shard_life: ReplyToken,
     pub(crate) transactions: Vec<DecidedTransaction>,
 }
 
-/// The decided transactions of a shard, and who writes their markers.
+/// A shard's decided transactions and its waiting marker writer.
 #[derive(Debug, Default)]
 pub(super) struct Marking {
     waiting: BTreeSet<String>,
     handed: BTreeMap<String, Handed>,
     writer: Option<ReplyToken>,
-    /// The first writer's token: the shell never uses one twice, so no other shard has this one.
+    /// The first writer's token. Tokens are never reused, so it identifies this shard instance.
     life: Option<ReplyToken>,
 }
 
 impl Marking {
-    /// Notes a decision.
+    /// Queues a decided transaction for marker writing.
     pub(super) fn decided(&mut self, transactional_id: &str) {
         self.handed.remove(transactional_id);
         self.waiting.insert(transactional_id.to_owned());
     }
 
-    /// Notes that a writer is ready; an earlier one that still waits is let go.
+    /// Registers a waiting writer. A previous one that is still waiting gets an empty reply.
     pub(super) fn ready(&mut self, writer: ReplyToken, output: &mut Output<TransactionReply>) {
         let shard_life = *self.life.get_or_insert(writer);
         if let Some(earlier) = self.writer.replace(writer) {
@@ -59,7 +59,7 @@ impl Marking {
         }
     }
 
-    /// Hands out what waits, if a writer is ready.
+    /// Hands the queued transactions to the writer, if one is waiting.
     pub(super) fn hand_out(
         &mut self,
         transactions: &BTreeMap<String, Transaction>,
@@ -85,7 +85,8 @@ impl Marking {
         output.replies.push((writer, TransactionReply::Decided(decided)));
     }
 
-    /// Notes that markers are written; says whether they are those that were handed out last.
+    /// Records that a transaction's markers are written. Returns false if `handed` is not the latest
+    /// hand-off.
     pub(super) fn written(&mut self, transactional_id: &str, handed: Handed) -> bool {
         let expected = self.handed.get(transactional_id) == Some(&handed);
         if expected {
@@ -94,7 +95,7 @@ impl Marking {
         expected
     }
 
-    /// Returns the writer that waits; the shard is being thrown away.
+    /// Returns the token of the waiting writer when the shard is discarded.
     pub(super) fn into_parked(self) -> Vec<ReplyToken> {
         self.writer.into_iter().collect()
     }

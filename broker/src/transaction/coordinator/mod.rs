@@ -3,8 +3,8 @@
 //! ```text
 //! request, now --> TransactionShard --> records to append, replies to hold until they are durable
 //! ```
-//! Reading order: `request` (what can be asked), `shard` (who handles it, time, loading), `marking` (transactions
-//! that wait for markers), `administration` (describe, list, expiry).
+//! Reading order: `request` (request and reply types), `shard` (dispatch, timers, loading), `marking`
+//! (transactions that wait for markers), `administration` (describe, list, expiry).
 
 mod administration;
 mod marking;

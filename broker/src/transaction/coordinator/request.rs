@@ -1,4 +1,4 @@
-//! What a shard can be asked, and what it answers.
+//! The requests and replies of a transaction shard.
 
 use std::collections::BTreeSet;
 
@@ -14,9 +14,9 @@ use crate::transaction::transactional_id::{End, Initialize, Producer, TopicParti
 pub(crate) enum TransactionRequest {
     /// InitProducerId.
     Initialize { transactional_id: String, request: Initialize },
-    /// AddPartitionsToTxn, AddOffsetsToTxn, and what a producer of the new protocol writes to.
+    /// AddPartitionsToTxn, AddOffsetsToTxn, or an implicit add by a write under KIP-890.
     Add { transactional_id: String, producer: Producer, partitions: BTreeSet<TopicPartition> },
-    /// Which of these partitions are not in the transaction?
+    /// Returns the partitions that are not in the transaction.
     Verify { transactional_id: String, producer: Producer, partitions: BTreeSet<TopicPartition> },
     /// EndTxn.
     End { transactional_id: String, request: End },
@@ -24,13 +24,13 @@ pub(crate) enum TransactionRequest {
     Describe { transactional_id: String },
     /// ListTransactions.
     List(ListFilter),
-    /// Which transactions need markers? Answered when there are some; the caller writes them.
+    /// Long-polls for transactions that need markers. The caller writes them.
     NextDecided,
     /// Every partition has its marker.
     MarkersWritten { transactional_id: String, handed: Handed },
 }
 
-/// Which transactional ids to list; what is empty or absent passes all.
+/// Selects the transactional ids to list. An empty or absent filter matches all.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ListFilter {
     /// Names of states.
@@ -40,14 +40,14 @@ pub(crate) struct ListFilter {
     pub(crate) older_than_ms: Option<i64>,
 }
 
-/// An answer of a shard.
+/// A shard's reply to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum TransactionReply {
-    /// The request came too late, too early, or from the wrong producer.
+    /// The request was rejected.
     Refused(ErrorCode),
-    /// Ask again with a producer id that nobody had.
+    /// The caller must retry with a newly allocated producer id.
     NeedsProducerId,
-    /// To Initialize and End: who writes next under the transactional id.
+    /// To Initialize and End: the producer id and epoch to use next.
     Producer(Producer),
     /// To Add and MarkersWritten.
     Done,
@@ -70,7 +70,7 @@ pub(crate) struct ListedTransaction {
 }
 
 impl TransactionRequest {
-    /// Checks the text that ends up in records.
+    /// Checks the transactional id, which is stored in records.
     ///
     /// # Errors
     /// INVALID_REQUEST if there is no transactional id, or one too long to be stored.

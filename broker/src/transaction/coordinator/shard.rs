@@ -1,4 +1,5 @@
-//! The shard: its transactional ids, and the way of a request through it.
+//! The transaction shard: holds transactional ids, replays the log, dispatches requests and aborts timed-out
+//! transactions.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,10 +16,10 @@ use crate::coordinator_shard::step::{self, CoordinatorRecord, ReplyToken};
 use crate::transaction::records;
 use crate::transaction::transactional_id::{Change, End, Initialize, Initialized, Refusal, Transaction};
 
-/// What a step of a shard leaves behind.
+/// The output of one step of a transaction shard.
 pub(super) type Output = step::Output<TransactionReply>;
 
-/// Most bytes that a batch of the log may grow to.
+/// Limit on the decompressed size of a batch, in bytes.
 const MAX_DECOMPRESSED_BYTES: usize = 64 * 1024 * 1024;
 
 /// All transactional ids of one partition of `__transaction_state`.
@@ -27,9 +28,9 @@ pub(crate) struct TransactionShard {
     pub(super) config: TransactionConfig,
     pub(super) transactions: BTreeMap<String, Transaction>,
     marking: Marking,
-    /// When the shard looks for transactions that are open for too long (monotonic time).
+    /// The next check for timed-out transactions (monotonic time).
     next_timeout_check: Duration,
-    /// When the shard looks for transactional ids that nobody uses (monotonic time).
+    /// The next check for expired transactional ids (monotonic time).
     next_expiry_check: Duration,
 }
 
@@ -69,7 +70,7 @@ impl TransactionShard {
         match initialized {
             Initialized::As(producer) => Ok(TransactionReply::Producer(producer)),
             Initialized::AbortsFirst => {
-                tracing::info!(transactional_id, "aborting the transaction of the producer before");
+                tracing::info!(transactional_id, "aborting the previous producer's transaction");
                 self.marking.decided(&transactional_id);
                 Err(ErrorCode::ConcurrentTransactions.into())
             }
@@ -114,7 +115,7 @@ impl TransactionShard {
                 tracing::info!(
                     transactional_id,
                     timeout_ms,
-                    "aborting a transaction that is open for too long"
+                    "aborting a timed-out transaction"
                 );
                 transaction.abort_and_fence(now_ms);
                 output.records.push(records::write(transactional_id, Some(transaction)));
@@ -123,7 +124,7 @@ impl TransactionShard {
         }
     }
 
-    /// The reply to a request; `None` if it comes with a later step.
+    /// Returns the reply to a request, or `None` if it is deferred to a later step.
     fn reply(
         &mut self,
         now_ms: i64,
@@ -202,7 +203,7 @@ impl Shard for TransactionShard {
                 self.marking.decided(transactional_id);
             }
         }
-        // What was open before is as old as its record says: the first look finds it at once if it is too old.
+        // Check immediately, because a loaded transaction may have timed out while the shard was down.
         self.next_timeout_check = now.monotonic;
         self.next_expiry_check = now.monotonic.saturating_add(self.config.id_expiration_check_interval);
         self.on_time(now)

@@ -1,4 +1,4 @@
-//! DescribeGroups, ListGroups, DeleteGroups and the expiry of offsets.
+//! Tests of DescribeGroups, ListGroups, DeleteGroups and offset expiry.
 
 use std::time::Duration;
 
@@ -153,7 +153,7 @@ fn offsets_of_deleted_topics_are_forgotten() {
 }
 
 #[test]
-fn a_group_that_nobody_joined_or_committed_to_is_forgotten() {
+fn an_unused_group_is_removed() {
     let mut bench = Bench::new(short_retention());
     bench.join(&Joiner::default());
     assert_eq!(bench.list(&[], &[]), [GROUP]);

@@ -1,4 +1,4 @@
-//! OffsetCommit, OffsetFetch, OffsetDelete.
+//! Tests of OffsetCommit, OffsetFetch and OffsetDelete.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::offset_commit::{
@@ -164,7 +164,7 @@ fn a_commit_of_a_member_keeps_its_session() {
 }
 
 #[test]
-fn a_member_of_an_unknown_group_is_told_so_from_version_9() {
+fn an_unknown_group_is_reported_from_version_9() {
     let mut bench = Bench::new(config());
     assert_eq!(bench.commit(&Commit::of("m", 1)), ErrorCode::GroupIdNotFound);
     let old = Commit { version: 8, ..Commit::of("m", 1) };

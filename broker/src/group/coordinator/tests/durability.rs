@@ -1,4 +1,4 @@
-//! Loading a shard from its records, and throwing one away.
+//! Tests of reloading a group shard from its log, and of discarding a shard.
 
 use tidemill_protocol::ErrorCode;
 
@@ -86,7 +86,7 @@ fn offsets_survive_a_restart() {
 }
 
 #[test]
-fn a_shard_that_is_thrown_away_names_everybody_who_waits() {
+fn a_discarded_shard_returns_its_parked_requests() {
     let mut bench = Bench::new(config());
     let members = bench.stable_group(2);
     let joining = bench.join(&Joiner::member(&members[0]));

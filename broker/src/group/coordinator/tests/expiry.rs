@@ -1,4 +1,4 @@
-//! The expiry of offsets (KIP-211): from when it counts, what keeps an offset, what is written, and restarts.
+//! Tests of offset expiry (KIP-211): when retention starts, which offsets are kept, tombstones and restarts.
 
 use super::administration::{MINUTE_MS, short_retention};
 use super::commits::Commit;
@@ -7,7 +7,7 @@ use crate::group::records::{self, StoredRecord};
 use crate::group::turn::LogEntry;
 use tidemill_protocol::ErrorCode;
 
-/// Of `short_retention`.
+/// The retention configured by `short_retention`.
 const RETENTION_MINUTES: u64 = 30;
 
 impl Bench {
@@ -15,7 +15,7 @@ impl Bench {
         self.advance(minutes * MINUTE_MS);
     }
 
-    /// Lets time pass in which a member shows that it lives.
+    /// Advances time while a member keeps heartbeating.
     fn advance_with(&mut self, member_id: &str, generation_id: i32, minutes: u64) {
         for _ in 0..minutes * 10 {
             self.advance(MINUTE_MS / 10);
@@ -27,7 +27,7 @@ impl Bench {
         self.shard.offsets().topics(GROUP).map(|(topic, _)| topic.as_str()).collect()
     }
 
-    /// What was written from entry `start` on, the deletions marked.
+    /// Returns the entries from index `start` on. Tombstones are prefixed with `-`.
     fn written_since(&self, start: usize) -> Vec<String> {
         let read = |entry: &LogEntry| match entry {
             LogEntry::Record(record) => {
@@ -91,7 +91,7 @@ fn offsets_of_members_whose_subscriptions_cannot_be_read_are_kept() {
 }
 
 #[test]
-fn what_expires_is_deleted_in_the_log_and_its_group_after_it() {
+fn expiry_writes_offset_tombstones_then_a_group_tombstone() {
     let mut bench = Bench::new(short_retention());
     bench.commit(&Commit::simple());
     bench.commit(&Commit { other_topic: Some("another"), ..Commit::simple() });
@@ -130,7 +130,7 @@ fn the_time_at_which_a_group_became_empty_survives_a_restart() {
 }
 
 #[test]
-fn a_group_whose_last_member_died_while_nobody_served_it_expires_from_then() {
+fn retention_starts_when_the_last_session_expires_after_a_restart() {
     let mut bench = Bench::new(short_retention());
     let members = bench.stable_group(1);
     bench.commit(&Commit::of(&members[0], 1));
@@ -149,7 +149,7 @@ fn a_group_whose_last_member_died_while_nobody_served_it_expires_from_then() {
 }
 
 #[test]
-fn the_retention_that_a_commit_names_survives_a_restart_whatever_the_broker_says() {
+fn a_per_commit_retention_survives_a_restart() {
     for version in 2..=4 {
         let mut bench = Bench::new(short_retention());
         let minute = Commit { retention_time_ms: 60_000, version, ..Commit::simple() };
@@ -169,7 +169,7 @@ fn the_retention_that_a_commit_names_survives_a_restart_whatever_the_broker_says
 }
 
 #[test]
-fn what_expired_while_nobody_looked_goes_at_the_first_look_after_a_restart() {
+fn offsets_that_expired_during_downtime_are_removed_at_the_first_check() {
     let mut bench = Bench::new(short_retention());
     bench.commit(&Commit::simple());
     bench.now = bench.now.plus(std::time::Duration::from_millis(RETENTION_MINUTES * 10 * MINUTE_MS));

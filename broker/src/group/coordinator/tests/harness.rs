@@ -1,4 +1,4 @@
-//! A shard with a clock, a log and an inbox of replies.
+//! Test harness: a group shard with a simulated clock, an in-memory log and an inbox of replies.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,7 +24,7 @@ pub(super) const GROUP: &str = "group";
 pub(super) const SESSION_MS: i32 = 10_000;
 pub(super) const REBALANCE_MS: i32 = 30_000;
 
-/// A shard under test. After every step the fold of its log is compared with its memory.
+/// A shard under test. After every step, its in-memory state is compared with a replay of its log.
 pub(super) struct Bench {
     pub(super) shard: GroupShard,
     pub(super) now: Now,
@@ -41,7 +41,7 @@ pub(super) fn config() -> GroupCoordinatorConfig {
     config
 }
 
-/// What a JoinGroup request says about its sender.
+/// The parameters of a JoinGroup request.
 #[derive(Clone)]
 pub(super) struct Joiner {
     pub(super) version: i16,
@@ -118,7 +118,7 @@ impl Bench {
         for (token, reply) in output.replies {
             assert!(self.inbox.insert(token, reply).is_none(), "{token:?} was answered twice");
         }
-        assert_fold_is_memory(&self.log, &self.shard);
+        assert_replay_matches_memory(&self.log, &self.shard);
     }
 
     pub(super) fn ask(&mut self, request: GroupRequest) -> ReplyToken {
@@ -285,11 +285,11 @@ pub(super) fn fold(log: &[LogEntry], config: GroupCoordinatorConfig) -> GroupSha
 
 /// Checks that a restart would lose nothing that was stored: the same groups and offsets, pending ones too, and
 /// what is stored of every group that is stable or empty.
-pub(super) fn assert_fold_is_memory(log: &[LogEntry], shard: &GroupShard) {
+pub(super) fn assert_replay_matches_memory(log: &[LogEntry], shard: &GroupShard) {
     assert_same_stored_state(&fold(log, config()), shard);
 }
 
-/// As [`assert_fold_is_memory`], with a shard that has already replayed the log.
+/// As [`assert_replay_matches_memory`], with a shard that has already replayed the log.
 pub(super) fn assert_same_stored_state(folded: &GroupShard, shard: &GroupShard) {
     assert_eq!(folded.offsets(), shard.offsets());
     assert_eq!(folded.pending_offsets(), shard.pending_offsets());

@@ -1,4 +1,4 @@
-//! JoinGroup and the forming of generations.
+//! Tests of JoinGroup: member ids, protocol selection, rebalance delays and size limits.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! LeaveGroup.
+//! Tests of LeaveGroup and the rebalances that it triggers.
 
 use tidemill_protocol::ErrorCode;
 
@@ -24,7 +24,7 @@ fn members_that_leave_together_cause_one_rebalance() {
 }
 
 #[test]
-fn a_leave_of_strangers_changes_nothing() {
+fn a_leave_of_unknown_members_changes_nothing() {
     let mut bench = Bench::new(config());
     let left = bench.leave(&[("stranger", None)]);
     assert_eq!(left.members[0].error_code, ErrorCode::UnknownMemberId.code());
@@ -47,7 +47,7 @@ fn a_pending_member_id_may_leave() {
 }
 
 #[test]
-fn a_leave_lets_the_waiting_rest_go_on() {
+fn a_leave_completes_the_rebalance_for_waiting_members() {
     let mut bench = Bench::new(config());
     let members = bench.stable_group(2);
     let token = bench.join(&Joiner::member(&members[0]));

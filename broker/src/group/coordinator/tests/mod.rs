@@ -1,4 +1,4 @@
-//! The shard's behaviour, one sentence a test, and simulations of thousands of groups and of transactions.
+//! Unit tests of the group shard, and seeded simulations of groups and transactions.
 
 mod administration;
 mod commits;

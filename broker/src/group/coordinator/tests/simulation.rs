@@ -1,9 +1,10 @@
-//! Thousands of groups whose members join, leave, die, restart and are slow, over a log that syncs late and a
-//! broker that crashes; each from a seed.
+//! Seeded simulation of thousands of groups. Members join, leave, die, restart and stall, the log syncs late,
+//! and the broker crashes.
 //!
-//! Checked at every step: memory equals the fold of the log; an assignment reaches exactly the member and
-//! generation it was made for; a generation has one leader; no answer says what is not durable; every request is
-//! answered once. Checked at the end: the members that live form a stable group.
+//! Invariants checked at every step: the in-memory state equals a replay of the log; an assignment reaches
+//! only the member and generation it was made for; a generation has one leader; no reply exposes state that
+//! is not durable; every request gets exactly one reply. At the end, the live members must form a stable
+//! group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -62,7 +63,7 @@ struct World {
     now: Now,
     shard: GroupShard,
     log: Vec<LogEntry>,
-    /// The fold of the whole log, kept up to date record by record.
+    /// A shard that incrementally replays the whole log.
     folded: GroupShard,
     durable: usize,
     held: HeldReplies<Reply>,
@@ -272,7 +273,7 @@ impl World {
         }
     }
 
-    /// Lets everybody who lives go on undisturbed until the group is stable and complete.
+    /// Runs the live clients without faults until the group is stable and complete.
     fn settle(&mut self) {
         for _ in 0..SETTLING_STEPS {
             self.advance(500);

@@ -1,4 +1,4 @@
-//! Static members (KIP-345) and leaders that skip the assignment (KIP-814).
+//! Tests of static membership (KIP-345) and of leaders that skip the assignment (KIP-814).
 
 use tidemill_protocol::ErrorCode;
 
@@ -22,7 +22,7 @@ fn two_static(bench: &mut Bench) -> (String, String) {
 }
 
 #[test]
-fn a_static_member_joins_without_a_second_round() {
+fn a_static_member_joins_without_member_id_required() {
     let mut bench = Bench::new(config());
     let token = bench.join(&Joiner::instance("a"));
     let joined = bench.joined(token).unwrap();

@@ -1,4 +1,4 @@
-//! SyncGroup and Heartbeat.
+//! Tests of SyncGroup, Heartbeat and session expiry.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::sync_group::SyncGroupRequest;
@@ -32,7 +32,7 @@ fn followers_wait_for_the_leaders_assignment() {
 }
 
 #[test]
-fn a_member_the_leader_forgets_gets_an_empty_assignment() {
+fn a_member_the_leader_omits_gets_an_empty_assignment() {
     let mut bench = Bench::new(config());
     let (leader, follower) = two_before_sync(&mut bench);
     bench.sync(&leader, 2, &[(&leader, "all")]);

@@ -1,4 +1,4 @@
-//! TxnOffsetCommit, markers, and offsets that wait for them.
+//! Tests of TxnOffsetCommit, transaction markers and pending offsets.
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::txn_offset_commit::{
@@ -118,7 +118,7 @@ fn an_offset_of_an_aborted_transaction_never_counts() {
 }
 
 #[test]
-fn all_offsets_of_a_group_are_fetched_with_the_unstable_ones_told() {
+fn fetching_all_offsets_reports_unstable_ones() {
     let mut bench = Bench::new(config());
     bench.commit(&Commit::simple());
     bench.commit_in_transaction(&TransactionalCommit::default());
@@ -129,7 +129,7 @@ fn all_offsets_of_a_group_are_fetched_with_the_unstable_ones_told() {
 }
 
 #[test]
-fn a_marker_that_comes_twice_or_for_nothing_changes_nothing() {
+fn duplicate_and_spurious_markers_change_nothing() {
     let mut bench = Bench::new(config());
     bench.end_transaction(PRODUCER, true);
     bench.commit_in_transaction(&TransactionalCommit::default());
@@ -260,7 +260,7 @@ fn a_deleted_group_does_not_come_back_with_a_transaction() {
 }
 
 #[test]
-fn what_a_transaction_may_still_change_does_not_expire() {
+fn offsets_with_a_pending_commit_do_not_expire() {
     let mut bench = Bench::new(short_retention());
     bench.commit(&Commit::simple());
     bench.commit_in_transaction(&TransactionalCommit::default());

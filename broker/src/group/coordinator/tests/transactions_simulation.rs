@@ -1,9 +1,8 @@
-//! Thousands of lives of one group whose offsets are committed by several transactions and outside of them, deleted,
-//! and read, over a log that syncs late and a coordinator that crashes; markers come twice, late and for nothing;
-//! each from a seed.
+//! Seeded simulation of one group whose offsets are committed inside and outside transactions, deleted and
+//! fetched. The log syncs late, the coordinator crashes, and markers are duplicated, late or spurious.
 //!
-//! Checked at every step against what the log says, record by record and without a fold: the committed offset of
-//! each partition, whether a transaction may still change it, and that no answer says what is not durable.
+//! At every step the shard is compared with an independent scan of the log: each partition's committed offset
+//! and whether a commit is pending. No reply may expose state that is not durable.
 
 use std::collections::BTreeMap;
 
@@ -31,15 +30,16 @@ const PARTITIONS: i32 = 2;
 const PRODUCERS: u64 = 3;
 const TOPIC: &str = "topic";
 
-/// What the log says of a partition: its committed offset, and whether a transaction may still change it.
+/// A partition's state according to the log: its committed offset, and whether a transactional commit is
+/// pending.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Expected {
     offset: i64,
     is_pending: bool,
 }
 
-/// The last record since the last deletion counts, if it is of no transaction or the next marker of its producer
-/// commits it.
+/// The last record since the last tombstone wins, if it is non-transactional or its producer's next marker is
+/// a commit.
 fn expected(log: &[LogEntry], partition: i32) -> Expected {
     let mut expected = Expected { offset: -1, is_pending: false };
     for (index, entry) in log.iter().enumerate() {
@@ -65,7 +65,7 @@ fn expected(log: &[LogEntry], partition: i32) -> Expected {
     expected
 }
 
-/// What the first marker of a producer in `log` says.
+/// Returns whether the producer's first marker in `log` is a commit.
 fn outcome(log: &[LogEntry], producer_id: i64) -> Option<bool> {
     log.iter().find_map(|entry| match entry {
         LogEntry::Marker(marker) if marker.producer_id == producer_id => Some(marker.committed),
@@ -246,7 +246,7 @@ fn fetch() -> GroupRequest {
 }
 
 #[test]
-fn offsets_are_what_the_log_says_whatever_transactions_do() {
+fn offsets_match_the_log_under_random_transactions() {
     for seed in 0..SEEDS {
         let mut world = World::new(seed);
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {

@@ -1,4 +1,4 @@
-//! EndTxn in both protocols, timeouts, markers, and what a restart resumes.
+//! Tests of EndTxn in both transaction protocols, timeouts, markers and recovery after a restart.
 
 use std::time::Duration;
 
@@ -38,7 +38,7 @@ fn a_transaction_collects_partitions_once_each() {
 }
 
 #[test]
-fn in_the_first_protocol_an_end_is_idempotent_and_keeps_the_epoch() {
+fn in_protocol_1_an_end_is_idempotent_and_keeps_the_epoch() {
     for committed in [true, false] {
         let mut bench = Bench::new();
         let producer = bench.producer(initialize(None, Some(7)));
@@ -60,7 +60,7 @@ fn in_the_first_protocol_an_end_is_idempotent_and_keeps_the_epoch() {
 }
 
 #[test]
-fn in_the_second_protocol_every_end_raises_the_epoch_and_its_repetition_is_known() {
+fn in_protocol_2_every_end_bumps_the_epoch_and_retries_are_recognized() {
     for committed in [true, false] {
         let mut bench = Bench::new();
         let first = open(&mut bench);
@@ -83,7 +83,7 @@ fn in_the_second_protocol_every_end_raises_the_epoch_and_its_repetition_is_known
 }
 
 #[test]
-fn in_the_second_protocol_an_abort_of_nothing_gives_an_epoch_and_a_commit_of_nothing_is_refused() {
+fn in_protocol_2_an_empty_abort_bumps_the_epoch_and_an_empty_commit_fails() {
     let mut bench = Bench::new();
     let first = bench.producer(initialize(None, Some(7)));
     assert_eq!(bench.ask(end(first, true, true, None)), INVALID);
@@ -125,7 +125,7 @@ fn a_transaction_that_is_open_for_too_long_is_aborted_and_its_producer_fenced() 
     for (committed, raises_epoch) in [(true, true), (false, true), (true, false), (false, false)] {
         assert_eq!(bench.ask(end(producer, committed, raises_epoch, None)), FENCED);
     }
-    // Also at the last epoch, above which is only the one for fencing.
+    // Also at the last usable epoch, above which only the fencing epoch remains.
     let mut bench = Bench::new();
     let last = Producer { epoch: i16::MAX - 1, ..open(&mut bench) };
     bench.shard.transactions.get_mut(ID).unwrap().producer = last;
@@ -136,7 +136,7 @@ fn a_transaction_that_is_open_for_too_long_is_aborted_and_its_producer_fenced() 
 }
 
 #[test]
-fn markers_are_handed_out_once_and_again_after_a_restart_and_late_reports_are_not_believed() {
+fn markers_are_handed_out_once_per_load_and_stale_completions_are_ignored() {
     let mut bench = Bench::new();
     let producer = open(&mut bench);
     assert!(bench.decided().is_empty(), "nothing is decided: the writer waits");

@@ -1,4 +1,4 @@
-//! A shard without a log: every record is durable at once.
+//! Test harness: a transaction shard whose records are immediately durable.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -44,7 +44,7 @@ pub(super) fn end(
     TransactionRequest::End { transactional_id: ID.to_owned(), request }
 }
 
-/// What the log holds makes the shard again.
+/// Replays a log into a new shard.
 pub(super) fn fold(log: &[CoordinatorRecord]) -> TransactionShard {
     let mut shard = TransactionShard::new(config());
     for record in log {
@@ -86,7 +86,7 @@ impl Bench {
         self.take(output)
     }
 
-    /// Asks past the check of the log, for a state that a test made up.
+    /// Sends a request without comparing the state with the log, for states that a test set directly.
     pub(super) fn reply_unchecked(&mut self, request: TransactionRequest) -> TransactionReply {
         self.next_token += 1;
         let token = ReplyToken(self.next_token);
@@ -152,7 +152,8 @@ impl Bench {
 }
 
 impl TransactionShard {
-    /// What the fold of the log can know: of the epoch before only what follows from the record.
+    /// Returns the state as a replay would restore it. `last_epoch` is not stored, so it is derived from the
+    /// record.
     pub(super) fn transactions_as_stored(&self) -> std::collections::BTreeMap<String, Transaction> {
         let stored = self.transactions.iter().map(|(id, transaction)| {
             let record = records::write(id, Some(transaction));

@@ -1,4 +1,4 @@
-//! InitProducerId: fencing, going on after errors (KIP-360), and what comes after the last epoch.
+//! Tests of InitProducerId: fencing, epoch bumps after errors (KIP-360) and epoch exhaustion.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ fn the_first_producer_needs_a_fresh_id_and_later_ones_a_new_epoch() {
 }
 
 #[test]
-fn timeouts_and_ids_that_cannot_be_are_refused() {
+fn invalid_timeouts_and_ids_are_rejected() {
     let mut bench = Bench::new();
     for timeout_ms in [0, -1, 900_001] {
         let request = Initialize { timeout_ms, current: None, fresh_id: Some(1) };
@@ -46,7 +46,7 @@ fn timeouts_and_ids_that_cannot_be_are_refused() {
 }
 
 #[test]
-fn the_same_producer_goes_on_with_a_new_epoch_and_its_repeated_request_gets_the_same() {
+fn reinitializing_bumps_the_epoch_and_is_idempotent() {
     let mut bench = Bench::new();
     let first = bench.producer(initialize(None, Some(7)));
     let second = bench.producer(initialize(Some(first), None));
@@ -79,7 +79,7 @@ fn an_open_transaction_is_aborted_first_and_its_producer_fenced() {
 }
 
 #[test]
-fn a_fenced_producer_cannot_abort_the_transaction_of_its_heir() {
+fn a_fenced_producer_cannot_abort_its_successors_transaction() {
     let mut bench = Bench::new();
     let zombie = bench.producer(initialize(None, Some(7)));
     let heir = bench.producer(initialize(None, None));

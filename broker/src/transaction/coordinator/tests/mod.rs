@@ -1,4 +1,4 @@
-//! The state machine, transition by transition, and thousands of its lives from seeds.
+//! Unit tests of the transaction state machine, and a seeded simulation.
 
 mod ending;
 mod harness;

@@ -1,9 +1,9 @@
-//! Thousands of lives of one transactional id: producers that replace each other, requests that come late, markers
-//! that take their time, and a coordinator that crashes at any point of its log; each from a seed.
+//! Seeded simulation of one transactional id. Producers fence each other, requests and markers are delayed,
+//! and the coordinator crashes at arbitrary points of its log.
 //!
-//! Checked at every step: memory equals the fold of the log; no partition mixes two transactions. Checked at the end:
-//! every transaction has one outcome, the same in all its partitions; it is the one that its producer was told, and a
-//! commit only if that producer asked for it.
+//! Checked at every step: the in-memory state equals a replay of the log, and no partition mixes two
+//! transactions. Checked at the end: every transaction has the same outcome in all its partitions, that
+//! outcome is the one reported to its producer, and it is a commit only if the producer requested one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,10 +23,10 @@ const SEEDS: u64 = 2_000;
 const STEPS: usize = 500;
 const PARTITIONS: usize = 3;
 
-/// A transaction as the producer that began it counts it.
+/// A sequence number that identifies a transaction in the simulation.
 type Number = u64;
 
-/// A partition's log, as far as transactions go.
+/// The transactional state of a partition's log.
 #[derive(Default)]
 struct Partition {
     end_offset: i64,
@@ -72,7 +72,7 @@ impl Partition {
     }
 }
 
-/// What a client waits for.
+/// A client's pending request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Asked {
     Initialize,
@@ -100,7 +100,7 @@ struct World {
     now: Now,
     shard: TransactionShard,
     log: Vec<CoordinatorRecord>,
-    /// The fold of the whole log, kept up to date record by record.
+    /// A shard that incrementally replays the whole log.
     folded: TransactionShard,
     durable: usize,
     held: HeldReplies<TransactionReply>,
@@ -110,7 +110,7 @@ struct World {
     next_id: i64,
     next_number: Number,
     partitions: Vec<Partition>,
-    /// The writer of markers: its question, and transactions with the partitions that have none yet.
+    /// The marker writer's pending poll, and its transactions with the partitions that still lack a marker.
     writer: Option<ReplyToken>,
     marking: Vec<(DecidedTransaction, Vec<usize>)>,
     late: Vec<TransactionRequest>,
@@ -198,7 +198,7 @@ impl World {
                 initialize(current, Some(self.next_id))
             }
         };
-        // The network keeps a copy of a request; only the second protocol stands that.
+        // The network duplicates a request. Only transaction protocol 2 tolerates that.
         if self.clients[index].raises_epoch && matches!(asked, Asked::End(_)) && self.chance(30) {
             self.late.push(request.clone());
         }

@@ -1,14 +1,15 @@
-//! Doing the same to many logs: most of the time goes into waiting for the disk, which serves several at once.
+//! Runs an operation on many logs in parallel. The work is I/O-bound, so it benefits from concurrent disk
+//! requests.
 
 use parking_lot::Mutex;
 
-/// Logs that are worked on at once; more than there are cores, because each of them mostly waits.
+/// Maximum number of threads. It may exceed the core count, because the threads mostly wait for I/O.
 const MAX_THREADS: usize = 16;
 
-/// A thread is worth starting for this many logs.
+/// Minimum number of items per thread.
 const ITEMS_PER_THREAD: usize = 4;
 
-/// Does `work` to every item, in no order; returns when all is done.
+/// Calls `work` on every item, in unspecified order, and returns when all calls have finished.
 ///
 /// # Panics
 /// If `work` does.
@@ -29,7 +30,7 @@ pub(super) fn for_each<T: Send>(items: Vec<T>, work: impl Fn(T) + Sync) {
     });
 }
 
-/// A function of its own, so that the lock is not held while the item is worked on.
+/// A separate function, so that the lock is released before the item is processed.
 fn next<T>(items: &Mutex<std::vec::IntoIter<T>>) -> Option<T> {
     items.lock().next()
 }
@@ -41,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_item_gets_its_turn_once() {
+    fn every_item_is_processed_once() {
         for count in [0, 1, 7, 8, 1_000] {
             let done = Mutex::new(Vec::new());
             for_each((0..count).collect(), |item| done.lock().push(item));
@@ -52,8 +53,8 @@ mod tests {
     }
 
     #[test]
-    fn many_items_are_worked_on_side_by_side() {
-        // Ends only if all threads meet.
+    fn many_items_are_processed_in_parallel() {
+        // Completes only if all threads reach the barrier.
         let meeting = Barrier::new(MAX_THREADS);
         for_each((0..MAX_THREADS * ITEMS_PER_THREAD).collect(), |_| {
             meeting.wait();
