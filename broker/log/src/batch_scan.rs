@@ -1,30 +1,30 @@
-//! Walks over the batches of a segment file: their headers only, or whole batches.
+//! Iterates over the batches of a segment file, reading either headers only or whole batches.
 
 use crate::storage::{StorageError, StoredFile};
 use bytes::Bytes;
 use std::path::PathBuf;
 use tidemill_protocol::records::{BatchError, BatchHeader, HEADER_BYTES, RecordBatch};
 
-/// Bytes read at once while headers are walked: about one index interval.
+/// Read size when scanning headers: about one index interval.
 const HEADER_WINDOW: usize = 4 << 10;
 
-/// Bytes read at once while whole batches are walked.
+/// Default read size when scanning whole batches.
 const BATCH_WINDOW: usize = 1 << 20;
 
-/// Why a stored batch could not be read.
+/// An error reading a stored batch.
 #[derive(Debug, thiserror::Error)]
 pub enum ScanError {
-    /// The disk failed.
+    /// An I/O error.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The bytes are no batch.
-    #[error("{} holds no valid batch at byte {position}", path.display())]
+    /// The bytes are not a valid batch.
+    #[error("{} has no valid batch at byte {position}", path.display())]
     Damaged {
         /// The segment file.
         path: PathBuf,
-        /// Where the batch should begin.
+        /// The byte position of the batch.
         position: u64,
-        /// What is wrong with it.
+        /// The underlying error.
         source: BatchError,
     },
 }
@@ -38,7 +38,7 @@ pub(crate) struct BatchScan<'a> {
     /// Bytes of the file, from `window_start` on.
     window: Bytes,
     window_start: u64,
-    /// Bytes read at once while whole batches are walked.
+    /// Read size when scanning whole batches.
     batch_window: usize,
 }
 
@@ -55,7 +55,7 @@ impl<'a> BatchScan<'a> {
         }
     }
 
-    /// Reads about `bytes` at once while whole batches are walked.
+    /// Sets the read size for scanning whole batches.
     pub(crate) fn with_batch_window(self, bytes: usize) -> Self {
         Self { batch_window: bytes, ..self }
     }
@@ -111,7 +111,8 @@ impl<'a> BatchScan<'a> {
         self.window.slice(skipped.min(self.window.len())..)
     }
 
-    /// Makes sure that `wanted` bytes from the next batch on are in the window; they must lie before the end.
+    /// Ensures that the window holds `wanted` bytes from the next batch on. They must be within the scanned
+    /// range.
     fn fill(&mut self, wanted: usize, window_bytes: usize) -> Result<(), StorageError> {
         if self.buffered().len() >= wanted {
             return Ok(());

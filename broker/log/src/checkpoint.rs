@@ -1,4 +1,4 @@
-//! What a log must remember besides its batches (`tidemill-checkpoint`), replaced as a whole:
+//! The per-partition checkpoint file (`tidemill-checkpoint`), which is replaced atomically:
 //!
 //! ```text
 //! tidemill-checkpoint 2 1    format version, oldest reader that understands it
@@ -11,9 +11,10 @@
 //! Version 1 has only the first two offsets. Its reader ignores the other two and drops them when it writes the file,
 //! so they are derived again after a downgrade and another upgrade.
 //!
-//! Kafka keeps the first two offsets in files of the log directory for all partitions together, and writes the start
-//! offset once a minute; here a DeleteRecords that was answered is never undone. Sync tickets write the file
-//! off the log's lock: a generation number voids those that a truncation has overtaken.
+//! Kafka keeps the first two offsets in shared files of the log directory, and writes the start offset once a
+//! minute. Here it is written immediately, so an acknowledged DeleteRecords is never undone. Sync tickets
+//! write the file without holding the log's lock; a generation number invalidates tickets issued before a
+//! truncation.
 
 use crate::storage::{Storage, StorageError, read_file, replace_file};
 use std::path::PathBuf;
@@ -23,28 +24,28 @@ const NAME: &str = "tidemill-checkpoint";
 const VERSION: u32 = 2;
 const OLDEST_READER: u32 = 1;
 
-/// Why the checkpoint of a log could not be read.
+/// An error reading a log's checkpoint.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckpointError {
-    /// The disk failed.
+    /// An I/O error.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The file is not what was written.
-    #[error("{} is damaged: line {line} is {found:?}", path.display())]
+    /// The file is corrupt.
+    #[error("{} is corrupt: line {line} is {found:?}", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
         /// Number of the line, from 1.
         line: usize,
-        /// What the line says.
+        /// The content of the line.
         found: String,
     },
-    /// The file was written by a later version that this one cannot follow.
+    /// The file was written by a newer release in an incompatible format.
     #[error("{} needs a reader of version {oldest_reader}, this one has version {VERSION}", path.display())]
     TooNew {
         /// The file.
         path: PathBuf,
-        /// The version that the file asks for.
+        /// The oldest reader version that the file allows.
         oldest_reader: u32,
     },
 }
@@ -58,7 +59,7 @@ pub(crate) struct Checkpoint {
     pub(crate) verified: Option<Verified>,
 }
 
-/// The offsets from which the segments are known to be regular.
+/// The offsets from which segment contiguity and batch timestamps are known to be valid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Verified {
     /// Gaps between segments below this offset come from compaction or were accepted by an operator.
@@ -67,7 +68,7 @@ pub(crate) struct Verified {
     pub(crate) timestamps_from: i64,
 }
 
-/// The file and what it says.
+/// The checkpoint file and its cached content.
 #[derive(Debug)]
 pub(crate) struct CheckpointFile {
     path: PathBuf,
@@ -77,13 +78,13 @@ pub(crate) struct CheckpointFile {
 #[derive(Debug)]
 struct State {
     written: Checkpoint,
-    /// Whether the file says that for sure: after a failure it may have the content that was to come.
+    /// Whether the file is known to equal `written`. After a failed write it may hold the new content.
     is_certain: bool,
     generation: u64,
 }
 
 impl CheckpointFile {
-    /// Reads the file; one that is missing says 0 and 0.
+    /// Reads the file. If it is missing, both offsets are 0.
     pub(crate) fn open(storage: &dyn Storage, path: PathBuf) -> Result<Self, CheckpointError> {
         let written = match read_file(storage, &path)? {
             Some(content) => parse(&path, &String::from_utf8_lossy(&content))?,
@@ -140,7 +141,7 @@ impl CheckpointFile {
         self.write(storage, &mut state, checkpoint)
     }
 
-    /// Lowers the recovery point to the end offset of a truncation, and voids all tickets given out before.
+    /// Stores the checkpoint after a truncation and invalidates all earlier sync tickets.
     pub(crate) fn truncated_to(
         &self,
         storage: &dyn Storage,

@@ -1,4 +1,4 @@
-//! Topic configuration that the log acts on, as typed values. Text is parsed by the broker.
+//! The typed topic configuration that a log uses. The broker parses it from properties.
 
 use std::time::Duration;
 use tidemill_protocol::records::{Compression, TimestampType};
@@ -6,10 +6,10 @@ use tidemill_protocol::records::{Compression, TimestampType};
 /// `compression.type` of a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum TopicCompression {
-    /// `producer`: batches are stored as they come.
+    /// `producer`: batches keep the producer's codec.
     #[default]
     Producer,
-    /// Any other value: batches with another codec are encoded anew.
+    /// Any other value: batches with a different codec are recompressed.
     Codec {
         /// The codec.
         codec: Compression,
@@ -27,7 +27,7 @@ pub struct CleanupPolicy {
     pub compact: bool,
 }
 
-/// What a topic's configuration says about its logs.
+/// The configuration of a partition log.
 #[derive(Debug, Clone, PartialEq)]
 pub struct LogConfig {
     /// `segment.bytes`: a new segment starts when the next batch would pass this size. Default 1 GiB, at most
@@ -35,8 +35,8 @@ pub struct LogConfig {
     pub segment_bytes: u32,
     /// `segment.ms`: age at which a segment is rolled even if it is not full. Default 7 days.
     pub segment_age: Duration,
-    /// `segment.jitter.ms`: a segment may be rolled up to so much earlier, so that the partitions of a topic do not
-    /// all roll at once. Default 0.
+    /// `segment.jitter.ms`: maximum amount by which a segment is rolled early, so that a topic's partitions
+    /// do not all roll together. Default 0.
     pub segment_jitter: Duration,
     /// `segment.index.bytes`: a new segment starts when an index has this size. Default 10 MiB.
     pub segment_index_bytes: u32,
@@ -50,14 +50,15 @@ pub struct LogConfig {
     pub max_message_bytes: u32,
     /// `message.timestamp.type`. Default `CreateTime`.
     pub timestamp_type: TimestampType,
-    /// `message.timestamp.before.max.ms`: how far a record may lie in the past; `None` is no limit (default).
+    /// `message.timestamp.before.max.ms`: how far a timestamp may be in the past; `None` is no limit
+    /// (default).
     pub timestamp_before_max: Option<Duration>,
-    /// `message.timestamp.after.max.ms`: how far a record may lie in the future; `None` is no limit. Default
-    /// 1 hour (KIP-937).
+    /// `message.timestamp.after.max.ms`: how far a timestamp may be in the future; `None` is no limit.
+    /// Default 1 hour (KIP-937).
     pub timestamp_after_max: Option<Duration>,
     /// `cleanup.policy`. Default `delete`.
     pub cleanup: CleanupPolicy,
-    /// `min.cleanable.dirty.ratio`: share of a log that must be dirty before it is compacted. Default 0.5.
+    /// `min.cleanable.dirty.ratio`: fraction of a log that must be dirty before it is compacted. Default 0.5.
     pub min_cleanable_ratio: f64,
     /// `delete.retention.ms`: how long a tombstone stays readable after it was first compacted. Default 1 day.
     pub delete_retention: Duration,
@@ -68,7 +69,8 @@ pub struct LogConfig {
     pub max_compaction_lag: Option<Duration>,
     /// `compression.type`. Default `producer`.
     pub compression: TopicCompression,
-    /// `producer.id.expiration.ms` of the broker: a producer that is idle so long is forgotten. Default 1 day.
+    /// The broker's `producer.id.expiration.ms`: idle time after which a producer's state expires. Default 1
+    /// day.
     pub producer_expiration: Duration,
 }
 

@@ -1,7 +1,7 @@
-//! A file of sorted entries of one size: what the offset, time and transaction indexes are stored in.
+//! A file of sorted, fixed-size entries, used by the offset, time and transaction indexes.
 //!
-//! Entries are appended to memory and written in blocks; a search in the file reads a handful of entries and
-//! one block. No header, no checksum: the indexes are rebuilt from the log whenever they are in doubt.
+//! Entries are buffered in memory and written in blocks. A binary search reads a few single entries and one
+//! block. There is no header or checksum, because a suspect index is rebuilt from the log.
 
 use crate::storage::{LazyFile, Storage, StorageError, StoredFile};
 use std::io::{self, IoSlice};
@@ -9,10 +9,10 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-/// Entries that wait in memory before they are written.
+/// Number of buffered entries that triggers a write.
 const MAX_PENDING: usize = 512;
 
-/// Entries that the last step of a search reads at once.
+/// Number of entries that the last step of a search reads.
 const BLOCK: u64 = 256;
 
 /// One entry of an index file.
@@ -33,14 +33,14 @@ pub(crate) struct EntryFile<E> {
     file: LazyFile,
     stored: u64,
     pending: Vec<E>,
-    /// The last entry, once it was seen.
+    /// The last entry, cached on first use.
     last: OnceLock<E>,
-    /// Where the last search in the file ended. The next one looks there first: most readers go forward.
+    /// Where the last file search ended. The next search starts there, because most readers are sequential.
     last_found: AtomicU64,
 }
 
 impl<E: Entry> EntryFile<E> {
-    /// Uses the file at `path`, which has `size_bytes`; a rest that is no whole entry is ignored.
+    /// Wraps the file at `path`, of `size_bytes`. A trailing partial entry is ignored.
     pub(crate) fn new(path: PathBuf, base_offset: i64, size_bytes: u64) -> Self {
         Self {
             base_offset,
@@ -66,17 +66,17 @@ impl<E: Entry> EntryFile<E> {
         self.last = OnceLock::from(entry);
     }
 
-    /// Whether entries wait in memory.
+    /// Returns whether any entries are buffered.
     pub(crate) fn has_pending(&self) -> bool {
         !self.pending.is_empty()
     }
 
-    /// Whether enough entries wait in memory to be written.
+    /// Returns whether enough entries are buffered to write them.
     pub(crate) fn is_flush_due(&self) -> bool {
         self.pending.len() >= MAX_PENDING
     }
 
-    /// Writes what waits in memory.
+    /// Writes the buffered entries.
     pub(crate) fn flush(&mut self, storage: &dyn Storage) -> Result<(), StorageError> {
         if self.pending.is_empty() {
             return Ok(());
@@ -92,7 +92,7 @@ impl<E: Entry> EntryFile<E> {
         Ok(())
     }
 
-    /// Writes what waits in memory and hands out the file, to be synced. Makes the file if it does not exist.
+    /// Writes the buffered entries and returns the file for syncing. Creates the file if it does not exist.
     pub(crate) fn flushed_file(&mut self, storage: &dyn Storage) -> Result<Arc<StoredFile>, StorageError> {
         self.flush(storage)?;
         self.file.create(storage)
@@ -112,7 +112,7 @@ impl<E: Entry> EntryFile<E> {
     /// The entry at `index`, which must be below [`Self::len`].
     pub(crate) fn get(&self, storage: &dyn Storage, index: u64) -> Result<E, StorageError> {
         match index.checked_sub(self.stored) {
-            Some(pending) => Ok(self.pending[usize::try_from(pending).expect("the index lies in memory")]),
+            Some(pending) => Ok(self.pending[usize::try_from(pending).expect("the index fits in usize")]),
             None => {
                 let file = self.file.open(storage)?;
                 Ok(self.read(&file, index, 1)?[0])
@@ -223,7 +223,7 @@ mod tests {
     use crate::storage::Disk;
 
     #[test]
-    fn a_search_finds_the_same_wherever_the_last_one_ended() {
+    fn a_search_result_does_not_depend_on_the_previous_search() {
         let directory = tempfile::tempdir().unwrap();
         let storage = Disk::new(10);
         let mut index = OffsetIndex::new(directory.path().join("index"), 0, 0);

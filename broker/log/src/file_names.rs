@@ -1,4 +1,4 @@
-//! Kafka's names of the files and directories of a partition.
+//! File and directory names of a partition, following Kafka's layout.
 //!
 //! ```text
 //! <topic>-<partition>/
@@ -9,28 +9,28 @@
 //!     00000000000000000042.snapshot       producer state before this offset
 //!     leader-epoch-checkpoint             first offset of each leader epoch
 //!     partition.metadata                  topic id
-//!     tidemill-checkpoint                 log start offset and recovery point (ours; Kafka ignores it)
-//!     tidemill-swap                       which compacted copy is taking the place of segments (ours)
+//!     tidemill-checkpoint                 log start offset and recovery point (Tidemill only; Kafka ignores it)
+//!     tidemill-swap                       manifest of a compaction swap in progress (Tidemill only)
 //! <topic>-<partition>.<32 hex digits>-delete/   a deleted partition whose files are being removed
 //! ```
 
-/// Ending of a segment's batches.
+/// File extension of a segment's batches.
 pub(crate) const LOG: &str = "log";
-/// Ending of a segment's offset index.
+/// File extension of a segment's offset index.
 pub(crate) const OFFSET_INDEX: &str = "index";
-/// Ending of a segment's time index.
+/// File extension of a segment's time index.
 pub(crate) const TIME_INDEX: &str = "timeindex";
-/// Ending of a segment's transaction index.
+/// File extension of a segment's transaction index.
 pub(crate) const TRANSACTION_INDEX: &str = "txnindex";
-/// Ending of a producer snapshot.
+/// File extension of a producer snapshot.
 pub(crate) const SNAPSHOT: &str = "snapshot";
-/// Endings of files that a crash left behind and nobody needs.
+/// Suffixes of temporary files, which are deleted when a log is opened.
 pub(crate) const LEFTOVERS: [&str; 4] = [".deleted", ".cleaned", ".swap", ".tmp"];
 /// The leader epochs of a partition.
 pub(crate) const LEADER_EPOCHS: &str = "leader-epoch-checkpoint";
 /// The topic id of a partition.
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
-/// Our own checkpoint of a partition.
+/// The Tidemill-specific checkpoint of a partition.
 pub(crate) const CHECKPOINT: &str = "tidemill-checkpoint";
 /// An empty file that an operator creates to open a log despite missing segments.
 pub const ACCEPT_DATA_LOSS: &str = "accept-data-loss";
@@ -42,7 +42,7 @@ pub(crate) fn offset_file_name(offset: i64, ending: &str) -> String {
     format!("{offset:020}.{ending}")
 }
 
-/// The offset and the ending of a segment file or snapshot; `None` for other files.
+/// Parses the offset and extension of a segment file or snapshot; `None` for other files.
 pub(crate) fn parse_offset_file_name(name: &str) -> Option<(i64, &str)> {
     let (digits, ending) = name.split_once('.')?;
     if digits.len() != 20 || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -51,13 +51,13 @@ pub(crate) fn parse_offset_file_name(name: &str) -> Option<(i64, &str)> {
     Some((digits.parse().ok()?, ending))
 }
 
-/// The name of a partition's directory.
+/// Returns the name of a partition's directory.
 #[must_use]
 pub fn partition_directory_name(topic: &str, partition: i32) -> String {
     format!("{topic}-{partition}")
 }
 
-/// The topic and partition of a directory's name; `None` for other directories and deleted partitions.
+/// Parses a directory name into topic and partition; `None` for other directories and deleted partitions.
 #[must_use]
 pub fn parse_partition_directory_name(name: &str) -> Option<(&str, i32)> {
     let (topic, digits) = name.rsplit_once('-')?;
@@ -67,8 +67,8 @@ pub fn parse_partition_directory_name(name: &str) -> Option<(&str, i32)> {
     Some((topic, digits.parse().ok()?))
 }
 
-/// The name that a partition's directory gets when the partition is deleted; `unique` tells deletions apart.
-/// Long topic names are cut, so that the name stays within a file system's 255 bytes.
+/// Returns the name for the directory of a deleted partition. `unique` distinguishes deletions. Long topic
+/// names are truncated to keep the name within 255 bytes.
 #[must_use]
 pub fn deleted_directory_name(topic: &str, partition: i32, unique: u128) -> String {
     let suffix = format!("-{partition}.{unique:032x}{DELETE_SUFFIX}");
@@ -76,7 +76,7 @@ pub fn deleted_directory_name(topic: &str, partition: i32, unique: u128) -> Stri
     format!("{}{suffix}", &topic[..topic.floor_char_boundary(kept)])
 }
 
-/// Whether a directory belongs to a deleted partition and may be removed.
+/// Returns whether a directory belongs to a deleted partition and may be removed.
 #[must_use]
 pub fn is_deleted_directory_name(name: &str) -> bool {
     name.ends_with(DELETE_SUFFIX)
@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_lead_back_to_what_they_were_made_of() {
+    fn file_and_directory_names_round_trip() {
         assert_eq!(offset_file_name(42, LOG), "00000000000000000042.log");
         assert_eq!(parse_offset_file_name("00000000000000000042.log"), Some((42, "log")));
         assert_eq!(parse_offset_file_name("00000000000000000042.log.deleted"), Some((42, "log.deleted")));

@@ -7,8 +7,8 @@
 //! 5 1042
 //! ```
 //!
-//! Followers and consumers ask where an epoch ended to find out where their log diverges (KIP-101, KIP-320).
-//! Epochs and offsets both rise.
+//! Followers and consumers look up the end offset of an epoch to detect where their log diverges (KIP-101,
+//! KIP-320). Epochs and offsets both increase.
 
 use crate::storage::{Storage, StorageError, read_file, replace_file};
 use std::fmt::Write;
@@ -19,7 +19,7 @@ use std::path::PathBuf;
 pub struct EpochOffset {
     /// The leader epoch.
     pub epoch: i32,
-    /// Its first offset, or in answers its end offset, exclusive.
+    /// The epoch's first offset or, in a lookup result, its exclusive end offset.
     pub offset: i64,
 }
 
@@ -33,8 +33,8 @@ pub(crate) struct LeaderEpochs {
 }
 
 impl LeaderEpochs {
-    /// Reads the file; a file that is missing or damaged counts as empty, and the second answer says so: the
-    /// epochs are in the batches as well.
+    /// Reads the file and also returns whether it was valid. A missing or corrupt file counts as empty, since
+    /// the epochs can be rebuilt from the batches.
     pub(crate) fn open(storage: &dyn Storage, path: PathBuf) -> Result<(Self, bool), StorageError> {
         let starts = match read_file(storage, &path)? {
             Some(content) => std::str::from_utf8(&content).ok().and_then(parse),
@@ -44,7 +44,8 @@ impl LeaderEpochs {
         Ok((Self { path, starts: starts.unwrap_or_default() }, found))
     }
 
-    /// Notes that `epoch` wrote the record at `offset`; news only if the epoch is larger than all before.
+    /// Records that `epoch` wrote the record at `offset`. Has no effect unless the epoch is larger than all
+    /// earlier ones.
     pub(crate) fn assign(
         &mut self,
         storage: &dyn Storage,
@@ -55,13 +56,13 @@ impl LeaderEpochs {
             return Ok(());
         }
         let mut starts = self.starts.clone();
-        // An epoch that wrote nothing leaves no trace.
+        // Drop epochs that wrote no records.
         starts.retain(|start| start.offset < offset);
         starts.push(EpochOffset { epoch, offset });
         self.replace(storage, starts)
     }
 
-    /// The first offset of each epoch, rising.
+    /// Returns the first offset of each epoch, in ascending order.
     pub(crate) fn starts(&self) -> &[EpochOffset] {
         &self.starts
     }
@@ -76,8 +77,8 @@ impl LeaderEpochs {
         self.starts.iter().rfind(|start| start.offset <= offset).map(|start| start.epoch)
     }
 
-    /// The largest epoch up to `epoch` and where it ended; `None` if every known epoch is smaller or larger in
-    /// a way that gives no answer.
+    /// Returns the largest epoch up to `epoch` and its end offset; `None` if `epoch` is above all known
+    /// epochs.
     pub(crate) fn end_offset_for(&self, epoch: i32, log_end_offset: i64) -> Option<EpochOffset> {
         if self.latest()? == epoch {
             return Some(EpochOffset { epoch, offset: log_end_offset });
@@ -87,7 +88,7 @@ impl LeaderEpochs {
         Some(EpochOffset { epoch: own.map_or(epoch, |own| own.epoch), offset: next.offset })
     }
 
-    /// Removes the epochs that begin at `end_offset` or behind it.
+    /// Removes the epochs that begin at or after `end_offset`.
     pub(crate) fn truncate_end(
         &mut self,
         storage: &dyn Storage,
@@ -98,7 +99,7 @@ impl LeaderEpochs {
         self.replace(storage, starts)
     }
 
-    /// Removes the epochs that end at or before `start_offset`; the one it lies in begins there from now on.
+    /// Removes the epochs that end at or before `start_offset`, and moves the start of the next one up to it.
     pub(crate) fn truncate_start(
         &mut self,
         storage: &dyn Storage,
@@ -196,7 +197,7 @@ mod tests {
     fn a_file_cut_anywhere_counts_as_missing() {
         let (_folder, disk, epochs) = epochs(&[(2, 0), (5, 10)]);
         let content = std::fs::read(&epochs.path).unwrap();
-        // Without its last newline the file still says the same.
+        // The file is still valid without its last newline.
         for end in 0..content.len() - 2 {
             std::fs::write(&epochs.path, &content[..end]).unwrap();
             let (again, found) = LeaderEpochs::open(&disk, epochs.path.clone()).unwrap();

@@ -8,9 +8,10 @@
 //! in the background -> compaction, scrub
 //! ```
 //!
-//! A [`PartitionLog`] has one writer (`&mut self`) and any number of readers (`&self`). It knows no threads, no
-//! clock and no network: time comes as [`Now`](tidemill_environment::Now), files through [`Storage`]. An append
-//! is in the page cache when it returns and durable when a [`SyncTicket`] that began after it has completed.
+//! A [`PartitionLog`] has one writer (`&mut self`) and any number of readers (`&self`). It uses no threads,
+//! clock or network: the caller passes the time as [`Now`](tidemill_environment::Now), and files are accessed
+//! through [`Storage`]. An append is in the page cache when it returns, and durable once a [`SyncTicket`]
+//! issued after it has completed.
 
 mod batch_scan;
 mod checkpoint;

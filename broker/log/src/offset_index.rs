@@ -1,4 +1,5 @@
-//! The offset index of a segment (`.index`): where batches lie, one entry every `index.interval.bytes`.
+//! The offset index of a segment (`.index`): maps offsets to file positions, with one entry per
+//! `index.interval.bytes`.
 //!
 //! ```text
 //! offset minus the segment's base offset   i32   the last offset of a batch
@@ -9,7 +10,7 @@ use crate::entry_file::{Entry, EntryFile};
 use crate::storage::{Storage, StorageError};
 use bytes::{Buf, BufMut};
 
-/// Where a batch begins.
+/// The position of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OffsetEntry {
     /// The batch's last offset.
@@ -33,23 +34,23 @@ impl Entry for OffsetEntry {
     }
 }
 
-/// The offset index of one segment. Offsets and positions rise together.
+/// The offset index of one segment. Offsets and positions both increase.
 pub(crate) type OffsetIndex = EntryFile<OffsetEntry>;
 
 impl OffsetIndex {
-    /// Where to begin looking for the batch that contains `offset`: at or before it.
+    /// Returns the position from which to scan for the batch that contains `offset`.
     pub(crate) fn position_of(&self, storage: &dyn Storage, offset: i64) -> Result<u64, StorageError> {
         let entry = self.last_before(storage, |entry| entry.offset <= offset)?;
         Ok(entry.map_or(0, |entry| u64::from(entry.position)))
     }
 
-    /// The last batch start in the index that lies at or before `position`.
+    /// Returns the last indexed batch position at or before `position`.
     pub(crate) fn batch_before(&self, storage: &dyn Storage, position: u64) -> Result<u64, StorageError> {
         let entry = self.last_before(storage, |entry| u64::from(entry.position) <= position)?;
         Ok(entry.map_or(0, |entry| u64::from(entry.position)))
     }
 
-    /// Removes the entries of batches that begin at `position` or behind it.
+    /// Removes the entries of batches that begin at or after `position`.
     pub(crate) fn cut_at(&mut self, storage: &dyn Storage, position: u64) -> Result<(), StorageError> {
         let count = self.count_before(storage, |entry| u64::from(entry.position) < position)?;
         self.truncate(storage, count)

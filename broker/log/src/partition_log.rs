@@ -1,10 +1,11 @@
-//! The log of one partition: segments in a row, the last of which is written.
+//! The log of one partition: a sequence of segments, of which the last (the active segment) receives appends.
 //!
-//! Laws: log start <= synced offset <= log end. Offsets rise by one per record appended and never name other
-//! bytes again, unless the log is truncated. After a failed sync, or a write that could not be undone, the log
-//! refuses writes until it is opened again, because nobody knows which bytes the disk has.
+//! Invariants: log start <= synced offset <= log end. Each appended record gets the next offset, and offsets
+//! are reused only after a truncation. After a failed sync, or a failed write that could not be undone, the
+//! state on disk is unknown, so the log rejects writes until it is reopened.
 //!
-//! In reading order: `open` (with `missing_segments` and `timestamp_repair`), `append`, `sync`, `read`, `lookup`, `maintenance`.
+//! Reading order: `open` (with `missing_segments` and `timestamp_repair`), `append`, `sync`, `read`,
+//! `lookup`, `maintenance`.
 
 mod append;
 mod lookup;
@@ -41,7 +42,7 @@ pub struct PartitionLog {
     storage: Arc<dyn Storage>,
     directory: PathBuf,
     config: LogConfig,
-    /// By rising base offset, never empty; the last one is written.
+    /// Ordered by base offset and never empty. The last one is the active segment.
     segments: Vec<Segment>,
     log_start_offset: i64,
     epochs: LeaderEpochs,
@@ -50,109 +51,111 @@ pub struct PartitionLog {
     snapshots: BTreeSet<i64>,
     checkpoint: Arc<CheckpointFile>,
     sync: SyncState,
-    /// When the last segment was made or opened, by the wall clock: its age if its records have no timestamps.
+    /// Wall-clock time at which the active segment was created or opened. Determines its age if its records
+    /// have no timestamps.
     active_since_ms: i64,
     damage: KnownDamage,
-    /// Whether the directory is not the log's any more.
+    /// Whether the log has given up its directory (see `retire`).
     is_retired: bool,
 }
 
 impl PartitionLog {
-    /// Where the log's files are.
+    /// Returns the log's directory.
     #[must_use]
     pub fn directory(&self) -> &Path {
         &self.directory
     }
 
-    /// The first offset that can be read.
+    /// Returns the log start offset, the first offset that can be read.
     #[must_use]
     pub fn start_offset(&self) -> i64 {
         self.log_start_offset
     }
 
-    /// The offset that the next record gets.
+    /// Returns the log end offset, which the next record gets.
     #[must_use]
     pub fn end_offset(&self) -> i64 {
         self.active().end_offset()
     }
 
-    /// Everything below this offset survives a power loss.
+    /// Returns the offset below which all records survive a power loss.
     #[must_use]
     pub fn synced_offset(&self) -> i64 {
         self.sync.synced_offset()
     }
 
-    /// Bytes of all segments' batches.
+    /// Returns the total size of the batches in all segments.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.segments.iter().map(Segment::size_bytes).sum()
     }
 
-    /// Number of segments, the one being written included.
+    /// Returns the number of segments, including the active one.
     #[must_use]
     pub fn segment_count(&self) -> usize {
         self.segments.len()
     }
 
-    /// What the topic's configuration says.
+    /// Returns the current configuration.
     #[must_use]
     pub fn config(&self) -> &LogConfig {
         &self.config
     }
 
-    /// Uses another configuration from the next call on.
+    /// Replaces the configuration for subsequent calls.
     pub fn set_config(&mut self, config: LogConfig) {
         self.config = config;
     }
 
-    /// The largest leader epoch in the log.
+    /// Returns the largest leader epoch in the log.
     #[must_use]
     pub fn latest_epoch(&self) -> Option<i32> {
         self.epochs.latest()
     }
 
-    /// The largest leader epoch up to `epoch` and where it ended, exclusive (OffsetForLeaderEpoch, KIP-101).
-    /// `None` if `epoch` is larger than all in the log, or the log has none.
+    /// Returns the largest leader epoch up to `epoch` and its exclusive end offset (OffsetForLeaderEpoch,
+    /// KIP-101). Returns `None` if `epoch` is larger than all epochs in the log, or the log has none.
     #[must_use]
     pub fn end_offset_for_epoch(&self, epoch: i32) -> Option<EpochOffset> {
         self.epochs.end_offset_for(epoch, self.end_offset())
     }
 
-    /// The leader epoch of the record at `offset`.
+    /// Returns the leader epoch of the record at `offset`.
     #[must_use]
     pub fn epoch_of(&self, offset: i64) -> Option<i32> {
         self.epochs.epoch_of(offset)
     }
 
-    /// What is known of one producer.
+    /// Returns the state of one producer.
     pub fn producer(&self, producer_id: i64) -> Option<&ProducerState> {
         self.producers.get(producer_id)
     }
 
-    /// The idempotent and transactional producers, by rising id (DescribeProducers).
+    /// Returns the idempotent and transactional producers, ordered by id (DescribeProducers).
     pub fn producers(&self) -> impl Iterator<Item = (i64, &ProducerState)> {
         self.producers.iter()
     }
 
-    /// The end of what is decided: below it every transaction is finished, and its marker lies below
-    /// `high_watermark`. Never above `high_watermark`, and never below the log start: an open transaction may have
-    /// begun with records that were deleted since.
+    /// Returns the last stable offset: every transaction below it has a marker below `high_watermark`. It is
+    /// never above `high_watermark`, and never below the log start, even if an open transaction's first
+    /// records were deleted.
     #[must_use]
     pub fn last_stable_offset(&self, high_watermark: i64) -> i64 {
         self.producers.last_stable_offset(high_watermark).max(self.log_start_offset)
     }
 
-    /// Forgets finished transactions whose markers lie below `high_watermark`, which never falls.
+    /// Stops tracking finished transactions whose markers are below `high_watermark`, which must never
+    /// decrease.
     pub fn forget_finished_transactions(&mut self, high_watermark: i64) {
         self.producers.forget_finished(high_watermark);
     }
 
-    /// The segments that are not written any more.
+    /// Returns all segments except the active one.
     pub(crate) fn closed_segments(&self) -> &[Segment] {
         &self.segments[..self.segments.len() - 1]
     }
 
-    /// The first segment that begins at `offset` or behind it.
+    /// Returns the first segment that begins at or after `offset`.
     pub(crate) fn segment_from(&self, offset: i64) -> Option<&Segment> {
         self.segments.get(self.segments.partition_point(|segment| segment.base_offset() < offset))
     }
@@ -165,7 +168,8 @@ impl PartitionLog {
         self.active().base_offset()
     }
 
-    /// Everything below was synced, indexes of closed segments included, and recovery relies on it.
+    /// Returns the recovery point. Recovery relies on everything below it being synced, including the indexes
+    /// of closed segments.
     pub(crate) fn recovery_point(&self) -> i64 {
         self.checkpoint.written().recovery_point.min(self.synced_offset())
     }
@@ -194,7 +198,7 @@ impl PartitionLog {
         &self.storage
     }
 
-    /// Puts `copy` in the place of the closed segments in `range`; returns those.
+    /// Replaces the closed segments in `range` with `copy` and returns them.
     pub(crate) fn exchange_segments(
         &mut self,
         range: std::ops::Range<usize>,
@@ -207,7 +211,7 @@ impl PartitionLog {
         self.segments.splice(range, [copy]).collect()
     }
 
-    /// Lets the next sync cover the names in the directory.
+    /// Makes the next sync include the directory.
     pub(crate) fn note_directory_change(&mut self) {
         self.sync.note_directory_change();
     }
@@ -219,11 +223,11 @@ impl PartitionLog {
     }
 
     fn active(&self) -> &Segment {
-        self.segments.last().expect("a log has a segment at all times")
+        self.segments.last().expect("a log always has a segment")
     }
 
     fn active_mut(&mut self) -> &mut Segment {
-        self.segments.last_mut().expect("a log has a segment at all times")
+        self.segments.last_mut().expect("a log always has a segment")
     }
 
     /// Index of the segment that contains `offset`, or would.

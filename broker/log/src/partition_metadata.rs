@@ -1,4 +1,5 @@
-//! The topic a partition's directory belongs to (`partition.metadata`), in Kafka's text format (KIP-516).
+//! The `partition.metadata` file, which stores the topic id of a partition directory in Kafka's format
+//! (KIP-516).
 //!
 //! ```text
 //! version: 0
@@ -10,14 +11,14 @@ use crate::storage::{Storage, StorageError, read_file, replace_file};
 use std::path::{Path, PathBuf};
 use tidemill_protocol::Uuid;
 
-/// Why the file could not be read.
+/// An error reading `partition.metadata`.
 #[derive(Debug, thiserror::Error)]
 pub enum PartitionMetadataError {
-    /// The disk failed.
+    /// An I/O error.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The file is not what was written.
-    #[error("{} is damaged: it says {found:?}", path.display())]
+    /// The file is corrupt.
+    #[error("{} is corrupt: found {found:?}", path.display())]
     Damaged {
         /// The file.
         path: PathBuf,
@@ -26,7 +27,7 @@ pub enum PartitionMetadataError {
     },
 }
 
-/// What the file says.
+/// The content of `partition.metadata`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionMetadata {
     /// The topic's id.
@@ -37,7 +38,7 @@ impl PartitionMetadata {
     /// Reads the file of a partition's directory; `None` if there is none.
     ///
     /// # Errors
-    /// [`PartitionMetadataError`] if it cannot be read or understood.
+    /// [`PartitionMetadataError`] if it cannot be read or parsed.
     pub fn read(storage: &dyn Storage, directory: &Path) -> Result<Option<Self>, PartitionMetadataError> {
         let path = directory.join(PARTITION_METADATA);
         let Some(content) = read_file(storage, &path)? else {
@@ -54,7 +55,7 @@ impl PartitionMetadata {
     /// Writes the file into a partition's directory; durable on return.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     pub fn write(&self, storage: &dyn Storage, directory: &Path) -> Result<(), StorageError> {
         let text = format!("version: 0\ntopic_id: {}\n", self.topic_id);
         replace_file(storage, &directory.join(PARTITION_METADATA), text.as_bytes())

@@ -1,11 +1,11 @@
-//! What the log knows about idempotent and transactional producers: the answer to "was this batch stored
-//! already, and may it come next?" (KIP-98, KIP-360).
+//! Per-partition state of idempotent and transactional producers: deduplication, sequence checks and fencing
+//! (KIP-98, KIP-360).
 //!
-//! Per producer id the last five batches of its current epoch: a client has at most five requests in flight, so
-//! a retry of any of them is answered with the offset it got the first time. A producer that is unknown, after
-//! retention or expiry, may begin with any sequence number. Open transactions bound the last stable offset.
+//! The last five batches of each producer's current epoch are retained. A client has at most five requests in
+//! flight, so a retry of any of them gets its original offset. An unknown producer, for example after
+//! retention or expiry, may start at any sequence number. Open transactions bound the last stable offset.
 //!
-//! This state equals the fold of the log's batches; [`snapshot`] shortens the fold after a restart.
+//! The state is rebuilt by replaying the log's batches, starting from a [`snapshot`] if there is one.
 
 pub(crate) mod snapshot;
 #[cfg(test)]
@@ -16,13 +16,13 @@ use crate::validation::Admission;
 use std::collections::BTreeMap;
 use tidemill_protocol::records::{BatchHeader, EndTransactionMarker, NO_SEQUENCE, sequence_after};
 
-/// Batches remembered per producer (Kafka's `NUM_BATCHES_TO_RETAIN`).
+/// Batches retained per producer (Kafka's `NUM_BATCHES_TO_RETAIN`).
 pub(crate) const MAX_BATCHES: usize = 5;
 
-/// Why a producer's batch may not be appended.
+/// The reason why a producer's batch is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProducerError {
-    /// A producer with a larger epoch has written already.
+    /// The producer was fenced by a higher epoch.
     #[error("producer {producer_id} has epoch {found}, the log has seen epoch {current}")]
     OldEpoch {
         /// The producer.
@@ -32,7 +32,7 @@ pub enum ProducerError {
         /// Largest epoch seen.
         current: i16,
     },
-    /// The batch does not follow the last one.
+    /// The batch's sequence number does not follow the previous batch.
     #[error("producer {producer_id} with epoch {epoch} sends sequence {found}, expected {expected}")]
     OutOfOrderSequence {
         /// The producer.
@@ -44,7 +44,7 @@ pub enum ProducerError {
         /// The sequence number that comes next.
         expected: i32,
     },
-    /// The producer has an open transaction, the batch belongs to none.
+    /// The producer has an open transaction, but the batch is not transactional.
     #[error(
         "producer {producer_id} writes outside its open transaction, which began at offset {first_offset}"
     )]
@@ -54,7 +54,7 @@ pub enum ProducerError {
         /// Offset of the transaction's first record.
         first_offset: i64,
     },
-    /// The batch would begin a transaction that its coordinator does not know of, or that has ended meanwhile.
+    /// The batch would start a transaction that the coordinator has not verified, or that has since ended.
     #[error("producer {producer_id} with epoch {epoch} has no transaction in this partition")]
     NotAdmitted {
         /// The producer.
@@ -74,7 +74,7 @@ pub enum ProducerError {
     },
 }
 
-/// A batch as remembered.
+/// The metadata of a recent batch, retained for deduplication.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StoredBatch {
     /// Sequence number of its last record.
@@ -104,14 +104,14 @@ impl StoredBatch {
     }
 }
 
-/// What is known about one producer.
+/// The state of one producer in one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerState {
     /// Its largest epoch.
     pub epoch: i16,
     /// Largest epoch of a transaction coordinator that wrote a marker for it; -1 if none did.
     pub coordinator_epoch: i32,
-    /// When it wrote last, by this broker's clock, milliseconds.
+    /// The broker's wall-clock time of its last write, in milliseconds.
     pub last_written_ms: i64,
     /// Offset of the first record of its open transaction.
     pub transaction_start: Option<i64>,
@@ -130,7 +130,7 @@ impl ProducerState {
         }
     }
 
-    /// Sequence number of the last record; -1 if no batch with this epoch is remembered.
+    /// Returns the sequence number of the last record, or -1 if no batch with this epoch is retained.
     #[must_use]
     pub fn last_sequence(&self) -> i32 {
         self.batches.last().map_or(NO_SEQUENCE, |batch| batch.last_sequence)
@@ -144,12 +144,12 @@ impl ProducerState {
     }
 }
 
-/// What to do with a producer's batch.
+/// The result of a successful sequence check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// It comes next.
+    /// The batch is next in sequence.
     Append,
-    /// It is stored already: here.
+    /// The batch is a duplicate of this stored one.
     Duplicate(StoredBatch),
 }
 
@@ -159,7 +159,8 @@ pub(crate) struct ProducerStates {
     producers: BTreeMap<i64, ProducerState>,
     /// First offset of each open transaction, with its producer.
     open: BTreeMap<i64, i64>,
-    /// Offset of each marker that may not be committed yet, with the first offset of the transaction it finished.
+    /// Markers that may still be above the high watermark, by offset, with the first offset of their
+    /// transaction.
     finished: BTreeMap<i64, i64>,
     /// Offset of the last marker of each producer since the log was opened.
     last_markers: BTreeMap<i64, i64>,
@@ -185,7 +186,7 @@ impl ProducerStates {
         self.producers.insert(producer_id, state);
     }
 
-    /// Judges a data batch of a client.
+    /// Checks the epoch and sequence number of a client's data batch.
     pub(crate) fn check_batch(&self, header: &BatchHeader) -> Result<Verdict, ProducerError> {
         let producer_id = header.producer_id;
         let Some(state) = self.get(producer_id) else {
@@ -213,9 +214,11 @@ impl ProducerStates {
         }
     }
 
-    /// Judges a client's batch that comes next: one of a transaction needs an open one, or the coordinator's word.
+    /// Checks that a client's transactional batch belongs to an open transaction or was admitted by the
+    /// coordinator.
     ///
-    /// The word is about the transaction that was open when it was given: after a marker it counts no longer.
+    /// An admission applies only to the transaction that was open when it was granted, so a later marker
+    /// voids it.
     pub(crate) fn check_admission(
         &self,
         header: &BatchHeader,
@@ -237,7 +240,7 @@ impl ProducerStates {
         Ok(())
     }
 
-    /// Judges a data batch of a coordinator, which has no sequence numbers.
+    /// Checks the epoch of a coordinator's data batch, which has no sequence numbers.
     pub(crate) fn check_epoch(&self, header: &BatchHeader) -> Result<(), ProducerError> {
         let BatchHeader { producer_id, producer_epoch: found, .. } = *header;
         match self.get(producer_id) {
@@ -248,7 +251,7 @@ impl ProducerStates {
         }
     }
 
-    /// Judges a transaction marker.
+    /// Checks the producer and coordinator epochs of a transaction marker.
     pub(crate) fn check_marker(
         &self,
         header: &BatchHeader,
@@ -266,7 +269,7 @@ impl ProducerStates {
         Ok(())
     }
 
-    /// Notes a data batch that was stored.
+    /// Applies a stored data batch.
     pub(crate) fn note_batch(&mut self, header: &BatchHeader, wall_ms: i64) {
         if !header.has_producer_id() {
             return;
@@ -285,7 +288,7 @@ impl ProducerStates {
         }
     }
 
-    /// Notes a marker that was stored. Returns the transaction if it is aborted and has records.
+    /// Applies a stored marker. Returns the transaction if it is aborted and has records.
     pub(crate) fn note_marker(
         &mut self,
         header: &BatchHeader,
@@ -311,20 +314,20 @@ impl ProducerStates {
         })
     }
 
-    /// The end of what is decided: below it every transaction is finished and its marker lies below
-    /// `high_watermark`. Never above `high_watermark`.
+    /// Returns the last stable offset: every transaction below it has a marker below `high_watermark`. Never
+    /// above `high_watermark`.
     pub(crate) fn last_stable_offset(&self, high_watermark: i64) -> i64 {
         let open = self.open.keys().next().copied();
         let finished = self.finished.range(high_watermark..).map(|(_, first)| *first).min();
         [open, finished].into_iter().flatten().fold(high_watermark, i64::min)
     }
 
-    /// Forgets finished transactions whose markers lie below the high watermark.
+    /// Stops tracking finished transactions whose markers are below the high watermark.
     pub(crate) fn forget_finished(&mut self, high_watermark: i64) {
         self.finished = self.finished.split_off(&high_watermark);
     }
 
-    /// Forgets producers that have not written for `expiration_ms` and have no open transaction.
+    /// Removes producers that have been idle for `expiration_ms` and have no open transaction.
     pub(crate) fn expire(&mut self, wall_ms: i64, expiration_ms: i64) {
         self.producers.retain(|_, state| {
             state.transaction_start.is_some() || wall_ms.saturating_sub(state.last_written_ms) < expiration_ms

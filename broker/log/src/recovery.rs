@@ -1,16 +1,18 @@
-//! Recovery after an unclean stop: verify what may not have reached the disk, cut a torn end, rebuild indexes.
+//! Log recovery after an unclean shutdown: verifies unsynced data, truncates a torn tail and rebuilds
+//! indexes.
 //!
 //! ```text
 //!   segment      segment      segment (last)
 //! [..........][.......|....][.............XXXX]
-//!                     recovery point       torn end: cut
-//!              <----------- read again ------->
+//!                     recovery point       torn tail: truncated
+//!              <----------- verified --------->
 //! ```
 //!
-//! A crash of the process tears at most the last batch. A power loss may also lose sectors in the middle of what
-//! was not synced: they read as zeros or end the file early, and whole batches or segments may follow. Both are cut: none of it was acknowledged
-//! as durable. Anything else, a bit that flipped or bytes overwritten with valid batches behind them, is damage
-//! that cutting would turn into a silent loss: recovery refuses and names the place.
+//! A process crash tears at most the last batch. A power loss may also lose sectors in the middle of the
+//! unsynced data: they read as zeros or end the file early, and whole batches or segments may follow. In both
+//! cases the log is truncated, since none of that data was acknowledged as durable. Any other corruption,
+//! such as a flipped bit or overwritten bytes followed by valid batches, would become silent data loss if
+//! truncated, so recovery fails and reports the position.
 
 mod damage;
 
@@ -22,56 +24,57 @@ use crate::segment::{FileSizes, Segment};
 use crate::storage::{Storage, StorageError};
 use crate::time_index::TimestampOffset;
 use crate::transaction_index::AbortedTransaction;
-pub(crate) use damage::find_batch_behind;
+pub(crate) use damage::find_batch_after;
 use damage::looks_unwritten;
 use std::path::PathBuf;
 use tidemill_protocol::records::{BatchError, BatchHeader, PREFIX_BYTES};
 
-/// The end of every message about missing records.
+/// The advice appended to every error about missing records.
 pub(crate) const RECOVERY_ADVICE: &str = "restore the missing files from a backup, or create an empty file named \
     accept-data-loss in the partition directory to start without these records";
 
-/// Why a log could not be recovered.
+/// An error recovering a log.
 #[derive(Debug, thiserror::Error)]
 pub enum RecoveryError {
-    /// The disk failed.
+    /// An I/O error.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// A valid batch lies behind bytes that are none.
+    /// Corrupt bytes are followed by a valid batch.
     #[error(
-        "{} is damaged at byte {position}, but {} holds a valid batch at byte {intact_position}; \
-         cutting would lose it: restore the file, or remove everything from there on by hand",
+        "{} is corrupt at byte {position}, but {} holds a valid batch at byte {intact_position}, which \
+         truncation would lose; restore the file, or manually remove all data from the corrupt byte on",
         path.display(), intact_path.display()
     )]
     InteriorDamage {
-        /// The damaged segment file.
+        /// The corrupt segment file.
         path: PathBuf,
-        /// Where the batch begins that cannot be read.
+        /// The byte position of the unreadable batch.
         position: u64,
         /// The file that holds the valid batch.
         intact_path: PathBuf,
-        /// Where it begins.
+        /// The byte position of the valid batch.
         intact_position: u64,
-        /// What is wrong with the damaged one.
+        /// The error of the corrupt batch.
         source: BatchError,
     },
-    /// What was synced before the crash cannot be read: no crash explains that, and cutting would lose it.
+    /// Data below the recovery point is unreadable. A crash cannot cause this, and truncation would lose
+    /// synced data.
     #[error(
-        "{} is damaged at byte {position}, but everything below offset {recovery_point} was synced: restore the file, \
-         or cut it there by hand",
+        "{} is corrupt at byte {position}, but everything below offset {recovery_point} was synced; restore \
+         the file, or manually truncate it at that byte",
         path.display()
     )]
     SyncedDamage {
-        /// The damaged segment file.
+        /// The corrupt segment file.
         path: PathBuf,
-        /// Where the batch begins that cannot be read.
+        /// The byte position of the unreadable batch.
         position: u64,
-        /// Everything below was synced.
+        /// The offset below which everything was synced.
         recovery_point: i64,
-        /// What is wrong with the damaged one.
+        /// The error of the corrupt batch.
         source: BatchError,
     },
-    /// A log that was closed does not end where it did then.
+    /// A cleanly closed log does not end at its recorded offset.
     #[error(
         "{} ends at offset {end_offset}, but the log was closed at offset {recovery_point}, so it is truncated or {} is missing; \
          {RECOVERY_ADVICE}",
@@ -80,12 +83,12 @@ pub enum RecoveryError {
     WrongEnd {
         /// The last segment file.
         path: PathBuf,
-        /// Where its last batch says that it ends.
+        /// The end offset of its last batch.
         end_offset: i64,
-        /// Where it ended.
+        /// The end offset recorded when the log was closed.
         recovery_point: i64,
     },
-    /// Two segments claim the same offsets.
+    /// Two segments have overlapping offsets.
     #[error("{} holds offsets up to {end_offset}, but the next segment is {}", path.display(), next_path.display())]
     Overlap {
         /// The earlier segment file.
@@ -97,43 +100,43 @@ pub enum RecoveryError {
     },
 }
 
-/// The end of a log that was cut off.
+/// A torn tail that recovery truncated.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CutTail {
     /// The segment file.
     pub path: PathBuf,
-    /// Its size now.
+    /// The file's size after truncation.
     pub position: u64,
-    /// Bytes that were cut, those of removed segments included.
+    /// Bytes removed, including those of deleted segments.
     pub bytes: u64,
-    /// Offset that the log ends at now.
+    /// The log end offset after truncation.
     pub end_offset: i64,
-    /// What was wrong with the first batch that was cut.
+    /// The error of the first truncated batch.
     pub reason: String,
 }
 
-/// What opening a log took.
+/// A summary of the recovery done while opening a log.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RecoveryReport {
-    /// Segments that were read again.
+    /// Segments that were verified.
     pub segments_read: usize,
-    /// Bytes that were read again.
+    /// Bytes that were verified.
     pub bytes_read: u64,
-    /// The torn end, if there was one.
+    /// The truncated tail, if there was one.
     pub cut: Option<CutTail>,
 }
 
-/// What recovery goes by.
+/// The parameters of a recovery.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RecoveryBounds {
     /// Everything below was synced.
     pub(crate) recovery_point: i64,
     pub(crate) index_interval_bytes: u32,
-    /// The log was closed.
+    /// The log was closed cleanly.
     pub(crate) clean: bool,
 }
 
-/// Makes the segments usable. Returns what it took and the index of the first segment that was read again.
+/// Recovers the segments. Returns a report and the index of the first segment that was verified.
 pub(crate) fn recover(
     storage: &dyn Storage,
     segments: &mut Vec<Segment>,
@@ -197,7 +200,7 @@ fn first_to_read(
         return Ok(incomplete);
     }
     match segments[last].load_tail(storage) {
-        Ok(()) => first_behind_close(storage, segments, bounds),
+        Ok(()) => first_after_close(storage, segments, bounds),
         Err(ScanError::Damaged { path, position, source }) => {
             tracing::warn!(path = %path.display(), position, %source, "closed log needs recovery");
             Ok(Some(last))
@@ -209,19 +212,20 @@ fn first_to_read(
     }
 }
 
-/// The first segment to read of a log whose end can be found: none if it ends where it was closed.
+/// For a clean log with a readable tail, returns the first segment to verify, or `None` if the log ends at
+/// its recovery point.
 ///
-/// One that ends further on was written after its checkpoint, by another program, or copied while it was in use: what
-/// lies behind is verified. A batch must end where it was closed: otherwise the offset of the last one, which no
-/// checksum covers, is not what was written. A log that ends earlier has lost what was synced.
-fn first_behind_close(
+/// A longer log was written by another program after its checkpoint, or was copied while in use, so the extra
+/// part is verified. A batch must end exactly at the recovery point; otherwise the last batch's base offset,
+/// which no checksum covers, is corrupt. A shorter log has lost synced data.
+fn first_after_close(
     storage: &dyn Storage,
     segments: &[Segment],
     bounds: RecoveryBounds,
 ) -> Result<Option<usize>, RecoveryError> {
     let last = &segments[segments.len() - 1];
     let (end_offset, recovery_point) = (last.end_offset(), bounds.recovery_point);
-    // A log of another program has no recovery point.
+    // A log written by another program has no recovery point.
     if recovery_point == 0 || end_offset == recovery_point {
         return Ok(None);
     }
@@ -232,13 +236,13 @@ fn first_behind_close(
     };
     if end_offset > recovery_point && (last.base_offset() >= recovery_point || ends_batch()?) {
         let path = last.path().display();
-        tracing::warn!(%path, end_offset, recovery_point, "a closed log ends behind its recovery point");
+        tracing::warn!(%path, end_offset, recovery_point, "a closed log extends beyond its recovery point");
         return Ok(segments.iter().position(|segment| segment.end_offset() > recovery_point));
     }
     Err(RecoveryError::WrongEnd { path: last.path().to_path_buf(), end_offset, recovery_point })
 }
 
-/// Whether the segment's indexes are there and end with a whole entry.
+/// Returns whether the segment's indexes exist and end with a whole entry.
 fn has_whole_indexes(segment: &Segment, sizes: &FileSizes) -> bool {
     let size = |ending| sizes.get(&offset_file_name(segment.base_offset(), ending)).copied();
     let is_whole = |size: u64, entry: usize| size.is_multiple_of(entry as u64);
@@ -248,14 +252,15 @@ fn has_whole_indexes(segment: &Segment, sizes: &FileSizes) -> bool {
             && size(TRANSACTION_INDEX).is_none_or(|size| is_whole(size, AbortedTransaction::SIZE)))
 }
 
-/// Says why `index` cannot follow the segment before it: a power loss took the name of one in between.
+/// Returns a description of the gap before segment `index`, if a power loss may have dropped a segment file
+/// there.
 fn gap_before(
     segments: &[Segment],
     index: usize,
     first: usize,
     bounds: RecoveryBounds,
 ) -> Result<Option<String>, RecoveryError> {
-    // What was closed lost no name to a power loss: compaction left the gap.
+    // A cleanly closed log lost no files to a power loss, so the gap is from compaction.
     if index == first || bounds.clean {
         return Ok(None);
     }
@@ -268,7 +273,8 @@ fn gap_before(
     Ok(Some(format!("the next segment begins at offset {base_offset}")))
 }
 
-/// Reads all batches of a segment and builds its indexes. Returns the first place that holds no valid batch.
+/// Reads all batches of a segment and rebuilds its indexes. Returns the position and error of the first
+/// invalid batch.
 fn rebuild(
     storage: &dyn Storage,
     segment: &mut Segment,
@@ -303,7 +309,7 @@ fn may_follow(segment: &Segment, header: &BatchHeader) -> bool {
     header.base_offset >= segment.end_offset() && header.last_offset() <= reach
 }
 
-/// Decides whether everything from the damaged place on may be cut; says why it is.
+/// Checks that the log may be truncated at the corrupt position, and returns the reason to report.
 fn judge(
     storage: &dyn Storage,
     segments: &[Segment],
@@ -314,12 +320,12 @@ fn judge(
     let (segment, position) = (&segments[index], damaged.0);
     let file = segment.open_log(storage)?;
     let size = file.size_bytes()?;
-    // A batch whose checksum is right and whose offsets are wrong is worth keeping itself.
+    // A batch with a valid checksum but wrong offsets itself counts as intact data.
     let has_wrong_offsets = matches!(damaged.1, BatchError::InvalidOffsetDelta { .. })
         && matches!(BatchScan::new(&file, position, size).next_batch(), Ok(Some(_)));
     let behind = match has_wrong_offsets {
         true => Some(position),
-        false => find_batch_behind(&file, position, size, segment.end_offset())?,
+        false => find_batch_after(&file, position, size, segment.end_offset())?,
     };
     let mut intact = behind.map(|at| (segment.path().to_path_buf(), at));
     if intact.is_none() {
@@ -348,7 +354,7 @@ fn judge(
     Err(RecoveryError::InteriorDamage { path, position, intact_path, intact_position, source: damaged.1 })
 }
 
-/// Cuts the log at `position` of segment `at.0` and removes the segments behind it, the last one first.
+/// Truncates segment `at.0` at byte `at.1` and deletes the later segments, newest first.
 fn cut(
     storage: &dyn Storage,
     segments: &mut Vec<Segment>,
@@ -359,7 +365,7 @@ fn cut(
     let (index, position) = at;
     let mut bytes = 0;
     while segments.len() > index + 1 {
-        let segment = segments.pop().expect("there are more than one");
+        let segment = segments.pop().expect("the loop condition requires a later segment");
         bytes += segment.size_bytes();
         segment.remove(storage)?;
     }
@@ -368,7 +374,7 @@ fn cut(
     bytes += file.size_bytes()? - position;
     file.set_len(position)?;
     let (path, end_offset) = (segment.path().to_path_buf(), segment.end_offset());
-    tracing::warn!(path = %path.display(), position, bytes, end_offset, reason, "cut the torn end of a log");
+    tracing::warn!(path = %path.display(), position, bytes, end_offset, reason, "truncated the torn tail of a log");
     report.cut = Some(CutTail { path, position, bytes, end_offset, reason });
     Ok(())
 }

@@ -1,22 +1,22 @@
-//! The scrub: segments are read again from time to time, because nobody else would notice a bit that flips.
+//! Scrubbing: periodically re-reads segments to detect bit rot, which would otherwise go unnoticed.
 //!
-//! What is checked of every batch: its header, its checksum, that its offsets follow those in front of it and stay
-//! below the next segment's, its leader epoch. Offsets and epoch lie outside the checksum, so that no client can
-//! check them.
+//! For every batch it checks the header, the checksum, the leader epoch, and that the offsets follow the
+//! previous batch and stay below the next segment. The checksum does not cover offsets or epoch, so clients
+//! cannot verify them.
 //!
-//! What is found damaged is not served any more: a read in front of it ends there, a read of it fails. Nothing is
-//! removed and nothing behind it is skipped: what becomes of the damage is for a person to decide.
+//! A corrupt batch is no longer served: a read stops before it, and a read that starts at it fails. Nothing
+//! is deleted or skipped; an operator decides how to repair the log.
 
 use crate::batch_scan::{BatchScan, ScanError};
 use crate::leader_epochs::EpochOffset;
 use crate::partition_log::PartitionLog;
-use crate::recovery::find_batch_behind;
+use crate::recovery::find_batch_after;
 use crate::storage::{StorageError, StoredFile};
 use std::path::PathBuf;
 use std::sync::Arc;
 use tidemill_protocol::records::{BatchHeader, RecordBatch};
 
-/// A stored batch that is not what was written.
+/// A corrupt stored batch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DamagedBatch {
     /// The segment file.
@@ -25,15 +25,15 @@ pub struct DamagedBatch {
     pub position: u64,
     /// Where the next intact batch begins, or the segment ends.
     pub end_position: u64,
-    /// The offset that the batch should begin with, or a smaller one if compaction removed some in front of it.
+    /// The batch's expected base offset, or a smaller one if compaction removed records before it.
     pub offset: i64,
-    /// Where the next intact batch begins, or the segment ends: these offsets are refused.
+    /// The offset of the next intact batch, or the segment's end. Reads from `offset` up to here fail.
     pub end_offset: i64,
-    /// What is wrong with it.
+    /// A description of the corruption.
     pub reason: String,
 }
 
-/// A segment to be read again.
+/// A segment opened for scrubbing.
 #[derive(Debug)]
 pub struct SegmentToScrub {
     file: Arc<StoredFile>,
@@ -44,27 +44,27 @@ pub struct SegmentToScrub {
     generation: u64,
 }
 
-/// Why a segment was not read to its end.
+/// The reason why a scrub ended early.
 #[derive(Debug, thiserror::Error)]
 pub enum ScrubError {
-    /// Whoever paces the scrub wanted it to stop.
+    /// The pacing callback cancelled the scrub.
     #[error("the scrub was stopped")]
     Stopped,
-    /// The disk failed.
+    /// An I/O error.
     #[error(transparent)]
     Storage(#[from] StorageError),
 }
 
-/// What a log knows of its damage, by the base offset of the segment.
+/// The known corrupt batches of a log, with the base offset of their segment.
 #[derive(Debug, Default)]
 pub(crate) struct KnownDamage {
     batches: Vec<(i64, DamagedBatch)>,
-    /// Rises whenever segments are exchanged or cut: what was found before may speak of other files.
+    /// Incremented when segments are replaced or truncated, which invalidates scrubs in progress.
     generation: u64,
 }
 
 impl KnownDamage {
-    /// The damaged batch that holds `offset`, or the first one of the segment in `positions`.
+    /// Returns the segment's first corrupt batch that contains `offset` or overlaps `positions`.
     pub(crate) fn in_read(
         &self,
         base_offset: i64,
@@ -79,7 +79,7 @@ impl KnownDamage {
         own.filter(is_met).min_by_key(|batch| batch.position)
     }
 
-    /// Forgets the damage in segments that are no longer there.
+    /// Removes the entries of segments that no longer exist.
     pub(crate) fn forget(&mut self, is_gone: impl Fn(i64) -> bool) {
         self.generation += 1;
         self.batches.retain(|(base_offset, _)| !is_gone(*base_offset));
@@ -87,7 +87,8 @@ impl KnownDamage {
 }
 
 impl PartitionLog {
-    /// The first segment that begins at `offset` or behind it, opened; the one being written as far as it goes now.
+    /// Opens the first segment that begins at or after `offset`. The active segment is covered up to its
+    /// current size.
     ///
     /// # Errors
     /// [`StorageError`] if it cannot be opened.
@@ -105,8 +106,9 @@ impl PartitionLog {
         }))
     }
 
-    /// Refuses to serve what the scrub found damaged in `segment`. Returns how many batches are news; none if the
-    /// log's segments changed meanwhile, then the next scrub finds what is still there.
+    /// Marks the batches that a scrub of `segment` found as corrupt, so that reads of them fail. Returns how
+    /// many are new. If the segments changed meanwhile, marks nothing and returns 0; the next scrub finds any
+    /// that remain.
     pub fn note_damage(&mut self, segment: &SegmentToScrub, found: Vec<DamagedBatch>) -> usize {
         let base_offset = segment.base_offset;
         let known = self.damage_mut();
@@ -124,24 +126,24 @@ impl PartitionLog {
         known.batches.len() - before
     }
 
-    /// The damaged batches that are known, in no order.
+    /// Returns the known corrupt batches, in unspecified order.
     pub fn damaged_batches(&self) -> impl Iterator<Item = &DamagedBatch> {
         self.damage().batches.iter().map(|(_, batch)| batch)
     }
 }
 
 impl SegmentToScrub {
-    /// The offset after the segment: where to look for the next one.
+    /// Returns the segment's end offset, from which to look up the next segment.
     #[must_use]
     pub fn end_offset(&self) -> i64 {
         self.end_offset
     }
 
-    /// Reads the segment to its end. `pace` is told of the bytes read, waits as long as a limit demands, and ends the
-    /// scrub with `false`.
+    /// Verifies the segment and returns its corrupt batches. `pace` is called with the bytes read; it may
+    /// sleep to throttle, and cancels the scrub by returning false.
     ///
     /// # Errors
-    /// [`ScrubError`].
+    /// [`ScrubError`] on an I/O error or cancellation.
     pub fn verify(&self, pace: &mut dyn FnMut(u64) -> bool) -> Result<Vec<DamagedBatch>, ScrubError> {
         let mut damaged = Vec::new();
         let (mut expected, mut doubtful) = (self.base_offset, None);
@@ -154,12 +156,12 @@ impl SegmentToScrub {
                     let fault = self.fault(&batch, &mut expected);
                     if fault.is_none() {
                         end_damage_at(&mut damaged, before, batch.base_offset());
-                        // A hole in front of it: compaction made it, or a flipped bit.
+                        // A gap before this batch comes from either compaction or a flipped bit.
                         doubtful =
                             (batch.base_offset() > before).then_some((position, scan.position(), before));
                     } else if let Some((position, end_position, offset)) = doubtful.take() {
                         let (path, end_offset) = (self.file.path().to_path_buf(), self.end_offset);
-                        let reason = "its offsets and those behind it overlap".to_owned();
+                        let reason = "its offsets overlap those of the next batch".to_owned();
                         expected = offset;
                         damaged.push(DamagedBatch {
                             path,
@@ -175,7 +177,7 @@ impl SegmentToScrub {
                 Ok(None) => return Ok(damaged),
                 Err(ScanError::Storage(error)) => return Err(error.into()),
                 Err(ScanError::Damaged { source, .. }) => {
-                    let behind = find_batch_behind(&self.file, position, self.size_bytes, expected)?;
+                    let behind = find_batch_after(&self.file, position, self.size_bytes, expected)?;
                     let end_position = behind.unwrap_or(self.size_bytes);
                     scan = BatchScan::new(&self.file, end_position, self.size_bytes);
                     (end_position, Some(source.to_string()))
@@ -192,12 +194,13 @@ impl SegmentToScrub {
         }
     }
 
-    /// What is wrong with a batch whose checksum is right; raises `expected` behind one that is intact.
+    /// Checks the offsets and epoch of a batch with a valid checksum. Advances `expected` past an intact
+    /// batch.
     fn fault(&self, batch: &RecordBatch, expected: &mut i64) -> Option<String> {
         let BatchHeader { base_offset, partition_leader_epoch, .. } = *batch.header();
         if base_offset < *expected || batch.header().end_offset() > self.end_offset {
-            let bounds = format!("{expected}..{}", self.end_offset);
-            return Some(format!("its offsets {base_offset}..={} lie outside {bounds}", batch.last_offset()));
+            let bounds = format!("{expected} to {}", self.end_offset - 1);
+            return Some(format!("its offsets {base_offset} to {} are outside {bounds}", batch.last_offset()));
         }
         let own = self.epochs.iter().rfind(|start| start.offset <= base_offset);
         if let Some(own) = own.filter(|own| own.epoch != partition_leader_epoch) {
@@ -208,7 +211,7 @@ impl SegmentToScrub {
     }
 }
 
-/// Says that the damage which began at `offset` ends in front of an intact batch at `next_offset`.
+/// Ends the corrupt range that starts at `offset` at the intact batch at `next_offset`.
 fn end_damage_at(damaged: &mut [DamagedBatch], offset: i64, next_offset: i64) {
     for batch in damaged.iter_mut().rev().take_while(|batch| batch.offset == offset) {
         batch.end_offset = next_offset;

@@ -1,7 +1,7 @@
-//! One segment: a file of batches and the indexes that lead into it.
+//! One log segment: a file of batches with its offset, time and transaction indexes.
 //!
-//! Every entry of the offset index points at the start of a batch. Files are opened when first used; bytes
-//! that are not synced yet pin theirs, because a descriptor opened later might not learn of a failed write.
+//! Every offset index entry points at the start of a batch. Files are opened on first use. A file with
+//! unsynced bytes is pinned open, because fsync on a descriptor opened later might not report a failed write.
 
 use crate::batch_scan::{BatchScan, ScanError};
 use crate::entry_file::EntryFile;
@@ -23,7 +23,7 @@ pub(crate) type FileSizes = BTreeMap<String, u64>;
 #[derive(Debug)]
 pub(crate) struct WriteFailure {
     pub(crate) error: StorageError,
-    /// Whether the file is as long as before.
+    /// Whether the file was truncated back to its previous length.
     pub(crate) undone: bool,
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct WriteFailure {
 #[derive(Debug)]
 pub(crate) struct Segment {
     base_offset: i64,
-    /// After the last record, exclusive. Of a closed segment: where the next one begins.
+    /// The exclusive end offset. For a closed segment, the base offset of the next one.
     end_offset: i64,
     log: LazyFile,
     size_bytes: u64,
@@ -39,8 +39,8 @@ pub(crate) struct Segment {
     pub(crate) times: TimeIndex,
     pub(crate) transactions: TransactionIndex,
     bytes_since_entry: u64,
-    /// The largest timestamp and the last offset of the first batch that has it. Read from the time index when
-    /// first asked for, if the segment was not written since the log was opened.
+    /// The largest timestamp and the last offset of the first batch that has it. Loaded lazily from the time
+    /// index if the segment has not been written since the log was opened.
     largest: OnceLock<TimestampOffset>,
     /// Timestamp of the first batch: the segment's age counts from it.
     first_timestamp: Option<i64>,
@@ -74,7 +74,7 @@ impl Segment {
         }
     }
 
-    /// Makes the file of a new, empty segment.
+    /// Creates the file of a new, empty segment.
     pub(crate) fn create(
         storage: &dyn Storage,
         directory: &Path,
@@ -138,8 +138,8 @@ impl Segment {
         self.unsynced = None;
     }
 
-    /// Writes `parts`, whole batches, at the end of the file. On an error the file is as long as before, unless
-    /// the failure says that it could not be cut again.
+    /// Appends `parts`, which must be whole batches. On an error the file is truncated to its previous
+    /// length, and the failure reports whether that worked.
     pub(crate) fn write(
         &mut self,
         storage: &dyn Storage,
@@ -156,7 +156,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Notes a batch that lies at the end of the file: size, offsets, timestamps, index entries.
+    /// Updates size, offsets, timestamps and indexes for a batch that was written at the end of the file.
     pub(crate) fn note_batch(
         &mut self,
         storage: &dyn Storage,
@@ -177,7 +177,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Writes the index entries that wait in memory, if they are many.
+    /// Writes the buffered index entries if there are enough of them.
     pub(crate) fn flush_indexes_if_due(&mut self, storage: &dyn Storage) -> Result<(), StorageError> {
         if self.offsets.is_flush_due() {
             self.offsets.flush(storage)?;
@@ -210,7 +210,7 @@ impl Segment {
         if largest.timestamp == NO_TIMESTAMP { Ok(()) } else { self.times.note(storage, largest) }
     }
 
-    /// Replaces the time index with `entries`, whose timestamps rise; durable on return.
+    /// Replaces the time index with `entries`, whose timestamps must increase. Durable on return.
     pub(crate) fn replace_time_index(
         &mut self,
         storage: &dyn Storage,
@@ -247,12 +247,12 @@ impl Segment {
         Ok(end_offset)
     }
 
-    /// Whether index entries wait in memory.
+    /// Returns whether any index entries are buffered.
     pub(crate) fn has_pending_entries(&self) -> bool {
         self.offsets.has_pending() || self.times.has_pending() || self.transactions.has_pending()
     }
 
-    /// Completes the indexes and hands out their files, to be synced.
+    /// Completes and flushes the indexes, and returns their files for syncing.
     pub(crate) fn complete_indexes(
         &mut self,
         storage: &dyn Storage,
@@ -265,7 +265,7 @@ impl Segment {
         Ok(files)
     }
 
-    /// Finds the first batch whose last offset is `offset` or larger; its position and header.
+    /// Returns the position and header of the first batch whose last offset is at least `offset`.
     pub(crate) fn find_batch(
         &self,
         storage: &dyn Storage,
@@ -295,7 +295,7 @@ impl Segment {
         if limit >= self.size_bytes && end_offset >= self.end_offset {
             return Ok((self.size_bytes, self.end_offset));
         }
-        // Batches before an indexed one that lies within both bounds lie within them too.
+        // If an indexed batch is within both bounds, so are all batches before it.
         let by_offset = if end_offset < self.end_offset {
             self.offsets.position_of(storage, end_offset - 1)?
         } else {
@@ -324,7 +324,7 @@ impl Segment {
         BatchScan::new(&file, position, self.size_bytes).next_batch()
     }
 
-    /// Writes the batches from `offset` on over themselves, so that the next sync writes them for sure.
+    /// Rewrites the batches from `offset` on in place, which marks their pages dirty for the next sync.
     pub(crate) fn rewrite_from(&self, storage: &dyn Storage, offset: i64) -> Result<(), ScanError> {
         const CHUNK: u64 = 1 << 20;
         let Some((mut position, _)) = self.find_batch(storage, offset)? else {
@@ -341,7 +341,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Cuts the file at `position`, where the batch at `offset` begins, and the indexes with it.
+    /// Truncates the file and its indexes at `position`, where the batch at `offset` begins.
     pub(crate) fn truncate(
         &mut self,
         storage: &dyn Storage,
@@ -356,12 +356,12 @@ impl Segment {
         self.offsets.cut_at(storage, position)?;
         self.times.cut_at(storage, offset)?;
         self.transactions.cut_at(storage, offset)?;
-        // Until the tail is loaded again the time index knows only a floor of the largest timestamp left.
+        // Until `load_tail` runs, the time index gives only a lower bound of the largest remaining timestamp.
         Ok(())
     }
 
-    /// Reads what an open segment must know and its indexes do not hold: the headers behind the last index
-    /// entry, for the end offset and the largest timestamp, and the first header, for the segment's age.
+    /// Loads the state of an active segment that its indexes lack: the end offset and largest timestamp from
+    /// the headers after the last index entry, and the segment's age from the first header.
     pub(crate) fn load_tail(&mut self, storage: &dyn Storage) -> Result<(), ScanError> {
         self.largest = OnceLock::new();
         self.first_timestamp = None;
@@ -383,8 +383,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Empties the indexes and the description of the segment, so that [`Self::note_batch`] can build them anew
-    /// from the file.
+    /// Resets the indexes and in-memory state, so that [`Self::note_batch`] can rebuild them from the file.
     pub(crate) fn begin_rebuild(&mut self, storage: &dyn Storage) -> Result<(), StorageError> {
         self.offsets.truncate(storage, 0)?;
         self.times.truncate(storage, 0)?;
@@ -418,7 +417,7 @@ impl Segment {
         self.transactions.remove(storage)
     }
 
-    /// Lets cached descriptors go.
+    /// Releases the cached file descriptors.
     pub(crate) fn close(&self, storage: &dyn Storage) {
         self.log.close(storage);
         self.offsets.close(storage);

@@ -1,4 +1,5 @@
-//! The time index of a segment (`.timeindex`): the largest timestamp so far, whenever the offset index grows.
+//! The time index of a segment (`.timeindex`): records the largest timestamp so far each time the offset
+//! index grows.
 //!
 //! ```text
 //! timestamp                                i64   milliseconds
@@ -35,11 +36,12 @@ impl Entry for TimestampOffset {
     }
 }
 
-/// The time index of one segment. Timestamps and offsets rise together.
+/// The time index of one segment. Timestamps and offsets both increase.
 pub(crate) type TimeIndex = EntryFile<TimestampOffset>;
 
 impl TimeIndex {
-    /// An offset before which every record is older than `timestamp`; `None` if only the segment's start is.
+    /// Returns an offset before which every record is older than `timestamp`; `None` means the start of the
+    /// segment.
     pub(crate) fn offset_before(
         &self,
         storage: &dyn Storage,
@@ -48,7 +50,7 @@ impl TimeIndex {
         Ok(self.last_before(storage, |entry| entry.timestamp <= timestamp)?.map(|entry| entry.offset))
     }
 
-    /// Adds an entry unless its timestamp is no news.
+    /// Adds an entry unless the last one has an equal or larger timestamp or offset.
     pub(crate) fn note(&mut self, storage: &dyn Storage, entry: TimestampOffset) -> Result<(), StorageError> {
         match self.last(storage)? {
             Some(last) if entry.timestamp <= last.timestamp || entry.offset <= last.offset => Ok(()),
@@ -59,7 +61,7 @@ impl TimeIndex {
         }
     }
 
-    /// Removes the entries at `offset` and behind it.
+    /// Removes the entries at or after `offset`.
     pub(crate) fn cut_at(&mut self, storage: &dyn Storage, offset: i64) -> Result<(), StorageError> {
         let count = self.count_before(storage, |entry| entry.offset < offset)?;
         self.truncate(storage, count)

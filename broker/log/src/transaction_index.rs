@@ -1,4 +1,5 @@
-//! The transaction index of a segment (`.txnindex`): the aborted transactions whose markers lie in it.
+//! The transaction index of a segment (`.txnindex`): the aborted transactions whose markers are in the
+//! segment.
 //!
 //! ```text
 //! version              i16   0
@@ -39,7 +40,7 @@ impl Entry for AbortedTransaction {
     }
 
     fn decode(_base_offset: i64, mut bytes: &[u8]) -> Self {
-        // Version 0 is the only one; later ones would keep its fields in front (Kafka's own rule).
+        // Only version 0 exists. By Kafka's rule, later versions would keep these fields first.
         let _version = bytes.get_i16();
         Self {
             producer_id: bytes.get_i64(),
@@ -50,12 +51,12 @@ impl Entry for AbortedTransaction {
     }
 }
 
-/// The transaction index of one segment, by rising marker offset.
+/// The transaction index of one segment, ordered by marker offset.
 pub(crate) type TransactionIndex = EntryFile<AbortedTransaction>;
 
 impl TransactionIndex {
-    /// Appends to `found` the transactions that overlap `start..end`. Returns whether later segments cannot
-    /// hold any more.
+    /// Appends the transactions that overlap `range` to `found`. Returns true if later segments cannot
+    /// contain any more.
     pub(crate) fn collect(
         &self,
         storage: &dyn Storage,
@@ -74,7 +75,7 @@ impl TransactionIndex {
         Ok(false)
     }
 
-    /// Removes the transactions whose markers lie at `offset` or behind it.
+    /// Removes the transactions whose markers are at or after `offset`.
     pub(crate) fn cut_at(&mut self, storage: &dyn Storage, offset: i64) -> Result<(), StorageError> {
         let count = self.count_before(storage, |entry| entry.last_offset < offset)?;
         self.truncate(storage, count)

@@ -1,7 +1,8 @@
-//! What a batch must satisfy before it is appended. Records are decoded only where the rule needs them.
+//! Validates record batches before they are appended.
 //!
-//! Everything is checked by header, except: keys of a compacted topic, the lower timestamp bound if one is set.
-//! The records are walked once, to verify their count and to derive the header's `maxTimestamp` as Kafka does.
+//! Most rules need only the header. The records are scanned once to verify their count and derive
+//! `maxTimestamp`, as Kafka does. They are fully decoded only to check the keys of a compacted topic and the
+//! timestamp bounds.
 
 use crate::config::{LogConfig, millis};
 use bytes::Bytes;
@@ -9,33 +10,34 @@ use tidemill_protocol::records::{
     BatchError, BatchHeader, NO_TIMESTAMP, RecordBatch, RecordRef, TimestampType,
 };
 
-/// Most bytes that the records of one batch may take when decompressed.
+/// Limit on the decompressed size of one batch, in bytes.
 pub(crate) const MAX_UNCOMPRESSED_BYTES: usize = 100 << 20;
 
-/// Records of a refused batch that are named one by one.
+/// Maximum number of per-record errors reported for a rejected batch.
 const MAX_RECORD_FAULTS: usize = 100;
 
-/// Who appends.
+/// The source of an append, which determines the checks that apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AppendOrigin {
-    /// A producer: one batch, no control records, sequences checked. A batch of a transaction needs one that is open in
-    /// this log.
+    /// A producer: exactly one batch, no control records, and sequence numbers are checked. A transactional
+    /// batch requires a transaction that is already open in this log.
     Client,
-    /// A producer whose transaction may begin in this log, by the word of its coordinator.
+    /// A producer that the transaction coordinator has verified, so its transaction may start in this log.
     AdmittedClient(Admission),
     /// This broker's coordinators: their own records and transaction markers.
     Coordinator,
-    /// A leader's log: batches that have their offsets and epochs.
+    /// Replication from a leader: the batches already have their offsets and epochs.
     Replica,
 }
 
-/// What a transaction coordinator said of a producer that is about to write to a log (KIP-890).
+/// The transaction coordinator's confirmation that a producer may start a transaction in a log (KIP-890).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Admission {
-    /// Where the log ended when the coordinator was asked: a transaction that ended since is another one.
+    /// The log end offset when the coordinator was consulted. A marker written since then voids the
+    /// admission.
     pub asked_at: i64,
-    /// Whether each transaction of the producer has an epoch of its own, so that its first batch in a log that does
-    /// not know the producer must have sequence number 0.
+    /// Whether the producer bumps its epoch for each transaction. If so, its first batch in a log that has no
+    /// state for it must have sequence number 0.
     pub begins_at_zero: bool,
 }
 
@@ -45,19 +47,19 @@ impl AppendOrigin {
     }
 }
 
-/// What is wrong with one record of a refused batch (Produce, `record_errors`, KIP-467).
+/// An error in one record of a rejected batch (Produce, `record_errors`, KIP-467).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordFault {
     /// Position of the record in the batch, from 0.
     pub batch_index: i32,
-    /// What is wrong with it.
+    /// The error message.
     pub message: String,
 }
 
-/// Why a batch is refused before anything is written.
+/// The reason why a batch is rejected before anything is written.
 #[derive(Debug, thiserror::Error)]
 pub enum ValidationError {
-    /// The bytes are no intact batches: CORRUPT_MESSAGE, or the version is not supported.
+    /// The bytes are not valid batches (CORRUPT_MESSAGE), or their format version is unsupported.
     #[error("the records are malformed")]
     Malformed(#[source] BatchError),
     /// A producer sent no batch or several.
@@ -87,7 +89,7 @@ pub enum ValidationError {
     InvalidRecord {
         /// The rule.
         rule: &'static str,
-        /// The records that break it, if single records do; at most 100.
+        /// The offending records, if the rule applies to single records; at most 100.
         faults: Vec<RecordFault>,
     },
     /// A timestamp is outside the topic's bounds: INVALID_TIMESTAMP.
@@ -95,9 +97,9 @@ pub enum ValidationError {
     InvalidTimestamp {
         /// The timestamp, milliseconds.
         found: i64,
-        /// Smallest that is allowed.
+        /// The smallest allowed timestamp.
         min: i64,
-        /// Largest that is allowed.
+        /// The largest allowed timestamp.
         max: i64,
         /// The records, if they are known; at most 100.
         faults: Vec<RecordFault>,
@@ -146,7 +148,8 @@ fn check_batch(
         return Ok(batch);
     }
     let (size, limit) = (batch.size_bytes(), config.max_message_bytes);
-    // A transaction ends whatever the limit is: only the broker writes control batches, and they are small.
+    // Markers are exempt so that a transaction can always end. Only the broker writes them, and they are
+    // small.
     if size as u64 > u64::from(limit) && !batch.is_control() {
         return Err(ValidationError::TooLarge { size, limit });
     }
@@ -229,7 +232,7 @@ fn check_keys(batch: &RecordBatch) -> Result<(), ValidationError> {
     })
 }
 
-/// Decodes the records and collects what `fault` says about them.
+/// Decodes the records and collects the errors that `fault` reports.
 fn find_faults(
     batch: &RecordBatch,
     fault: impl Fn(&RecordRef<'_>) -> Option<String>,

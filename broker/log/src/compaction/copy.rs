@@ -1,4 +1,4 @@
-//! The copy of a group of segments, while it is written: one segment whose files end with `.cleaned`.
+//! Writes the compacted copy of a group of segments: one new segment whose files end in `.cleaned`.
 
 use super::pass::{CompactionError, Settings};
 use super::swap::{CLEANED_SUFFIX, discard};
@@ -12,7 +12,7 @@ use tidemill_protocol::records::{BatchHeader, RecordBatch};
 pub(super) struct Copy {
     storage: Arc<dyn Storage>,
     pub(super) segment: Segment,
-    /// Batches that wait to be written, and their headers.
+    /// Buffered batches and their headers.
     buffer: Vec<u8>,
     headers: Vec<BatchHeader>,
 }
@@ -54,8 +54,8 @@ impl Copy {
         Ok(())
     }
 
-    /// Makes the copy durable under its own names; the sizes of its files under their final names, and whether it
-    /// has a transaction index.
+    /// Syncs the copy under its `.cleaned` names. Returns the file sizes, keyed by their final names, and
+    /// whether the copy has a transaction index.
     pub(super) fn finish(mut self, settings: &Settings) -> Result<(FileSizes, bool), CompactionError> {
         if !self.buffer.is_empty() {
             self.write(settings)?;
@@ -71,7 +71,7 @@ impl Copy {
 }
 
 impl Drop for Copy {
-    /// Lets the files go, so that the space of a copy that is not used is freed.
+    /// Closes the files, so that the space of a discarded copy is freed.
     fn drop(&mut self) {
         self.segment.close(&*self.storage);
     }

@@ -1,10 +1,10 @@
-//! What of one batch stays.
+//! Decides which records of a batch survive compaction.
 //!
 //! ```text
-//! every record stays          -> the batch as it is
-//! some stay                   -> a batch of those, same offsets, sequence numbers, codec
-//! none stays                  -> nothing; or an empty batch, where its header still tells something
-//! tombstones or unneeded markers stay for the first time -> the batch gets a delete horizon (KIP-534)
+//! all records retained   -> the batch, unchanged
+//! some retained          -> a rewritten batch with the same offsets, sequence numbers and codec
+//! none retained          -> dropped, or an empty batch if its header is still needed
+//! tombstones or unneeded markers retained for the first time -> the batch gets a delete horizon (KIP-534)
 //! ```
 
 use super::key_map::KeyMap;
@@ -17,7 +17,7 @@ use tidemill_protocol::records::{
     RecordRef,
 };
 
-/// What a pass goes by.
+/// The inputs that determine which records a pass retains.
 #[derive(Debug)]
 pub(super) struct Filter<'a> {
     pub(super) keys: &'a KeyMap,
@@ -27,10 +27,10 @@ pub(super) struct Filter<'a> {
     pub(super) delete_retention_ms: i64,
 }
 
-/// What the transaction of a batch says about it.
+/// The transactional status of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Standing {
-    /// Data that counts.
+    /// Committed or non-transactional data.
     Committed,
     /// Data of an aborted transaction.
     Aborted,
@@ -38,19 +38,19 @@ pub(super) enum Standing {
     Marker(MarkerFate),
 }
 
-/// What stays of a batch.
+/// The result of filtering a batch.
 #[derive(Debug)]
 pub(super) enum Remains {
-    /// All of it.
+    /// The batch is retained unchanged.
     Whole,
-    /// These bytes, which are a batch with this many records.
+    /// The rewritten batch and its record count.
     Rewritten(Bytes, u64),
-    /// Nothing.
+    /// The batch is dropped.
     Nothing,
 }
 
 impl Filter<'_> {
-    /// Judges a batch. `keep_empty` says that its header is needed even if no record stays.
+    /// Filters a batch. With `keep_empty`, its header is retained even if no record is.
     pub(super) fn judge(
         &self,
         batch: &RecordBatch,
@@ -68,7 +68,7 @@ impl Filter<'_> {
             Standing::Marker(MarkerFate::Unneeded) if is_past_horizon => nothing(batch, keep_empty),
             Standing::Marker(MarkerFate::Unneeded) if horizon.is_some() => Ok(Remains::Whole),
             Standing::Marker(MarkerFate::Unneeded) => self.rewrite(batch, Some(self.new_horizon()), |_| true),
-            // The keys behind the map's end are not known yet.
+            // Keys beyond the end of the map are not known yet.
             Standing::Committed if header.base_offset >= self.mapped_end => Ok(Remains::Whole),
             Standing::Committed => self.judge_data(batch, (horizon, is_past_horizon), keep_empty),
         }
@@ -81,7 +81,7 @@ impl Filter<'_> {
         keep_empty: bool,
     ) -> Result<Remains, CompactionError> {
         let stays = |record: &RecordRef<'_>| {
-            // Records without a key come from before the topic was compacted; nothing can supersede them.
+            // Records without a key predate the compact policy and are dropped.
             let Some(key) = record.key else {
                 return false;
             };
@@ -111,7 +111,7 @@ impl Filter<'_> {
         self.now_ms.saturating_add(self.delete_retention_ms)
     }
 
-    /// A batch of those records for which `stays` holds.
+    /// Rewrites the batch with only the records for which `stays` returns true.
     fn rewrite(
         &self,
         batch: &RecordBatch,
@@ -156,7 +156,8 @@ fn options_of(batch: &RecordBatch) -> BatchOptions {
     }
 }
 
-/// Nothing, or the batch without its records: its offsets, producer, sequence numbers and largest timestamp.
+/// Drops the batch or, with `keep_empty`, retains only its offsets, producer, sequence numbers and max
+/// timestamp.
 fn nothing(batch: &RecordBatch, keep_empty: bool) -> Result<Remains, CompactionError> {
     if !keep_empty {
         return Ok(Remains::Nothing);
@@ -164,7 +165,7 @@ fn nothing(batch: &RecordBatch, keep_empty: bool) -> Result<Remains, CompactionE
     let mut builder = BatchBuilder::new(BatchOptions { compression: Compression::None, ..options_of(batch) });
     builder.extend_to(batch.header().last_offset_delta);
     let mut bytes = builder.build()?;
-    let empty = RecordBatch::decode_next(&mut bytes)?.expect("a batch that was just built is there");
+    let empty = RecordBatch::decode_next(&mut bytes)?.expect("the builder produced one batch");
     let header = BatchHeader { max_timestamp: batch.header().max_timestamp, ..*empty.header() };
     Ok(Remains::Rewritten(empty.with_header(header).into_bytes(), 0))
 }

@@ -1,21 +1,21 @@
-//! The last offset of each key, in memory whose size is fixed beforehand.
+//! The compaction key map (Kafka's offset map): the latest offset of each key, in a fixed amount of memory.
 //!
-//! Keys are known by 128 bits of a keyed hash: nobody who does not know the seed can choose two keys that collide,
-//! which would delete records of one of them. 24 bytes a slot, open addressing, no deletion.
+//! Keys are identified by a 128-bit keyed hash. A collision would delete the records of one key, and the
+//! secret seed prevents clients from crafting one. Slots take 24 bytes, with open addressing and no deletion.
 
 use std::hash::{DefaultHasher, Hasher};
 
 /// Bytes of a slot: the hash, and the offset plus one.
 const SLOT_BYTES: usize = 24;
 
-/// How large a key map may become.
+/// Sizing and seed of a key map.
 #[derive(Debug, Clone, Copy)]
 pub struct KeyMapOptions {
     /// `log.cleaner.dedupe.buffer.size`, or a thread's share of it: bytes.
     pub memory_bytes: usize,
-    /// `log.cleaner.io.buffer.load.factor`: share of the slots that may be taken; between 0 and 1.
+    /// `log.cleaner.io.buffer.load.factor`: maximum fraction of used slots, between 0 and 1.
     pub load_factor: f64,
-    /// Something that those who choose keys do not know.
+    /// The hash seed, which must be unknown to clients.
     pub seed: u128,
 }
 
@@ -28,12 +28,12 @@ pub(super) struct KeyMap {
     seed: [u64; 2],
 }
 
-/// There is no room for another key.
+/// The map is full.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Full;
 
 impl KeyMap {
-    /// Makes an empty map for at most `most_keys` keys, or as many as `options` have room for.
+    /// Creates an empty map for up to `most_keys` keys, within the memory limit in `options`.
     pub(super) fn new(options: KeyMapOptions, most_keys: u64) -> Self {
         let load_factor = options.load_factor.clamp(0.01, 0.99);
         let affordable = (options.memory_bytes / SLOT_BYTES).max(2);
@@ -57,7 +57,7 @@ impl KeyMap {
         Self { slots: vec![[0; 3]; slots], len: 0, max_len, seed: [high, low] }
     }
 
-    /// Notes that `key` was written at `offset`, which must not be negative.
+    /// Records that `key` was written at `offset`, which must not be negative.
     pub(super) fn put(&mut self, key: &[u8], offset: i64) -> Result<(), Full> {
         let slot = self.find(key);
         let [high, low, value] = self.slots[slot];

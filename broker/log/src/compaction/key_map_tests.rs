@@ -1,4 +1,4 @@
-//! The key map against a plain map.
+//! Tests of the compaction key map, compared with a `BTreeMap`.
 
 use super::key_map::{Full, KeyMap, KeyMapOptions};
 use std::collections::BTreeMap;
@@ -42,6 +42,6 @@ fn a_full_map_takes_no_new_key_and_still_updates_those_it_has() {
 fn the_table_is_no_larger_than_the_keys_or_the_memory_need() {
     assert_eq!(KeyMap::new(options(1 << 30), 9).slots(), 12);
     assert_eq!(KeyMap::new(options(240), 1_000_000).slots(), 10);
-    // Too little for anything still has room for one key.
+    // Even a zero-byte budget holds one key.
     assert_eq!(KeyMap::new(options(0), 0).put(b"key", 0), Ok(()));
 }

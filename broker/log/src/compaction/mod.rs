@@ -1,19 +1,21 @@
-//! Compaction: of every key only the last value is kept, under its old offset (`cleanup.policy=compact`).
+//! Log compaction (`cleanup.policy=compact`): retains only the latest value of each key, at its original
+//! offset.
 //!
 //! ```text
 //! log start        first dirty offset         end of the pass      active segment
 //! |  cleaned before | map of key -> last offset |  not yet cleanable |  written     |
-//! |<----------- copied without what is superseded -->|
+//! |<------- copied without superseded records ------>|
 //! ```
 //!
-//! In reading order: `plan` decides under the log's lock which segments a pass covers, `key_map` holds the last
-//! offset of each key in bounded memory, `transactions` tells aborted data and markers that nobody needs, `filter`
-//! decides what of a batch stays, `pass` makes a `copy` of each
-//! group of segments without any lock, `swap` puts a copy in the
-//! place of what it was made from and finishes that after a crash.
+//! Reading order: `plan` selects the segments for a pass, under the log's lock; `key_map` holds the latest
+//! offset of each key in bounded memory; `transactions` identifies aborted data and unneeded markers;
+//! `filter` decides which records of a batch are retained; `pass` writes a `copy` of each group of segments
+//! without holding a lock; `swap` replaces the segments with the copy, and completes an interrupted swap
+//! after a crash.
 //!
-//! Offsets, timestamps, sequence numbers and codecs stay as they are; batches get holes. A tombstone stays
-//! `delete.retention.ms` from the pass that first saw it (KIP-534). Rules: Kafka documentation, "Log Compaction".
+//! Offsets, timestamps, sequence numbers and codecs are preserved, so batches may have offset gaps. A
+//! tombstone is retained for `delete.retention.ms` after the first pass that sees it (KIP-534). The rules
+//! follow the "Log Compaction" section of the Kafka documentation.
 
 mod copy;
 mod filter;

@@ -1,8 +1,8 @@
-//! One pass: map the keys of the dirty segments, then copy all segments group by group without what is superseded.
+//! One compaction pass: maps the keys of the dirty segments, then copies each group of segments without its
+//! superseded records.
 //!
-//! Runs without the log and its lock: it reads closed segments, which nobody changes, and writes files with the
-//! ending `.cleaned`, which nobody reads. What happens to the log meanwhile is noticed when the copy is to take
-//! the place of what it was made from.
+//! A pass does not hold the log's lock. It reads immutable closed segments and writes `.cleaned` files, which
+//! no reader uses. Concurrent changes to the log are detected when the copy is swapped in.
 
 use super::copy::Copy;
 use super::filter::{Filter, Remains, Standing};
@@ -22,44 +22,44 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tidemill_protocol::records::{BatchError, BatchHeader, CompressionError, RecordBatch};
 
-/// Why a pass ended early. The log is as it was, or has taken over whole groups.
+/// The reason why a pass ended early. Each group of segments is either unchanged or fully replaced.
 #[derive(Debug, thiserror::Error)]
 pub enum CompactionError {
-    /// Whoever paces the pass wanted it to stop, or the log no longer has what it was to read.
+    /// The pacing callback cancelled the pass, or a segment was deleted while it ran.
     #[error("the compaction was stopped")]
     Stopped,
-    /// The disk failed.
+    /// An I/O error.
     #[error(transparent)]
     Storage(StorageError),
-    /// A stored batch is damaged.
+    /// A stored batch is corrupt.
     #[error(transparent)]
     Damaged(ScanError),
     /// The records of a batch cannot be read.
     #[error("a batch cannot be compacted")]
     Batch(#[from] BatchError),
-    /// The offsets of a batch do not lie where they must: they are outside the checksum.
-    #[error("the batch with offset {found} lies where offsets begin at {expected}")]
+    /// A batch's offsets are out of range. The checksum does not cover the base offset.
+    #[error("batch at offset {found} is out of place: expected {expected} or later, within its segment")]
     Misplaced {
         /// Its base offset.
         found: i64,
-        /// The smallest that would do.
+        /// The smallest valid base offset.
         expected: i64,
     },
     /// A control batch cannot be read.
     #[error(transparent)]
     Marker(#[from] ValidationError),
-    /// The records that stay cannot be encoded.
+    /// The retained records cannot be encoded.
     #[error("a compacted batch cannot be encoded")]
     Encoding(#[from] CompressionError),
     /// One batch has more keys than fit into the map.
     #[error(
-        "the batch at offset {base_offset} has more keys than log.cleaner.dedupe.buffer.size has room for"
+        "the batch at offset {base_offset} has too many keys to compact; raise log.cleaner.dedupe.buffer.size"
     )]
     TooManyKeys {
         /// The batch.
         base_offset: i64,
     },
-    /// A compacted segment would grow beyond what positions can name.
+    /// A compacted segment would exceed the 32-bit file positions of the index.
     #[error("the compacted segment at offset {base_offset} would be larger than 2 GiB")]
     TooLarge {
         /// The segment.
@@ -69,7 +69,7 @@ pub enum CompactionError {
 
 impl From<StorageError> for CompactionError {
     fn from(error: StorageError) -> Self {
-        // Retention and deletions of topics do not wait for a pass.
+        // Retention and topic deletion remove files without waiting for a pass.
         if error.source.kind() == std::io::ErrorKind::NotFound { Self::Stopped } else { Self::Storage(error) }
     }
 }
@@ -83,23 +83,24 @@ impl From<ScanError> for CompactionError {
     }
 }
 
-/// Told of every piece of I/O, in bytes, after it was done; waits as long as a limit demands. `false` ends the pass.
+/// The throttling callback, called with the byte count after each I/O operation. It may sleep. Returning
+/// false cancels the pass.
 pub(super) type Pace<'a> = dyn FnMut(u64) -> bool + 'a;
 
-/// What a pass did.
+/// Statistics of a compaction pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct CompactionReport {
-    /// Everything below is clean now: the next pass begins here.
+    /// The new first dirty offset, where the next pass begins.
     pub end_offset: i64,
-    /// Bytes read, those for the map included.
+    /// Bytes read, including those for building the key map.
     pub bytes_read: u64,
-    /// Bytes of batches that stayed, or took the place of others.
+    /// Bytes of retained and rewritten batches.
     pub bytes_written: u64,
-    /// Records looked at, those for the map not counted again.
+    /// Records read, not counting the key mapping phase.
     pub records_read: u64,
-    /// Records that stayed.
+    /// Records retained.
     pub records_kept: u64,
-    /// Different keys in the dirty part.
+    /// Distinct keys in the dirty section.
     pub keys: u64,
     /// Whether the map was full before the end, so that another pass should follow.
     pub map_was_full: bool,
@@ -114,7 +115,7 @@ pub(super) struct PlannedSegment {
     path: PathBuf,
     offset_index_bytes: u64,
     time_index_bytes: u64,
-    /// Where the batch with the first dirty offset begins, or one before it.
+    /// The position of the batch with the first dirty offset, or of an earlier batch.
     dirty_position: u64,
 }
 
@@ -132,16 +133,16 @@ impl PlannedSegment {
     }
 }
 
-/// What must stay of a producer.
+/// The last entry of a producer, which compaction must retain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum LastRecord {
-    /// The batch that ends here: it has the last sequence number.
+    /// The batch that ends at this offset, which holds the last sequence number.
     Data { last_offset: i64 },
-    /// Markers with this epoch: it fences older ones.
+    /// Markers with this epoch, which fence older ones.
     Marker { epoch: i16 },
 }
 
-/// What does not change during a pass.
+/// The fixed settings of a pass.
 #[derive(Debug)]
 pub(super) struct Settings {
     pub(super) directory: PathBuf,
@@ -153,9 +154,9 @@ pub(super) struct Settings {
     pub(super) options: CompactionOptions,
 }
 
-/// A copy of some segments, complete and durable under names that end with `.cleaned`.
+/// A compacted copy of a group of segments, complete and durable in `.cleaned` files.
 #[derive(Debug)]
-#[must_use = "the log takes it over with replace_segments"]
+#[must_use = "pass it to `PartitionLog::replace_segments`"]
 pub struct CleanedGroup {
     pub(super) base_offset: i64,
     pub(super) end_offset: i64,
@@ -202,10 +203,10 @@ impl Compaction {
         }
     }
 
-    /// Notes the last offset of every key in the dirty segments, or in as many of their batches as fit.
+    /// Builds the key map from the dirty segments, or from as many of their batches as fit.
     ///
     /// # Errors
-    /// [`CompactionError`].
+    /// [`CompactionError`] if the pass is stopped, a read fails, or the first batch alone overflows the map.
     pub fn map_keys(&mut self, pace: &mut Pace<'_>) -> Result<(), CompactionError> {
         let CompactionState { first_dirty_offset, end_offset, .. } = self.state;
         let most_keys = u64::try_from(end_offset.saturating_sub(first_dirty_offset)).unwrap_or(0);
@@ -234,7 +235,7 @@ impl Compaction {
                 }
                 mapped_end = mapped_end.max(batch.header().end_offset());
             }
-            // What an earlier pass removed at the end of a segment is covered as well.
+            // Also cover offsets that an earlier pass removed from the end of the segment.
             mapped_end = mapped_end.max(segment.end_offset);
         }
         self.report.end_offset = mapped_end;
@@ -244,7 +245,7 @@ impl Compaction {
         Ok(())
     }
 
-    /// Neighbours that fit into one segment, by the sizes they have now.
+    /// Groups adjacent segments whose current sizes fit into one segment.
     fn group_segments(&self, covered: usize) -> Vec<Range<usize>> {
         let Settings { segment_bytes, segment_index_bytes, .. } = self.settings;
         let mut groups: Vec<Range<usize>> = Vec::new();
@@ -271,12 +272,14 @@ impl Compaction {
         groups
     }
 
-    /// Copies the next group of segments, oldest first; `None` after the last one. Groups that stay as they are,
-    /// are passed over. The caller lets the log take over each group before it asks for the next one: a tombstone
-    /// must not leave before the values that it hides.
+    /// Compacts the next group of segments, oldest first, skipping groups that would not change. Returns
+    /// `None` after the last group.
+    ///
+    /// The caller must swap in each group before requesting the next, so that a tombstone is never removed
+    /// before the values that it deletes.
     ///
     /// # Errors
-    /// [`CompactionError`]; nothing is left behind.
+    /// [`CompactionError`]. The partial copy is removed.
     pub fn clean_next(&mut self, pace: &mut Pace<'_>) -> Result<Option<CleanedGroup>, CompactionError> {
         while let Some(group) = self.groups.next() {
             let base_offset = self.segments[group.start].base_offset;
@@ -286,7 +289,7 @@ impl Compaction {
                 Ok(None) => discard(&*self.storage, &self.settings.directory, base_offset)?,
                 Err(error) => {
                     if let Err(left) = discard(&*self.storage, &self.settings.directory, base_offset) {
-                        tracing::warn!(%left, "cannot remove what a compaction had written");
+                        tracing::warn!(%left, "cannot remove the files of a failed compaction");
                     }
                     return Err(error);
                 }
@@ -295,7 +298,7 @@ impl Compaction {
         Ok(None)
     }
 
-    /// What the pass did so far.
+    /// Returns the statistics of the pass so far.
     #[must_use]
     pub fn report(&self) -> CompactionReport {
         self.report
@@ -323,7 +326,7 @@ impl Compaction {
         Ok(Some(CleanedGroup { base_offset, end_offset, replaced, sizes, has_transactions }))
     }
 
-    /// Copies what stays of one segment; says whether anything does not stay as it was.
+    /// Copies the retained records of one segment and returns whether anything changed.
     fn copy_segment(
         &mut self,
         index: usize,
@@ -349,7 +352,8 @@ impl Compaction {
             }
             expected = header.end_offset();
             let standing = standing_of(&mut self.transactions, &batch)?;
-            // The end of the pass stays visible, so that readers get past what was removed in front of it.
+            // Retain the last batch of the pass, even if empty, so that consumers can advance past removed
+            // offsets.
             let is_end = is_last && scan.position() >= segment.size_bytes;
             let keep_empty = is_end || is_last_of_producer(&self.last_records, &header);
             let remains = filter.judge(&batch, standing, keep_empty)?;

@@ -1,4 +1,4 @@
-//! What a pass covers, decided while the log is locked: whole closed segments that no write touches any more.
+//! Plans a compaction pass under the log's lock. A pass covers only whole, closed segments.
 
 use super::key_map::KeyMapOptions;
 use super::pass::{Compaction, LastRecord, PlannedSegment, Settings};
@@ -11,23 +11,23 @@ use std::sync::Arc;
 use std::time::Duration;
 use tidemill_environment::Now;
 
-/// How much of a log a pass would cover.
+/// The section of a log that a compaction pass would cover.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CompactionState {
-    /// Below this offset every key has one value already, as far as earlier passes could see.
+    /// The end of the section that earlier passes have compacted.
     pub first_dirty_offset: i64,
     /// A pass stops before this offset, which is the beginning of a segment.
     pub end_offset: i64,
     /// Bytes of segments that earlier passes covered.
     pub clean_bytes: u64,
-    /// Bytes of segments that were not covered and can be.
+    /// Bytes of dirty segments that are eligible for compaction.
     pub cleanable_bytes: u64,
     /// By how much the oldest dirty record has passed `max.compaction.lag.ms` (KIP-354); zero if it has not.
     pub overdue: Duration,
 }
 
 impl CompactionState {
-    /// The dirty share of what a pass would read, between 0 and 1.
+    /// Returns the dirty fraction of the bytes that a pass would read, between 0 and 1.
     #[must_use]
     pub fn dirty_ratio(&self) -> f64 {
         let total = self.clean_bytes + self.cleanable_bytes;
@@ -36,31 +36,31 @@ impl CompactionState {
         ratio
     }
 
-    /// Whether a pass is due: the dirty share passes `min_ratio`, or records wait too long.
+    /// Returns whether a pass is due: the dirty ratio exceeds `min_ratio`, or records are overdue.
     #[must_use]
     pub fn is_due(&self, min_ratio: f64) -> bool {
         self.cleanable_bytes > 0 && (self.dirty_ratio() > min_ratio || self.overdue > Duration::ZERO)
     }
 }
 
-/// What a pass may use.
+/// Memory limits of a compaction pass.
 #[derive(Debug, Clone, Copy)]
 pub struct CompactionOptions {
-    /// The map of keys.
+    /// Key map settings.
     pub key_map: KeyMapOptions,
-    /// `log.cleaner.io.buffer.size`, or a thread's share of it: bytes read and written at once.
+    /// `log.cleaner.io.buffer.size`, or a thread's share of it: the read and write size in bytes.
     pub io_buffer_bytes: usize,
 }
 
 impl PartitionLog {
-    /// Says how much of the log a pass would cover. `checkpoint` is where the last one ended; one that lies outside
-    /// the log is not believed.
+    /// Returns the section of the log that a pass would cover. `checkpoint` is where the last pass ended; it
+    /// is ignored if it is outside the log.
     ///
-    /// A pass never covers the segment being written, open transactions, anything at or above `high_watermark`,
-    /// what a power loss could take, and segments with records younger than `min.compaction.lag.ms`.
+    /// A pass never covers the active segment, open transactions, offsets at or above `high_watermark`, data
+    /// above the recovery point, or segments with records younger than `min.compaction.lag.ms`.
     ///
     /// # Errors
-    /// [`ReadError::Scan`] if the disk fails.
+    /// [`ReadError::Scan`] on an I/O error.
     pub fn compaction_state(
         &self,
         checkpoint: Option<i64>,
@@ -125,13 +125,14 @@ impl PartitionLog {
         Ok(Duration::from_millis(u64::try_from(late_ms).unwrap_or(0)))
     }
 
-    /// Begins a pass over what `state` says; it runs without the log, and hands it copies to take over.
+    /// Starts a pass over the section in `state`. The pass does not borrow the log, and produces copies for
+    /// [`Self::replace_segments`].
     ///
-    /// Once the log could not take one over, the pass must end: what it would write could be in the way of the
+    /// If a replacement fails, the pass must end, because further `.cleaned` files could interfere with
     /// recovery.
     ///
     /// # Errors
-    /// [`MaintenanceError`] if the disk fails or the log refuses writes.
+    /// [`MaintenanceError`] on an I/O error, or if the log rejects writes.
     pub fn begin_compaction(
         &self,
         state: &CompactionState,
@@ -155,7 +156,7 @@ impl PartitionLog {
         let aborted = self.aborted_transactions(range).map_err(|error| match error {
             ReadError::Scan(error) => MaintenanceError::Scan(error),
             ReadError::OffsetOutOfRange { .. } | ReadError::Damaged(_) => {
-                unreachable!("any range may be asked for, and only the index is read")
+                unreachable!("aborted_transactions accepts any range and reads only the index")
             }
         })?;
         let config = self.config();
@@ -176,7 +177,7 @@ impl PartitionLog {
         ))
     }
 
-    /// Where each producer wrote last: what must stay for its state to be found again.
+    /// Returns each producer's last entry, which must be retained so that its state can be rebuilt.
     fn last_records(&self) -> HashMap<i64, LastRecord> {
         let last = |state: &crate::ProducerState| match state.batches.last() {
             Some(batch) => LastRecord::Data { last_offset: batch.last_offset },

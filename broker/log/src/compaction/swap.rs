@@ -1,20 +1,20 @@
-//! A copy takes the place of the segments that it was made from, at once even if the machine stops in between.
+//! Replaces a group of segments with their compacted copy, atomically even across a crash.
 //!
 //! ```text
 //! no lock   write <base>.{log,index,timeindex,txnindex}.cleaned; sync them and their names
-//! lock      are the segments still those?
-//!           write tidemill-swap: which offsets the copy stands for; synced: from here on the swap has happened
-//!           rename *.cleaned to *.swap, as Kafka does, which would finish the swap too
+//! lock      check that the segments are unchanged
+//!           write and sync tidemill-swap, which lists the replaced offsets: this is the commit point
+//!           rename *.cleaned to *.swap, as Kafka does, so that Kafka could also finish the swap
 //!           remove the old segments, rename *.swap to the final names; sync the directory
 //!           remove tidemill-swap
 //! ```
 //!
-//! A log that is opened and has `tidemill-swap` finishes the swap: whatever of it was done before, the copy is
-//! there under one of its names. A copy without it never happened.
+//! Opening a log that has a `tidemill-swap` manifest completes the swap. Whichever step was interrupted, the
+//! copy exists under one of its names. A copy without a manifest is discarded.
 //!
 //! ```text
 //! tidemill-swap 1 1        format version, oldest reader that understands it
-//! offsets 0 100            the copy replaces all segments that begin from 0 up to, and not at, 100
+//! offsets 0 100            the copy replaces all segments with base offsets from 0 (inclusive) to 100 (exclusive)
 //! transaction_index 1      whether it has one
 //! ```
 
@@ -30,24 +30,24 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-/// The file that says which swap is under way.
+/// The manifest of a swap in progress.
 const MANIFEST: &str = "tidemill-swap";
-/// Ending of a copy that is not complete, or not taken over.
+/// Suffix of a copy that is incomplete or not yet swapped in.
 pub(super) const CLEANED_SUFFIX: &str = ".cleaned";
-/// Ending of a copy that is being taken over.
+/// Suffix of a copy that is being swapped in.
 const SWAP_SUFFIX: &str = ".swap";
-/// Ending of the batches of a copy that is being taken over.
+/// Suffix of the log file of a copy that is being swapped in.
 pub(crate) const SWAP_LOG_SUFFIX: &str = ".log.swap";
-/// All files of a segment, the batches last.
+/// The extensions of a segment's files, with the log file last.
 const ENDINGS: [&str; 4] = [OFFSET_INDEX, TIME_INDEX, TRANSACTION_INDEX, LOG];
 const VERSION: u32 = 1;
 
-/// What became of a copy.
+/// The result of a segment replacement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Replaced {
-    /// It is part of the log.
+    /// The copy is now part of the log.
     Yes,
-    /// The segments changed meanwhile, by retention for instance: it was removed.
+    /// The segments changed during the pass, for example through retention. The copy was discarded.
     Outdated,
 }
 
@@ -59,11 +59,11 @@ struct Manifest {
 }
 
 impl PartitionLog {
-    /// Puts a copy in the place of the segments that it was made from. Durable on return. Readers that hold file
-    /// regions of the old segments keep them.
+    /// Replaces a group of segments with their compacted copy. Durable on return. File regions that readers
+    /// hold on the old segments stay valid.
     ///
     /// # Errors
-    /// [`MaintenanceError`] if the disk fails, which makes the log refuse writes.
+    /// [`MaintenanceError`] on an I/O error, after which the log rejects writes.
     pub fn replace_segments(&mut self, group: CleanedGroup) -> Result<Replaced, MaintenanceError> {
         self.check_writable()?;
         let Some(first) = self.find_replaced(&group) else {
@@ -74,7 +74,8 @@ impl PartitionLog {
         Ok(Replaced::Yes)
     }
 
-    /// Where in the log the segments are that `group` replaces; `None` if it has not exactly those any more.
+    /// Returns the index of the first segment that `group` replaces, or `None` if those segments have
+    /// changed.
     fn find_replaced(&self, group: &CleanedGroup) -> Option<usize> {
         let closed = self.closed_segments();
         let first = closed.iter().position(|segment| segment.base_offset() == group.base_offset)?;
@@ -120,7 +121,7 @@ impl PartitionLog {
     }
 }
 
-/// What a manifest stands for; doing it again does no harm.
+/// Performs the swap that `manifest` describes. Idempotent.
 fn put_in_place(storage: &dyn Storage, directory: &Path, manifest: &Manifest) -> Result<(), StorageError> {
     let names: BTreeSet<String> = storage.list(directory)?.into_iter().map(|entry| entry.name).collect();
     for name in &names {
@@ -149,14 +150,14 @@ fn put_in_place(storage: &dyn Storage, directory: &Path, manifest: &Manifest) ->
     storage.remove_file(&directory.join(MANIFEST))
 }
 
-/// Finishes a swap that a crash cut short.
+/// Completes a swap that a crash interrupted.
 pub(crate) fn finish_swap(storage: &dyn Storage, directory: &Path) -> Result<(), StorageError> {
     let path = directory.join(MANIFEST);
     let Some(content) = read_file(storage, &path)? else {
         return Ok(());
     };
     let manifest = Manifest::decode(&String::from_utf8_lossy(&content)).ok_or_else(|| {
-        let source = io::Error::new(io::ErrorKind::InvalidData, "it is damaged or of a later version");
+        let source = io::Error::new(io::ErrorKind::InvalidData, "the file is corrupt or from a newer version");
         StorageError::new("read", &path, source)
     })?;
     let (base_offset, end_offset) = (manifest.base_offset, manifest.end_offset);
@@ -164,7 +165,7 @@ pub(crate) fn finish_swap(storage: &dyn Storage, directory: &Path) -> Result<(),
     put_in_place(storage, directory, &manifest)
 }
 
-/// Removes a copy that is not taken over.
+/// Removes a copy that was not swapped in.
 pub(super) fn discard(storage: &dyn Storage, directory: &Path, base_offset: i64) -> Result<(), StorageError> {
     for ending in ENDINGS {
         let name = format!("{}{CLEANED_SUFFIX}", offset_file_name(base_offset, ending));

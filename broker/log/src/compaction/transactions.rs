@@ -1,29 +1,29 @@
-//! Which transactional batches a pass meets are aborted, and which markers nobody needs any more.
+//! Tracks transactions during a compaction pass, to identify aborted batches and unneeded markers.
 //!
-//! A marker may go when no batch of its transaction is left in front of it; an abort marker that stays keeps its
-//! entry in the transaction index, or readers would take the aborted batches in front of it for committed.
+//! A marker may be removed once no batch of its transaction precedes it. A retained abort marker keeps its
+//! transaction index entry; otherwise consumers would treat the preceding aborted batches as committed.
 
 use crate::transaction_index::AbortedTransaction;
 use std::collections::{HashMap, HashSet, VecDeque};
 use tidemill_protocol::records::{BatchHeader, EndTransactionMarker};
 
-/// What is to become of a transaction marker.
+/// Whether a transaction marker is still needed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum MarkerFate {
-    /// Batches of its transaction are there: it stays, with its entry in the transaction index if it has one.
+    /// Batches of its transaction remain, so it is retained, with its transaction index entry if it has one.
     Needed(Option<AbortedTransaction>),
-    /// None is.
+    /// No batch of its transaction remains.
     Unneeded,
 }
 
 /// The transactions that are open at one point of a pass over a log.
 #[derive(Debug)]
 pub(super) struct PassedTransactions {
-    /// Those that begin further on, by first offset.
+    /// Aborted transactions that start later, ordered by first offset.
     ahead: VecDeque<AbortedTransaction>,
-    /// The aborted one of each producer, and whether a batch of it was met.
+    /// Each producer's current aborted transaction, and whether a batch of it has been seen.
     aborted: HashMap<i64, (AbortedTransaction, bool)>,
-    /// Producers of which a batch of a transaction that is not aborted was met.
+    /// Producers for which a batch of a non-aborted transaction has been seen.
     committed: HashSet<i64>,
 }
 
@@ -33,14 +33,14 @@ impl PassedTransactions {
         Self { ahead: aborted.iter().copied().collect(), aborted: HashMap::new(), committed: HashSet::new() }
     }
 
-    /// Notes a batch of data; says whether it is aborted.
+    /// Records a data batch and returns whether it is aborted.
     pub(super) fn note_data(&mut self, header: &BatchHeader) -> bool {
         self.enter(header.last_offset());
         if !header.attributes.is_transactional() {
             return false;
         }
         match self.aborted.get_mut(&header.producer_id) {
-            // A transaction ends at its marker, also if that one is gone.
+            // A transaction ends at its marker's offset, even if the marker has been removed.
             Some((transaction, met)) if header.last_offset() < transaction.last_offset => {
                 *met = true;
                 true
@@ -52,7 +52,8 @@ impl PassedTransactions {
         }
     }
 
-    /// Notes a marker; `None` is a control batch that ends no transaction, or was emptied before.
+    /// Records a control batch. `marker` is `None` if the batch is not a transaction marker or is already
+    /// empty.
     pub(super) fn note_marker(
         &mut self,
         header: &BatchHeader,
@@ -72,7 +73,7 @@ impl PassedTransactions {
         if has_committed { MarkerFate::Needed(None) } else { MarkerFate::Unneeded }
     }
 
-    /// Lets the transactions begin that do so up to `offset`.
+    /// Activates the aborted transactions that start at or before `offset`.
     fn enter(&mut self, offset: i64) {
         while let Some(transaction) = self.ahead.pop_front_if(|next| next.first_offset <= offset) {
             let (current, met) = self.aborted.entry(transaction.producer_id).or_insert((transaction, false));

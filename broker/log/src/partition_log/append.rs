@@ -1,4 +1,5 @@
-//! Appending batches: validate, judge the producer, place, roll, write, note.
+//! The append path: validates batches, checks producer state, assigns offsets, rolls segments, writes and
+//! indexes.
 
 use super::{PartitionLog, SyncError};
 use crate::config::{LogConfig, TopicCompression, millis};
@@ -18,46 +19,47 @@ use tidemill_protocol::records::{
 };
 use tidemill_recovery::{Recoverable, Recovery};
 
-/// Who appends and in which leader epoch.
+/// The origin and leader epoch of an append.
 #[derive(Debug, Clone, Copy)]
 pub struct AppendOptions {
-    /// Who appends.
+    /// The source of the batches.
     pub origin: AppendOrigin,
-    /// The leader epoch that the batches get; ignored for [`AppendOrigin::Replica`], whose batches have theirs.
+    /// The leader epoch to stamp on the batches. Ignored for [`AppendOrigin::Replica`], whose batches keep
+    /// their own.
     pub leader_epoch: i32,
 }
 
-/// Where appended batches lie.
+/// The result of an append.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppendedInfo {
     /// Offset of the first record.
     pub base_offset: i64,
     /// Offset of the last record, inclusive.
     pub last_offset: i64,
-    /// The time the broker gave the records, if the topic says so (`message.timestamp.type=LogAppendTime`).
+    /// The timestamp assigned by the broker, with `message.timestamp.type=LogAppendTime`.
     pub log_append_time_ms: Option<i64>,
     /// The log's first readable offset.
     pub log_start_offset: i64,
-    /// The batch was stored before: nothing was appended, the offsets are those it got then.
+    /// The batch is a duplicate. Nothing was appended, and the offsets are those of the original.
     pub duplicate: bool,
 }
 
-/// Why nothing was appended.
+/// An append failure. Nothing was appended.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
-    /// The batch breaks a rule.
+    /// The batch failed validation.
     #[error(transparent)]
     Invalid(#[from] ValidationError),
-    /// The batch does not follow what its producer wrote.
+    /// The batch conflicts with its producer's epoch, sequence or transaction state.
     #[error(transparent)]
     Producer(#[from] ProducerError),
-    /// The records could not be encoded anew with the topic's codec.
+    /// The records could not be recompressed with the topic's codec.
     #[error("cannot encode the records with the topic's compression.type")]
     Compression(#[source] CompressionError),
-    /// The disk failed; the log is as before.
+    /// An I/O error. The log is unchanged.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The log refuses writes.
+    /// The log rejects writes after an earlier failure.
     #[error(transparent)]
     Refused(#[from] SyncError),
 }
@@ -76,12 +78,12 @@ impl Recoverable for AppendError {
     }
 }
 
-/// Batches that satisfy what a configuration asks of them, in the codec that it asks for.
+/// Batches that have been validated against a configuration and converted to its codec.
 #[derive(Debug)]
 pub struct ValidatedBatches(Vec<RecordBatch>);
 
 impl ValidatedBatches {
-    /// Splits `records` into batches, checks every one, and encodes those anew that have another codec than the
+    /// Splits `records` into batches, validates each, and recompresses those whose codec differs from the
     /// topic's.
     ///
     /// # Errors
@@ -104,7 +106,7 @@ impl ValidatedBatches {
                 return Ok(batch);
             }
             let options = BatchOptions { compression: codec, level, ..BatchOptions::default() };
-            let batch = encode_anew(&batch, options)?;
+            let batch = recompress(&batch, options)?;
             let (size, limit) = (batch.size_bytes(), config.max_message_bytes);
             if size as u64 > u64::from(limit) {
                 return Err(ValidationError::TooLarge { size, limit }.into());
@@ -143,8 +145,8 @@ impl PartitionLog {
         self.append_validated(batches, options, now)
     }
 
-    /// As [`PartitionLog::append`], for batches that were checked before, with a configuration of this log and the
-    /// same origin. Looks at headers only, so that whoever locks the log holds it no longer than the write takes.
+    /// Like [`PartitionLog::append`], for batches already validated with this log's configuration and the
+    /// same origin. It reads only headers, so the caller holds the log's lock for little more than the write.
     ///
     /// # Errors
     /// As [`PartitionLog::append`].
@@ -185,11 +187,11 @@ impl PartitionLog {
         })
     }
 
-    /// Tells whether the log takes a transactional batch of a coordinator from this producer now: it is not fenced, and
-    /// its transaction is open here or `admission` is about the one that is about to begin.
+    /// Checks that the log would accept a coordinator's transactional batch for this producer: the producer
+    /// is not fenced, and its transaction is either open here or covered by `admission`.
     ///
     /// # Errors
-    /// [`ProducerError`].
+    /// The [`ProducerError`] for the failed check.
     pub fn check_transactional(
         &self,
         producer_id: i64,
@@ -201,10 +203,10 @@ impl PartitionLog {
         self.producers.check_admission(&header, Some(admission))
     }
 
-    /// Tells whether the log takes a marker from this producer's coordinator now.
+    /// Checks that the log would accept this marker.
     ///
     /// # Errors
-    /// [`ProducerError`], the same that the append would have.
+    /// The [`ProducerError`] that the append would return.
     pub fn check_marker(
         &self,
         producer_id: i64,
@@ -273,7 +275,8 @@ impl PartitionLog {
         }
     }
 
-    /// Gives a batch its place; `context` is how and when it is appended.
+    /// Assigns a batch its offset, epoch and timestamp. `context` holds the append options and the wall-clock
+    /// time.
     fn place(
         &self,
         batch: RecordBatch,
@@ -312,7 +315,7 @@ impl PartitionLog {
         if !active.is_empty() && (is_full || is_old) { self.roll(now) } else { Ok(()) }
     }
 
-    /// Age of the last segment when a batch with `timestamp` comes: by the records' time, if they have one.
+    /// Returns the age of the active segment for a batch with `timestamp`, by record timestamps if available.
     pub(super) fn active_age_ms(&self, timestamp: i64, now: Now) -> i64 {
         match self.active().first_timestamp() {
             Some(first) if first >= 0 && timestamp >= 0 => timestamp.saturating_sub(first),
@@ -320,9 +323,9 @@ impl PartitionLog {
         }
     }
 
-    /// The age at which the last segment is rolled: `segment.ms` less a jitter that its place decides, so that it
-    /// stays the same from one look to the next. Of a compacted log, no more than `max.compaction.lag.ms`: the last segment
-    /// is not compacted (KIP-354).
+    /// Returns the age at which the active segment rolls: `segment.ms` minus a jitter. The jitter is a hash
+    /// of the directory and base offset, so it is stable between checks. For a compacted log the limit is at
+    /// most `max.compaction.lag.ms`, because the active segment is never compacted (KIP-354).
     pub(super) fn active_age_limit_ms(&self) -> i64 {
         let max_lag = self.config.max_compaction_lag.filter(|_| self.config.cleanup.compact);
         let limit = millis(max_lag.map_or(self.config.segment_age, |lag| lag.min(self.config.segment_age)));
@@ -335,7 +338,7 @@ impl PartitionLog {
         limit - (place.finish() % jitter).cast_signed()
     }
 
-    /// Closes the last segment and begins a new one.
+    /// Closes the active segment and starts a new one.
     pub(super) fn roll(&mut self, now: Now) -> Result<(), StorageError> {
         let base_offset = self.end_offset();
         let storage = std::sync::Arc::clone(&self.storage);
@@ -349,7 +352,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Writes the producer state before the end offset. Not synced: a torn snapshot is recognised.
+    /// Writes a producer state snapshot at the end offset. It is not synced here; a torn snapshot is detected
+    /// on load.
     pub(super) fn write_snapshot(&mut self) -> Result<(), StorageError> {
         let offset = self.end_offset();
         let file =
@@ -379,7 +383,8 @@ impl PartitionLog {
         Err(failure.error)
     }
 
-    /// Notes what was written. An index that cannot be read or written now is completed with later batches.
+    /// Updates indexes and producer state after a write. After an index I/O error, later appends complete the
+    /// index.
     fn note(&mut self, placed: &[PlacedBatch], now: Now) {
         let storage = std::sync::Arc::clone(&self.storage);
         let interval = self.config.index_interval_bytes;
@@ -393,11 +398,12 @@ impl PartitionLog {
             }
         }
         if let Err(error) = result.and_then(|()| self.active_mut().flush_indexes_if_due(&*storage)) {
-            tracing::warn!(error = super::sync::describe(&error), "index entries are not written yet");
+            tracing::warn!(error = super::sync::describe(&error), "cannot write index entries; will retry");
         }
     }
 
-    /// Notes a stored batch in the producer state. Returns the transaction that it aborts, if it does.
+    /// Applies a stored batch to the producer state. Returns the aborted transaction if the batch is an abort
+    /// marker.
     pub(super) fn note_producer(
         &mut self,
         header: &BatchHeader,
@@ -432,8 +438,8 @@ pub(crate) fn marker_of(batch: &RecordBatch) -> Result<Option<EndTransactionMark
     Ok(EndTransactionMarker::decode(key, value).ok())
 }
 
-/// The same records under another codec.
-fn encode_anew(batch: &RecordBatch, options: BatchOptions) -> Result<RecordBatch, AppendError> {
+/// Re-encodes a batch with another codec.
+fn recompress(batch: &RecordBatch, options: BatchOptions) -> Result<RecordBatch, AppendError> {
     let malformed = |error: BatchError| AppendError::from(ValidationError::Malformed(error));
     let header = batch.header();
     let producer = header.has_producer_id().then_some(ProducerIdentity {
@@ -451,12 +457,12 @@ fn encode_anew(batch: &RecordBatch, options: BatchOptions) -> Result<RecordBatch
     for record in &batch.records(MAX_UNCOMPRESSED_BYTES).map_err(malformed)? {
         let record = record.map_err(malformed)?;
         if builder.try_append_record(&record).is_none() {
-            let rule = "the offsets of the records do not rise one by one";
+            let rule = "record offsets are not consecutive";
             return Err(ValidationError::InvalidRecord { rule, faults: Vec::new() }.into());
         }
     }
     let mut bytes = builder.build().map_err(AppendError::Compression)?;
     Ok(RecordBatch::decode_next(&mut bytes)
         .map_err(malformed)?
-        .expect("a batch that was just built is there"))
+        .expect("the builder produced one batch"))
 }

@@ -1,4 +1,4 @@
-//! Finding records by time, and aborted transactions by offset.
+//! Looks up records by timestamp, and aborted transactions by offset range.
 
 use super::{PartitionLog, ReadError};
 use crate::batch_scan::{BatchScan, ScanError};
@@ -8,7 +8,7 @@ use crate::validation::MAX_UNCOMPRESSED_BYTES;
 use std::ops::Range;
 use tidemill_protocol::records::{BatchError, RecordBatch};
 
-/// A record found by its time.
+/// The result of a timestamp lookup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordPosition {
     /// The record's timestamp, milliseconds.
@@ -21,10 +21,10 @@ pub struct RecordPosition {
 
 impl PartitionLog {
     /// Finds the first record at or after the log start whose timestamp is `timestamp` or later (ListOffsets).
-    /// Looks into compressed batches. `None` if there is no such record.
+    /// Compressed batches are searched too. Returns `None` if there is no such record.
     ///
     /// # Errors
-    /// [`ReadError::Scan`] if the disk fails or a batch is damaged.
+    /// [`ReadError::Scan`] on an I/O error or a corrupt batch.
     pub fn offset_for_timestamp(&self, timestamp: i64) -> Result<Option<RecordPosition>, ReadError> {
         let storage = &*self.storage;
         for segment in &self.segments {
@@ -70,7 +70,7 @@ impl PartitionLog {
     /// record has a timestamp.
     ///
     /// # Errors
-    /// [`ReadError::Scan`] if the disk fails or a batch is damaged.
+    /// [`ReadError::Scan`] on an I/O error or a corrupt batch.
     pub fn max_timestamp_offset(&self) -> Result<Option<RecordPosition>, ReadError> {
         let storage = &*self.storage;
         let mut largest = None;
@@ -89,8 +89,8 @@ impl PartitionLog {
         }
     }
 
-    /// As [`Self::max_timestamp_offset`], when the largest timestamp is that of a batch whose records compaction
-    /// has removed: walks over all headers.
+    /// Fallback for [`Self::max_timestamp_offset`] when compaction has removed the record with the largest
+    /// timestamp. Scans all batch headers.
     fn max_timestamp_of_records(&self) -> Result<Option<RecordPosition>, ReadError> {
         let storage = &*self.storage;
         let mut largest = None;
@@ -109,10 +109,11 @@ impl PartitionLog {
         }
     }
 
-    /// The aborted transactions that overlap `range`, sorted by first offset (Fetch, `aborted_transactions`).
+    /// Returns the aborted transactions that overlap `range`, sorted by first offset (Fetch,
+    /// `aborted_transactions`).
     ///
     /// # Errors
-    /// [`ReadError::Scan`] if the disk fails.
+    /// [`ReadError::Scan`] on an I/O error.
     pub fn aborted_transactions(&self, range: Range<i64>) -> Result<Vec<AbortedTransaction>, ReadError> {
         let mut found = Vec::new();
         for segment in &self.segments[self.segment_index(range.start)..] {

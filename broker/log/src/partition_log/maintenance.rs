@@ -1,7 +1,7 @@
-//! What happens to a log besides appends and reads: retention, deletion of records, truncation, closing.
+//! Log maintenance: retention, record deletion, truncation and closing.
 //!
-//! Order of effects, so that a crash at any point leaves a log that opens: the log start is stored before old
-//! segments go; newer segments go before older ones when the end is cut.
+//! Steps are ordered so that the log can be opened after a crash at any point: the log start offset is stored
+//! before old segments are deleted, and truncation deletes the newest segments first.
 
 use super::PartitionLog;
 use crate::batch_scan::ScanError;
@@ -14,24 +14,24 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tidemill_environment::Now;
 
-/// Why a log could not be changed.
+/// A failure of a maintenance operation.
 #[derive(Debug, thiserror::Error)]
 pub enum MaintenanceError {
-    /// The disk failed.
+    /// An I/O error.
     #[error(transparent)]
     Storage(#[from] StorageError),
     /// A stored batch cannot be read.
     #[error(transparent)]
     Scan(#[from] ScanError),
-    /// The log refuses writes.
+    /// The log rejects writes after an earlier failure.
     #[error(transparent)]
     Refused(#[from] super::SyncError),
-    /// The offset lies outside the log: OFFSET_OUT_OF_RANGE.
-    #[error("offset {requested} is outside {log_start}..={limit} of {}", directory.display())]
+    /// The offset is outside the log (OFFSET_OUT_OF_RANGE).
+    #[error("offset {requested} is out of range for {}: expected {log_start} to {limit}", directory.display())]
     OffsetOutOfRange {
         /// The log's directory.
         directory: PathBuf,
-        /// The offset asked for.
+        /// The requested offset.
         requested: i64,
         /// First readable offset.
         log_start: i64,
@@ -41,10 +41,11 @@ pub enum MaintenanceError {
 }
 
 impl PartitionLog {
-    /// Closes the last segment if it is older than `segment.ms` although nothing is appended. Returns whether.
+    /// Rolls the active segment if it is older than `segment.ms`, even without appends. Returns whether it
+    /// rolled.
     ///
     /// # Errors
-    /// [`MaintenanceError`] if the disk fails or the log refuses writes.
+    /// [`MaintenanceError`] on an I/O error, or if the log rejects writes.
     pub fn roll_if_due(&mut self, now: Now) -> Result<bool, MaintenanceError> {
         let is_due = self.active_age_ms(now.wall_ms, now) > self.active_age_limit_ms();
         if self.active().is_empty() || !is_due {
@@ -52,28 +53,28 @@ impl PartitionLog {
         }
         self.check_writable()?;
         match self.roll(now) {
-            // Retention may make room before the next look.
+            // Retention may free space before the next check.
             Err(error) if error.is_full() => Ok(false),
             rolled => rolled.map(|()| true).map_err(Into::into),
         }
     }
 
-    /// Deletes the oldest closed segments by age (`retention.ms`, counted from a segment's largest timestamp),
-    /// by size (`retention.bytes`) and those below the log start; forgets producers that expired. Nothing at or
-    /// above `high_watermark` goes. Returns how many segments went.
+    /// Deletes the oldest closed segments that exceed `retention.ms` (measured from a segment's largest
+    /// timestamp) or `retention.bytes`, or are below the log start, and expires idle producers. Never deletes
+    /// offsets at or above `high_watermark`. Returns the number of deleted segments.
     ///
-    /// A topic that is compacted only keeps its segments. A segment whose records have no timestamps ages from its
-    /// last write, as in Kafka.
+    /// Time and size retention do not apply to compact-only topics. As in Kafka, a segment without timestamps
+    /// ages from its last write.
     ///
     /// # Errors
-    /// [`MaintenanceError`] if the disk fails; what was deleted stays deleted.
+    /// [`MaintenanceError`] on an I/O error. Segments that were already deleted stay deleted.
     pub fn apply_retention(&mut self, high_watermark: i64, now: Now) -> Result<usize, MaintenanceError> {
         self.producers.expire(now.wall_ms, millis(self.config.producer_expiration));
         self.producers.forget_finished(high_watermark);
         if self.config.cleanup.delete && self.is_expired(self.active(), now)? && !self.active().is_empty() {
             self.check_writable()?;
             match self.roll(now) {
-                // What is deleted below makes room for it.
+                // The deletions below free space for a later roll.
                 Err(error) if error.is_full() => {}
                 rolled => rolled?,
             }
@@ -90,7 +91,8 @@ impl PartitionLog {
                 return self.remove_below_start();
             }
         }
-        // There is no room to write down where the log starts. The first segment says it as well, once those before it are gone.
+        // The disk is too full to write the checkpoint. Delete first: the first remaining segment also
+        // implies the log start.
         self.log_start_offset = start_offset;
         let removed = self.remove_below_start()?;
         self.storage.sync_directory(&self.directory)?;
@@ -99,7 +101,7 @@ impl PartitionLog {
         Ok(removed)
     }
 
-    /// How many of the oldest segments may go; never the last one.
+    /// Returns how many of the oldest segments can be deleted, never counting the active one.
     fn count_deletable(&self, high_watermark: i64, now: Now) -> Result<usize, StorageError> {
         let mut excess = match self.config.retention_bytes {
             Some(limit) if self.config.cleanup.delete => self.size_bytes().saturating_sub(limit),
@@ -109,7 +111,7 @@ impl PartitionLog {
         for segment in &self.segments[..self.segments.len() - 1] {
             let below_start = segment.end_offset() <= self.log_start_offset;
             let too_large = segment.size_bytes() <= excess && excess > 0;
-            // Compaction may have left nothing of a segment: then nothing keeps those behind it.
+            // A segment that compaction has emptied must not block the deletion of later ones.
             let too_old =
                 self.config.cleanup.delete && (segment.is_empty() || self.is_expired(segment, now)?);
             if segment.end_offset() > high_watermark || !(below_start || too_large || too_old) {
@@ -133,12 +135,12 @@ impl PartitionLog {
         Ok(newest.is_some_and(|newest| now.wall_ms.saturating_sub(newest) > millis(retention)))
     }
 
-    /// Makes `offset` the log start: records below can no longer be read (DeleteRecords). Durable on return;
-    /// segments that lie below it as a whole are deleted. An offset below the log start changes nothing.
+    /// Advances the log start offset to `offset` (DeleteRecords) and deletes segments that are entirely below
+    /// it. Durable on return. An offset below the current log start has no effect.
     ///
     /// # Errors
-    /// [`MaintenanceError::OffsetOutOfRange`] if `offset` lies behind the end of the log; the caller compares
-    /// with the high watermark.
+    /// [`MaintenanceError::OffsetOutOfRange`] if `offset` is negative or beyond the log end. The caller
+    /// checks it against the high watermark.
     pub fn delete_records_before(&mut self, offset: i64) -> Result<(), MaintenanceError> {
         if offset > self.end_offset() || offset < 0 {
             let (requested, log_start, limit) = (offset, self.log_start_offset, self.end_offset());
@@ -166,7 +168,8 @@ impl PartitionLog {
         let closed = &self.segments[..self.segments.len() - 1];
         let count = closed.iter().take_while(|segment| segment.end_offset() <= start).count();
         if count > 0 && self.has_unsynced_closed_segments() {
-            // The producer state of what goes must be durable in the snapshot at the start of what stays.
+            // The producer state of the deleted segments must be durable in the snapshot of the first
+            // remaining one.
             self.sync_everything()?;
         }
         for segment in self.segments.drain(..count).collect::<Vec<_>>() {
@@ -190,11 +193,12 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Cuts the log so that it ends at `offset`, or at the start of the batch that contains it. For followers
-    /// whose log diverges from the leader's; never below the log start. Durable on return. An offset at or behind the end changes nothing.
+    /// Truncates the log to end at `offset`, or at the start of the batch that contains it. For followers
+    /// whose log diverges from the leader's. Durable on return. An offset at or beyond the log end has no
+    /// effect, and one below the log start empties the log.
     ///
     /// # Errors
-    /// [`MaintenanceError`] if the disk fails, which makes the log refuse writes.
+    /// [`MaintenanceError`] on an I/O error, after which the log rejects writes.
     pub fn truncate_to(&mut self, offset: i64, now: Now) -> Result<(), MaintenanceError> {
         if offset >= self.end_offset() {
             return Ok(());
@@ -209,7 +213,7 @@ impl PartitionLog {
     fn cut_end(&mut self, offset: i64, now: Now) -> Result<(), MaintenanceError> {
         let storage = Arc::clone(&self.storage);
         let cut = self.segments[self.segment_index(offset)].find_batch(&*storage, offset)?;
-        // The batch that contains the offset goes as a whole, and nothing of it counts as synced any more.
+        // The batch that contains the offset is removed entirely and no longer counts as synced.
         let end_offset = cut.map_or(offset, |(_, header)| header.base_offset.min(offset));
         if end_offset < self.log_start_offset {
             return self.restart_at(self.log_start_offset, now);
@@ -218,7 +222,7 @@ impl PartitionLog {
         let recovery_point = written.recovery_point.min(end_offset);
         self.checkpoint.truncated_to(&*storage, Checkpoint { recovery_point, ..written })?;
         while self.active().base_offset() >= offset && self.segments.len() > 1 {
-            let segment = self.segments.pop().expect("there are two or more");
+            let segment = self.segments.pop().expect("the loop condition requires two segments");
             segment.remove(&*storage)?;
             storage.sync_directory(&self.directory)?;
         }
@@ -240,7 +244,7 @@ impl PartitionLog {
     /// Removes everything and begins an empty log at `offset`. Durable on return.
     ///
     /// # Errors
-    /// [`MaintenanceError`] if the disk fails, which makes the log refuse writes.
+    /// [`MaintenanceError`] on an I/O error, after which the log rejects writes.
     pub fn truncate_fully_and_start_at(&mut self, offset: i64, now: Now) -> Result<(), MaintenanceError> {
         self.check_writable()?;
         self.failing(|log| log.restart_at(offset, now))
@@ -272,7 +276,7 @@ impl PartitionLog {
         Ok(storage.sync_directory(&self.directory)?)
     }
 
-    /// Runs a change that cannot be taken back half way: an error makes the log refuse writes.
+    /// Runs a change that cannot be rolled back. After an error, the log rejects writes.
     pub(crate) fn failing(
         &mut self,
         change: impl FnOnce(&mut Self) -> Result<(), MaintenanceError>,
@@ -284,17 +288,16 @@ impl PartitionLog {
         result
     }
 
-    /// Syncs on the spot.
+    /// Syncs the log synchronously.
     pub(super) fn sync_everything(&mut self) -> Result<(), MaintenanceError> {
         let outcome = self.begin_sync().run();
         Ok(self.complete_sync(outcome)?)
     }
 
-    /// Writes what waits in memory, syncs it and lets the files go: a log that was closed so may be opened as
-    /// clean.
+    /// Flushes and syncs everything, and closes the files. The log may then be opened as clean.
     ///
     /// # Errors
-    /// [`MaintenanceError`] if the disk fails or the log had refused writes: open it as unclean then.
+    /// [`MaintenanceError`] on an I/O error, or if the log rejects writes. It must then be opened as unclean.
     pub fn close(mut self) -> Result<(), MaintenanceError> {
         self.check_writable()?;
         let storage = Arc::clone(&self.storage);
@@ -317,8 +320,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Has the log touch its directory no more and lets its files go, so that their space is freed once they are removed:
-    /// another log may get a directory of this name. Waits for a sync that is under way.
+    /// Stops all access to the directory, whose name another log may reuse, and closes the files so that
+    /// deleting them frees their space. Waits for a sync in progress.
     pub fn retire(&mut self) {
         self.is_retired = true;
         self.sync.retire();
@@ -330,17 +333,17 @@ impl PartitionLog {
     /// Removes the log and its directory.
     ///
     /// # Errors
-    /// [`StorageError`] if the disk fails; what is left can be removed with
+    /// [`StorageError`] on an I/O error. Remove the remaining files with
     /// [`delete_directory`](PartitionLog::delete_directory).
     pub fn delete(mut self) -> Result<(), StorageError> {
         self.retire();
         Self::delete_directory(&*self.storage, &self.directory)
     }
 
-    /// Removes a partition's directory and the files in it, for instance one whose deletion a crash cut short.
+    /// Removes a partition's directory and its files, for example after a crash interrupted its deletion.
     ///
     /// # Errors
-    /// [`StorageError`] if the disk fails.
+    /// [`StorageError`] on an I/O error.
     pub fn delete_directory(storage: &dyn Storage, directory: &std::path::Path) -> Result<(), StorageError> {
         for entry in storage.list(directory)? {
             storage.remove_file(&directory.join(entry.name))?;

@@ -1,4 +1,4 @@
-//! Opening a log: what is in the directory, what of it can be trusted, what must be read again.
+//! Opens a log: lists its directory, runs recovery, and loads leader epochs and producer state.
 
 use super::append::marker_of;
 use super::maintenance::MaintenanceError;
@@ -23,42 +23,43 @@ use std::path::Path;
 use std::sync::Arc;
 use tidemill_environment::Now;
 
-/// How a log is opened.
+/// Options for opening a log.
 #[derive(Debug, Clone, Copy)]
 pub struct OpenOptions {
     /// The log was closed before the process ended, so its indexes and its end can be trusted.
     pub clean: bool,
 }
 
-/// Why a log could not be opened. Nothing was changed that a later attempt would miss.
+/// An error opening a log. The open can be retried without loss.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The disk failed.
+    /// An I/O error.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// The checkpoint is damaged or of a later version.
+    /// The checkpoint is corrupt or from a newer release.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
-    /// The batches are damaged in a way that a crash does not explain.
+    /// The log has corruption that a crash cannot explain.
     #[error(transparent)]
     Recovery(#[from] RecoveryError),
     /// A batch in a segment that was closed cannot be read.
     #[error(transparent)]
     Scan(#[from] ScanError),
-    /// What was recovered could not be synced.
+    /// The recovered data could not be synced.
     #[error(transparent)]
     Sync(#[from] SyncError),
 }
 
 impl PartitionLog {
-    /// Opens the log in `directory`, or makes an empty one there.
+    /// Opens the log in `directory`, or creates an empty one.
     ///
-    /// A log that was closed is opened without reading its batches. After an unclean stop everything behind the
-    /// recovery point is verified: a torn end is cut, indexes are rebuilt, what is left is synced. Valid batches
-    /// behind damage that no crash explains are never dropped: opening fails and names the place.
+    /// A cleanly closed log is opened without reading its batches. After an unclean shutdown, everything
+    /// above the recovery point is verified: a torn tail is truncated, indexes are rebuilt and the result is
+    /// synced. If valid batches follow corruption that a crash cannot explain, they are never dropped:
+    /// opening fails and reports the position.
     ///
     /// # Errors
-    /// [`OpenError`].
+    /// [`OpenError`] on an I/O error, corruption or missing segments.
     pub fn open(
         storage: Arc<dyn Storage>,
         directory: &Path,
@@ -122,7 +123,7 @@ impl PartitionLog {
         Self::open(storage, directory, config, options, now)
     }
 
-    /// Removes segments below the log start that a crash brought back.
+    /// Removes segments below the log start whose deletion a crash undid.
     fn drop_segments_below_start(&mut self) -> Result<(), StorageError> {
         let start = self.log_start_offset;
         let closed = self.segments.len().saturating_sub(1);
@@ -150,14 +151,15 @@ impl PartitionLog {
                 Err(MaintenanceError::Scan(error)) => return Err(error.into()),
                 Err(MaintenanceError::Refused(error)) => return Err(error.into()),
                 Err(MaintenanceError::OffsetOutOfRange { .. }) => {
-                    unreachable!("a log can begin at any offset that is not negative")
+                    unreachable!("a log can start at any non-negative offset")
                 }
             }
         }
         Ok(())
     }
 
-    /// Brings the leader epochs in line with the batches: of rebuilt segments, or of all if the file is lost.
+    /// Reconciles the leader epochs with the batches of the rebuilt segments, or of all segments if the file
+    /// is lost.
     fn load_epochs(&mut self, has_epochs: bool, rebuilt_from: Option<usize>) -> Result<(), OpenError> {
         let storage = Arc::clone(&self.storage);
         let end_offset = self.end_offset();
@@ -168,7 +170,8 @@ impl PartitionLog {
             let file = segment.open_log(&*storage)?;
             let mut scan = BatchScan::new(&file, 0, segment.size_bytes());
             while let Some((_, header)) = scan.next_header()? {
-                // The file was there before the batches: what it does not know of, a flipped bit has made.
+                // The file is written before its batches, so an unknown epoch below the recovery point is
+                // corruption.
                 if has_epochs && header.base_offset < recovery_point {
                     continue;
                 }
@@ -179,7 +182,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Folds the producer state from the last usable snapshot to the end of the log, and with it the transaction
+    /// Rebuilds the producer state by replaying from the last usable snapshot, and rebuilds the transaction
     /// indexes of the segments from `rebuilt_from` on.
     pub(super) fn load_producers(&mut self, now: Now, rebuilt_from: Option<usize>) -> Result<(), ScanError> {
         let storage = Arc::clone(&self.storage);
@@ -220,9 +223,10 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// The newest snapshot that can be read, and its offset; nothing, and the log start, if there is none.
+    /// Returns the newest readable snapshot and its offset, or empty state at the first segment's base
+    /// offset.
     fn load_snapshot(&mut self) -> Result<(ProducerStates, i64), StorageError> {
-        // One from before the first segment lacks the batches in between, which are gone.
+        // A snapshot from before the first segment would miss the deleted batches in between.
         let usable = self.segments[0].base_offset()..=self.end_offset();
         self.remove_snapshots(|offset| !usable.contains(&offset))?;
         while let Some(offset) = self.snapshots.last().copied() {
@@ -230,7 +234,7 @@ impl PartitionLog {
             match snapshot::decode(&read_file(&*self.storage, &path)?.unwrap_or_default()) {
                 Ok(states) => return Ok((states, offset)),
                 Err(error) => {
-                    tracing::warn!(path = %path.display(), %error, "producer snapshot is not used");
+                    tracing::warn!(path = %path.display(), %error, "ignoring an unreadable producer snapshot");
                     self.remove_snapshots(|found| found == offset)?;
                 }
             }
@@ -245,10 +249,10 @@ impl PartitionLog {
         self.remove_snapshots(|offset| Some(offset) != newest && !bases.contains(&offset))
     }
 
-    /// Makes what was recovered durable, so that the whole log counts as synced.
+    /// Makes the recovered data durable, so that the whole log counts as synced.
     ///
-    /// What lies behind the recovery point is written once more: if a sync failed before, the page cache may hold
-    /// bytes that it takes for written and no later sync would write.
+    /// Data above the recovery point is rewritten. After a failed fsync, the page cache may hold pages that
+    /// are marked clean but never reached the disk, and a later fsync would skip them.
     fn store_recovered(&mut self, rebuilt_from: Option<usize>) -> Result<(), OpenError> {
         let storage = Arc::clone(&self.storage);
         let end_offset = self.end_offset();
@@ -271,7 +275,7 @@ impl PartitionLog {
     }
 }
 
-/// Makes the directory if it does not exist, removes what a crash left behind, and lists the rest.
+/// Creates the directory if needed, removes leftovers from a crash, and lists the remaining files.
 fn prepare_directory(storage: &dyn Storage, directory: &Path) -> Result<FileSizes, StorageError> {
     storage.create_directory(directory)?;
     finish_swap(storage, directory)?;

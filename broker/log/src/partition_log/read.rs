@@ -1,4 +1,4 @@
-//! Reading by offset: which bytes of which file to send.
+//! The read path: maps a fetch offset and size limit to a region of a segment file.
 
 use super::PartitionLog;
 use crate::batch_scan::ScanError;
@@ -24,7 +24,7 @@ impl FileRegion {
     /// Reads the bytes.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     pub fn read(&self) -> Result<Bytes, StorageError> {
         let mut bytes = vec![0; self.len as usize];
         self.file.read_exact_at(&mut bytes, self.position)?;
@@ -32,7 +32,7 @@ impl FileRegion {
     }
 }
 
-/// A piece of what was read.
+/// A piece of the result of a read.
 #[derive(Debug, Clone)]
 pub enum Chunk {
     /// Bytes in memory.
@@ -44,13 +44,14 @@ pub enum Chunk {
 /// Whole batches, in offset order.
 #[derive(Debug, Clone)]
 pub struct LogRead {
-    /// The batches' bytes, one after the other; empty if there is nothing to read.
+    /// The concatenated batches; empty if there is nothing to read.
     pub chunks: Vec<Chunk>,
     /// Bytes of all chunks.
     pub size_bytes: u32,
-    /// Base offset of the first batch, which may lie below the offset asked for; that offset if nothing is read.
+    /// Base offset of the first batch, which may be below the requested offset. The requested offset if
+    /// nothing is read.
     pub first_offset: i64,
-    /// The offset after the last batch: where to read on.
+    /// The offset after the last batch, where the next read starts.
     pub end_offset: i64,
 }
 
@@ -58,7 +59,7 @@ impl LogRead {
     /// Reads all chunks into memory, for readers inside the broker.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     pub fn into_bytes(self) -> Result<Bytes, StorageError> {
         let mut pieces = Vec::with_capacity(self.chunks.len());
         for chunk in self.chunks {
@@ -78,25 +79,25 @@ impl LogRead {
     }
 }
 
-/// Why nothing could be read.
+/// A read failure.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The offset was deleted or does not exist yet: OFFSET_OUT_OF_RANGE.
-    #[error("offset {requested} is outside {log_start}..={log_end} of {}", directory.display())]
+    #[error("offset {requested} is out of range for {}: expected {log_start} to {log_end}", directory.display())]
     OffsetOutOfRange {
         /// The log's directory.
         directory: PathBuf,
-        /// The offset asked for.
+        /// The requested offset.
         requested: i64,
         /// First readable offset.
         log_start: i64,
         /// End offset.
         log_end: i64,
     },
-    /// The scrub found the batch damaged: CORRUPT_MESSAGE.
-    #[error("{} is damaged at byte {}, where offset {} begins: {}", .0.path.display(), .0.position, .0.offset, .0.reason)]
+    /// The scrubber marked the batch as corrupt (CORRUPT_MESSAGE).
+    #[error("{} is corrupt at byte {}, where offset {} begins: {}", .0.path.display(), .0.position, .0.offset, .0.reason)]
     Damaged(Box<DamagedBatch>),
-    /// The disk failed: KAFKA_STORAGE_ERROR. Or a stored batch is damaged: CORRUPT_MESSAGE.
+    /// An I/O error (KAFKA_STORAGE_ERROR) or a corrupt stored batch (CORRUPT_MESSAGE).
     #[error(transparent)]
     Scan(#[from] ScanError),
 }
@@ -126,8 +127,8 @@ impl PartitionLog {
     /// that batch.
     ///
     /// # Errors
-    /// [`ReadError::OffsetOutOfRange`] if `fetch_offset` lies outside the log; an offset equal to the end of the
-    /// log reads nothing. [`ReadError::Damaged`] and [`ReadError::Scan`] if the batch is damaged.
+    /// [`ReadError::OffsetOutOfRange`] if `fetch_offset` is outside the log; the log end offset is valid and
+    /// reads nothing. [`ReadError::Damaged`] or [`ReadError::Scan`] if the batch is corrupt.
     pub fn read(
         &self,
         fetch_offset: i64,
@@ -154,10 +155,10 @@ impl PartitionLog {
             return Ok(LogRead::nothing_at(fetch_offset));
         }
         let storage = &*self.storage;
-        // A compacted segment may hold nothing from the offset on: the next one does.
+        // A compacted segment may have no records at or after the offset, so continue with the next one.
         for segment in &self.segments[self.segment_index(fetch_offset)..] {
             let Some((position, header)) = segment.find_batch(storage, fetch_offset)? else {
-                // Unless damage there hides it.
+                // Do not skip the segment if corruption may hide the offset.
                 match self.damage.in_read(segment.base_offset(), fetch_offset, 0..0) {
                     Some(damaged) => return Err(ReadError::Damaged(Box::new(damaged.clone()))),
                     None => continue,
@@ -177,7 +178,7 @@ impl PartitionLog {
             };
             let damaged = self.damage.in_read(segment.base_offset(), fetch_offset, position..end);
             let (end, next_offset) = match damaged {
-                // What lies in front of the damage is served, the damage itself never, and nothing skips it.
+                // Serve the batches before the corruption, but never serve or skip the corrupt batch.
                 Some(damaged) if damaged.position > position => (damaged.position, damaged.offset),
                 Some(damaged) => return Err(ReadError::Damaged(Box::new(damaged.clone()))),
                 None => (end, next_offset),

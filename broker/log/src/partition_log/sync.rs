@@ -1,15 +1,16 @@
-//! Making appends durable, off the log's lock: group commit.
+//! Group commit: makes appends durable without holding the log's lock during fsync.
 //!
 //! ```text
 //! begin_sync (under the lock) -> ticket.run() (no lock; slow) -> complete_sync (under the lock)
 //! ```
 //!
-//! A ticket covers everything appended before it began: batches, the names of new segments, the indexes and
-//! producer snapshots of segments closed since. Many appends share one.
-//! Now and then a ticket also stores the recovery point, so that a restart after a crash has little to read.
+//! A ticket covers everything appended before it was issued: batches, the directory entries of new segments,
+//! and the indexes and producer snapshots of newly closed segments. Many appends share one ticket.
+//! Periodically a ticket also stores the recovery point, which limits how much recovery must read after a
+//! crash.
 //!
-//! Tickets of one log sync one after the other. Otherwise the second of two could find the pages that the first
-//! failed to write marked as clean, and report success.
+//! A log's tickets run one at a time. Otherwise a second fsync could report success for pages that the first
+//! failed to write but marked as clean.
 
 use super::PartitionLog;
 use crate::checkpoint::CheckpointFile;
@@ -22,22 +23,23 @@ use std::sync::{Arc, Mutex, MutexGuard};
 /// Synced bytes after which the recovery point is stored.
 const CHECKPOINT_INTERVAL_BYTES: u64 = 16 << 20;
 
-/// A log that no longer accepts writes.
+/// The error of a log that no longer accepts writes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{} refuses writes until it is opened again: {reason}", directory.display())]
+#[error("{} rejects writes until it is reopened: {reason}", directory.display())]
 pub struct SyncError {
     /// The log's directory.
     pub directory: PathBuf,
-    /// What happened to it.
+    /// The original failure.
     pub reason: String,
 }
 
-/// What is synced and what is not. Invariant: `failure` is never taken back.
+/// Tracks the unsynced state of a log. Invariant: `failure` is never cleared.
 #[derive(Debug)]
 pub(super) struct SyncState {
     synced_offset: i64,
     failure: Option<String>,
-    /// Names made, renamed or removed in the directory so far, and how many of these changes are durable.
+    /// The number of directory changes (creations, renames, removals) so far, and how many of them are
+    /// durable.
     directory_changes: u64,
     directory_synced: u64,
     /// Indexes of closed segments and producer snapshots that are not synced.
@@ -46,14 +48,14 @@ pub(super) struct SyncState {
     gate: Arc<SyncGate>,
 }
 
-/// Lets one ticket sync at a time, and none after one that failed.
+/// Serializes tickets, and fails all tickets after one has failed.
 #[derive(Debug, Default)]
 struct SyncGate {
     failed: Mutex<bool>,
 }
 
 impl SyncGate {
-    /// Waits for the ticket that runs. One that panicked counts as one that failed.
+    /// Waits for the running ticket. A ticket that panicked counts as failed.
     fn lock(&self) -> MutexGuard<'_, bool> {
         self.failed.lock().unwrap_or_else(|panicked| {
             let mut failed = panicked.into_inner();
@@ -101,21 +103,21 @@ impl SyncState {
         self.synced_offset = self.synced_offset.max(start_offset);
     }
 
-    /// Refuses writes for good, and waits until no ticket runs: none will after this.
+    /// Permanently rejects writes, waits for the running ticket, and prevents later ones from running.
     pub(super) fn retire(&mut self) {
         *self.gate.lock() = true;
         self.failure.get_or_insert_with(|| "its directory is being removed".to_owned());
     }
 
     pub(super) fn fail(&mut self, reason: String) {
-        tracing::error!(reason, "log refuses writes");
+        tracing::error!(reason, "log rejects writes after a failure");
         self.failure.get_or_insert(reason);
     }
 }
 
-/// What has to be synced so that everything appended before [`PartitionLog::begin_sync`] is durable.
+/// The files to sync so that everything appended before [`PartitionLog::begin_sync`] is durable.
 #[derive(Debug)]
-#[must_use = "nothing is durable before the ticket has run and was completed"]
+#[must_use = "nothing is durable until the ticket has been run and completed"]
 pub struct SyncTicket {
     storage: Arc<dyn Storage>,
     files: Vec<Arc<StoredFile>>,
@@ -128,13 +130,13 @@ pub struct SyncTicket {
 }
 
 impl SyncTicket {
-    /// The end offset that the log has reached for sure once the ticket has completed.
+    /// Returns the offset up to which the log is durable once the ticket has completed.
     #[must_use]
     pub fn end_offset(&self) -> i64 {
         self.end_offset
     }
 
-    /// Syncs; takes as long as the disk takes.
+    /// Syncs the files. Blocks on disk I/O.
     pub fn run(self) -> SyncOutcome {
         let gate = Arc::clone(&self.gate);
         let mut failed = gate.lock();
@@ -159,23 +161,23 @@ impl SyncTicket {
             && let Err(error) =
                 checkpoint.raise_recovery_point(&*self.storage, self.end_offset, self.generation)
         {
-            // What was appended is durable. With an old recovery point a start after a crash reads more.
-            tracing::warn!(%error, "cannot store the recovery point; a later sync does");
+            // The data is durable. A stale recovery point only makes recovery read more.
+            tracing::warn!(%error, "cannot store the recovery point; a later sync will retry");
         }
         Ok(())
     }
 }
 
-/// What became of a [`SyncTicket`].
+/// The result of running a [`SyncTicket`].
 #[derive(Debug)]
-#[must_use = "the log learns of it in complete_sync"]
+#[must_use = "pass it to `PartitionLog::complete_sync`"]
 pub struct SyncOutcome {
     ticket: SyncTicket,
     result: Result<(), StorageError>,
 }
 
 impl PartitionLog {
-    /// Collects what must be synced for everything appended so far to be durable.
+    /// Returns a ticket that makes everything appended so far durable.
     pub fn begin_sync(&mut self) -> SyncTicket {
         let mut files: Vec<_> = self.segments.iter().filter_map(Segment::unsynced).cloned().collect();
         files.extend_from_slice(&self.sync.side_files);
@@ -198,10 +200,11 @@ impl PartitionLog {
         }
     }
 
-    /// Notes what a ticket has achieved: raises the synced offset, or makes the log refuse writes.
+    /// Applies the outcome of a ticket: advances the synced offset or, after a failure, makes the log reject
+    /// writes.
     ///
     /// # Errors
-    /// [`SyncError`] if the sync failed: what was appended since the last one that did not may be lost.
+    /// [`SyncError`] if the sync failed. Appends since the last successful sync may be lost.
     pub fn complete_sync(&mut self, outcome: SyncOutcome) -> Result<(), SyncError> {
         let SyncOutcome { ticket, result } = outcome;
         if let Err(error) = result {
@@ -209,7 +212,7 @@ impl PartitionLog {
         }
         self.check_writable()?;
         if ticket.generation != self.checkpoint.generation() {
-            // The log was truncated meanwhile: the ticket may speak of bytes that are no longer there.
+            // The log was truncated meanwhile, so the ticket may cover bytes that no longer exist.
             return Ok(());
         }
         let end_offset = self.end_offset();
@@ -227,17 +230,17 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Whether closed segments wait to be synced. Where acknowledgements do not wait for syncs, the owner should
-    /// run a ticket now: the files stay open until then.
+    /// Returns whether closed segments are waiting to be synced. If acknowledgements do not trigger syncs,
+    /// the owner should run a ticket now, because the files stay open until then.
     #[must_use]
     pub fn has_unsynced_closed_segments(&self) -> bool {
         !self.sync.side_files.is_empty()
     }
 
-    /// Says whether the log accepts writes.
+    /// Checks that the log accepts writes.
     ///
     /// # Errors
-    /// [`SyncError`] if it refuses them.
+    /// [`SyncError`] if it rejects them.
     pub fn check_writable(&self) -> Result<(), SyncError> {
         match &self.sync.failure {
             Some(reason) => Err(SyncError { directory: self.directory.clone(), reason: reason.clone() }),
@@ -246,7 +249,7 @@ impl PartitionLog {
     }
 }
 
-/// An error with its causes, in one line.
+/// Formats an error and its causes on one line.
 pub(super) fn describe(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

@@ -1,8 +1,8 @@
 //! Corrects the time indexes of segments that were written with a producer's wrong `maxTimestamp`.
 //!
-//! Release 0.1 stored that header field unchecked. A log with a version 1 checkpoint is therefore read once. The batches
-//! stay as they are: the time index gets the records' timestamps, which retention and time lookups go by, and the
-//! checkpoint gets the offset from which headers are correct.
+//! Release 0.1 stored that header field unchecked, so a log with a version 1 checkpoint is scanned once. The
+//! batches are not modified. The time index, which retention and timestamp lookups use, is rebuilt from the
+//! records' timestamps, and the checkpoint stores the offset from which headers are correct.
 
 use super::PartitionLog;
 use crate::batch_scan::{BatchScan, ScanError};

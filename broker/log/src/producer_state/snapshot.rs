@@ -1,5 +1,5 @@
-//! Producer snapshots (`<offset>.snapshot`): the producer state before an offset, in Kafka's format and an
-//! addition of our own that Kafka's reader skips. Integers big-endian.
+//! Producer snapshots (`<offset>.snapshot`): the producer state as of an offset. The format is Kafka's,
+//! followed by a Tidemill extension that Kafka's reader skips. Integers are big-endian.
 //!
 //! ```text
 //! version i16 = 1 | crc u32 (CRC32C of all that follows) | producers i32, then for each:
@@ -9,9 +9,9 @@
 //!     batches u8, then for each: last_sequence i32 | last_offset i64 | offset_delta i32 | timestamp i64
 //! ```
 //!
-//! Kafka stores one batch per producer, so that after a restart it answers retries of older ones with
-//! OUT_OF_ORDER_SEQUENCE_NUMBER; the addition keeps all five. A snapshot is written without a sync: the checksum
-//! tells a torn one, and the state is then folded from an older snapshot.
+//! Kafka stores one batch per producer, so after a restart it rejects retries of older batches with
+//! OUT_OF_ORDER_SEQUENCE_NUMBER. The extension stores all five. A snapshot is written without an fsync: the
+//! checksum detects a torn one, and the state is then replayed from an older snapshot.
 
 use super::{MAX_BATCHES, ProducerState, ProducerStates, StoredBatch};
 use bytes::{Buf, BufMut, TryGetError};
@@ -23,14 +23,14 @@ const ADDITION: &[u8; 4] = b"TMBT";
 const ADDITION_VERSION: i16 = 1;
 const PRODUCER_BYTES: usize = 46;
 
-/// Why a snapshot is not used.
+/// The reason why a snapshot is unusable.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum SnapshotError {
-    #[error("it is cut off")]
+    #[error("snapshot is truncated")]
     Truncated,
-    #[error("its version is {found}, expected {VERSION}")]
+    #[error("snapshot version is {found}, expected {VERSION}")]
     Version { found: i16 },
-    #[error("its checksum is {stored:#010x}, its bytes give {computed:#010x}")]
+    #[error("snapshot checksum mismatch: stored {stored:#010x}, computed {computed:#010x}")]
     Checksum { stored: u32, computed: u32 },
 }
 
@@ -117,7 +117,8 @@ fn decode_producer(input: &mut &[u8]) -> Result<(i64, ProducerState), SnapshotEr
     Ok((producer_id, state))
 }
 
-/// Replaces each producer's one batch by all that are kept, if the addition is there and can be read.
+/// Replaces each producer's single batch with the full list from the extension, if it is present and
+/// supported.
 fn decode_addition(input: &[u8], producers: &mut [(i64, ProducerState)]) -> Result<(), SnapshotError> {
     let Some(mut input) = input.strip_prefix(ADDITION) else {
         return Ok(());

@@ -1,4 +1,4 @@
-//! The rules of idempotence, and snapshots.
+//! Tests of sequence checks, fencing, the last stable offset and producer snapshots.
 
 use super::snapshot::{SnapshotError, decode, encode};
 use super::{MAX_BATCHES, ProducerError, ProducerStates, Verdict};
@@ -45,7 +45,7 @@ fn six_batches() -> ProducerStates {
 }
 
 #[test]
-fn each_of_the_last_five_batches_is_answered_with_its_first_offset() {
+fn retries_of_the_last_five_batches_return_their_original_offset() {
     let states = six_batches();
     for number in 1..6 {
         let Ok(Verdict::Duplicate(stored)) = states.check_batch(&header(0, number * 10, 10, 0)) else {

@@ -1,20 +1,20 @@
-//! Is there something worth keeping behind a place that holds no valid batch, and could a power loss have made it?
+//! Classifies corruption during recovery: finds valid batches after it, and detects sectors lost in a power
+//! failure.
 
 use crate::storage::{StorageError, StoredFile};
 use tidemill_protocol::records::{HEADER_BYTES, RecordBatch};
 
-/// Bytes that are read at once.
+/// Read size, in bytes.
 const WINDOW: usize = 1 << 20;
 
-/// What a disk writes as a whole.
+/// The unit of atomic disk writes, in bytes.
 const SECTOR: u64 = 512;
 
-/// Shortest run of zeros, from a batch's beginning to the end of its sector, that no header can have: a batch
-/// length of zero.
+/// The shortest run of leading zeros that no batch header can have, because it includes the batch length.
 const ZERO_HEADER_BYTES: u64 = 12;
 
-/// Finds the first valid batch behind `position` that may follow the log's end at `end_offset`.
-pub(crate) fn find_batch_behind(
+/// Finds the first valid batch after `position` whose offsets can follow `end_offset`.
+pub(crate) fn find_batch_after(
     file: &StoredFile,
     position: u64,
     size: u64,
@@ -37,7 +37,7 @@ pub(crate) fn find_batch_behind(
 
 /// Whether `bytes` could be the header of a later batch of the same log.
 fn may_follow(bytes: &[u8], available: u64, end_offset: i64) -> bool {
-    // The magic byte first: it rules out nearly every place.
+    // Check the magic byte first, since it rules out nearly every position.
     bytes[16] == 2
         && RecordBatch::peek_header(bytes).is_ok_and(|header| {
             let distance = header.base_offset.checked_sub(end_offset);
@@ -57,10 +57,11 @@ fn is_batch(file: &StoredFile, position: u64, header: &[u8]) -> Result<bool, Sto
     Ok(batch.ok().flatten().is_some_and(|batch| batch.verify_checksum().is_ok()))
 }
 
-/// Whether a sector between `position` and `end` reads as one that was never written: zeros.
+/// Returns whether a sector between `position` and `end` is all zeros, as if it was never written.
 ///
-/// The first sector may have been written in part: what lies before `position` is older. A few zeros there prove
-/// nothing, since a header begins with the zeros of a small offset, unless the offset expected is larger.
+/// The first sector may be partly written, since the bytes before `position` are older. A few zeros there
+/// prove nothing, because a header with a small base offset starts with zeros, unless the expected offset is
+/// nonzero in those bytes.
 pub(super) fn looks_unwritten(
     file: &StoredFile,
     position: u64,
@@ -78,7 +79,8 @@ pub(super) fn looks_unwritten(
         let is_zero = bytes.iter().all(|byte| *byte == 0);
         let offset_bytes = expected_offset.to_be_bytes();
         let should_differ = offset_bytes.iter().take(len).any(|byte| *byte != 0);
-        // A sector at the end of the file is whole as far as it goes; one that an intact batch shares was written.
+        // A partial sector at the end of the file counts as whole. A sector shared with an intact batch was
+        // written.
         let is_whole = start > position && (sector_end <= end || end == size);
         let begins_unlike_a_batch = start == position && (should_differ || len as u64 >= ZERO_HEADER_BYTES);
         let proves = len as u64 == SECTOR || is_whole || begins_unlike_a_batch;

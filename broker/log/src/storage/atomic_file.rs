@@ -1,4 +1,4 @@
-//! Small files that are replaced as a whole: written under another name, synced, renamed, the name synced.
+//! Atomic replacement of small files: write a temporary file, sync it, rename it and sync the directory.
 //!
 //! After a crash the file has either its old content or its new content.
 
@@ -6,10 +6,10 @@ use super::{OpenMode, Storage, StorageError};
 use std::io::{self, IoSlice};
 use std::path::Path;
 
-/// Ending of the name under which the new content is written.
+/// Suffix of the temporary file.
 pub(crate) const TEMPORARY_SUFFIX: &str = ".tmp";
 
-/// Largest file that [`read_file`] reads: far above what any of them holds, far below the memory there is.
+/// Size limit for [`read_file`]: far above any real file, but low enough to protect memory.
 const MAX_FILE_BYTES: u64 = 1 << 30;
 
 /// Replaces the content of `path`; durable on return.

@@ -1,4 +1,4 @@
-//! The machine's own file system.
+//! The `Storage` implementation for the local file system.
 
 use super::{DirectoryEntry, FileHandle, OpenFiles, OpenMode, Storage, StorageError, StoredFile};
 use std::fs::{self, File};
@@ -9,10 +9,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
-/// Files kept open between uses unless the caller says otherwise.
+/// Default size of the file descriptor cache.
 const DEFAULT_OPEN_FILES: usize = 4_096;
 
-/// The machine's own file system.
+/// The local file system.
 #[derive(Debug)]
 pub struct Disk {
     open_files: OpenFiles,
@@ -55,7 +55,7 @@ impl Storage for Disk {
             let metadata = match entry.metadata() {
                 Ok(metadata) => metadata,
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                Err(source) => return Err(StorageError::new("measure", &entry.path(), source)),
+                Err(source) => return Err(StorageError::new("get the size of", &entry.path(), source)),
             };
             let is_directory = metadata.is_dir();
             let size_bytes = if is_directory { 0 } else { metadata.len() };

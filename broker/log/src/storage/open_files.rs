@@ -1,22 +1,22 @@
-//! Files are opened when first used; a bounded number stays open for the next use.
+//! A bounded cache of file descriptors, which are opened on first use.
 //!
-//! Ten thousand partitions have thirty thousand segment and index files: more than a process may open. The
-//! oldest opened file leaves first; whoever still holds it (a fetch being sent, bytes not synced yet) keeps it
-//! open until done. One that is used again is opened again.
+//! Ten thousand partitions have thirty thousand segment and index files, more than a process may open.
+//! Eviction is first in, first out. An evicted file stays open while it is still in use (by a fetch being
+//! sent, or for unsynced bytes), and is reopened on its next use.
 
 use super::{OpenMode, Storage, StorageError, StoredFile};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
-/// The files that stay open between uses.
+/// The cache of open files.
 #[derive(Debug)]
 pub struct OpenFiles {
     capacity: usize,
     kept: Mutex<Kept>,
 }
 
-/// Files by the number they were opened under: the first is the oldest.
+/// Files by opening sequence number, oldest first.
 #[derive(Debug, Default)]
 struct Kept {
     files: BTreeMap<u64, Arc<StoredFile>>,
@@ -30,20 +30,20 @@ impl OpenFiles {
         Self { capacity, kept: Mutex::default() }
     }
 
-    /// Keeps a file open; returns the number to [`OpenFiles::forget`] it by.
+    /// Adds a file to the cache and returns its key for [`OpenFiles::forget`].
     fn keep(&self, file: Arc<StoredFile>) -> u64 {
         let mut kept = self.kept();
         let number = kept.next;
         kept.next += 1;
         kept.files.insert(number, file);
         let closed = if kept.files.len() > self.capacity { kept.files.pop_first() } else { None };
-        // Closing takes a system call: not under the lock.
+        // Close the evicted file outside the lock, since closing is a system call.
         drop(kept);
         drop(closed);
         number
     }
 
-    /// Lets go of a file, so that its space is freed if it was removed.
+    /// Removes a file from the cache, so that its space is freed if it was deleted.
     fn forget(&self, number: u64) {
         let closed = self.kept().files.remove(&number);
         drop(closed);
@@ -54,7 +54,7 @@ impl OpenFiles {
     }
 }
 
-/// A file that is opened when it is first needed, and again after [`OpenFiles`] let it go.
+/// A file that is opened on first use, and reopened after [`OpenFiles`] evicts it.
 #[derive(Debug)]
 pub(crate) struct LazyFile {
     path: PathBuf,
@@ -82,7 +82,7 @@ impl LazyFile {
         self.open_as(storage, OpenMode::Existing)
     }
 
-    /// Opens the file, or makes it.
+    /// Opens the file, creating it if necessary.
     pub(crate) fn create(&self, storage: &dyn Storage) -> Result<Arc<StoredFile>, StorageError> {
         self.open_as(storage, OpenMode::Create)
     }
@@ -98,13 +98,13 @@ impl LazyFile {
         Ok(file)
     }
 
-    /// Removes the file; whoever holds it open can still read it.
+    /// Deletes the file. Open handles can still read it.
     pub(crate) fn remove(&self, storage: &dyn Storage) -> Result<(), StorageError> {
         self.close(storage);
         storage.remove_file(&self.path)
     }
 
-    /// Lets the cached descriptor go.
+    /// Releases the cached descriptor.
     pub(crate) fn close(&self, storage: &dyn Storage) {
         let number = self.opened().number.take();
         if let Some(number) = number {
@@ -123,7 +123,7 @@ mod tests {
     use crate::storage::Disk;
 
     #[test]
-    fn the_oldest_leaves_when_there_are_too_many_and_one_that_is_closed_at_once() {
+    fn the_oldest_file_is_evicted_and_a_closed_one_is_released_immediately() {
         let (folder, disk) = (tempfile::tempdir().unwrap(), Disk::new(2));
         let files: Vec<_> = ["a", "b", "c"].map(|name| LazyFile::new(folder.path().join(name))).into();
         let is_open = |file: &LazyFile| file.opened().file.upgrade().is_some();
@@ -132,7 +132,7 @@ mod tests {
         }
         assert_eq!(files.iter().map(is_open).collect::<Vec<_>>(), [false, true, true]);
         files[2].close(&disk);
-        // Closed already: that must not close what was opened since.
+        // Closing an evicted file must not close one that was opened later.
         files[0].close(&disk);
         assert_eq!(files.iter().map(is_open).collect::<Vec<_>>(), [false, true, false]);
         drop(files[2].open(&disk).unwrap());

@@ -1,11 +1,11 @@
-//! A disk in memory that behaves as badly as POSIX allows, reproducibly from a seed.
+//! An in-memory disk that behaves as badly as POSIX allows, reproducibly from a seed.
 //!
-//! * A crash loses what was not synced: any subset of the pages written, single sectors of a page (a torn
-//!   write), any subset of the names made, renamed or removed. What was lost in the middle reads as zeros.
-//! * A failed sync leaves the bytes readable and lost: no later sync writes them (the behaviour of Linux).
-//! * A full disk writes what still fits.
+//! * A crash loses unsynced changes: any subset of the written pages, single sectors of a page (a torn
+//!   write), and any subset of the directory changes. Data lost in the middle of a file reads as zeros.
+//! * After a failed sync the bytes stay readable, but no later sync writes them, as on Linux.
+//! * A write to a full disk is partial.
 //!
-//! It lies in the library and not in its tests because the broker's own simulation uses it too.
+//! It is part of the library because the broker's tests use it too.
 
 mod inode;
 mod names;
@@ -20,23 +20,23 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 use tidemill_environment::{Random, SeededRandom};
 
-/// Files that a simulated disk keeps open between uses: few, so that opening again is part of every test.
+/// Size of the descriptor cache. It is small, so that every test exercises reopening.
 const OPEN_FILES: usize = 4;
 
-/// What goes wrong on a [`SimulatedDisk`] besides the crash.
+/// Faults to inject into a [`SimulatedDisk`], in addition to crashes.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SimulatedFaults {
-    /// One in so many syncs fails; `None`: none does.
+    /// One in this many syncs fails; `None` disables sync failures.
     pub failing_syncs_one_in: Option<u64>,
-    /// Bytes the disk has room for; `None`: as many as there are.
+    /// The capacity in bytes; `None` is unlimited.
     pub capacity_bytes: Option<u64>,
-    /// Syncs do nothing and report success, as if nobody had called them.
+    /// Syncs report success without doing anything.
     pub ignores_syncs: bool,
-    /// Changes and syncs that still happen, as if the machine stopped after them: all later ones fail.
+    /// The number of changes and syncs that succeed. All later ones fail, as if the machine had stopped.
     pub stops_after: Option<u64>,
 }
 
-/// A disk in memory that loses what was not synced.
+/// An in-memory disk that loses unsynced data in a crash.
 #[derive(Debug)]
 pub struct SimulatedDisk {
     state: Arc<Mutex<State>>,
@@ -55,7 +55,7 @@ struct State {
 }
 
 impl SimulatedDisk {
-    /// Makes an empty disk. `seed` decides which syncs fail.
+    /// Creates an empty disk. `seed` determines which syncs fail.
     #[must_use]
     pub fn new(seed: u64, faults: SimulatedFaults) -> Self {
         let random = SeededRandom::new(seed);
@@ -68,7 +68,7 @@ impl SimulatedDisk {
         Self { state: Arc::new(Mutex::new(state)), open_files: OpenFiles::new(OPEN_FILES) }
     }
 
-    /// Returns the disk as it is after a power loss; `seed` decides what of the unsynced is lost.
+    /// Returns the disk's state after a power loss. `seed` determines which unsynced changes are lost.
     #[must_use]
     pub fn crash(&self, seed: u64) -> Self {
         let mut random = SeededRandom::new(seed);
@@ -86,7 +86,7 @@ impl SimulatedDisk {
         Self::with_state(State { random, faults, names, inodes, next_inode, performed: 0 })
     }
 
-    /// Lets other things go wrong from now on.
+    /// Replaces the injected faults.
     pub fn set_faults(&self, faults: SimulatedFaults) {
         let mut state = self.state();
         state.faults = faults;

@@ -1,4 +1,4 @@
-//! Appending, reading by offset and by time, and what survives opening again.
+//! Tests of appending, reading by offset and by timestamp, and reopening a log.
 
 use crate::batches::{
     CLIENT, LogFolder, NOON, append, batch, batch_with, bytes_of, compressed, identity, now, produced,

@@ -1,4 +1,4 @@
-//! Batches and logs to test with.
+//! Test helpers that build record batches and temporary logs.
 
 use bytes::Bytes;
 use std::error::Error;

@@ -1,5 +1,5 @@
-//! Opening a log as one that was closed: whoever was closed opens, whatever had become of it; a log that ends behind
-//! its checkpoint is read again; only one that lost what was synced is refused.
+//! Tests of opening a log as cleanly closed. A closed log always reopens; one that extends beyond its
+//! checkpoint is verified; only one that lost synced data is rejected.
 
 use crate::batches::{LogFolder, append, batch, now, open_at, read_all, sync};
 use std::fs;
@@ -36,7 +36,7 @@ fn assert_reopens(folder: &LogFolder, log: PartitionLog) -> PartitionLog {
 }
 
 #[test]
-fn a_log_that_was_closed_opens_as_it_was_whatever_had_become_of_it() {
+fn a_cleanly_closed_log_reopens_unchanged_after_any_history() {
     let folder = folder();
     let mut log = assert_reopens(&folder, folder.open(true));
     fill(&mut log, 5);
@@ -71,7 +71,7 @@ fn segment_base(folder: &LogFolder) -> i64 {
 }
 
 #[test]
-fn a_closed_log_that_ends_behind_its_checkpoint_is_read_again_and_nothing_is_lost() {
+fn a_closed_log_beyond_its_checkpoint_is_verified_without_loss() {
     let folder = folder();
     let mut log = folder.open(true);
     let mut checkpoints = Vec::new();

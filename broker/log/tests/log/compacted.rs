@@ -1,4 +1,4 @@
-//! Compacted logs to test with: keyed batches, whole passes, and readers as consumers are.
+//! Test helpers for compaction: keyed batches, complete passes, and reads as a consumer would do them.
 
 use crate::batches::NOON;
 use bytes::Bytes;

@@ -1,4 +1,4 @@
-//! What a pass keeps, what it removes, and what readers and restarts see of it.
+//! Tests of compaction: which records a pass retains, and its effect on readers and restarts.
 
 use crate::batches::{COORDINATOR, LogFolder, NOON, append, bytes_of, identity, marker, now, sync};
 use crate::compacted::{
@@ -304,7 +304,7 @@ fn readers_keep_the_segments_they_began_with() {
 }
 
 #[test]
-fn a_copy_of_segments_that_changed_meanwhile_is_not_taken_over() {
+fn a_copy_of_concurrently_changed_segments_is_discarded() {
     let folder = LogFolder::new(config());
     let mut log = folder.open(false);
     for round in ["1", "2", "3"] {

@@ -1,7 +1,7 @@
-//! Random lives of a compacted log beside a model: transactions, tombstones, passes with small and large maps,
-//! restarts, power losses. Whatever a pass removes, readers end up with the same table; nothing comes back.
+//! Randomized model test of compaction, with transactions, tombstones, small and large key maps, restarts and
+//! power losses. Readers must always materialize the same table, and no deleted key may reappear.
 //!
-//! `TIDEMILL_SEEDS` says how many lives to run.
+//! `TIDEMILL_SEEDS` sets the number of seeds.
 
 use crate::batches::{CLIENT, NOON, identity, marker};
 use crate::compacted::{

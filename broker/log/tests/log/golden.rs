@@ -1,7 +1,8 @@
-//! The directory format as it was written by each version: it opens, and today's logs still look like it.
+//! Golden-file tests of the partition directory format: every version opens, and new logs match the latest
+//! one.
 //!
-//! `golden/v1` is format version 1 of `tidemill-checkpoint` and of the addition to producer snapshots; all other
-//! files have Kafka's formats. `golden/v2` has only the file that differs: version 2 of `tidemill-checkpoint`.
+//! `golden/v1` has version 1 of `tidemill-checkpoint` and of the producer snapshot extension; all other files
+//! use Kafka's formats. `golden/v2` has only the file that differs: version 2 of `tidemill-checkpoint`.
 
 use crate::batches::{
     COORDINATOR, LogFolder, NOON, append, compressed, identity, marker, now, open_at, produced, read_all,

@@ -1,4 +1,4 @@
-//! The log as its users see it: through [`tidemill_log::PartitionLog`] on a real directory.
+//! Integration tests of the log through its public API, [`tidemill_log::PartitionLog`].
 
 #[cfg(test)]
 mod append_and_read;

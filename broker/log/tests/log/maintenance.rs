@@ -1,4 +1,4 @@
-//! Retention, deletion, truncation, failed syncs, descriptors.
+//! Tests of retention, record deletion, truncation, failed syncs, full disks and file descriptor limits.
 
 use crate::batches::{LogFolder, NOON, append, batch, compressed, identity, now, produced, read_all, sync};
 use std::path::Path;
@@ -24,7 +24,7 @@ fn a_segment_a_minute(config: LogConfig) -> (LogFolder, PartitionLog) {
 }
 
 #[test]
-fn old_segments_go_by_the_time_of_their_newest_record() {
+fn segments_expire_by_their_newest_timestamp() {
     let retention = Some(Duration::from_mins(5));
     let (folder, mut log) = a_segment_a_minute(LogConfig { retention, ..LogConfig::default() });
     assert_eq!(log.apply_retention(2, now()).unwrap(), 2, "nothing at or above the high watermark");

@@ -1,4 +1,4 @@
-//! Segments that were removed while the log was closed are reported by name.
+//! Tests that segments removed while the log was closed are detected and reported by name.
 
 use crate::batches::{LogFolder, append, batch, bytes_of, now};
 use std::error::Error;

@@ -1,9 +1,9 @@
-//! Power losses on a disk that loses everything it may: nothing that was acknowledged is ever lost.
+//! Power-loss simulation on a disk that may lose any unsynced data: no acknowledged record may be lost.
 //!
-//! Each seed is one life of a log: appends, syncs that overlap and fail, rolls, deletions, truncations, clean and
-//! unclean restarts, power losses. A model of what was appended and what was synced judges every reopening. With
-//! the syncs taken out the same seeds must find losses, or the judge is blind.
-//! `TIDEMILL_SEEDS` says how many seeds to run.
+//! Each seed runs appends, overlapping and failing syncs, rolls, deletions, truncations, clean and unclean
+//! restarts, and power losses. After every reopen, the log is checked against a model of the appended and
+//! synced records. As a control, the same seeds must detect losses when syncs are disabled. `TIDEMILL_SEEDS`
+//! sets the number of seeds.
 
 use crate::batches::{NOON, batch_with, identity, try_read_all};
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Idempotent and transactional producers, also across restarts.
+//! Tests of idempotent and transactional producer state, including across restarts.
 
 use crate::batches::{
     CLIENT, COORDINATOR, LogFolder, UNADMITTED, admitted, append, batch, identity, marker, now, produced,
@@ -77,7 +77,7 @@ fn an_aborted_transaction_is_listed_and_holds_back_the_stable_offset_until_it_en
 }
 
 #[test]
-fn a_transaction_begins_only_by_a_word_of_its_coordinator_that_no_marker_has_outdated() {
+fn a_transaction_starts_only_with_an_admission_that_no_marker_has_voided() {
     let folder = LogFolder::new(small());
     let mut log = folder.open(true);
     let not_admitted = AppendError::Producer(ProducerError::NotAdmitted { producer_id: 4, epoch: 0 });
@@ -122,7 +122,7 @@ fn a_marker_of_the_next_epoch_ends_the_transaction_and_fences_its_producer() {
 }
 
 #[test]
-fn a_coordinators_batch_is_judged_before_it_is_written() {
+fn a_coordinators_batch_is_checked_before_it_is_written() {
     let folder = LogFolder::new(small());
     let mut log = folder.open(true);
     let asked = |asked_at| Admission { asked_at, begins_at_zero: false };
@@ -141,7 +141,7 @@ fn a_coordinators_batch_is_judged_before_it_is_written() {
 }
 
 #[test]
-fn a_marker_is_taken_however_small_messages_must_be() {
+fn a_marker_is_exempt_from_max_message_bytes() {
     let folder = LogFolder::new(LogConfig::default());
     let mut log = folder.open(true);
     log.append(produced(identity(4, 0, 0), true, &[b"x"]), CLIENT, now()).unwrap();
@@ -152,7 +152,7 @@ fn a_marker_is_taken_however_small_messages_must_be() {
 }
 
 #[test]
-fn the_stable_offset_never_lies_below_the_first_that_can_be_read() {
+fn the_last_stable_offset_is_never_below_the_log_start() {
     let folder = LogFolder::new(LogConfig::default());
     let mut log = folder.open(true);
     log.append(produced(identity(4, 0, 0), true, &[b"x", b"y", b"z"]), CLIENT, now()).unwrap();

@@ -1,4 +1,4 @@
-//! Opening after an unclean stop: torn ends, damage inside, lost indexes.
+//! Tests of recovery after an unclean shutdown: torn tails, interior corruption and lost indexes.
 
 use crate::batches::{COORDINATOR, LogFolder, append, batch, now, open_at, read_all, sync};
 use std::fs;

@@ -1,6 +1,6 @@
-//! The scrub, and what bits that flip can do: nothing altered is served, nothing is dropped in silence.
+//! Tests of scrubbing with flipped bits: corrupt data is never served, and no data is silently dropped.
 //!
-//! `TIDEMILL_FLIPS` says how many bits to flip, one at a time.
+//! `TIDEMILL_FLIPS` sets the number of bits to flip, one at a time.
 
 use crate::batches::{LogFolder, NOON, append, batch_with, identity, open_at, sync};
 use std::collections::BTreeMap;
@@ -110,7 +110,7 @@ fn a_scrub_names_file_position_and_offset_and_the_log_refuses_that_batch_alone()
     assert_eq!((read.first_offset, read.end_offset), (0, 3));
     for offset in 3..6 {
         let error = log.read(offset, 1 << 20, i64::MAX, true).unwrap_err();
-        assert!(error.to_string().contains("is damaged at byte"), "{error}");
+        assert!(error.to_string().contains("is corrupt at byte"), "{error}");
     }
     assert_eq!(log.read(6, 1 << 20, i64::MAX, true).unwrap().first_offset, 6);
     let stopped = log.segment_to_scrub(0).unwrap().unwrap().verify(&mut |_| false);

@@ -1,4 +1,4 @@
-//! What is refused, and by which name.
+//! Tests that invalid batches are rejected with the right error.
 
 use crate::batches::{LogFolder, NOON, append, batch, compressed};
 use bytes::Bytes;

@@ -1,9 +1,9 @@
-//! The bytes of one simulated file: as programs see them, and as the disk has them.
+//! The content of one simulated file: the page cache view and the durable view.
 
-/// What the page cache writes back as a whole, as a rule.
+/// The usual unit of page cache writeback, in bytes.
 const PAGE: usize = 4096;
 
-/// What a disk writes as a whole.
+/// The unit of atomic disk writes, in bytes.
 const SECTOR: usize = 512;
 
 /// A change that was not synced.
@@ -13,7 +13,7 @@ enum Change {
     SetLen(u64),
 }
 
-/// One file. `live` is what is read, `durable` what a crash leaves if it takes every unsynced change.
+/// One file. Reads see `live`; `durable` is the content after a crash that loses every unsynced change.
 #[derive(Debug, Default)]
 pub(super) struct Inode {
     live: Vec<u8>,
@@ -52,8 +52,8 @@ impl Inode {
         }
     }
 
-    /// Some of the changes reach the disk, the bytes of others never will, although they can be read. The size is
-    /// not forgotten: it belongs to the inode, which stays dirty.
+    /// Simulates a failed sync: some changes reach the disk, and the others never will, although they stay
+    /// readable. The size is still pending, because the inode stays dirty.
     pub(super) fn fail_sync(&mut self, survives: &mut dyn FnMut() -> bool) {
         self.durable = self.after_crash(survives).durable;
         self.unsynced = vec![Change::SetLen(self.size_bytes())];

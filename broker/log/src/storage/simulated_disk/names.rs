@@ -1,10 +1,10 @@
-//! The names on a simulated disk: as programs see them, and as the disk has them.
+//! The directory tree of a simulated disk: the live view and the durable view.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// A change of a directory's names.
+/// A change to a directory's entries.
 #[derive(Debug, Clone)]
 pub(super) enum NameChange {
     Link { path: PathBuf, inode: u64 },

@@ -1,4 +1,4 @@
-//! The simulated disk keeps what was synced and may lose anything else.
+//! Tests that the simulated disk keeps synced data and may lose anything else.
 
 use super::{SimulatedDisk, SimulatedFaults};
 use crate::storage::{OpenMode, Storage, read_file, replace_file};
@@ -79,7 +79,7 @@ fn bytes_of_a_failed_sync_stay_readable_and_a_later_sync_does_not_save_them() {
 }
 
 #[test]
-fn a_full_disk_writes_what_fits_and_says_so() {
+fn a_full_disk_writes_partially_and_returns_an_error() {
     let disk = disk();
     disk.set_faults(SimulatedFaults { capacity_bytes: Some(20_005), ..SimulatedFaults::default() });
     let file = disk.open(Path::new(FILE), OpenMode::Existing).unwrap();

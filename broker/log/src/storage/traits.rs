@@ -1,4 +1,4 @@
-//! What the log asks of a disk.
+//! The `Storage` and `FileHandle` traits, through which the log accesses the file system.
 //!
 //! Positions and sizes are bytes. Nothing here is durable before `sync_data` (bytes of a file) or
 //! `sync_directory` (names created, renamed or removed in it) has returned.
@@ -14,13 +14,13 @@ use std::sync::Arc;
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {operation} {}{}", path.display(), position.map(|at| format!(" at byte {at}")).unwrap_or_default())]
 pub struct StorageError {
-    /// What was attempted, as a verb.
+    /// The failed operation, as a verb.
     pub operation: &'static str,
     /// The file or directory.
     pub path: PathBuf,
-    /// Where in the file, if that matters.
+    /// The byte position in the file, if relevant.
     pub position: Option<u64>,
-    /// What the disk answered.
+    /// The underlying I/O error.
     pub source: io::Error,
 }
 
@@ -29,7 +29,7 @@ impl StorageError {
         Self { operation, path: path.to_path_buf(), position: None, source }
     }
 
-    /// Says whether there was no room on the disk.
+    /// Returns whether the disk was full.
     #[must_use]
     pub fn is_full(&self) -> bool {
         self.source.kind() == io::ErrorKind::StorageFull
@@ -45,7 +45,7 @@ impl StorageError {
 pub enum OpenMode {
     /// For reading and writing; it must exist.
     Existing,
-    /// For reading and writing; made, empty, if it does not exist.
+    /// For reading and writing; created empty if it does not exist.
     Create,
 }
 
@@ -60,51 +60,51 @@ pub struct DirectoryEntry {
     pub size_bytes: u64,
 }
 
-/// A disk, or something that behaves like one.
+/// A real or simulated file system.
 pub trait Storage: Send + Sync + Debug {
     /// Opens a file for reading and writing.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     fn open(&self, path: &Path, mode: OpenMode) -> Result<Arc<StoredFile>, StorageError>;
 
-    /// Makes a directory and those above it; one that exists is left alone.
+    /// Creates a directory and its parents. Succeeds if it already exists.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     fn create_directory(&self, path: &Path) -> Result<(), StorageError>;
 
     /// Lists a directory in no particular order.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     fn list(&self, path: &Path) -> Result<Vec<DirectoryEntry>, StorageError>;
 
     /// Renames a file or directory, replacing a file that has the new name.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     fn rename(&self, from: &Path, to: &Path) -> Result<(), StorageError>;
 
     /// Removes a file. Its bytes stay readable through files opened before.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     fn remove_file(&self, path: &Path) -> Result<(), StorageError>;
 
     /// Removes an empty directory.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     fn remove_directory(&self, path: &Path) -> Result<(), StorageError>;
 
     /// Makes the names in a directory durable.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     fn sync_directory(&self, path: &Path) -> Result<(), StorageError>;
 
-    /// The files kept open for later use.
+    /// Returns the cache of open files.
     fn open_files(&self) -> &OpenFiles;
 }
 
@@ -113,34 +113,34 @@ pub trait FileHandle: Send + Sync + Debug {
     /// Reads up to `buffer.len()` bytes; 0 at the end of the file.
     ///
     /// # Errors
-    /// The disk's answer.
+    /// The underlying I/O error.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
 
     /// Writes some or all of `parts`, one after the other; returns how many bytes.
     ///
     /// # Errors
-    /// The disk's answer.
+    /// The underlying I/O error.
     fn write_at(&self, parts: &[IoSlice<'_>], position: u64) -> io::Result<usize>;
 
-    /// Cuts the file, or extends it with zeros.
+    /// Truncates the file, or extends it with zeros.
     ///
     /// # Errors
-    /// The disk's answer.
+    /// The underlying I/O error.
     fn set_len(&self, len: u64) -> io::Result<()>;
 
-    /// Size of the file.
+    /// Returns the size of the file in bytes.
     ///
     /// # Errors
-    /// The disk's answer.
+    /// The underlying I/O error.
     fn size_bytes(&self) -> io::Result<u64>;
 
     /// Makes the file's bytes and size durable.
     ///
     /// # Errors
-    /// The disk's answer. The bytes may be lost then, whatever a later call says.
+    /// The underlying I/O error. The unsynced bytes may then be lost, even if a later sync succeeds.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// The descriptor, if there is one to send from.
+    /// Returns the descriptor for `sendfile`, if there is one.
     fn as_fd(&self) -> Option<BorrowedFd<'_>>;
 
     /// The time of the last write in milliseconds since the epoch, if the storage knows it.
@@ -157,19 +157,19 @@ pub struct StoredFile {
 }
 
 impl StoredFile {
-    /// Makes a stored file of an open handle.
+    /// Wraps an open handle.
     #[must_use]
     pub fn new(path: PathBuf, handle: Box<dyn FileHandle>) -> Self {
         Self { path, handle }
     }
 
-    /// Where the file was opened; it may have been renamed or removed since.
+    /// Returns the path at which the file was opened. It may have been renamed or removed since.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The descriptor for `sendfile`; `None` on a simulated disk.
+    /// Returns the descriptor for `sendfile`; `None` on a simulated disk.
     #[must_use]
     pub fn as_fd(&self) -> Option<BorrowedFd<'_>> {
         self.handle.as_fd()
@@ -180,18 +180,18 @@ impl StoredFile {
         self.handle.modified_ms()
     }
 
-    /// Size of the file.
+    /// Returns the size of the file in bytes.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     pub fn size_bytes(&self) -> Result<u64, StorageError> {
-        self.handle.size_bytes().map_err(|source| StorageError::new("measure", &self.path, source))
+        self.handle.size_bytes().map_err(|source| StorageError::new("get the size of", &self.path, source))
     }
 
-    /// Fills `buffer` from `position`, or as much of it as the file has; returns how much.
+    /// Fills `buffer` from `position`, stopping at the end of the file. Returns the number of bytes read.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     pub fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<usize, StorageError> {
         let mut filled = 0;
         while filled < buffer.len() {
@@ -209,7 +209,7 @@ impl StoredFile {
     /// Fills `buffer` from `position`.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer, or that the file ends too early.
+    /// [`StorageError`] on an I/O error, or if the file ends too early.
     pub fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> Result<(), StorageError> {
         let filled = self.read_at(buffer, position)?;
         if filled == buffer.len() {
@@ -222,7 +222,7 @@ impl StoredFile {
     /// Writes all of `parts`, one after the other, at `position`.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer; some of the bytes may have been written.
+    /// [`StorageError`] on an I/O error. Some of the bytes may have been written.
     pub fn write_all_at(&self, parts: &mut [IoSlice<'_>], position: u64) -> Result<(), StorageError> {
         let mut parts = parts;
         let mut at = position;
@@ -244,18 +244,18 @@ impl StoredFile {
         Ok(())
     }
 
-    /// Cuts the file at `len`.
+    /// Truncates the file to `len` bytes.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer.
+    /// [`StorageError`] on an I/O error.
     pub fn set_len(&self, len: u64) -> Result<(), StorageError> {
-        self.handle.set_len(len).map_err(|source| StorageError::at("cut", &self.path, len, source))
+        self.handle.set_len(len).map_err(|source| StorageError::at("truncate", &self.path, len, source))
     }
 
     /// Makes the file's bytes and size durable.
     ///
     /// # Errors
-    /// [`StorageError`] with the disk's answer. The bytes may be lost then, whatever a later call says.
+    /// [`StorageError`] on an I/O error. The unsynced bytes may then be lost, even if a later sync succeeds.
     pub fn sync_data(&self) -> Result<(), StorageError> {
         self.handle.sync_data().map_err(|source| StorageError::new("sync", &self.path, source))
     }
