@@ -1,21 +1,21 @@
-//! Frames: what goes over a connection.
+//! Length-prefixed request and response frames.
 //!
 //! ```text
 //! i32 size of what follows | header | body
 //! ```
 //!
-//! Reading from the socket is the caller's work: it takes four bytes, asks [`frame_size`] whether the rest
-//! may be read, and hands that rest to a [`Reader`](crate::Reader).
+//! The caller does the socket I/O: it reads four bytes, validates them with [`frame_size`], and passes the
+//! rest of the frame to a [`Reader`](crate::Reader).
 
 use bytes::Bytes;
 
 use crate::primitives::Hole;
 use crate::{ApiKey, EncodeError, EncodeErrorKind, Message, Request, RequestHeader, ResponseHeader, Writer};
 
-/// Bytes of the size in front of a frame.
+/// Length of the size prefix, in bytes.
 pub const SIZE_PREFIX_BYTES: usize = 4;
 
-/// A size that no frame may have.
+/// An invalid frame size.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FrameSizeError {
     /// The size is below zero.
@@ -34,7 +34,7 @@ pub enum FrameSizeError {
     },
 }
 
-/// Size in bytes of the frame that begins with `prefix`, the prefix itself not counted.
+/// Returns the size in bytes of the frame that begins with `prefix`, excluding the prefix.
 ///
 /// # Errors
 /// [`FrameSizeError`] if the size is negative or above `limit`: nothing may be allocated for it.
@@ -47,7 +47,7 @@ pub fn frame_size(prefix: [u8; SIZE_PREFIX_BYTES], limit: usize) -> Result<usize
     }
 }
 
-/// A frame ready to be sent, its size prefix included: bytes, and holes that the sender fills.
+/// An encoded frame, including its size prefix. It may have holes for record data that the sender supplies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EncodedFrame {
     bytes: Bytes,
@@ -59,24 +59,24 @@ pub struct EncodedFrame {
 pub enum FramePart {
     /// Send these bytes.
     Bytes(Bytes),
-    /// Send that many bytes of the next deferred records.
+    /// Send this many bytes from the next deferred records.
     Deferred(u32),
 }
 
 impl EncodedFrame {
-    /// Size of the frame with its holes filled, in bytes, the size prefix counted.
+    /// Returns the total size in bytes, including the size prefix and the holes.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         self.bytes.len() + self.holes.iter().map(|hole| hole.size_bytes as usize).sum::<usize>()
     }
 
-    /// Whether the frame has all its bytes.
+    /// Returns whether the frame has no deferred records.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         self.holes.iter().all(|hole| hole.records.is_some())
     }
 
-    /// What to send, in order. No part is empty.
+    /// Returns the parts to send, in order. No part is empty.
     pub fn into_parts(self) -> impl Iterator<Item = FramePart> {
         let Self { bytes, holes } = self;
         let mut parts = Vec::with_capacity(2 * holes.len() + 1);
@@ -95,19 +95,19 @@ impl EncodedFrame {
     }
 }
 
-/// Puts a request into a frame; the header names the version.
+/// Encodes a request frame in the version given by `header`.
 ///
 /// # Errors
 /// [`EncodeError`] if the version cannot express the request or the frame is larger than 2 GiB.
 pub fn encode_request<R: Request>(header: &RequestHeader, request: &R) -> Result<EncodedFrame, EncodeError> {
-    assert_eq!(header.api_key, R::API_KEY, "the header is that of the request");
+    assert_eq!(header.api_key, R::API_KEY, "the header's API key must match the request");
     let mut writer = Writer::for_frame();
     header.encode(&mut writer)?;
     request.encode(&mut writer, header.api_version)?;
     finish(writer)
 }
 
-/// Puts a response to (`api_key`, `api_version`) into a frame.
+/// Encodes a response frame for `api_key` in `api_version`.
 ///
 /// # Errors
 /// As [`encode_request`].
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_alternate_as_the_holes_say() {
+    fn parts_alternate_between_bytes_and_holes() {
         let hole = |position, size_bytes| Hole { position, size_bytes, records: None };
         let bytes = Bytes::from_static(b"abcdef");
         let large = Hole { records: Some(Bytes::from_static(b"records")), ..hole(4, 7) };

@@ -1,24 +1,26 @@
-//! The headers in front of every request and response.
+//! Request and response headers.
 //!
 //! ```text
 //! request   i16 API key, i16 API version, i32 correlation id, nullable string client id, [tagged fields]
 //! response  i32 correlation id, [tagged fields]
 //! ```
 //!
-//! The tagged fields are there if the body's version is flexible (header versions 2 and 1). Two exceptions:
-//! the client id keeps its `i16` length even then, and the response header of ApiVersions never has tagged
-//! fields, because a client reads it before it knows what the broker speaks (KIP-511).
+//! Tagged fields are present if the body's version is flexible (request header version 2, response header
+//! version 1). There are two exceptions: the client id always has an `i16` length, and the ApiVersions
+//! response header never has tagged fields, because a client reads it before it knows the broker's versions
+//! (KIP-511).
 
 use crate::{ApiKey, DecodeError, DecodeErrorKind, EncodeError, Reader, Writer};
 
-/// What a request says about itself.
+/// The header of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestHeader {
     /// The API.
     pub api_key: ApiKey,
-    /// Version of the body. Not checked: the broker answers an unknown version of ApiVersions.
+    /// Version of the body. Not validated here, because the broker must respond to unknown ApiVersions
+    /// versions.
     pub api_version: i16,
-    /// Returned in the response; clients count it up.
+    /// A client-assigned id that the response echoes.
     pub correlation_id: i32,
     /// `client.id` of the client.
     pub client_id: Option<String>,
@@ -28,7 +30,8 @@ impl RequestHeader {
     /// Reads a header; the body follows.
     ///
     /// # Errors
-    /// [`DecodeErrorKind::UnknownApiKey`] for a key outside [`ApiKey`]; others if the bytes are no header.
+    /// [`DecodeErrorKind::UnknownApiKey`] for a key outside [`ApiKey`]; another [`DecodeError`] if the header
+    /// is malformed.
     pub fn decode(reader: &mut Reader) -> Result<Self, DecodeError> {
         let key = reader.read_i16("RequestHeader.api_key")?;
         let api_key = ApiKey::from_code(key)
@@ -58,10 +61,10 @@ impl RequestHeader {
     }
 }
 
-/// What a response says about itself.
+/// The header of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ResponseHeader {
-    /// That of the request.
+    /// The correlation id of the request.
     pub correlation_id: i32,
 }
 
@@ -69,7 +72,7 @@ impl ResponseHeader {
     /// Reads the header of a response to (`api_key`, `api_version`); the body follows.
     ///
     /// # Errors
-    /// [`DecodeError`] if the bytes are no header.
+    /// [`DecodeError`] if the header is malformed.
     pub fn decode(reader: &mut Reader, api_key: ApiKey, api_version: i16) -> Result<Self, DecodeError> {
         let correlation_id = reader.read_i32("ResponseHeader.correlation_id")?;
         if has_tagged_fields(api_key, api_version) {

@@ -1,10 +1,10 @@
-//! Kafka's wire protocol: bytes to messages and back, and record batches.
+//! Encodes and decodes Kafka's wire protocol and record batches.
 //!
-//! No I/O, no async, no clock: the callers own sockets and files. Decoding treats its input as hostile: every
-//! length and count is compared with the bytes that remain before anything is allocated for it.
+//! The crate has no I/O, async code or clock; callers own the sockets and files. Decoding treats input as
+//! untrusted: every length and count is checked against the remaining bytes before anything is allocated.
 //!
-//! In reading order: [`primitives`] (field types), [`frame`] and the headers (what surrounds a message),
-//! [`messages`] (one module per API, generated from `schemas/`), [`records`] (record batches).
+//! Reading order: [`primitives`] (field types), [`frame`] and the headers (message framing), [`messages`]
+//! (one module per API, generated from `schemas/`), [`records`] (record batches).
 
 mod api_key;
 mod error_code;

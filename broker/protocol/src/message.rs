@@ -1,23 +1,23 @@
-//! What every message can do, and what a request knows beyond that.
+//! The `Message` and `Request` traits, which the generated message types implement.
 
 use std::ops::RangeInclusive;
 
 use crate::{ApiKey, DecodeError, EncodeError, Reader, Writer};
 
-/// A request, a response, or a value that clients and coordinators keep in bytes.
+/// A request, a response, or an embedded structure such as a consumer subscription or a coordinator record.
 pub trait Message: Sized {
-    /// The versions of the message, those of Kafka 4.3.
+    /// The supported versions, as in Kafka 4.3.
     const VERSIONS: RangeInclusive<i16>;
 
-    /// Reads the message; bytes behind it are left to the caller ([`Reader::finish`]).
+    /// Decodes the message. The caller handles trailing bytes (see [`Reader::finish`]).
     ///
     /// # Errors
-    /// [`DecodeError`] if the bytes are no such message or `version` is outside [`Message::VERSIONS`].
+    /// [`DecodeError`] if the bytes are malformed or `version` is outside [`Message::VERSIONS`].
     fn decode(reader: &mut Reader, version: i16) -> Result<Self, DecodeError>;
 
-    /// Appends the message to `writer`; after an error what was appended is to be thrown away.
+    /// Appends the message to `writer`. After an error, the writer's content must be discarded.
     ///
-    /// Fields that `version` lacks are left out where Kafka calls them ignorable.
+    /// Fields that do not exist in `version` are omitted if Kafka marks them as ignorable.
     ///
     /// # Errors
     /// [`EncodeError`] if `version` is outside [`Message::VERSIONS`] or cannot express a field.
@@ -30,6 +30,6 @@ pub trait Request: Message {
     const API_KEY: ApiKey;
     /// First version with compact lengths and tagged fields (KIP-482); `i16::MAX` if there is none.
     const FLEXIBLE_SINCE: i16;
-    /// What answers the request.
+    /// The response type.
     type Response: Message;
 }

@@ -1,6 +1,6 @@
 //! Sixteen-byte identifiers of topics, log directories and clients.
 //!
-//! As text they are URL-safe base64 without padding, 22 characters, as Kafka prints them (KIP-516).
+//! Their string form is 22 characters of URL-safe base64 without padding, as in Kafka (KIP-516).
 
 use std::fmt;
 use std::str::FromStr;
@@ -14,13 +14,13 @@ const TEXT_LENGTH: usize = 22;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Uuid(pub [u8; 16]);
 
-/// Why a text is no [`Uuid`].
+/// An error parsing a [`Uuid`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ParseUuidError {
-    /// The text has another length.
-    #[error("an identifier has {TEXT_LENGTH} characters, found {length}")]
+    /// The string has the wrong length.
+    #[error("an identifier must have {TEXT_LENGTH} characters, found {length}")]
     Length {
-        /// Bytes of the text.
+        /// The string's length in bytes.
         length: usize,
     },
     /// A byte is outside the URL-safe base64 alphabet.
@@ -28,10 +28,10 @@ pub enum ParseUuidError {
     Character {
         /// The byte found.
         byte: u8,
-        /// Its place, from 0.
+        /// Its zero-based position.
         position: usize,
     },
-    /// The last character carries bits that belong to no byte.
+    /// The last character has nonzero trailing bits.
     #[error("the last character carries bits beyond the sixteenth byte")]
     Padding,
 }
@@ -46,7 +46,7 @@ impl Uuid {
         self == Self::ZERO
     }
 
-    /// Makes a random (version 4) identifier of 128 random bits: six of them give way to version and variant.
+    /// Creates a version 4 UUID from 128 random bits, overwriting six of them with the version and variant.
     #[must_use]
     pub const fn from_random_bits(bits: u128) -> Self {
         let bits = bits & !(0xf000 << 64) & !(0b11 << 62);
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_malformed_text_says_what_is_wrong() {
+    fn a_malformed_string_returns_a_specific_error() {
         assert_eq!("abc".parse::<Uuid>(), Err(ParseUuidError::Length { length: 3 }));
         assert_eq!(
             "AAAA+AAAAAAAAAAAAAAAAA".parse::<Uuid>(),

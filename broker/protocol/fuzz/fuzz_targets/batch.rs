@@ -1,5 +1,5 @@
-//! Record batches as a broker receives them in Produce, as a client in Fetch, and as recovery reads them from
-//! segments: every batch, its checksum, its records and their headers.
+//! Fuzzes record batch decoding, as used by Produce, Fetch and log recovery: every batch, its checksum, its
+//! records and their headers.
 //!
 //! The checksum is computed but not required, so that the fuzzer gets past it.
 
@@ -9,7 +9,7 @@ use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use tidemill_protocol::records::RecordBatch;
 
-/// Bytes that the records of a batch may grow to.
+/// Limit on the decompressed size of a batch, in bytes.
 const LIMIT: usize = 1 << 20;
 
 fuzz_target!(|input: &[u8]| {

@@ -1,6 +1,6 @@
-//! Requests as a broker receives them: a header, then the body that it names.
+//! Fuzzes request decoding: a header, then the body of the API that it names.
 //!
-//! Whatever decodes can be encoded again, and that is read as the same message.
+//! Any request that decodes must re-encode and decode to the same message.
 
 #![no_main]
 

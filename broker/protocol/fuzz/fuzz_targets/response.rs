@@ -1,4 +1,4 @@
-//! Responses as a client receives them, and the values that coordinators and consumers keep in bytes.
+//! Fuzzes the decoding of responses, coordinator records and consumer protocol structures.
 //!
 //! The first byte chooses the message, the second the version; the rest is the body.
 

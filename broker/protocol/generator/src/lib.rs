@@ -1,8 +1,8 @@
-//! Writes the message modules of `tidemill-protocol` from the schemas in `broker/protocol/schemas`.
+//! Generates the message modules of `tidemill-protocol` from the schemas in `broker/protocol/schemas`.
 //!
-//! In reading order: [`versions`] (ranges), [`schema`] (what a schema says, resolved), `parser` (its text
-//! form), `code` (the Rust that follows from it), [`sample`] (made-up messages). The library exists so that tests can compare the committed
-//! files with what the schemas say, and make up messages from the schemas.
+//! Reading order: [`versions`] (version ranges), [`schema`] (the resolved schema model), `parser` (the schema
+//! file format), `code` (Rust generation), [`sample`] (synthetic messages). It is a library so that tests can
+//! compare the committed files with the schemas and generate messages from them.
 
 mod code;
 mod parser;

@@ -1,7 +1,7 @@
-//! The text form of a schema.
+//! Parses `.schema` files.
 //!
 //! ```text
-//! api 1 Fetch                                       key and name; a file of other values has none
+//! api 1 Fetch                                       key and name; absent in a file of non-API structures
 //!
 //! request 4-18 flexible 12+                         or: response .., data <Name> .. [record <type>]
 //!   ClusterId string     12+ null 12+ tag 0 default null ignorable
@@ -11,21 +11,22 @@
 //!     Partitions []int32 0+
 //! ```
 //!
-//! A field: name, type, versions; then, in this order, the versions that may be null, the tag, the default
-//! (if left out: zero, or the empty string, array or struct, even where null is allowed) and whether a
-//! version without the field drops it silently. Two spaces are one step.
+//! A field has a name, a type and versions, optionally followed, in this order, by its nullable versions, its
+//! tag, its default and `ignorable`. Without a default, the value is zero or the empty string, array or
+//! struct, even if the field is nullable. An ignorable field is silently dropped in versions that lack it.
+//! One level of indentation is two spaces.
 
 use std::fmt;
 
 use crate::schema::{Api, Field, Kind, Message, Role, Schema, Struct};
 use crate::versions::Versions;
 
-/// What is wrong with a schema.
+/// An error in a schema file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParseError {
     /// Line, from 1; 0 if it concerns a whole message.
     pub line: usize,
-    /// What is wrong.
+    /// The error message.
     pub reason: String,
 }
 
@@ -35,7 +36,8 @@ impl fmt::Display for ParseError {
     }
 }
 
-/// A message before its ranges are cut: structs by their names in the schema, the message itself first.
+/// A message before its version ranges are clipped. Structs have their schema names, with the message itself
+/// first.
 struct RawMessage {
     name: String,
     role: Role,
@@ -61,7 +63,7 @@ pub(crate) fn parse(name: &str, text: &str) -> Result<Schema, ParseError> {
         let depth = (line.len() - line.trim_start().len()) / 2;
         match (depth, words.as_slice()) {
             (0, ["api", key, name]) => {
-                let key = key.parse().map_err(|_| failed(format!("{key} is no API key")))?;
+                let key = key.parse().map_err(|_| failed(format!("{key} is not a valid API key")))?;
                 api = Some(Api { key, name: (*name).to_owned() });
             }
             (0, words) => {
@@ -70,8 +72,8 @@ pub(crate) fn parse(name: &str, text: &str) -> Result<Schema, ParseError> {
                 owners = vec![0];
             }
             (depth, words) => {
-                let message = messages.last_mut().ok_or_else(|| failed("no message yet".to_owned()))?;
-                let owner = *owners.get(depth - 1).ok_or_else(|| failed("too deep".to_owned()))?;
+                let message = messages.last_mut().ok_or_else(|| failed("field outside a message".to_owned()))?;
+                let owner = *owners.get(depth - 1).ok_or_else(|| failed("indented too far".to_owned()))?;
                 owners.truncate(depth);
                 if let Some(opened) = parse_line(message, owner, words).map_err(failed)? {
                     owners.push(opened);
@@ -83,18 +85,18 @@ pub(crate) fn parse(name: &str, text: &str) -> Result<Schema, ParseError> {
     Ok(Schema { name: name.to_owned(), api, messages })
 }
 
-/// Reads a line of depth 0; `words` are those of a message.
+/// Parses an unindented line, which declares a message.
 fn parse_message(words: &[&str], api: Option<&Api>) -> Result<RawMessage, String> {
     let api_name = || api.map(|api| api.name.as_str()).ok_or("a request or response needs an api line");
     let (name, role, rest) = match words {
         ["request", rest @ ..] => (format!("{}Request", api_name()?), Role::Request, rest),
         ["response", rest @ ..] => (format!("{}Response", api_name()?), Role::Response, rest),
         ["data", name, rest @ .., "record", number] => {
-            let number = number.parse().map_err(|_| format!("{number} is no record type"))?;
+            let number = number.parse().map_err(|_| format!("{number} is not a valid record type"))?;
             ((*name).to_owned(), Role::Data(Some(number)), rest)
         }
         ["data", name, rest @ ..] => ((*name).to_owned(), Role::Data(None), rest),
-        _ => return Err(format!("{words:?} begins no message")),
+        _ => return Err(format!("expected request, response or data, found {:?}", words.join(" "))),
     };
     let [versions, "flexible", flexible] = rest else {
         return Err("expected <versions> flexible <versions>|none".to_owned());
@@ -151,7 +153,7 @@ fn parse_field(words: &[&str]) -> Result<(Field, Option<String>), String> {
                 rest
             }
             ["tag", tag, rest @ ..] => {
-                field.tag = Some(tag.parse().map_err(|_| format!("{tag} is no tag"))?);
+                field.tag = Some(tag.parse().map_err(|_| format!("{tag} is not a valid tag"))?);
                 rest
             }
             ["default", value, rest @ ..] => {
@@ -162,14 +164,14 @@ fn parse_field(words: &[&str]) -> Result<(Field, Option<String>), String> {
                 field.is_ignorable = true;
                 &[]
             }
-            other => return Err(format!("{other:?} says nothing about a field")),
+            other => return Err(format!("unknown field option {:?}", other.join(" "))),
         };
     }
     Ok((field, struct_name))
 }
 
 fn parse_versions(text: &str) -> Result<Versions, String> {
-    Versions::parse(text).ok_or_else(|| format!("{text} is no range of versions"))
+    Versions::parse(text).ok_or_else(|| format!("{text} is not a valid version range"))
 }
 
 fn parse_kind(text: &str) -> (Kind, Option<String>) {
@@ -208,7 +210,7 @@ pub(crate) fn snake_case(name: &str) -> String {
     spelled
 }
 
-/// Cuts ranges and gives structs whose name occurs in several messages of the file a name of their own.
+/// Clips version ranges, and prefixes struct names that occur in several messages of the file.
 fn resolve_all(messages: Vec<RawMessage>) -> Result<Vec<Message>, ParseError> {
     let names: Vec<String> =
         (messages.iter()).flat_map(|message| message.structs.iter().map(|raw| raw.name.clone())).collect();
@@ -232,7 +234,7 @@ fn resolve(mut raw: RawMessage, is_shared: &dyn Fn(&str) -> bool) -> Result<Mess
     };
     let mut structs = Vec::new();
     for (index, (entry, range)) in raw.structs.drain(..).zip(ranges).enumerate() {
-        // A struct of versions that are gone.
+        // The struct occurs only in removed versions.
         let Some(versions) = range else { continue };
         let name = if index == 0 { entry.name } else { rust_name(&entry.name) };
         let fields = entry.fields.into_iter().filter_map(|field| cut(field, versions, &rust_name)).collect();
@@ -242,7 +244,7 @@ fn resolve(mut raw: RawMessage, is_shared: &dyn Fn(&str) -> bool) -> Result<Mess
     Ok(Message { name, role, versions, flexible_since, structs })
 }
 
-/// Notes the versions in which the struct `index` and all within occur.
+/// Propagates the versions in which the struct `index` and its nested structs occur.
 fn spread(
     raw: &RawMessage,
     index: usize,
@@ -275,7 +277,7 @@ fn struct_of(kind: &Kind) -> Option<&str> {
     }
 }
 
-/// Cuts a field to the versions of its struct; `None` if it is in none of them.
+/// Clips a field to the versions of its struct; `None` if it is in none of them.
 fn cut(mut field: Field, versions: Versions, rust_name: &dyn Fn(&str) -> String) -> Option<Field> {
     field.versions = field.versions.intersection(versions)?;
     field.nullable = field.nullable.and_then(|nullable| nullable.intersection(field.versions));
@@ -299,7 +301,7 @@ mod tests {
         response 2-5 flexible 4+\n  Extra Item 5+ tag 0\n    Size int32 0+\n";
 
     #[test]
-    fn ranges_are_cut_and_fields_of_gone_versions_are_dropped() {
+    fn ranges_are_clipped_and_fields_of_removed_versions_are_dropped() {
         let schema = parse("example", SCHEMA).unwrap();
         let request = &schema.messages[0];
         assert_eq!(request.structs[0].fields.len(), 1);
@@ -320,7 +322,7 @@ mod tests {
     fn a_malformed_line_is_named() {
         let error =
             parse("example", "api 7 Example\nrequest 0 flexible 0+\n  Name string maybe\n").unwrap_err();
-        assert_eq!(error, ParseError { line: 3, reason: "maybe is no range of versions".to_owned() });
+        assert_eq!(error, ParseError { line: 3, reason: "maybe is not a valid version range".to_owned() });
         let error = parse("example", "data Item 0 flexible none\n  Part Piece 0+\n").unwrap_err();
         assert_eq!(error.reason, "Item: Piece has no fields");
     }

@@ -1,19 +1,19 @@
-//! Makes up well-formed messages from a schema: the bytes that a test feeds to a codec.
+//! Generates well-formed encoded messages from a schema, as input for codec tests.
 //!
-//! Every decision (a value, a length, null or not, a tagged field or none) takes the next byte of the
-//! *choices*; where they end, zeros follow, which stand for the smallest message. So a property test that
-//! shortens the choices shortens the message.
+//! Every decision (a value, a length, null or not, a tagged field or none) consumes the next byte of the
+//! *choices*. When they run out, zeros are used, which produce the smallest message. Shrinking the choices in
+//! a property test therefore shrinks the message.
 //!
-//! The bytes are canonical: a tagged field that has its default is left out, as Kafka leaves it out.
+//! The bytes are canonical: as in Kafka, a tagged field with its default value is omitted.
 
 use crate::schema::{Field, Kind, Message, Struct};
 
-/// A made-up message.
+/// A generated message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sample {
-    /// The message in the version asked for.
+    /// The message, encoded in the requested version.
     pub bytes: Vec<u8>,
-    /// Where its lengths and counts stand, in ascending order.
+    /// The positions of its lengths and counts, in ascending order.
     pub lengths: Vec<LengthField>,
 }
 
@@ -28,8 +28,8 @@ pub struct LengthField {
     pub is_compact: bool,
 }
 
-/// Makes up a message; with `unknown_tags` every struct of a flexible version also has a tagged field that
-/// nobody knows, placed behind all others.
+/// Generates a message. With `unknown_tags`, every struct of a flexible version also ends with an unknown
+/// tagged field.
 #[must_use]
 pub fn sample(message: &Message, version: i16, choices: &[u8], unknown_tags: bool) -> Sample {
     assert!(message.versions.contains(version), "{} has no version {version}", message.name);
@@ -156,7 +156,7 @@ impl<'a> Sampler<'a> {
         }
     }
 
-    /// Zero, minus one, the extremes or anything.
+    /// Writes zero, minus one, an extreme or an arbitrary value.
     fn integer(&mut self, size: usize) {
         let (first, rest) = match self.choose() % 8 {
             0 => (0x00, 0x00),
@@ -175,7 +175,8 @@ impl<'a> Sampler<'a> {
         self.bytes.extend(std::iter::repeat_n(rest, size - 1));
     }
 
-    /// Up to six letters, some of them two bytes long; sometimes enough for a length of two bytes.
+    /// Returns up to six characters, possibly of two bytes each, or occasionally enough to need a two-byte
+    /// length.
     fn letters(&mut self) -> String {
         let choice = self.choose();
         let count = if choice >= 0xf8 { 150 } else { choice % 7 };
@@ -211,7 +212,7 @@ impl<'a> Sampler<'a> {
         self.bytes.push(value.to_le_bytes()[0]);
     }
 
-    /// What the field's default looks like in a tagged field.
+    /// Returns the encoding of the field's default as a tagged field.
     fn default_bytes(&self, field: &Field) -> Vec<u8> {
         let is_null = field.default.as_deref() == Some("null");
         match &field.kind {

@@ -1,13 +1,13 @@
-//! What a schema says, resolved: every range is cut to the versions in which it matters.
+//! The resolved schema model. Every version range is clipped to the versions of its enclosing struct.
 
 use crate::versions::Versions;
 
-/// One file: the messages of an API, or values that belong together.
+/// One schema file: the messages of an API, or related non-API structures.
 #[derive(Debug, Clone)]
 pub struct Schema {
     /// Stem of the file, which is also the name of the Rust module.
     pub name: String,
-    /// The API, unless the file describes values that are no requests.
+    /// The API, unless the file describes non-API structures.
     pub api: Option<Api>,
     /// Request and response, or the values.
     pub messages: Vec<Message>,
@@ -22,14 +22,15 @@ pub struct Api {
     pub name: String,
 }
 
-/// What a message is.
+/// The role of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// Sent by clients.
     Request,
-    /// The answer.
+    /// Sent by brokers.
     Response,
-    /// Kept in bytes elsewhere; the number stands in front of the keys of coordinators' records.
+    /// A structure embedded in a bytes field or a record. The number is the type prefix of a coordinator
+    /// record key.
     Data(Option<i16>),
 }
 
@@ -38,7 +39,7 @@ pub enum Role {
 pub struct Message {
     /// Name of the message and of its Rust struct.
     pub name: String,
-    /// What it is.
+    /// Its role.
     pub role: Role,
     /// All versions.
     pub versions: Versions,

@@ -1,4 +1,4 @@
-//! Ranges of versions, and the Rust conditions that tell them apart.
+//! Version ranges, and the Rust conditions that test for them.
 
 use std::fmt;
 

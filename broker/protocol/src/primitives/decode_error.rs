@@ -1,28 +1,28 @@
-//! Why bytes are no message.
+//! Errors from decoding protocol messages.
 
 use tidemill_recovery::{Recoverable, Recovery};
 
 use super::varint::VarintError;
 
-/// A message that could not be decoded: which field, where, and what was wrong with it.
+/// A decoding error: the field, its position and the cause.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{field} at byte {offset}: {kind}")]
 pub struct DecodeError {
     /// The field as `Struct.field`, or the name of the message.
     pub field: &'static str,
-    /// Where the field begins, in bytes from the start of what the reader was given.
+    /// The field's byte offset from the start of the reader's input.
     pub offset: usize,
-    /// What was wrong.
+    /// The cause.
     pub kind: DecodeErrorKind,
 }
 
-/// What was wrong with a field.
+/// The cause of a [`DecodeError`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeErrorKind {
     /// The input is too short.
     #[error("needs {needed} bytes, {remaining} remain")]
     UnexpectedEnd {
-        /// Bytes that the field takes.
+        /// Bytes that the field needs.
         needed: usize,
         /// Bytes that are left.
         remaining: usize,
@@ -52,21 +52,21 @@ pub enum DecodeErrorKind {
         /// Bytes that are left.
         remaining: usize,
     },
-    /// The decoded form would take more memory than the input justifies.
-    #[error("needs {needed} bytes of memory, of the allowance {remaining} remain")]
+    /// The decoded form would exceed the memory budget for an input of this size.
+    #[error("needs {needed} bytes of memory, but only {remaining} remain of the decoding budget")]
     AllocationBeyondInput {
         /// Bytes of memory for the elements.
         needed: usize,
-        /// What is left of the allowance.
+        /// The remaining budget, in bytes.
         remaining: usize,
     },
     /// A string that is not UTF-8.
-    #[error("is not UTF-8 from its byte {valid_bytes} on")]
+    #[error("is not valid UTF-8 after its first {valid_bytes} bytes")]
     InvalidUtf8 {
         /// Bytes of the string that are valid.
         valid_bytes: usize,
     },
-    /// A variable-length integer that is cut or too wide.
+    /// A variable-length integer that is truncated or too wide.
     #[error(transparent)]
     Varint(#[from] VarintError),
     /// A tagged field whose content is shorter than its size.
@@ -78,15 +78,15 @@ pub enum DecodeErrorKind {
         unread: usize,
     },
     /// Bytes after the end of the message.
-    #[error("is followed by {remaining} bytes that belong to nothing")]
+    #[error("is followed by {remaining} trailing bytes")]
     TrailingBytes {
         /// Bytes left over.
         remaining: usize,
     },
     /// A version outside the message's range.
-    #[error("has no version {version}, only {first} to {last}")]
+    #[error("does not support version {version}, only {first} to {last}")]
     UnsupportedVersion {
-        /// The version asked for.
+        /// The requested version.
         version: i16,
         /// First version of the message.
         first: i16,
@@ -94,7 +94,7 @@ pub enum DecodeErrorKind {
         last: i16,
     },
     /// An API key outside [`ApiKey`](crate::ApiKey).
-    #[error("names the unknown API {key}")]
+    #[error("has the unknown API key {key}")]
     UnknownApiKey {
         /// The key found.
         key: i16,

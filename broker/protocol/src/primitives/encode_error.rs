@@ -1,8 +1,8 @@
-//! Why a message cannot be put into bytes.
+//! Errors from encoding protocol messages.
 
 use tidemill_recovery::{Recoverable, Recovery};
 
-/// A message that a version cannot express: which field, and why.
+/// An encoding error: the field that the version cannot express, and the cause.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{field} {kind}")]
 pub struct EncodeError {
@@ -15,30 +15,30 @@ pub struct EncodeError {
 /// Why a field cannot be written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeErrorKind {
-    /// The field has a value that matters, but the version has no such field.
+    /// The field has a non-default value and is not ignorable, but the version lacks it.
     #[error("is set, but version {version} has no such field")]
     NotInVersion {
-        /// The version asked for.
+        /// The requested version.
         version: i16,
     },
     /// The field is null in a version that does not allow it.
     #[error("is null, which version {version} does not allow")]
     NullNotAllowed {
-        /// The version asked for.
+        /// The requested version.
         version: i16,
     },
-    /// A string, byte string or array that is longer than its length field can say.
+    /// A string, byte string or array that is too long for its length field.
     #[error("has length {length}, more than {max}")]
     TooLong {
         /// Bytes or elements.
         length: usize,
-        /// The most that fits.
+        /// The maximum length.
         max: usize,
     },
     /// A version outside the message's range.
-    #[error("has no version {version}, only {first} to {last}")]
+    #[error("does not support version {version}, only {first} to {last}")]
     UnsupportedVersion {
-        /// The version asked for.
+        /// The requested version.
         version: i16,
         /// First version of the message.
         first: i16,

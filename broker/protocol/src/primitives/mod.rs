@@ -1,7 +1,7 @@
-//! The protocol's primitive types: what every message is made of.
+//! The protocol's primitive field types.
 //!
-//! In reading order: `varint` (numbers of variable length), `records` (a field of record batches), `reader`
-//! and `writer` (every other type of a field), `decode_error` and `encode_error`.
+//! Reading order: `varint` (variable-length integers), `records` (fields that hold record batches), `reader`
+//! and `writer` (all other field types), `decode_error` and `encode_error`.
 
 mod decode_error;
 mod encode_error;

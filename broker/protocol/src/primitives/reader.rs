@@ -23,10 +23,10 @@ use super::writer::MAX_STRING_BYTES;
 use super::{DecodeError, DecodeErrorKind, Records};
 use crate::Uuid;
 
-/// Bytes of memory that the arrays of a decoded message may take for each byte of input.
+/// The memory budget for the arrays of a decoded message, in bytes per byte of input.
 ///
-/// The densest well-formed arrays are made of structs of empty compact strings, each of them 1 byte of input
-/// and 24 in memory; the test `no_well_formed_array_is_denser_than_the_allowance` knows them all.
+/// The densest valid arrays hold structs of empty compact strings, each 1 byte of input and 24 in memory. The
+/// test `no_well_formed_array_is_denser_than_the_allowance` checks every array type.
 pub const ALLOCATION_FACTOR: usize = 32;
 
 /// Reads a frame from its start to its end.
@@ -36,7 +36,7 @@ pub struct Reader {
     position: usize,
     /// Where reading stops: the end of the frame, or of the tagged field being read.
     end: usize,
-    /// Bytes of memory that arrays may still take.
+    /// The remaining memory budget for arrays, in bytes.
     allowance: usize,
 }
 
@@ -60,10 +60,10 @@ impl Reader {
         self.end - self.position
     }
 
-    /// Ends reading.
+    /// Checks that the whole input was consumed.
     ///
     /// # Errors
-    /// [`DecodeErrorKind::TrailingBytes`] if bytes are left; `message` names what ended before them.
+    /// [`DecodeErrorKind::TrailingBytes`] if bytes are left. `message` names the message in the error.
     pub fn finish(self, message: &'static str) -> Result<(), DecodeError> {
         match self.remaining() {
             0 => Ok(()),
@@ -218,7 +218,7 @@ impl Reader {
         Ok(Some(elements))
     }
 
-    /// Reads the byte before a struct that may be null: whether it is there. Negative is null.
+    /// Reads the presence byte of a nullable struct. A negative value means null.
     pub(crate) fn read_presence(&mut self, field: &'static str) -> Result<bool, DecodeError> {
         Ok(self.read_i8(field)? >= 0)
     }
@@ -345,7 +345,7 @@ impl Reader {
         if needed > self.remaining() { Err(self.unexpected_end(needed, field)) } else { Ok(()) }
     }
 
-    /// What is not read yet, within the tagged field being read.
+    /// Returns the unread bytes, limited to the current tagged field.
     fn unread(&self) -> &[u8] {
         &self.frame[self.position..self.end]
     }

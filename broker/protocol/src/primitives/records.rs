@@ -7,8 +7,8 @@ use bytes::Bytes;
 pub enum Records {
     /// The batches themselves. Decoding always yields this: a slice of the frame, not a copy.
     Inline(Bytes),
-    /// That many bytes which the sender of the encoded message puts in later, for example from a file.
-    /// Encoding leaves a [`Hole`](super::Hole) for them.
+    /// A placeholder for this many bytes, which the sender supplies later, for example from a file. Encoding
+    /// leaves a [`Hole`](super::Hole) for them.
     Deferred(u32),
 }
 

@@ -11,10 +11,10 @@
 
 use bytes::BufMut;
 
-/// Most bytes that a 32-bit variable-length integer takes.
+/// Maximum encoded size of a 32-bit variable-length integer.
 pub const MAX_VARINT_BYTES: usize = 5;
 
-/// Most bytes that a 64-bit variable-length integer takes.
+/// Maximum encoded size of a 64-bit variable-length integer.
 pub const MAX_VARLONG_BYTES: usize = 10;
 
 /// Why a variable-length integer could not be read.
@@ -23,7 +23,7 @@ pub enum VarintError {
     /// The input ends before the last byte of the number.
     #[error("variable-length integer ends after {available} bytes without its last byte")]
     Truncated {
-        /// Bytes that were there.
+        /// Bytes available.
         available: usize,
     },
     /// The number does not fit its type.
@@ -34,7 +34,7 @@ pub enum VarintError {
     },
 }
 
-/// Reads an unsigned 32-bit number; returns it and the count of bytes it took.
+/// Decodes an unsigned 32-bit varint. Returns the value and its encoded length.
 ///
 /// # Errors
 /// [`VarintError`] if `bytes` ends inside the number or the number needs more than 32 bits.
@@ -47,7 +47,7 @@ pub fn decode_unsigned_varint(bytes: &[u8]) -> Result<(u32, usize), VarintError>
     u32::try_from(value).map(|value| (value, length)).map_err(|_| VarintError::TooLong { bits: 32 })
 }
 
-/// Reads a number of one or two bytes: nearly all that a record of ordinary size contains.
+/// Fast path for one- and two-byte varints, which make up nearly all of those in ordinary records.
 #[inline]
 fn decode_short(bytes: &[u8]) -> Option<(u32, usize)> {
     match *bytes {
@@ -57,7 +57,7 @@ fn decode_short(bytes: &[u8]) -> Option<(u32, usize)> {
     }
 }
 
-/// Reads an unsigned 64-bit number; returns it and the count of bytes it took.
+/// Decodes an unsigned 64-bit varint. Returns the value and its encoded length.
 ///
 /// # Errors
 /// [`VarintError`] if `bytes` ends inside the number or the number needs more than 64 bits.
@@ -69,7 +69,7 @@ pub fn decode_unsigned_varlong(bytes: &[u8]) -> Result<(u64, usize), VarintError
     }
 }
 
-/// Reads a zigzag-mapped 32-bit number; returns it and the count of bytes it took.
+/// Decodes a zigzag-encoded 32-bit varint. Returns the value and its encoded length.
 ///
 /// # Errors
 /// As [`decode_unsigned_varint`].
@@ -79,7 +79,7 @@ pub fn decode_varint(bytes: &[u8]) -> Result<(i32, usize), VarintError> {
     Ok(((value >> 1).cast_signed() ^ -(value & 1).cast_signed(), length))
 }
 
-/// Reads a zigzag-mapped 64-bit number; returns it and the count of bytes it took.
+/// Decodes a zigzag-encoded 64-bit varint. Returns the value and its encoded length.
 ///
 /// # Errors
 /// As [`decode_unsigned_varlong`].
@@ -161,7 +161,7 @@ fn decode_groups(bytes: &[u8], max_bytes: usize, bits: u32) -> Result<(u64, usiz
     for (index, &byte) in bytes.iter().take(max_bytes).enumerate() {
         let group = u64::from(byte & 0x7f);
         let shift = 7 * index;
-        // Only the tenth byte can push bits out of 64: there is room for one.
+        // Only the tenth byte can overflow 64 bits, since it has room for just one bit.
         if shift == 63 && group > 1 {
             return Err(VarintError::TooLong { bits });
         }

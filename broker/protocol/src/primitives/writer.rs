@@ -1,8 +1,8 @@
 //! Writes the field types of the protocol into one buffer.
 //!
-//! Layouts as in [`Reader`](super::Reader). Deferred records are not written: the buffer simply continues
-//! behind them, a [`Hole`] says where they belong, and every length in front of them counts them in. Nor are large
-//! records copied into a frame: their hole holds them.
+//! The layouts are those of [`Reader`](super::Reader). Deferred records are not written: a [`Hole`] marks
+//! their position, and the preceding lengths include them. Large inline records are not copied into a frame
+//! either; their hole holds a reference to them.
 
 use std::ops::RangeInclusive;
 
@@ -12,22 +12,23 @@ use super::varint::encode_unsigned_varint;
 use super::{EncodeError, EncodeErrorKind, Records};
 use crate::Uuid;
 
-/// Longest string in bytes, in both layouts: Kafka refuses longer ones even where the length is variable.
+/// Maximum string length in bytes. Kafka enforces it for compact strings too.
 pub(super) const MAX_STRING_BYTES: usize = i16::MAX as usize;
-/// Most bytes of a byte string and most elements of an array.
+/// Maximum length of a byte string or an array.
 const MAX_LENGTH: usize = i32::MAX as usize;
 
-/// Records that are copied into a frame rather than sent as a part of their own, in bytes: a copy of so few costs less.
+/// Records up to this many bytes are copied into the frame, which is cheaper than sending them as a separate
+/// part.
 const MAX_COPIED_RECORDS: usize = 4 * 1024;
 
-/// Bytes that the sender puts between the bytes of an encoded message.
+/// A gap in an encoded message, which the sender fills with record data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hole {
-    /// Index in the written bytes in front of which the missing bytes belong; holes before it not counted.
+    /// The index in the written bytes at which the data is inserted, not counting earlier holes.
     pub position: usize,
-    /// Count of missing bytes.
+    /// The size of the data in bytes.
     pub size_bytes: u32,
-    /// The missing bytes, unless the sender has them.
+    /// The data, or `None` if it is deferred and the sender supplies it.
     pub records: Option<Bytes>,
 }
 
@@ -40,7 +41,7 @@ pub struct Writer {
     is_frame: bool,
 }
 
-/// Where a struct's count of tagged fields stands.
+/// The position of a struct's tagged field count.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct TagCount(usize);
 
@@ -67,20 +68,20 @@ impl Writer {
         self.buffer.len() + self.holes.iter().map(|hole| hole.size_bytes as usize).sum::<usize>()
     }
 
-    /// Ends writing; the holes are in ascending order.
+    /// Returns the written bytes and the holes, in ascending order.
     #[must_use]
     pub fn finish(self) -> (Bytes, Vec<Hole>) {
         (self.buffer.freeze(), self.holes)
     }
 
-    /// A writer whose first four bytes are kept for the size of the frame.
+    /// Creates a writer that reserves its first four bytes for the frame size.
     pub(crate) fn for_frame() -> Self {
         let mut writer = Self { is_frame: true, ..Self::with_capacity(256) };
         writer.write_i32(0);
         writer
     }
 
-    /// Sets the four bytes that [`Writer::for_frame`] kept.
+    /// Fills in the four bytes that [`Writer::for_frame`] reserved.
     pub(crate) fn set_frame_size(&mut self, size: i32) {
         self.buffer[..4].copy_from_slice(&size.to_be_bytes());
     }

@@ -1,26 +1,26 @@
-//! One record batch as received: its header's fields and its bytes, which are sliced, never copied.
+//! A zero-copy view of one record batch: its parsed header and its bytes.
 //!
-//! [`RecordBatch::decode_next`] checks what must hold before the rest can be trusted to be a batch: length,
-//! format version, a sane offset range. The checksum is checked on request, the records while they are read.
+//! [`RecordBatch::decode_next`] checks only the length, format version and offset range. The checksum is
+//! verified on request, and the records as they are read.
 
 use super::header::{CHECKSUM_START, HEADER_BYTES, LENGTH_OVERHEAD_BYTES, MAGIC, MAGIC_POSITION};
 use super::record::{RecordSet, RecordSetOrigin};
 use super::{BatchHeader, Compression, CompressionError, RecordError, TimestampType, decompress};
 use bytes::Bytes;
 
-/// Why bytes are not a batch that can be used.
+/// An error decoding a record batch.
 #[derive(Debug, thiserror::Error)]
 pub enum BatchError {
     /// The input ends inside a batch. A fetch response may end so, if the broker is older than version 0.11.
     #[error("record batch needs {needed} bytes, {available} are left")]
     Incomplete {
-        /// Bytes the batch takes, or at least takes if its length is not there yet.
+        /// The size of the batch, or the header size if its length is not available yet.
         needed: usize,
         /// Bytes that are left.
         available: usize,
     },
     /// The length field is smaller than a header or negative.
-    #[error("record batch at offset {base_offset} has the impossible length {length}")]
+    #[error("record batch at offset {base_offset} has the invalid length {length}")]
     InvalidLength {
         /// The batch's base offset field.
         base_offset: i64,
@@ -36,7 +36,7 @@ pub enum BatchError {
         magic: i8,
     },
     /// The last offset delta is negative or leads beyond the largest offset.
-    #[error("record batch at offset {base_offset} has the impossible last offset delta {last_offset_delta}")]
+    #[error("record batch at offset {base_offset} has the invalid last offset delta {last_offset_delta}")]
     InvalidOffsetDelta {
         /// The batch's base offset field.
         base_offset: i64,
@@ -45,7 +45,7 @@ pub enum BatchError {
     },
     /// The checksum does not match the bytes.
     #[error(
-        "record batch at offset {base_offset} has checksum {stored:#010x}, its bytes give {computed:#010x}"
+        "record batch at offset {base_offset} has checksum {stored:#010x}, computed {computed:#010x}"
     )]
     ChecksumMismatch {
         /// The batch's base offset field.
@@ -56,7 +56,7 @@ pub enum BatchError {
         computed: u32,
     },
     /// The codec number is unknown.
-    #[error("record batch at offset {base_offset} names the unknown compression type {id}")]
+    #[error("record batch at offset {base_offset} has the unknown compression type {id}")]
     UnknownCompression {
         /// The batch's base offset field.
         base_offset: i64,
@@ -68,7 +68,7 @@ pub enum BatchError {
     Decompression {
         /// The batch's base offset field.
         base_offset: i64,
-        /// What went wrong.
+        /// The underlying error.
         source: CompressionError,
     },
     /// A record inside cannot be read.
@@ -78,7 +78,7 @@ pub enum BatchError {
         base_offset: i64,
         /// Position of the record in the batch, from 0.
         index: i32,
-        /// What went wrong.
+        /// The underlying error.
         source: RecordError,
     },
 }
@@ -93,7 +93,7 @@ pub struct RecordBatch {
 impl RecordBatch {
     /// Splits the next batch off the front of `input`; `None` when `input` is empty.
     ///
-    /// Neither the checksum nor the records are looked at. After an error `input` is unchanged.
+    /// Verifies neither the checksum nor the records. After an error, `input` is unchanged.
     ///
     /// # Errors
     /// [`BatchError`] if the input does not begin with a complete batch of format version 2.
@@ -109,20 +109,20 @@ impl RecordBatch {
         Ok(Some(Self { header, bytes: input.split_to(size) }))
     }
 
-    /// Reads the header at the front of `input` and checks it as [`Self::decode_next`] does; the records need
-    /// not be there.
+    /// Reads and validates the header at the front of `input`, as [`Self::decode_next`] does. The records
+    /// need not be present.
     ///
     /// # Errors
     /// As [`Self::decode_next`].
     pub fn peek_header(input: &[u8]) -> Result<BatchHeader, BatchError> {
         let available = input.len();
-        // Formats 0 and 1 are shorter: name the version before asking for bytes they do not have.
+        // Headers of formats 0 and 1 are shorter, so check the version before requiring a full header.
         let Some(&magic) = input.get(MAGIC_POSITION) else {
             return Err(BatchError::Incomplete { needed: HEADER_BYTES, available });
         };
         let magic = magic.cast_signed();
         if magic != MAGIC {
-            let (base_offset, _) = input.split_first_chunk().expect("the magic byte lies behind the offset");
+            let (base_offset, _) = input.split_first_chunk().expect("the offset precedes the magic byte");
             return Err(BatchError::UnsupportedMagic {
                 base_offset: i64::from_be_bytes(*base_offset),
                 magic,
@@ -191,7 +191,7 @@ impl RecordBatch {
         self.header.attributes.is_transactional()
     }
 
-    /// What the timestamps of the records mean.
+    /// Returns the timestamp type of the records.
     #[must_use]
     pub fn timestamp_type(&self) -> TimestampType {
         self.header.attributes.timestamp_type()
@@ -220,8 +220,8 @@ impl RecordBatch {
         }
     }
 
-    /// Checks that the batch holds as many whole records as its header says, unfolding it into at most `limit`
-    /// bytes if it is compressed.
+    /// Checks that the batch holds as many whole records as its header states. A compressed batch is
+    /// decompressed into at most `limit` bytes.
     ///
     /// # Errors
     /// [`BatchError::Record`] if it does not; as [`Self::records`] otherwise.
@@ -244,11 +244,11 @@ impl RecordBatch {
         self.bytes.slice(HEADER_BYTES..)
     }
 
-    /// Makes the records readable: slices them, or decompresses them into at most `limit` bytes.
+    /// Returns the records, decompressing them into at most `limit` bytes if necessary.
     ///
     /// # Errors
-    /// [`BatchError::UnknownCompression`]; [`BatchError::Decompression`] if the compressed bytes are damaged
-    /// or grow beyond `limit`.
+    /// [`BatchError::UnknownCompression`], or [`BatchError::Decompression`] if the compressed bytes are
+    /// corrupt or expand beyond `limit`.
     pub fn records(&self, limit: usize) -> Result<RecordSet, BatchError> {
         let base_offset = self.header.base_offset;
         let decompressed = |codec| {
@@ -277,8 +277,8 @@ impl RecordBatch {
         }
     }
 
-    /// The header once the broker has set the time of all records to `append_time_ms`, with its new checksum
-    /// (topic config `message.timestamp.type=LogAppendTime`). The bytes after the header stay as they are.
+    /// Returns the header, with a new checksum, that stamps all records with `append_time_ms`
+    /// (`message.timestamp.type=LogAppendTime`). The bytes after the header need no change.
     #[must_use]
     pub fn header_with_append_time(&self, append_time_ms: i64) -> BatchHeader {
         let mut header = self.header;
@@ -288,9 +288,9 @@ impl RecordBatch {
         header
     }
 
-    /// The same batch under another header, which must describe the same payload; copies the bytes.
+    /// Returns a copy of the batch with another header, which must describe the same payload.
     ///
-    /// The length and the checksum are set to what they must be; everything else is taken from `header`.
+    /// The length and checksum are recomputed. All other fields are taken from `header`.
     #[must_use]
     pub fn with_header(&self, mut header: BatchHeader) -> Self {
         let payload = &self.bytes[HEADER_BYTES..];

@@ -1,8 +1,8 @@
 //! Builds one batch, record by record: the hot path of the producer, also used by coordinators and compaction.
 //!
-//! Sizes are computed before anything is written, so a record costs one reservation and no allocation of its
-//! own. Uncompressed records are written behind the room of the header and never moved again; compressed
-//! batches are compressed once, in [`BatchBuilder::build`].
+//! A record's size is computed before it is written, so it needs one buffer reservation and no allocation of
+//! its own. Uncompressed records are written after the space reserved for the header and are never moved.
+//! Compressed batches are compressed once, in [`BatchBuilder::build`].
 
 use super::batch::length_field;
 use super::header::{HEADER_BYTES, MAGIC};
@@ -13,7 +13,7 @@ use super::{
 use crate::primitives::varint::{encode_varint, encode_varlong, varint_size, varlong_size};
 use bytes::Bytes;
 
-/// Who wrote a batch, and where it stands in that producer's sequence of records (KIP-98).
+/// The producer id, epoch and base sequence of a batch (KIP-98).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducerIdentity {
     /// The producer's id.
@@ -24,15 +24,15 @@ pub struct ProducerIdentity {
     pub base_sequence: i32,
 }
 
-/// What kind of batch to build.
+/// The properties of a batch to build.
 #[derive(Debug, Clone)]
 pub struct BatchOptions {
     /// The codec of the records.
     pub compression: Compression,
     /// The codec's level, on its own scale; `None` is its default.
     pub level: Option<i32>,
-    /// What the timestamps mean. With [`TimestampType::LogAppendTime`] the records' largest one becomes the
-    /// append time of all.
+    /// The timestamp type. With [`TimestampType::LogAppendTime`], the largest record timestamp becomes the
+    /// append time of all records.
     pub timestamp_type: TimestampType,
     /// The idempotent producer, if any; see [`BatchBuilder::set_producer`].
     pub producer: Option<ProducerIdentity>,
@@ -44,13 +44,13 @@ pub struct BatchOptions {
     pub base_offset: i64,
     /// Epoch of the leader; producers leave it at -1.
     pub leader_epoch: i32,
-    /// The time after which tombstones and transaction markers of the batch may go, milliseconds: compaction
-    /// sets it, in place of the base timestamp (KIP-534).
+    /// The time in milliseconds after which the batch's tombstones and transaction markers may be removed.
+    /// Compaction sets it, and it replaces the base timestamp (KIP-534).
     pub delete_horizon_ms: Option<i64>,
-    /// Bytes, uncompressed and with the header, that a batch of several records never passes. The first
-    /// record is taken whatever its size.
+    /// The maximum uncompressed size of the batch in bytes, including the header. The first record is
+    /// accepted regardless of its size.
     pub size_limit: usize,
-    /// Bytes to allocate at once.
+    /// The initial buffer capacity in bytes.
     pub initial_capacity: usize,
 }
 
@@ -72,7 +72,7 @@ impl Default for BatchOptions {
     }
 }
 
-/// A batch in the making. Invariant: `buffer` is the room of the header followed by complete records.
+/// Builds a record batch. Invariant: `buffer` holds space for the header, followed by complete records.
 #[derive(Debug)]
 pub struct BatchBuilder {
     options: BatchOptions,
@@ -114,8 +114,8 @@ impl BatchBuilder {
         self.append_fields(self.next_offset_delta, fields)
     }
 
-    /// Appends a record of another batch at its own offset, which must lie behind the last one appended.
-    /// Returns `None` if it does not fit or lies before, or too far behind, the batch's base offset.
+    /// Appends a record from another batch, keeping its offset. Returns `None` if it does not fit, or if its
+    /// offset is not after the last appended one or is too far from the base offset.
     pub fn try_append_record(&mut self, record: &RecordRef<'_>) -> Option<i32> {
         let offset_delta = record.offset.checked_sub(self.options.base_offset)?;
         let offset_delta =
@@ -124,13 +124,13 @@ impl BatchBuilder {
         self.append_fields(offset_delta, RecordFields { timestamp, key, value, headers: headers.clone() })
     }
 
-    /// Says who writes the batch; a producer knows its first sequence number only when it sends.
+    /// Sets the producer identity. A producer knows the base sequence only when it sends the batch.
     pub fn set_producer(&mut self, producer: ProducerIdentity) {
         self.options.producer = Some(producer);
     }
 
-    /// Makes the batch end at `last_offset_delta`, which lies at or behind the last record: compaction removes
-    /// records and keeps the range of offsets.
+    /// Extends the batch's offset range to `last_offset_delta`. Compaction uses this to preserve the range
+    /// when it removes records.
     pub fn extend_to(&mut self, last_offset_delta: i32) {
         self.next_offset_delta = self.next_offset_delta.max(last_offset_delta.saturating_add(1));
     }
@@ -138,7 +138,7 @@ impl BatchBuilder {
     /// Records appended so far.
     #[must_use]
     pub fn len(&self) -> usize {
-        usize::try_from(self.record_count).expect("the count starts at zero and rises")
+        usize::try_from(self.record_count).expect("the record count is not negative")
     }
 
     /// Whether no record was appended yet.
@@ -162,7 +162,7 @@ impl BatchBuilder {
     /// Compresses the records, writes the header and returns the batch.
     ///
     /// # Errors
-    /// [`CompressionError`] if the codec fails or the batch passes 2 GiB.
+    /// [`CompressionError`] if the codec fails or the batch exceeds 2 GiB.
     pub fn build(mut self) -> Result<Bytes, CompressionError> {
         let codec = self.options.compression;
         if codec != Compression::None {
@@ -278,7 +278,8 @@ impl<'a, H: ExactSizeIterator<Item = HeaderRef<'a>> + Clone> RecordFields<'a, H>
     }
 }
 
-/// A length as the wire has it. Saturates: the record is refused before a saturated length is written.
+/// Converts a length to `i32`, saturating. An oversized record is rejected before a saturated length is
+/// written.
 #[inline]
 fn wire_length(length: usize) -> i32 {
     i32::try_from(length).unwrap_or(i32::MAX)

@@ -1,8 +1,8 @@
-//! The four codecs of record batches, each bounded by the caller when it decompresses.
+//! The four compression codecs of record batches. Decompression is always bounded by a caller-supplied limit.
 //!
-//! A decompressor never allocates from a length the input states without comparing it with the limit first,
-//! and stops one byte after the limit. What is written is what the Java client can read: gzip, snappy in
-//! xerial's stream framing (blocks of 32 KiB), lz4 frames of independent 64 KiB blocks, zstd frames.
+//! A decompressor checks any length in the input against the limit before allocating, and stops one byte
+//! after the limit. The output is readable by the Java client: gzip, snappy in xerial's stream framing (32
+//! KiB blocks), lz4 frames of independent 64 KiB blocks, and zstd frames.
 
 use super::{gzip, snappy_stream};
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use zstd::zstd_safe::{DCtx, ResetDirective};
 /// The codec of the records in a batch (producer and topic config `compression.type`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Compression {
-    /// Records as they are.
+    /// No compression.
     #[default]
     None,
     /// RFC 1952.
@@ -27,7 +27,7 @@ pub enum Compression {
 }
 
 impl Compression {
-    /// Every codec, by rising number.
+    /// Every codec, ordered by id.
     pub const ALL: [Self; 5] = [Self::None, Self::Gzip, Self::Snappy, Self::Lz4, Self::Zstd];
 
     /// The codec with this number in the attributes of a batch.
@@ -74,36 +74,35 @@ impl Compression {
 #[derive(Debug, thiserror::Error)]
 pub enum CompressionError {
     /// The content is larger than the caller allows.
-    #[error("{codec} content grows beyond the limit of {limit} bytes")]
+    #[error("{codec} content exceeds the limit of {limit} bytes")]
     TooLarge {
         /// The codec's name.
         codec: &'static str,
         /// The caller's limit, bytes.
         limit: usize,
     },
-    /// The codec cannot make sense of the bytes.
+    /// The codec rejected the input.
     #[error("malformed {codec} content")]
     Malformed {
         /// The codec's name.
         codec: &'static str,
-        /// The codec's own account.
+        /// The codec's error.
         source: io::Error,
     },
 }
 
-/// Levels of the codecs that have them when the caller names none (Java's defaults).
+/// Default compression levels, as in the Java client.
 const GZIP_DEFAULT_LEVEL: u32 = 6;
 const ZSTD_DEFAULT_LEVEL: i32 = 3;
 
-/// Window sizes (log2) that a zstd frame may always ask for, and never exceed: 8 MiB and 128 MiB.
+/// Bounds of the maximum zstd window size (log2): 8 MiB is always allowed, more than 128 MiB never.
 const ZSTD_WINDOW_LOG: std::ops::RangeInclusive<u32> = 23..=27;
 
-/// A zstd decoder that has grown beyond this is not kept: enough for the windows of 2 MiB that Java's default level asks
-/// for.
+/// A zstd decoder larger than this is not cached. It fits the 2 MiB windows of Java's default level.
 const ZSTD_KEPT_BYTES: usize = 4 << 20;
 
 thread_local! {
-    /// The zstd decoder of this thread, while it rests: making one costs more than a small batch.
+    /// This thread's cached zstd decoder. Creating one costs more than decompressing a small batch.
     static ZSTD_DECODER: Cell<Option<DCtx<'static>>> = const { Cell::new(None) };
 }
 
@@ -113,7 +112,7 @@ thread_local! {
 /// -131072 to 22); `None` is the codec's default; snappy and lz4 have one level.
 ///
 /// # Errors
-/// [`CompressionError::Malformed`] if the codec fails, which only a lack of memory brings about.
+/// [`CompressionError::Malformed`] if the codec fails, which happens only when memory is exhausted.
 pub fn compress(
     codec: Compression,
     level: Option<i32>,
@@ -142,7 +141,7 @@ fn compress_gzip(level: Option<i32>, content: &[u8], output: &mut Vec<u8>) -> io
 
 fn compress_lz4(content: &[u8], output: &mut Vec<u8>) -> io::Result<()> {
     use lz4_flex::frame::{BlockMode, BlockSize, FrameEncoder, FrameInfo};
-    // Kafka's reader knows neither linked blocks nor preset dictionaries.
+    // Kafka's reader supports neither linked blocks nor preset dictionaries.
     let info = FrameInfo::new().block_mode(BlockMode::Independent).block_size(BlockSize::Max64KB);
     let mut encoder = FrameEncoder::with_frame_info(info, output);
     encoder.write_all(content)?;
@@ -159,7 +158,7 @@ fn compress_zstd(level: Option<i32>, content: &[u8], output: &mut Vec<u8>) -> io
 /// Decompresses `input` into at most `limit` bytes. [`Compression::None`] copies.
 ///
 /// # Errors
-/// [`CompressionError`] if `input` is damaged, cut off, or larger than `limit` when decompressed.
+/// [`CompressionError`] if `input` is corrupt, truncated, or larger than `limit` when decompressed.
 pub fn decompress(codec: Compression, input: &[u8], limit: usize) -> Result<Bytes, CompressionError> {
     let name = codec.name();
     let output = match codec {
@@ -177,7 +176,7 @@ pub fn decompress(codec: Compression, input: &[u8], limit: usize) -> Result<Byte
 }
 
 fn decompress_zstd(input: &[u8], limit: usize) -> io::Result<Option<Vec<u8>>> {
-    let mut context = resting_zstd_decoder()?;
+    let mut context = cached_zstd_decoder()?;
     let mut decoder = zstd::stream::read::Decoder::with_context(input, &mut context);
     let wanted = usize::BITS - limit.leading_zeros();
     decoder.window_log_max(wanted.clamp(*ZSTD_WINDOW_LOG.start(), *ZSTD_WINDOW_LOG.end()))?;
@@ -188,15 +187,15 @@ fn decompress_zstd(input: &[u8], limit: usize) -> io::Result<Option<Vec<u8>>> {
     output
 }
 
-/// This thread's decoder, with nothing left of the frame before, or a new one.
-fn resting_zstd_decoder() -> io::Result<DCtx<'static>> {
+/// Returns this thread's cached decoder after resetting it, or a new one.
+fn cached_zstd_decoder() -> io::Result<DCtx<'static>> {
     if let Some(mut context) = ZSTD_DECODER.take()
         && context.reset(ResetDirective::SessionOnly).is_ok()
     {
         return Ok(context);
     }
     let mut context = DCtx::try_create().ok_or(io::ErrorKind::OutOfMemory)?;
-    context.init().map_err(|_| io::Error::other("zstd refuses a new decoder"))?;
+    context.init().map_err(|_| io::Error::other("cannot initialize the zstd decoder"))?;
     Ok(context)
 }
 

@@ -1,4 +1,5 @@
-//! Control records: what the broker tells consumers inside a partition. A control batch holds one.
+//! Control records, such as transaction markers, which the broker writes into a partition. A control batch
+//! holds one.
 //!
 //! ```text
 //! key     version i16 | type i16 (0 abort, 1 commit, 2.. other uses)
@@ -9,7 +10,7 @@
 
 use bytes::Buf;
 
-/// What a control record says.
+/// The type of a control record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ControlType {
     /// The producer's transaction is aborted.
@@ -57,7 +58,7 @@ impl ControlType {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ControlError {
     /// The key or the value ends too early.
-    #[error("{field} of a control record has {size} bytes, too few")]
+    #[error("{field} of a control record is too short: {size} bytes")]
     Short {
         /// `key` or `value`.
         field: &'static str,
@@ -65,14 +66,14 @@ pub enum ControlError {
         size: usize,
     },
     /// The version is negative.
-    #[error("{field} of a control record has the impossible version {version}")]
+    #[error("{field} of a control record has the invalid version {version}")]
     Version {
         /// `key` or `value`.
         field: &'static str,
         /// The version found.
         version: i16,
     },
-    /// The control record ends no transaction.
+    /// The control record is not a transaction marker.
     #[error("control record of type {id} is not a transaction marker")]
     NotAMarker {
         /// The type found.
@@ -95,7 +96,7 @@ impl EndTransactionMarker {
     /// Reads a marker from the key and value of a control record.
     ///
     /// # Errors
-    /// [`ControlError`] if the record is no transaction marker or cut off.
+    /// [`ControlError`] if the record is truncated or is not a transaction marker.
     pub fn decode(key: &[u8], value: &[u8]) -> Result<Self, ControlError> {
         let committed = match ControlType::from_key(key)? {
             ControlType::Abort => false,
@@ -112,7 +113,7 @@ impl EndTransactionMarker {
         Ok(Self { committed, coordinator_epoch })
     }
 
-    /// What the marker says, as a control record's type.
+    /// Returns the marker's control record type.
     #[must_use]
     pub fn control_type(&self) -> ControlType {
         if self.committed { ControlType::Commit } else { ControlType::Abort }

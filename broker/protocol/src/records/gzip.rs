@@ -1,7 +1,8 @@
-//! Gzip frames (RFC 1952) decompressed into bounded memory, with an inflater that each thread keeps.
+//! Bounded gzip decompression (RFC 1952) with thread-local inflaters.
 //!
-//! Batches are small: making an inflater and growing the output step by step cost more than half of what inflating does. Nearly
-//! all batches are one member that states its size, which `libdeflate` inflates in one go; `flate2` does the others.
+//! Batches are small, so creating an inflater and growing the output would cost more than half as much as
+//! inflating. Nearly all batches are a single gzip member with a stated size, which `libdeflate` inflates in
+//! one call. `flate2` handles the rest.
 
 use std::cell::RefCell;
 use std::io::{self, ErrorKind};
@@ -22,7 +23,7 @@ const NAME: u8 = 1 << 3;
 const COMMENT: u8 = 1 << 4;
 const RESERVED: u8 = 0b1110_0000;
 
-/// The first buffer is at most so many times as large as the input, whatever size the input states.
+/// Caps the initial buffer at this multiple of the input size, regardless of the size that the input states.
 const TRUSTED_RATIO: usize = 16;
 
 thread_local! {
@@ -39,7 +40,7 @@ pub(super) fn decompress(mut input: &[u8], limit: usize) -> io::Result<Option<Ve
     {
         return Ok(Some(output));
     }
-    // One byte more than is stated: the inflater needs room left to see the end.
+    // One extra byte, because the inflater needs spare output space to detect the end of the stream.
     let first = trusted.saturating_add(1);
     let mut output = Vec::with_capacity(first);
     INFLATER.with_borrow_mut(|inflater| {
@@ -66,8 +67,8 @@ pub(super) fn decompress(mut input: &[u8], limit: usize) -> io::Result<Option<Ve
 
 /// Decompresses `input` if it is one member of `size` bytes.
 ///
-/// Of several members the first passes for all of them only if it has the checksum and the size of the last: the same
-/// records twice, which no batch can hold.
+/// A multi-member input is mistaken for its first member only if that has the same checksum and size as the
+/// last. That would mean the same records twice, which no valid batch contains.
 fn decompress_whole(input: &[u8], size: usize) -> Option<Vec<u8>> {
     let (content, trailer) = skip_header(input).ok()?.split_last_chunk::<TRAILER_BYTES>()?;
     let mut output = vec![0; size];

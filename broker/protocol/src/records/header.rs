@@ -17,32 +17,32 @@
 //! 61 records, compressed or not
 //! ```
 //!
-//! The base offset and the leader epoch lie outside the checksum, so that a broker places a batch in its log
-//! by writing a new prefix and the received bytes after it. This file checks nothing: see
+//! The checksum does not cover the base offset or the leader epoch, so a broker appends a batch by writing a
+//! new prefix followed by the received bytes. This file does no validation; see
 //! [`RecordBatch`](super::RecordBatch).
 
 use super::Compression;
 use bytes::{Buf, BufMut};
 
-/// Bytes of a batch in front of its records.
+/// Size of the batch header in bytes.
 pub const HEADER_BYTES: usize = 61;
 
-/// Bytes in front of the magic byte: all that a broker changes when it places a batch.
+/// Bytes before the magic byte, which hold the fields that a broker sets on append.
 pub const PREFIX_BYTES: usize = 16;
 
-/// Bytes in front of the part that `batch_length` counts.
+/// Bytes before the part that `batch_length` counts.
 pub(super) const LENGTH_OVERHEAD_BYTES: usize = 12;
 
-/// Where the bytes begin that the checksum covers.
+/// The first byte that the checksum covers.
 pub(super) const CHECKSUM_START: usize = 21;
 
-/// Where the magic byte lies, in every format version.
+/// Position of the magic byte in every format version.
 pub(super) const MAGIC_POSITION: usize = 16;
 
 /// The only format version that is supported.
 pub(super) const MAGIC: i8 = 2;
 
-/// What the timestamps of a batch mean (topic config `message.timestamp.type`).
+/// The source of a batch's timestamps (topic config `message.timestamp.type`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum TimestampType {
     /// Each record carries the time its producer gave it.
@@ -72,7 +72,7 @@ impl Attributes {
         Compression::from_id(id).ok_or(id)
     }
 
-    /// What the timestamps mean.
+    /// Returns the timestamp type.
     #[must_use]
     pub fn timestamp_type(self) -> TimestampType {
         if self.has(Self::LOG_APPEND_TIME) { TimestampType::LogAppendTime } else { TimestampType::CreateTime }
@@ -90,7 +90,8 @@ impl Attributes {
         self.has(Self::CONTROL)
     }
 
-    /// Whether the base timestamp is the time after which tombstones may go (KIP-534).
+    /// Returns whether the base timestamp is a delete horizon, after which tombstones may be removed
+    /// (KIP-534).
     #[must_use]
     pub fn has_delete_horizon(self) -> bool {
         self.has(Self::DELETE_HORIZON)
@@ -102,7 +103,7 @@ impl Attributes {
         Self((self.0 & !Self::COMPRESSION_MASK) | i16::from(compression.id()))
     }
 
-    /// The same attributes with another meaning of timestamps.
+    /// The same attributes with another timestamp type.
     #[must_use]
     pub fn with_timestamp_type(self, timestamp_type: TimestampType) -> Self {
         self.with(Self::LOG_APPEND_TIME, timestamp_type == TimestampType::LogAppendTime)
@@ -142,17 +143,17 @@ pub struct BatchHeader {
     pub base_offset: i64,
     /// Bytes after this field.
     pub batch_length: i32,
-    /// Epoch of the leader that placed the batch; -1 before.
+    /// Epoch of the leader that appended the batch; -1 until then.
     pub partition_leader_epoch: i32,
     /// Format version: 2.
     pub magic: i8,
     /// CRC32C of everything from the attributes on.
     pub crc: u32,
-    /// Codec, meaning of timestamps, transactional, control, delete horizon.
+    /// Codec, timestamp type, and the transactional, control and delete horizon flags.
     pub attributes: Attributes,
     /// Last offset minus base offset; compaction keeps it.
     pub last_offset_delta: i32,
-    /// What the records' timestamp deltas are relative to, milliseconds.
+    /// The base of the records' timestamp deltas, in milliseconds.
     pub base_timestamp: i64,
     /// Largest timestamp of the records, or the append time, milliseconds; -1 if none.
     pub max_timestamp: i64,
@@ -162,12 +163,12 @@ pub struct BatchHeader {
     pub producer_epoch: i16,
     /// Sequence number of the first record, or -1.
     pub base_sequence: i32,
-    /// Records in the batch. Below `last_offset_delta + 1` after compaction; 0 if all are gone.
+    /// The number of records. After compaction it may be below `last_offset_delta + 1`, or 0.
     pub record_count: i32,
 }
 
 impl BatchHeader {
-    /// Reads the fields without judging them.
+    /// Decodes the fields without validating them.
     #[must_use]
     pub fn decode(bytes: &[u8; HEADER_BYTES]) -> Self {
         let mut input = bytes.as_slice();
@@ -216,8 +217,8 @@ impl BatchHeader {
         crc32c::crc32c_append(crc32c::crc32c(&header[CHECKSUM_START..]), records)
     }
 
-    /// The first [`PREFIX_BYTES`] of the batch once placed at `base_offset` by the leader of `leader_epoch`.
-    /// The rest of the batch, with its checksum, stays valid after it.
+    /// Returns the first [`PREFIX_BYTES`] of the batch with `base_offset` and `leader_epoch` set. The rest of
+    /// the batch, including its checksum, stays valid.
     #[must_use]
     pub fn placement_prefix(&self, base_offset: i64, leader_epoch: i32) -> [u8; PREFIX_BYTES] {
         let mut prefix = [0; PREFIX_BYTES];
@@ -228,7 +229,8 @@ impl BatchHeader {
         prefix
     }
 
-    /// Bytes of the whole batch. Saturates for lengths that [`RecordBatch`](super::RecordBatch) refuses.
+    /// Returns the size of the whole batch in bytes. Saturates for lengths that
+    /// [`RecordBatch`](super::RecordBatch) rejects.
     #[must_use]
     pub fn size_bytes(&self) -> usize {
         usize::try_from(self.batch_length).unwrap_or(0) + LENGTH_OVERHEAD_BYTES

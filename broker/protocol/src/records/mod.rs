@@ -1,9 +1,9 @@
-//! Record batches, format version 2: what Produce and Fetch carry and what segments store.
+//! Record batches in format version 2, as carried by Produce and Fetch and stored in segments.
 //!
-//! In reading order: `header` (the 61 bytes in front), `batch` (one batch as received), `record` (the
-//! records inside), `compression`, `gzip` and `snappy_stream` (what may lie between the two), `control`
-//! (transaction markers), `builder` (new batches). Format: Kafka documentation, "Record Batch" (KIP-98).
-//! Message formats 0 and 1 are refused, as Kafka 4 refuses them (KIP-724).
+//! Reading order: `header` (the 61-byte batch header), `batch` (a received batch), `record` (its records),
+//! `compression`, `gzip` and `snappy_stream` (codecs), `control` (transaction markers), `builder` (new
+//! batches). The format is specified under "Record Batch" in the Kafka documentation (KIP-98). Message
+//! formats 0 and 1 are rejected, as in Kafka 4 (KIP-724).
 
 mod batch;
 mod builder;
@@ -31,5 +31,5 @@ pub const NO_PRODUCER_ID: i64 = -1;
 pub const NO_PRODUCER_EPOCH: i16 = -1;
 /// Base sequence of a batch whose producer is not idempotent.
 pub const NO_SEQUENCE: i32 = -1;
-/// Partition leader epoch of a batch that no leader has placed yet.
+/// Partition leader epoch of a batch that no leader has appended yet.
 pub const NO_LEADER_EPOCH: i32 = -1;

@@ -10,8 +10,8 @@
 //! header_count      varint    then each: key length, key, value length (-1 for null), value
 //! ```
 //!
-//! A record count or a length from the wire is compared with the bytes that remain; nothing is allocated for
-//! it. A record is checked to its last byte before it is handed out, so its headers can be read without errors.
+//! Counts and lengths are checked against the remaining bytes, and nothing is allocated for them. A record is
+//! fully validated before it is returned, so iterating over its headers cannot fail.
 
 use super::{BatchError, NO_TIMESTAMP};
 use crate::primitives::varint::{VarintError, decode_varint, decode_varlong};
@@ -21,12 +21,12 @@ use std::borrow::Cow;
 /// Why a record could not be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
-    /// A variable-length integer is cut off or too wide.
-    #[error("field {field} is not a number")]
+    /// A variable-length integer is truncated or too wide.
+    #[error("field {field} is not a valid variable-length integer")]
     Number {
         /// The field's name.
         field: &'static str,
-        /// What is wrong with it.
+        /// The underlying error.
         source: VarintError,
     },
     /// A length is negative where null is not allowed, or points beyond the record.
@@ -57,7 +57,7 @@ pub enum RecordError {
 pub struct RecordRef<'a> {
     /// Offset in the partition.
     pub offset: i64,
-    /// Milliseconds since the epoch; the append time if the batch says so; -1 if none.
+    /// Milliseconds since the epoch (the append time for a LogAppendTime batch); -1 if none.
     pub timestamp: i64,
     /// The key, or `None` for null.
     pub key: Option<&'a [u8]>,
@@ -70,7 +70,7 @@ pub struct RecordRef<'a> {
 /// One header of a record; borrows from the batch's payload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HeaderRef<'a> {
-    /// The key's bytes: UTF-8 unless the producer broke the rule.
+    /// The key's bytes. They should be UTF-8, but this is not checked.
     pub key: &'a [u8],
     /// The value, or `None` for null.
     pub value: Option<&'a [u8]>,
@@ -106,7 +106,7 @@ impl<'a> Iterator for HeaderIter<'a> {
 
 impl ExactSizeIterator for HeaderIter<'_> {}
 
-/// What the records' own fields are relative to.
+/// The batch header fields that are needed to decode its records.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RecordSetOrigin {
     pub(super) base_offset: i64,
@@ -127,7 +127,8 @@ impl RecordSet {
         Self { payload, origin }
     }
 
-    /// Records the header promises. Only a hint until the iteration has ended without an error.
+    /// Returns the record count from the header. It is unverified until an iteration has ended without an
+    /// error.
     #[must_use]
     pub fn stated_count(&self) -> i32 {
         self.origin.record_count
@@ -164,10 +165,11 @@ impl RecordSet {
         Ok(largest)
     }
 
-    /// Divides the set behind its first `count` records. Both parts share the payload; only lengths are read.
+    /// Splits the set after its first `count` records. Both parts share the payload, and only record lengths
+    /// are read.
     ///
     /// # Errors
-    /// [`BatchError`] if the lengths of the first part are damaged.
+    /// [`BatchError`] if a record length in the first part is invalid.
     pub fn split_at(&self, count: usize) -> Result<(Self, Self), BatchError> {
         let mut records = self.iter();
         records.step_over(i32::try_from(count).unwrap_or(i32::MAX))?;
@@ -205,7 +207,7 @@ pub struct RecordIter<'a> {
 }
 
 impl<'a> RecordIter<'a> {
-    /// Passes over at most `count` records without reading them.
+    /// Skips up to `count` records without decoding them.
     fn step_over(&mut self, count: i32) -> Result<(), BatchError> {
         let end = self.index.saturating_add(count).min(self.origin.record_count);
         while self.index < end {
@@ -231,7 +233,7 @@ impl<'a> RecordIter<'a> {
         let mut body = Fields { rest: self.fields.sized("record")? };
         body.rest = body.rest.get(1..).ok_or(RecordError::NoAttributes)?;
         let delta = body.varlong("timestamp delta")?;
-        // Deltas of hostile batches may lead anywhere: wrap instead of panicking.
+        // Untrusted deltas may overflow, so wrap instead of panicking.
         let create_time = self.origin.base_timestamp.wrapping_add(delta);
         Ok((self.origin.append_time.unwrap_or(create_time), body))
     }
@@ -330,7 +332,7 @@ impl<'a> Fields<'a> {
 
     fn some_headers(&mut self) -> Result<HeaderIter<'a>, RecordError> {
         let count = self.varint("header count")?;
-        // A header takes two bytes or more, so a count that lies ends at the end of the record.
+        // A header takes at least two bytes, so a false count fails at the end of the record.
         let remaining = usize::try_from(count).map_err(|_| RecordError::Length {
             field: "header count",
             length: count,

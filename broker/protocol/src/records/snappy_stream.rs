@@ -4,8 +4,8 @@
 //! 82 'S' 'N' 'A' 'P' 'P' 'Y' 00 | version i32 = 1 | oldest reader i32 = 1 | { size i32 | raw block }*
 //! ```
 //!
-//! Two streams written one after the other read as one. A raw block cannot begin like the stream header: its
-//! first bytes would be the length of the content, followed by a copy from before the beginning.
+//! Concatenated streams are read as one. A raw block cannot start with the stream's magic bytes, because they
+//! would decode as a length followed by a copy from before the start of the output.
 
 use std::io;
 
@@ -13,7 +13,7 @@ const MAGIC: [u8; 8] = *b"\x82SNAPPY\0";
 const VERSION: i32 = 1;
 const STREAM_HEADER_BYTES: usize = 16;
 
-/// Content of a block; what Java's stream uses.
+/// Uncompressed size of a block, as in the Java client.
 const BLOCK_CONTENT_BYTES: usize = 32 * 1024;
 
 /// A raw block grows at most by this factor: the densest element turns 3 bytes into 64.
@@ -47,13 +47,13 @@ pub(super) fn decompress(input: &[u8], limit: usize) -> io::Result<Option<Vec<u8
     while !rest.is_empty() {
         if rest.starts_with(&MAGIC) {
             rest =
-                rest.get(STREAM_HEADER_BYTES..).ok_or_else(|| malformed("the stream header is cut off"))?;
+                rest.get(STREAM_HEADER_BYTES..).ok_or_else(|| malformed("truncated stream header"))?;
             continue;
         }
-        let (size, after) = rest.split_first_chunk().ok_or_else(|| malformed("a block's size is cut off"))?;
+        let (size, after) = rest.split_first_chunk().ok_or_else(|| malformed("truncated block size"))?;
         let size = usize::try_from(i32::from_be_bytes(*size))
             .map_err(|_| malformed("a block's size is negative"))?;
-        let (block, after) = after.split_at_checked(size).ok_or_else(|| malformed("a block is cut off"))?;
+        let (block, after) = after.split_at_checked(size).ok_or_else(|| malformed("truncated block"))?;
         if !append_block(block, limit, &mut output)? {
             return Ok(None);
         }
@@ -62,7 +62,7 @@ pub(super) fn decompress(input: &[u8], limit: usize) -> io::Result<Option<Vec<u8
     Ok(Some(output))
 }
 
-/// Appends one block's content; false if it would pass the limit.
+/// Decompresses one block into `output`. Returns false if it would exceed the limit.
 fn append_block(block: &[u8], limit: usize, output: &mut Vec<u8>) -> io::Result<bool> {
     let start = output.len();
     let size = snap::raw::decompress_len(block)?;

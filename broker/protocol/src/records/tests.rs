@@ -1,4 +1,4 @@
-//! Batches built here read back here and in the crate kafka-protocol, and the other way round.
+//! Round-trip tests of record batches, including interoperability with the `kafka-protocol` crate.
 
 mod damage;
 

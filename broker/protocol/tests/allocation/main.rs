@@ -1,6 +1,7 @@
-//! Lengths and counts that lie cost no more memory than the frame justifies.
+//! Tests that false lengths and counts cannot allocate more than a small multiple of the frame size.
 //!
-//! In a binary of its own, with one test: the allocator counts what the whole process allocates.
+//! This is a separate binary with one test, because the allocator counts the allocations of the whole
+//! process.
 
 #[path = "../wire/cases.rs"]
 mod cases;

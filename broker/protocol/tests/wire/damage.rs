@@ -1,4 +1,4 @@
-//! Damaged messages: cut, continued, flipped. Decoding answers with an error and never panics.
+//! Tests that decoding truncated, extended or bit-flipped messages never panics.
 
 use bytes::Bytes;
 use tidemill_protocol::DecodeErrorKind;

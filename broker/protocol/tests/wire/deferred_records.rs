@@ -1,5 +1,5 @@
-//! A Fetch response whose records are sent from elsewhere has, once they are put in, the bytes of one that
-//! carries them itself.
+//! Tests that a Fetch response with deferred records, once its holes are filled, equals one with inline
+//! records.
 
 use bytes::Bytes;
 use proptest::collection::vec;

@@ -1,4 +1,4 @@
-//! The allowance for arrays refuses no well-formed message: none is denser than it allows for.
+//! Tests that the decoder's memory budget for arrays admits every well-formed message.
 
 use tidemill_protocol::primitives::ALLOCATION_FACTOR;
 use tidemill_protocol_generator::schema::{Field, Kind, Message};

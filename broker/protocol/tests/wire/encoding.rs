@@ -1,4 +1,4 @@
-//! What encoding does with fields that a version cannot express.
+//! Tests of encoding fields that a version cannot express.
 
 use tidemill_protocol::messages::fetch::{FetchRequest, ReplicaState};
 use tidemill_protocol::messages::metadata::{MetadataRequest, MetadataRequestTopic};
@@ -14,7 +14,7 @@ fn encode(message: &impl Message, version: i16) -> Result<bytes::Bytes, EncodeEr
 }
 
 #[test]
-fn a_field_that_matters_is_refused_where_the_version_lacks_it() {
+fn a_non_ignorable_field_is_rejected_where_the_version_lacks_it() {
     let request = FetchRequest { replica_id: 3, ..FetchRequest::default() };
     assert!(encode(&request, 14).is_ok());
     let error = encode(&request, 15).unwrap_err();
@@ -22,7 +22,7 @@ fn a_field_that_matters_is_refused_where_the_version_lacks_it() {
 }
 
 #[test]
-fn a_tagged_field_that_matters_is_refused_where_the_version_lacks_it() {
+fn a_non_ignorable_tagged_field_is_rejected_where_the_version_lacks_it() {
     let replica_state = ReplicaState { replica_id: 3, replica_epoch: 9 };
     let request = FetchRequest { replica_state, ..FetchRequest::default() };
     assert!(encode(&request, 15).is_ok());

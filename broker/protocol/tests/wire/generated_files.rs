@@ -1,4 +1,4 @@
-//! The committed files are what the schemas say.
+//! Tests that the committed generated files match the schemas.
 
 use std::fs;
 use std::path::Path;

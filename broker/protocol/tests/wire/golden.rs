@@ -1,8 +1,7 @@
-//! Messages that the other codec does not have, as Kafka 4.3.1's own classes read and wrote them.
+//! Golden tests for the messages that the `kafka-protocol` crate lacks, checked against Kafka 4.3.1.
 //!
-//! Each line of `golden.txt` is a message, a version and bytes that were made up from the schema, decoded and
-//! encoded again by Kafka 4.3.1's generated Java classes without a difference. They hold the schemas to
-//! Kafka where no other codec does.
+//! Each line of `golden.txt` has a message, a version and bytes. The bytes were generated from the schema,
+//! and round-tripped unchanged through Kafka 4.3.1's generated Java classes.
 
 use bytes::Bytes;
 use tidemill_protocol_generator::sample::sample;

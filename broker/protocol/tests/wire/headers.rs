@@ -1,4 +1,4 @@
-//! Request and response headers against the other codec, for every version of every API.
+//! Compares request and response headers with the `kafka-protocol` crate, for every version of every API.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages as theirs;

@@ -1,4 +1,4 @@
-//! The whole of the wire protocol against an independent codec, against damage, and against its schemas.
+//! Wire protocol tests: against an independent codec, against corrupt input and against the schemas.
 
 mod cases;
 mod damage;

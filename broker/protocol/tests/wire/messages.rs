@@ -1,4 +1,4 @@
-//! Every version of every message, made up from its schema: our codec and the other one give back its bytes.
+//! Round-trips generated samples of every message version through this codec and the `kafka-protocol` crate.
 
 use bytes::Bytes;
 use proptest::collection::vec;

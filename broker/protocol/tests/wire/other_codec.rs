@@ -1,4 +1,4 @@
-//! The codec that ours is compared with: the crate kafka-protocol.
+//! Adapter for the reference codec that the tests compare against, the `kafka-protocol` crate.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::protocol::{Decodable, Encodable, Message};

@@ -1,4 +1,4 @@
-//! Decodes a message and encodes it again.
+//! Helpers that decode a message and re-encode it, shared by the tests and the fuzz targets.
 
 use std::path::Path;
 

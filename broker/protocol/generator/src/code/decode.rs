@@ -1,4 +1,4 @@
-//! The body of `decode`.
+//! Generates the body of a struct's `decode` function.
 
 use super::lines::Lines;
 use crate::schema::{Field, Kind, Message, Struct};
@@ -126,7 +126,7 @@ fn read_call(message: &Message, owner: &Struct, field: &Field, flexible: &str, n
     }
 }
 
-/// The call that reads one value, and the part of its name that a null variant prefixes.
+/// Returns the call that reads one value, and the part of its name that takes the `nullable_` prefix.
 fn read_one(message: &Message, kind: &Kind, flexible: &str, name: &str) -> (String, Option<&'static str>) {
     let method = match kind {
         Kind::Struct(inner) => {

@@ -1,4 +1,4 @@
-//! The body of `encode`.
+//! Generates the body of a struct's `encode` function.
 
 use super::decode::primitive;
 use super::lines::Lines;
@@ -41,7 +41,7 @@ fn not_in_version(owner: &Struct, field: &Field) -> String {
     format!("return Err(EncodeError::not_in_version({}, version));", field.error_name(owner))
 }
 
-/// Writes a field that is not tagged, or the check that it may be left out.
+/// Writes an untagged field, or the check that it may be omitted.
 fn write_plain(lines: &mut Lines, message: &Message, owner: &Struct, field: &Field) {
     let Some(condition) = field.versions.condition(owner.versions) else {
         write_value(lines, message, owner, field, message.flexible_argument(owner));
@@ -116,7 +116,7 @@ fn write_value(lines: &mut Lines, message: &Message, owner: &Struct, field: &Fie
     }
 }
 
-/// Writes a struct, or whether it is there.
+/// Writes a nested struct, preceded by a presence byte if it is nullable.
 fn write_struct(lines: &mut Lines, message: &Message, field: &Field, inner: &str) {
     let version = version_argument(message, inner);
     let name = field.rust_name();

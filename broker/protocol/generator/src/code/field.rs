@@ -1,4 +1,4 @@
-//! A field in Rust: its name, type, default and doc line.
+//! Generates the Rust name, type, default and doc comment of a schema field.
 
 use crate::schema::{Field, Kind, Message, Struct};
 
@@ -89,7 +89,7 @@ impl Field {
         format!("{:?}", format!("{}.{}", owner.name, self.name))
     }
 
-    /// The doc line: type, versions and what else the schema says.
+    /// Returns the doc comment: type, versions, nullability, tag and default.
     pub(crate) fn doc(&self, owner: &Struct) -> String {
         let mut doc = format!("`{}`", wire_name(&self.kind));
         if self.versions != owner.versions {
@@ -151,9 +151,9 @@ fn wire_name(kind: &Kind) -> String {
     }
 }
 
-/// What the functions of a struct need to know besides their bytes.
+/// Helpers that determine the arguments of a struct's generated functions.
 impl Message {
-    /// How `owner`'s functions say whether the version is flexible: a literal if it always or never is.
+    /// Returns the `flexible` expression for `owner`: a literal if it is always or never flexible.
     pub(crate) fn flexible_argument(&self, owner: &Struct) -> &'static str {
         match self.flexible_since {
             Some(since) if since <= owner.versions.first => "true",
@@ -162,7 +162,7 @@ impl Message {
         }
     }
 
-    /// Whether `owner`'s functions need the version: it decides something, here or within.
+    /// Returns whether the layout of `owner` or a nested struct depends on the version.
     pub(crate) fn depends_on_version(&self, owner: &Struct) -> bool {
         self.flexible_argument(owner) == "flexible"
             || owner.fields.iter().any(|field| {

@@ -1,4 +1,4 @@
-//! Rust text under construction; `rustfmt` sets the line breaks afterwards.
+//! An indenting buffer for generated Rust source. `rustfmt` wraps the lines afterwards.
 
 /// Lines with the indentation of the blocks that are open.
 #[derive(Debug, Default)]

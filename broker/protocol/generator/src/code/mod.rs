@@ -1,7 +1,7 @@
-//! The Rust that follows from a schema.
+//! Generates Rust source from schemas.
 //!
-//! In reading order: `lines` (text under construction), `field` (types, defaults, docs), `structs` (a module
-//! of messages), `decode` and `encode` (their functions), `registry` (lists over all schemas).
+//! Reading order: `lines` (the output buffer), `field` (types, defaults, docs), `structs` (a message module),
+//! `decode` and `encode` (function bodies), `registry` (files that span all schemas).
 
 mod decode;
 mod encode;

@@ -1,4 +1,4 @@
-//! The lists over all schemas: the modules, the API keys, the cases of the round-trip tests.
+//! Generates the files that span all schemas: the module list, the API keys and the round-trip test cases.
 
 use super::lines::Lines;
 use crate::GeneratedFile;

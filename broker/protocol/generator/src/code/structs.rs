@@ -1,4 +1,4 @@
-//! A module of messages: structs, defaults, trait implementations.
+//! Generates the module of one schema: structs, defaults and trait implementations.
 
 use super::decode::write_decode;
 use super::encode::write_encode;
@@ -134,7 +134,7 @@ fn write_functions(lines: &mut Lines, message: &Message, owner: &Struct, is_mess
     lines.line("");
 }
 
-/// Writes what a message is besides its fields.
+/// Writes the `Request` implementation or the record type constant of a message.
 fn write_role(lines: &mut Lines, api: Option<&Api>, message: &Message) {
     match (message.role, api) {
         (Role::Request, Some(api)) => {

@@ -1,4 +1,4 @@
-//! What the reader accepts, what it refuses, and how its errors read.
+//! Tests of the field reader: valid input, malformed input and error messages.
 
 use super::*;
 
@@ -98,7 +98,7 @@ fn a_tagged_field_must_be_read_to_its_end() {
 }
 
 #[test]
-fn what_follows_the_message_is_an_error() {
+fn trailing_bytes_are_an_error() {
     let error = reader(b"\x00\x00").finish("FetchRequest").unwrap_err();
-    assert_eq!(error.to_string(), "FetchRequest at byte 0: is followed by 2 bytes that belong to nothing");
+    assert_eq!(error.to_string(), "FetchRequest at byte 0: is followed by 2 trailing bytes");
 }

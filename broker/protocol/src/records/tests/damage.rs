@@ -1,4 +1,5 @@
-//! Bytes that are cut off, changed or made to lie are refused by name, without a panic or a large allocation.
+//! Tests that truncated, corrupt or inconsistent batches return specific errors, without panics or large
+//! allocations.
 
 use super::{LIMIT, OwnedRecord, build, decode_one, sample};
 use crate::records::{
