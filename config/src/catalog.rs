@@ -13,7 +13,7 @@ use crate::{Key, Kind, Properties, Settings, Status, providers};
 /// name[,name...]  type  default  accepts  status[,flag...]  meaning
 /// ```
 ///
-/// * `-` stands for nothing, and `""` for an empty default. A line without a meaning repeats the previous one.
+/// * `-` marks an empty column, and `""` an empty default. A line without a meaning repeats the previous one.
 /// * `accepts` is `>=min`, `min..max`, `min..max|or`, `one-of:a,b`, `any-case:a,b`, `non-empty` or `throttled-replicas`.
 /// * `status` is `honoured`, `ignored` or `unsupported` (see [`Status`]).
 /// * The flag `alias:new.name` marks a deprecated name, `allow:a|b` lists harmless values of an unsupported key, and
@@ -96,7 +96,7 @@ impl fmt::Display for Warning {
     }
 }
 
-/// Says whether a key's name suggests that its value must not be shown.
+/// Returns whether a key's name suggests that its value is a secret.
 #[must_use]
 pub fn is_secret_name(key: &str) -> bool {
     ["password", "secret", "jaas", "credentials", "user.info", "keystore.key"]
@@ -121,7 +121,7 @@ impl Catalog {
         Self { keys, included: Vec::new(), empty_is_unset: false }
     }
 
-    /// Also accepts the keys of `other` behind `prefix`. This catalog's own declarations take precedence.
+    /// Also accepts the keys of `other` under `prefix`. This catalog's own declarations take precedence.
     #[must_use]
     pub fn including(mut self, prefix: &'static str, other: &'static Self) -> Self {
         self.included.push((prefix, other));
@@ -157,7 +157,7 @@ impl Catalog {
         })
     }
 
-    /// Returns the full names of all keys, those of included catalogs too.
+    /// Returns the full names of all keys, including the keys of included catalogs.
     #[must_use]
     pub fn names(&self) -> Vec<String> {
         let mut names: Vec<String> =

@@ -1,4 +1,4 @@
-//! Text files as editors save them, and the format of `java.util.Properties`.
+//! Reads text files in common encodings, and parses the `java.util.Properties` format.
 //!
 //! ```text
 //! # comment            ! comment
@@ -16,7 +16,7 @@ use std::str::Chars;
 
 use crate::Properties;
 
-/// A `\u` escape that names no character.
+/// A `\u` escape that does not encode a character.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: invalid escape sequence {sequence}; write a backslash as \\\\")]
 #[non_exhaustive]

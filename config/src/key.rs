@@ -18,7 +18,7 @@ pub enum Status {
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
 pub struct Key {
-    /// The name. A trailing `*` stands for any suffix.
+    /// The name. A trailing `*` matches any suffix.
     pub name: &'static str,
     /// The type of its value.
     pub kind: Kind,
@@ -61,7 +61,7 @@ impl Key {
         Some(names.split(',').map(|name| Self { name, ..key.clone() }).collect())
     }
 
-    /// Says whether the table gives the key this flag.
+    /// Returns whether the table gives the key this flag.
     #[must_use]
     pub fn has_flag(&self, flag: &str) -> bool {
         self.flags.contains(&flag)
@@ -102,7 +102,8 @@ impl Key {
         self.default.filter(|default| !default.is_empty()).into_iter().chain(self.flag_arguments("allow"))
     }
 
-    /// Says whether `value` is empty or describes the actual behaviour. Java packages and list order do not count.
+    /// Returns whether `value` is empty or describes the actual behaviour, ignoring Java packages and list
+    /// order.
     pub(crate) fn is_harmless(&self, value: &str) -> bool {
         let canonical = |value: &str| {
             let simple = |element: &&str| match self.kind {

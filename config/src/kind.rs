@@ -1,25 +1,25 @@
-//! Types of configuration values, their bounds, and the check of a text against both.
+//! The types and bounds of configuration values, and validation against them.
 
 /// The type of a key's value, as DescribeConfigs names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Kind {
     /// `true` or `false`, in any case.
     Boolean,
-    /// Any text.
+    /// A string.
     String,
-    /// 32 bits, signed.
+    /// A 32-bit signed integer.
     Int,
-    /// 16 bits, signed.
+    /// A 16-bit signed integer.
     Short,
-    /// 64 bits, signed.
+    /// A 64-bit signed integer.
     Long,
-    /// A decimal number.
+    /// A 64-bit floating-point number.
     Double,
-    /// Texts separated by commas.
+    /// A comma-separated list of strings.
     List,
-    /// A Java class; kept as text.
+    /// A Java class name, kept as a string.
     Class,
-    /// A text that is never shown.
+    /// A secret string, which is never displayed.
     Password,
 }
 
@@ -40,7 +40,7 @@ impl Kind {
         }
     }
 
-    /// Returns the type that a table of keys calls `word`.
+    /// Parses the type column of a key table.
     pub(crate) fn from_word(word: &str) -> Option<Self> {
         Some(match word {
             "boolean" => Self::Boolean,
@@ -57,14 +57,14 @@ impl Kind {
     }
 }
 
-/// What a key accepts beyond its type.
+/// A constraint on a key's values, in addition to its type.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Accepts {
     /// Every value of the type.
     Anything,
-    /// An integer of at least this.
+    /// An integer with this inclusive minimum.
     AtLeast(i64),
-    /// An integer between two bounds, both included, or one exception.
+    /// An integer within inclusive bounds, or one special value.
     Between {
         /// Smallest value.
         min: i64,
@@ -73,7 +73,7 @@ pub enum Accepts {
         /// A value outside the bounds that is accepted as well.
         or: Option<i64>,
     },
-    /// A decimal number between two bounds, both included.
+    /// A floating-point number within inclusive bounds.
     Fraction {
         /// Smallest value.
         min: f64,
@@ -84,14 +84,14 @@ pub enum Accepts {
     OneOf(Vec<&'static str>),
     /// One of these words, in any case.
     OneOfInAnyCase(Vec<&'static str>),
-    /// A text or list with something in it.
+    /// A non-empty string or list.
     NonEmpty,
     /// `*`, or a list of `partition:broker`.
     ThrottledReplicas,
 }
 
 impl Accepts {
-    /// Returns the rule that a table of keys writes as `rule`: see [`Catalog`](crate::Catalog).
+    /// Parses the `accepts` column of a key table; see [`Catalog`](crate::Catalog).
     pub(crate) fn from_rule(rule: &'static str) -> Option<Self> {
         if let Some(min) = rule.strip_prefix(">=") {
             return min.parse().ok().map(Self::AtLeast);
@@ -148,7 +148,7 @@ impl Accepts {
     }
 }
 
-/// Splits the text of a list into its elements, without blanks around them.
+/// Splits a comma-separated list into its trimmed elements.
 #[must_use]
 pub fn list_elements(value: &str) -> Vec<&str> {
     if value.trim().is_empty() { Vec::new() } else { value.split(',').map(str::trim).collect() }

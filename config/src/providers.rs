@@ -17,7 +17,7 @@ use regex::Regex;
 
 use crate::{InvalidSetting, Properties, Warning, decode, parse_properties};
 
-/// The providers of Kafka, by the names that they usually have.
+/// Kafka's provider classes, with their conventional names.
 const KINDS: [(&str, &str); 3] = [
     ("env", "EnvVarConfigProvider"),
     ("file", "FileConfigProvider"),
@@ -28,7 +28,7 @@ const USUAL_NAMES: &str = "env,file,directory";
 
 /// Why a reference cannot be resolved.
 #[derive(Debug, thiserror::Error)]
-#[error("{reference}, the value of {key}, {problem}")]
+#[error("{reference} in the value of {key} {problem}")]
 pub struct ProviderError {
     key: String,
     reference: String,
@@ -81,7 +81,7 @@ enum Source {
     Directory { allowed: Vec<PathBuf> },
 }
 
-/// What a source answers.
+/// The result of a provider lookup.
 enum Found {
     Secret(String),
     Missing,
@@ -90,7 +90,8 @@ enum Found {
 }
 
 impl Providers {
-    /// Reads the providers for connector configurations: they allow nothing that their parameters do not name.
+    /// Creates the providers for connector configurations, which can read only the variables and paths that
+    /// their parameters allow.
     ///
     /// # Errors
     /// [`InvalidSetting`] if a class is unknown or a pattern is malformed.
@@ -105,13 +106,14 @@ impl Providers {
         Ok(Self { by_name: names.map(source).collect::<Result<_, InvalidSetting>>()? })
     }
 
-    /// Says whether a value contains a reference.
+    /// Returns whether a value contains a reference.
     #[must_use]
     pub fn is_reference(&self, value: &str) -> bool {
         self.next(value).is_some()
     }
 
-    /// Finds the first reference in a text: what is before it, the reference with its source, and what is behind it.
+    /// Finds the first reference. Returns the text before it, its provider with the reference, and the text
+    /// after it.
     fn next<'a>(&'a self, text: &'a str) -> Option<(&'a str, (&'a Source, &'a str), &'a str)> {
         let mut from = 0;
         loop {
@@ -126,7 +128,7 @@ impl Providers {
         }
     }
 
-    /// Replaces the references in the value of `key`, and adds each resolved text to `secrets`.
+    /// Replaces the references in the value of `key`, and adds each resolved string to `secrets`.
     ///
     /// # Errors
     /// [`ProviderError`] if a reference is not allowed, does not exist or cannot be read.
@@ -182,7 +184,7 @@ impl Source {
                 let (pattern, key) = parameter("allowlist.pattern");
                 let allowed = pattern.or(is_trusted.then(|| ".*".to_owned())).map(|pattern| {
                     let whole = Regex::new(&format!("^(?:{pattern})$"));
-                    whole.map_err(|error| InvalidSetting::new(&key, &pattern, format!("a pattern ({error})")))
+                    whole.map_err(|error| InvalidSetting::new(&key, &pattern, format!("a regular expression ({error})")))
                 });
                 Ok(Self::Environment { allowed: allowed.transpose()? })
             }
@@ -195,7 +197,7 @@ impl Source {
         }
     }
 
-    /// Returns the parameter that allows what it gives.
+    /// Returns the name of the provider's allow-list parameter.
     fn allowed_by(&self) -> &'static str {
         match self {
             Self::Environment { .. } => "allowlist.pattern",
@@ -215,7 +217,7 @@ impl Source {
             Self::File { allowed } => {
                 read(allowed, Path::new(path), |bytes| match parse_properties(&decode(&bytes)) {
                     Ok(mut properties) => properties.remove(name).map_or(Found::Missing, Found::Secret),
-                    // The sequence is part of a secret.
+                    // Omit the escape sequence, which is part of a secret.
                     Err(error) => {
                         Found::Unreadable(io::Error::other(format!("invalid escape in line {}", error.line)))
                     }
@@ -229,7 +231,7 @@ impl Source {
     }
 }
 
-/// Reads a file below one of the allowed paths; links that lead elsewhere are found out.
+/// Reads a file under one of the allowed paths. Symbolic links that lead outside them are rejected.
 fn read(allowed: &[PathBuf], path: &Path, find: impl FnOnce(Vec<u8>) -> Found) -> Found {
     let is_below = |real: &Path| {
         let mut allowed = allowed.iter().filter_map(|allowed| allowed.canonicalize().ok());
@@ -241,7 +243,7 @@ fn read(allowed: &[PathBuf], path: &Path, find: impl FnOnce(Vec<u8>) -> Found) -
         Err(error) if is_plain && allowed.iter().any(|allowed| path.starts_with(allowed)) => {
             if error.kind() == io::ErrorKind::NotFound { Found::Missing } else { Found::Unreadable(error) }
         }
-        // Whether such a file exists is nobody's business.
+        // Do not reveal whether a file outside the allowed paths exists.
         _ => Found::NotAllowed,
     }
 }
@@ -270,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn references_are_found_inside_of_texts_and_other_dollars_stay() {
+    fn embedded_references_resolve_and_other_dollar_signs_are_kept() {
         let sources = sources(&[("config.providers.env.param.allowlist.pattern", "CARGO_PKG_.*")]);
         assert_eq!(resolve(&sources, "a ${env:CARGO_PKG_NAME}!").unwrap(), "a tidemill-config!");
         for text in ["${topic}-${timestamp}", "${other:x}", "${env", "$1"] {
@@ -282,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_the_worker_allows_is_given_out() {
+    fn only_allowed_paths_can_be_read() {
         let dir = tempfile::tempdir().unwrap();
         let (inside, outside) = (dir.path().join("in"), dir.path().join("out"));
         std::fs::create_dir_all(&inside).unwrap();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::{Catalog, Properties, Warning, list_elements};
 
-/// The values that passed [`Catalog::read`], with the catalog's defaults behind them.
+/// The values that passed [`Catalog::read`], with the catalog's defaults as a fallback.
 ///
 /// The accessors panic for a key that the catalog does not declare with a matching type: that is a bug in the caller.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl<'a> Settings<'a> {
         &self.warnings
     }
 
-    /// Says whether `name` was set.
+    /// Returns whether `name` was set.
     #[must_use]
     pub fn is_set(&self, name: &str) -> bool {
         self.values.contains_key(name)
@@ -67,7 +67,7 @@ impl<'a> Settings<'a> {
     #[must_use]
     pub fn optional_integer<T: FromStr>(&self, name: &str) -> Option<T> {
         let parsed = self.optional(name)?.parse().ok();
-        Some(parsed.unwrap_or_else(|| panic!("the declaration of {name} does not fit its use")))
+        Some(parsed.unwrap_or_else(|| panic!("the declared type or bounds of {name} do not fit the requested type")))
     }
 
     /// Returns a number that has a default, and whose declared bounds fit `T`.

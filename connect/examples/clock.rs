@@ -1,4 +1,4 @@
-//! A connector of one's own, on a worker of one's own: it writes the number of seconds since its start to a topic.
+//! A custom source connector on an embedded worker. It writes a counter to a topic once per second.
 //!
 //! ```text
 //! cargo run --example clock -p tidemill-connect -- localhost:9092

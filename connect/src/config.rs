@@ -1,7 +1,7 @@
-//! `worker.properties`: how a worker runs. Keys are those of Kafka Connect.
+//! The worker configuration (`worker.properties`), with Kafka Connect's keys.
 //!
-//! The keys are declared in `worker_keys.txt`. `producer.`, `consumer.` and `admin.` address one kind of client, and connection
-//! keys without a prefix apply to all.
+//! The keys are declared in `worker_keys.txt`. The prefixes `producer.`, `consumer.` and `admin.` configure
+//! one kind of client; connection keys without a prefix apply to all clients.
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
@@ -17,7 +17,7 @@ use crate::{converters, nested_keys};
 
 const OFFSET_FILE: &str = "offset.storage.file.filename";
 
-/// The declarations of the keys of a worker, including those of its clients.
+/// The catalog of worker configuration keys, including the keys of the worker's Kafka clients.
 pub static KEYS: LazyLock<Catalog> = LazyLock::new(|| {
     Catalog::new(include_str!("worker_keys.txt"))
         .empty_is_unset()
@@ -38,90 +38,94 @@ pub(crate) static OVERRIDE_KEYS: LazyLock<Catalog> = LazyLock::new(|| {
         .including("admin.override.", &keys::ADMIN)
 });
 
-/// A topic in which the worker keeps something.
+/// One of the worker's internal topics.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct StorageTopic {
     pub(crate) name: String,
-    /// Used when it is created.
+    /// The partition count at creation.
     pub(crate) partitions: i32,
-    /// Used when it is created; the broker's default if it is not given.
+    /// The replication factor at creation; `None` uses the broker's default.
     pub(crate) replicas: Option<i16>,
-    /// Topic keys, used when it is created.
+    /// The topic configuration at creation.
     pub(crate) configs: Properties,
 }
 
-/// How workers with the same `group.id` share connectors.
+/// Group membership settings for distributed mode.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct GroupConfig {
     pub(crate) id: String,
-    /// `session.timeout.ms`: without a sign of life for this long, a worker is gone. Default 10 s.
+    /// `session.timeout.ms`: a worker that sends no heartbeat for this long is removed. Default 10 s.
     pub(crate) session_timeout: Duration,
-    /// `heartbeat.interval.ms`: how often workers give one. Default 3 s.
+    /// `heartbeat.interval.ms`: the time between heartbeats. Default 3 s.
     pub(crate) heartbeat_interval: Duration,
-    /// `rebalance.timeout.ms`: how long a worker may take to join again. Default 1 min.
+    /// `rebalance.timeout.ms`: the time limit for rejoining during a rebalance. Default 1 min.
     pub(crate) rebalance_timeout: Duration,
-    /// `scheduled.rebalance.max.delay.ms`: how long the tasks of a worker that is gone wait for its return. Default 5 min.
+    /// `scheduled.rebalance.max.delay.ms`: how long the tasks of a departed worker stay unassigned. Default 5
+    /// min.
     pub(crate) max_delay: Duration,
 }
 
-/// How a worker runs.
+/// The configuration of a Connect worker.
 #[derive(Debug, Clone)]
 pub struct WorkerConfig {
-    /// `listeners`: where the REST API listens, `host:port`; port 0 takes a free one. Default 127.0.0.1:8083.
+    /// `listeners`: the `host:port` of the REST API; port 0 selects a free port. Default 127.0.0.1:8083.
     pub listen: String,
-    /// `key.converter`, for connectors that name none. Default `JsonConverter`.
+    /// `key.converter`: the key converter for connectors that set none. Default `JsonConverter`.
     pub key_converter: String,
-    /// `value.converter`, for connectors that name none. Default `JsonConverter`.
+    /// `value.converter`: the value converter for connectors that set none. Default `JsonConverter`.
     pub value_converter: String,
-    /// `group.id`: with it, the worker shares connectors with others; without it, it is alone.
+    /// The group settings; `None` if `group.id` is unset, in which case the worker runs all tasks itself.
     pub(crate) group: Option<GroupConfig>,
-    /// `rest.advertised.host.name` and `rest.advertised.port`: where other workers reach this one. Default: where it listens.
+    /// `rest.advertised.host.name` and `rest.advertised.port`: the address that other workers use. Default:
+    /// the listener's.
     pub(crate) advertised: (Option<String>, Option<u16>),
     /// `exactly.once.source.support`: whether sources write in transactions. Default disabled.
     pub(crate) is_exactly_once: bool,
-    /// `topic.creation.enable`: whether sources may say how their topics are created. Default true.
+    /// `topic.creation.enable`: whether source connectors may configure topic creation. Default true.
     pub(crate) creates_topics: bool,
-    /// `topic.tracking.enable`: whether the topics of connectors are noted. Default true.
+    /// `topic.tracking.enable`: whether the active topics of each connector are tracked. Default true.
     pub(crate) tracks_topics: bool,
-    /// `topic.tracking.allow.reset`: whether they may be forgotten. Default true.
+    /// `topic.tracking.allow.reset`: whether the active topics may be reset. Default true.
     pub(crate) resets_topics: bool,
-    /// `config.providers`: where secrets come from.
+    /// `config.providers`: the providers that resolve secrets in connector configurations.
     pub(crate) secrets: Providers,
-    /// `offset.flush.interval.ms`: how often the places that tasks have come to are stored. Default 60 s.
+    /// `offset.flush.interval.ms`: the interval between offset commits. Default 60 s.
     pub offset_flush_interval: Duration,
-    /// `tidemill.task.call.timeout.ms`, a key of this worker only: how long a connector may be busy with one call before its task
-    /// is given up. Default 5 min.
+    /// `tidemill.task.call.timeout.ms`, a Tidemill extension: the time limit for one call into a connector,
+    /// after which the task fails. Default 5 min.
     pub call_timeout: Duration,
     /// `task.shutdown.graceful.timeout.ms`: how long a task may take to stop. Default 5 s.
     pub shutdown_timeout: Duration,
     /// `config.storage.topic`. Default `connect-configs`, one partition.
     pub(crate) config_topic: StorageTopic,
-    /// `offset.storage.file.filename`, of a standalone worker: it shares nothing with others.
+    /// `offset.storage.file.filename`; set only for a standalone worker, which shares no state with other
+    /// workers.
     pub(crate) offset_file: Option<PathBuf>,
     /// `offset.storage.topic` and `offset.storage.partitions`. Default `connect-offsets`, 25.
     pub(crate) offset_topic: StorageTopic,
     /// `status.storage.topic` and `status.storage.partitions`. Default `connect-status`, 5.
     pub(crate) status_topic: StorageTopic,
-    /// Keys that were given and have no effect, each with the reason.
+    /// One warning for each key that is set but has no effect, with the reason.
     pub warnings: Vec<String>,
     /// The keys that were set and take effect.
     properties: Properties,
 }
 
 impl WorkerConfig {
-    /// Makes the default configuration of a worker on the cluster at `bootstrap`, a list of `host:port`.
+    /// Creates the default configuration for the cluster at `bootstrap`, a comma-separated list of
+    /// `host:port`.
     ///
     /// # Errors
-    /// None: the defaults are valid.
+    /// Never fails, because the defaults are valid.
     pub fn new(bootstrap: &str) -> Result<Self, ConfigError> {
         let bootstrap = ("bootstrap.servers".to_owned(), bootstrap.to_owned());
         Self::from_properties(&Properties::from([bootstrap]))
     }
 
-    /// Reads Kafka Connect's keys.
+    /// Parses Kafka Connect worker properties.
     ///
     /// # Errors
-    /// [`ConfigError`] names the first key that cannot be read.
+    /// [`ConfigError`] for the first invalid key.
     pub fn from_properties(properties: &Properties) -> Result<Self, ConfigError> {
         let resolved = resolve_references(properties)?;
         let settings = KEYS.read(&resolved)?;
@@ -134,7 +138,7 @@ impl WorkerConfig {
             let class = settings.text(converter);
             warnings.extend(nested_keys::of_converter(settings.values(), converter, class));
             if converters::find(class).is_none() {
-                let reason = format!("There is no converter {class}, so every connector must set its own.");
+                let reason = format!("Converter {class} is unknown, so every connector must set its own.");
                 warnings.push(Warning::no_effect(converter, &reason));
             }
         }
@@ -163,10 +167,12 @@ impl WorkerConfig {
         })
     }
 
-    /// Reads the keys of a standalone worker: it is alone, remembers connectors as long as it runs, and keeps offsets in a file.
+    /// Parses the properties of a standalone worker, which joins no group, keeps connector configurations in
+    /// memory and stores source offsets in a file.
     ///
     /// # Errors
-    /// [`ConfigError`] if a key cannot be read, there is no file, or it is to write exactly once.
+    /// [`ConfigError`] if a key is invalid, `offset.storage.file.filename` is missing, or exactly-once
+    /// support is enabled.
     pub fn standalone(properties: &Properties) -> Result<Self, ConfigError> {
         let mut config = Self::from_properties(properties)?;
         if config.is_exactly_once {
@@ -176,7 +182,7 @@ impl WorkerConfig {
                 "disabled for a standalone worker",
             ));
         }
-        let missing = || invalid(OFFSET_FILE, "", "the file in which a standalone worker keeps offsets");
+        let missing = || invalid(OFFSET_FILE, "", "the path of the standalone worker's offset file");
         config.offset_file = Some(config.properties.get(OFFSET_FILE).ok_or_else(missing)?.into());
         config.warnings.retain(|warning| !warning.starts_with(OFFSET_FILE));
         if config.group.take().is_some() {
@@ -193,12 +199,12 @@ impl WorkerConfig {
         RequestGuard::new(&self.properties).allowing_host(&self.listen).allowing_host(advertised)
     }
 
-    /// Returns what distinguishes the workers that share their state from others on the cluster.
+    /// Returns the name of this Connect cluster: the group id, or else the name of the config topic.
     pub(crate) fn identity(&self) -> &str {
         self.group.as_ref().map_or(&self.config_topic.name, |group| &group.id)
     }
 
-    /// Returns the `transactional.id` of a source's task (KIP-618).
+    /// Returns the `transactional.id` of a source task (KIP-618).
     pub(crate) fn transactional_id(&self, connector: &str, task: usize) -> String {
         format!("{}-{connector}-{task}", self.identity())
     }
@@ -208,13 +214,13 @@ impl WorkerConfig {
         if key == "key.converter" { &self.key_converter } else { &self.value_converter }
     }
 
-    /// Returns the keys that begin with `prefix`, without it.
+    /// Returns the keys that start with `prefix`, with the prefix removed.
     pub(crate) fn with_prefix(&self, prefix: &str) -> Config {
         keys_with_prefix(&self.properties, prefix)
     }
 
-    /// Returns the configuration of a producer that loses nothing and keeps the order, with what a connector sets for it
-    /// (`producer.override.`).
+    /// Returns the configuration of a lossless, order-preserving producer, with the connector's
+    /// `producer.override.` keys applied.
     pub(crate) fn producer(&self, connector: &Config) -> Result<ProducerConfig, ConfigError> {
         let mut properties = self.of_client(&keys::PRODUCER, "producer.", connector);
         properties.remove("transactional.id");
@@ -222,8 +228,8 @@ impl WorkerConfig {
         ProducerConfig::from_properties(&properties)
     }
 
-    /// Returns the configuration of a consumer that begins at the beginning and commits only when told to, with what a connector
-    /// sets for it (`consumer.override.`).
+    /// Returns a consumer configuration with the connector's `consumer.override.` keys applied. Auto-commit
+    /// is off, and `auto.offset.reset` defaults to `earliest`.
     pub(crate) fn consumer(
         &self,
         group: Option<&str>,
@@ -237,15 +243,15 @@ impl WorkerConfig {
         Ok(config)
     }
 
-    /// Returns the configuration of the producer for what the worker remembers.
+    /// Returns the producer configuration for the internal topics.
     pub(crate) fn storage_producer(&self) -> Result<ProducerConfig, ConfigError> {
         let mut config = self.producer(&Config::new())?;
-        // Somebody waits for each record.
+        // The caller waits for every record.
         config.linger = Duration::ZERO;
         Ok(config)
     }
 
-    /// Returns the configuration of an admin, with what a connector sets for it (`admin.override.`).
+    /// Returns an admin client configuration with the connector's `admin.override.` keys applied.
     pub(crate) fn admin(&self, connector: &Config) -> Result<AdminConfig, ConfigError> {
         AdminConfig::from_properties(&self.of_client(&keys::ADMIN, "admin.", connector))
     }

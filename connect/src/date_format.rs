@@ -1,17 +1,17 @@
-//! Dates, times and decimals as Kafka Connect writes them.
+//! Formats dates, times and decimals as strings, as Kafka Connect does.
 
 use tidemill_connect_api::{
     DATE, DECIMAL, Datum, Schema, TIME, TIMESTAMP, Value, decimal_scale, decimal_text,
 };
 use tidemill_date_format::{DateFormat, Dialect, TimeZone};
 
-/// Writes a value as Kafka Connect does: dates, times and decimals as people read them.
+/// Formats a value, using ISO 8601 for dates and times and decimal notation for decimals.
 pub(crate) fn text(datum: &Datum) -> String {
     let logical = datum.schema.as_ref().and_then(|schema| logical_text(schema, &datum.value));
     logical.unwrap_or_else(|| datum.to_string())
 }
 
-/// Writes a date, time or decimal; nothing if the value is none of them.
+/// Formats a date, time, timestamp or decimal; returns `None` for other values.
 pub(crate) fn logical_text(schema: &Schema, value: &Value) -> Option<String> {
     const DAY_MS: i64 = 86_400_000;
     let (pattern, milliseconds) = match value {

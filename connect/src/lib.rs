@@ -1,21 +1,23 @@
-//! The Connect worker: runs connectors that move data between topics and other systems, and answers the REST API of Kafka
-//! Connect.
+//! The Connect worker: runs connectors that copy data between topics and external systems, and serves the
+//! Kafka Connect REST API.
 //!
 //! ```text
 //! source   connector -> transforms -> converters -> producer -> offsets, once the records are acknowledged
 //! sink     consumer -> converters -> transforms -> connector -> flush -> commit of the group's offsets
 //! ```
 //!
-//! In reading order: `config` is what a worker is told, `plugins` what it can run and how that is checked, `worker` runs it,
-//! `converters`, `transforms` and `predicates` stand between connectors and topics, `secrets` is what configurations refer to,
-//! `storage` what a worker remembers, `cluster` how several workers share the work, `rest` how they are asked, `metrics` what they
-//! count. Of a cluster it knows the public protocol only.
+//! In reading order: `config` is the worker configuration, `plugins` lists the available connectors and
+//! validates their configurations, and `worker` runs them. `converters`, `transforms` and `predicates`
+//! process records between connectors and topics. `secrets` masks secrets, `storage` persists configurations,
+//! offsets and statuses, and `cluster` distributes tasks among workers. `rest` serves the API, and `metrics`
+//! the Prometheus endpoint. The worker uses only the public Kafka protocol.
 
 mod cluster;
 mod config;
 mod converters;
 mod date_format;
 mod loggers;
+mod manual;
 mod metrics;
 mod missing_topic;
 mod nested_keys;

@@ -1,17 +1,18 @@
-//! What is logged, changed while the worker runs.
+//! Log levels that can be changed at run time through the REST API.
 //!
-//! A logger is a module: `tidemill_connect.worker` says what it does from `DEBUG` on, whatever `root` says.
+//! A logger name is a module path with dots, such as `tidemill_connect.worker`. A logger without its own
+//! level inherits the level of its nearest ancestor, and finally of `root`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use parking_lot::Mutex;
 
-/// The logger of everything that has none of its own.
+/// The root logger.
 const ROOT: &str = "root";
-/// The packages whose loggers can be asked for before somebody sets them.
+/// The crates whose loggers can be queried before a level is set for them.
 const PACKAGES: [&str; 3] = ["tidemill_connect", "tidemill_connectors", "tidemill_client"];
-/// The levels of Kafka Connect, and what they are here.
+/// Kafka Connect's levels and their `tracing` equivalents.
 const LEVELS: [(&str, &str); 7] = [
     ("OFF", "off"),
     ("FATAL", "error"),
@@ -22,36 +23,36 @@ const LEVELS: [(&str, &str); 7] = [
     ("TRACE", "trace"),
 ];
 
-/// Takes directives of the form `info,tidemill_connect::worker=debug`.
+/// A callback that applies filter directives such as `info,tidemill_connect::worker=debug`.
 pub(crate) type LogFilter = Box<dyn Fn(&str) + Send + Sync>;
 
-/// What a logger says.
+/// The level of a logger.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LoggerLevel {
     pub(crate) level: &'static str,
-    /// Milliseconds since the Unix epoch; nothing if nobody has set it.
+    /// Milliseconds since the Unix epoch; `None` if the level was never set.
     pub(crate) last_modified: Option<i64>,
 }
 
-/// See the module.
+/// The log levels of this worker.
 pub(crate) struct Loggers {
     filter: Option<LogFilter>,
     levels: Mutex<BTreeMap<String, LoggerLevel>>,
 }
 
-/// Returns a level by its name, in any case.
+/// Looks up a level by name, ignoring case.
 pub(crate) fn level(name: &str) -> Option<&'static str> {
     LEVELS.iter().map(|(level, _)| *level).find(|level| level.eq_ignore_ascii_case(name.trim()))
 }
 
 impl Loggers {
-    /// Lets `filter` decide from now on; without one, nothing can be changed.
+    /// Creates the loggers. Without a `filter`, levels cannot be changed.
     pub(crate) fn new(filter: Option<LogFilter>) -> Self {
         let root = LoggerLevel { level: "INFO", last_modified: None };
         Self { filter, levels: Mutex::new([(ROOT.to_owned(), root)].into()) }
     }
 
-    /// Says whether levels can be changed.
+    /// Returns whether levels can be changed.
     pub(crate) fn can_change(&self) -> bool {
         self.filter.is_some()
     }
@@ -61,7 +62,7 @@ impl Loggers {
         self.levels.lock().clone()
     }
 
-    /// Returns what a logger says: its own level, or that of the one above.
+    /// Returns a logger's effective level, either its own or inherited; `None` for an unknown logger.
     pub(crate) fn get(&self, logger: &str) -> Option<LoggerLevel> {
         let levels = self.levels.lock();
         let is_above = |above: &str| {
@@ -74,14 +75,14 @@ impl Loggers {
         nearest.filter(|_| is_known).map(|(_, level)| level.clone())
     }
 
-    /// Sets what a logger says, one of [`level`].
+    /// Sets a logger's level to a value returned by [`level`].
     pub(crate) fn set(&self, logger: &str, level: &'static str, now_ms: i64) {
         let mut levels = self.levels.lock();
         levels.insert(logger.to_owned(), LoggerLevel { level, last_modified: Some(now_ms) });
         if let Some(filter) = &self.filter {
             filter(&directives(&levels));
         }
-        tracing::info!(logger, level, "changed what is logged");
+        tracing::info!(logger, level, "changed the log level");
     }
 }
 
@@ -101,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_logger_says_what_the_nearest_one_above_does() {
+    fn a_logger_inherits_the_level_of_its_nearest_ancestor() {
         let told = Arc::new(Mutex::new(String::new()));
         let filter = Arc::clone(&told);
         let loggers = Loggers::new(Some(Box::new(move |text| text.clone_into(&mut filter.lock()))));

@@ -1,7 +1,7 @@
-//! `/metrics`: the figures of this worker for Prometheus, under the names that Strimzi's dashboards and alerts have for those of
-//! Kafka Connect.
+//! `/metrics`: the worker's Prometheus metrics, under the names that Strimzi's Kafka Connect dashboards and
+//! alerts use.
 //!
-//! Rates are left out: Prometheus makes them of the totals.
+//! Rates are omitted, because Prometheus derives them from the counters.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,67 +16,67 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 use crate::storage::{StoredConnector, TaskId, TaskState};
-use crate::worker::{Herder, TaskCounts, TaskFigures};
+use crate::worker::{Herder, TaskCounts, TaskMetrics};
 
 type Labels = Vec<(&'static str, String)>;
-/// Name, explanation, and how it is read.
-type Figure = (&'static str, &'static str, fn(&TaskCounts) -> f64);
+/// A metric's name, help text and accessor.
+type Metric = (&'static str, &'static str, fn(&TaskCounts) -> f64);
 
-/// Figures of every task.
-const OF_TASKS: &[Figure] = &[
-    ("connector_task_batch_size_avg", "Records in a batch", |counts| counts.batch_size.average()),
+/// Gauges of every task.
+const OF_TASKS: &[Metric] = &[
+    ("connector_task_batch_size_avg", "Average records per batch", |counts| counts.batch_size.average()),
     ("connector_task_batch_size_max", "Records in the largest batch", |counts| counts.batch_size.max),
-    ("connector_task_offset_commit_avg_time_ms", "Time to commit offsets", |counts| {
+    ("connector_task_offset_commit_avg_time_ms", "Average time to commit offsets", |counts| {
         counts.commit_time_ms.average()
     }),
-    ("connector_task_offset_commit_max_time_ms", "Longest time to commit offsets", |counts| {
+    ("connector_task_offset_commit_max_time_ms", "Maximum time to commit offsets", |counts| {
         counts.commit_time_ms.max
     }),
-    ("task_error_last_error_timestamp", "When a record failed last", |counts| counts.last_error_ms as f64),
+    ("task_error_last_error_timestamp", "Time of the last record error", |counts| counts.last_error_ms as f64),
 ];
-/// Totals of every task.
-const TOTALS_OF_TASKS: &[Figure] = &[
-    ("connector_task_offset_commit_failure", "Commits of offsets that failed", |counts| {
+/// Counters of every task.
+const TOTALS_OF_TASKS: &[Metric] = &[
+    ("connector_task_offset_commit_failure", "Failed offset commits", |counts| {
         counts.failed_commits as f64
     }),
-    ("task_error_total_record_errors", "Errors of records", |counts| counts.failures as f64),
+    ("task_error_total_record_errors", "Record processing errors", |counts| counts.failures as f64),
     ("task_error_total_record_failures", "Records that failed", |counts| counts.failures as f64),
     ("task_error_total_records_skipped", "Records that were skipped", |counts| counts.skipped as f64),
-    ("task_error_total_retries", "Starts after an error that may pass", |counts| counts.retries as f64),
+    ("task_error_total_retries", "Task restarts after a retriable error", |counts| counts.retries as f64),
     ("task_error_total_errors_logged", "Skipped records that were logged", |counts| counts.logged as f64),
     ("task_error_deadletterqueue_produce_requests", "Records sent to the dead letter queue", |counts| {
         counts.dead_letters as f64
     }),
-    ("task_error_deadletterqueue_produce_failures", "Records that it did not get", |counts| {
+    ("task_error_deadletterqueue_produce_failures", "Failed writes to the dead letter queue", |counts| {
         counts.failed_dead_letters as f64
     }),
 ];
-const OF_SOURCES: &[Figure] = &[
-    ("source_task_source_record_active_count", "Records that are not acknowledged", |counts| {
+const OF_SOURCES: &[Metric] = &[
+    ("source_task_source_record_active_count", "Records sent but not yet acknowledged", |counts| {
         counts.active as f64
     }),
-    ("source_task_poll_batch_avg_time_ms", "Time of a poll", |counts| counts.batch_time_ms.average()),
-    ("source_task_poll_batch_max_time_ms", "Longest time of a poll", |counts| counts.batch_time_ms.max),
+    ("source_task_poll_batch_avg_time_ms", "Average poll time", |counts| counts.batch_time_ms.average()),
+    ("source_task_poll_batch_max_time_ms", "Maximum poll time", |counts| counts.batch_time_ms.max),
 ];
-const TOTALS_OF_SOURCES: &[Figure] = &[
-    ("source_task_source_record_poll", "Records that the source gave", |counts| counts.read as f64),
+const TOTALS_OF_SOURCES: &[Metric] = &[
+    ("source_task_source_record_poll", "Records polled from the source", |counts| counts.read as f64),
     ("source_task_source_record_write", "Records that were sent to topics", |counts| counts.written as f64),
 ];
-const OF_SINKS: &[Figure] = &[
-    ("sink_task_partition_count", "Partitions that the task reads", |counts| counts.partitions as f64),
-    ("sink_task_sink_record_active_count", "Records that are not flushed", |counts| counts.active as f64),
-    ("sink_task_sink_record_lag_max", "Records that the partition has which is furthest behind", |counts| {
+const OF_SINKS: &[Metric] = &[
+    ("sink_task_partition_count", "Partitions assigned to the task", |counts| counts.partitions as f64),
+    ("sink_task_sink_record_active_count", "Records not yet flushed", |counts| counts.active as f64),
+    ("sink_task_sink_record_lag_max", "Maximum lag of any assigned partition, in records", |counts| {
         counts.lag as f64
     }),
-    ("sink_task_put_batch_avg_time_ms", "Time of a put", |counts| counts.batch_time_ms.average()),
-    ("sink_task_put_batch_max_time_ms", "Longest time of a put", |counts| counts.batch_time_ms.max),
+    ("sink_task_put_batch_avg_time_ms", "Average put time", |counts| counts.batch_time_ms.average()),
+    ("sink_task_put_batch_max_time_ms", "Maximum put time", |counts| counts.batch_time_ms.max),
 ];
-const TOTALS_OF_SINKS: &[Figure] = &[
+const TOTALS_OF_SINKS: &[Metric] = &[
     ("sink_task_sink_record_read", "Records that were read from topics", |counts| counts.read as f64),
-    ("sink_task_sink_record_send", "Records that the sink was given", |counts| counts.written as f64),
+    ("sink_task_sink_record_send", "Records passed to the sink", |counts| counts.written as f64),
 ];
 
-/// Debezium's figures of snapshots; the others are those of changes.
+/// Debezium's snapshot metrics; its other metrics belong to the streaming context.
 const OF_SNAPSHOTS: [&str; 7] = [
     "SnapshotRunning",
     "SnapshotCompleted",
@@ -87,10 +87,10 @@ const OF_SNAPSHOTS: [&str; 7] = [
     "RowsScanned",
 ];
 
-/// A task that runs here.
+/// A task running on this worker.
 struct Running {
     id: TaskId,
-    figures: Arc<TaskFigures>,
+    metrics: Arc<TaskMetrics>,
     counts: TaskCounts,
     connector: StoredConnector,
     state: TaskState,
@@ -102,30 +102,30 @@ impl Running {
         vec![("connector", self.id.connector.clone()), ("task", self.id.number.to_string())]
     }
 
-    /// Returns the labels of one of Debezium's figures, if the connector has them.
-    fn debezium_labels(&self, figure: &str) -> Option<Labels> {
+    /// Returns the labels for a Debezium metric, if the connector is configured with a Debezium class.
+    fn debezium_labels(&self, metric: &str) -> Option<Labels> {
         let value = |key: &str| self.connector.config.get(key).map_or("", |value| value.trim());
         let class = value("connector.class").strip_prefix("io.debezium.connector.")?;
         let simple = class.rsplit('.').next().unwrap_or(class);
         let plugin = simple.trim_end_matches("Connector").to_ascii_lowercase();
         let server = value("topic.prefix").to_owned();
-        let context = if OF_SNAPSHOTS.contains(&figure) { "snapshot" } else { "streaming" };
+        let context = if OF_SNAPSHOTS.contains(&metric) { "snapshot" } else { "streaming" };
         let own = vec![("plugin", plugin), ("name", server), ("context", context.to_owned())];
         Some([self.labels(), own].concat())
     }
 }
 
-/// Returns all figures as they are now.
+/// Renders the current metrics in the OpenMetrics text format.
 ///
 /// # Errors
-/// None: a string takes all that is written.
+/// Never fails, because writing to a string cannot fail.
 pub(crate) async fn render(herder: &Herder) -> Result<String, fmt::Error> {
-    let figures = herder.figures().await;
-    let running = figures.into_iter().filter_map(|(id, figures)| {
+    let metrics = herder.metrics().await;
+    let running = metrics.into_iter().filter_map(|(id, metrics)| {
         let connector = herder.connector(&id.connector).ok()?;
         let state = herder.status(&id.connector, Some(id.number)).state;
         let is_sink = herder.is_sink(&connector.config);
-        Some(Running { counts: figures.counts(), id, figures, connector, state, is_sink })
+        Some(Running { counts: metrics.counts(), id, metrics, connector, state, is_sink })
     });
     let running: Vec<Running> = running.collect();
     let mut registry = Registry::default();
@@ -168,7 +168,7 @@ fn of_worker(registry: &mut Registry, running: &[Running]) {
     gauge(registry, "worker_connector_total_task_count", total, count(&|_| true));
     for (state, name) in TaskState::ALL.iter().filter(|(state, _)| *state != TaskState::Stopped) {
         let name = name.to_ascii_lowercase();
-        let help = format!("Those that are {name}");
+        let help = format!("Tasks of the connector on this worker that are {name}");
         gauge(
             registry,
             &format!("worker_connector_{name}_task_count"),
@@ -180,20 +180,20 @@ fn of_worker(registry: &mut Registry, running: &[Running]) {
         let status = task.state.name().to_ascii_lowercase();
         ([task.labels(), vec![("status", status)]].concat(), 1.0)
     });
-    gauge(registry, "connector_status", "What a task does, as a label", status);
+    gauge(registry, "connector_status", "State of a task, in the status label", status);
 }
 
 fn of_rebalances(registry: &mut Registry, (count, since): (u64, Duration)) {
     let total = Counter::<f64, AtomicU64>::default();
     total.inc_by(count as f64);
-    let help = "How often the workers have shared the tasks";
+    let help = "Rebalances completed by this worker";
     registry.register("worker_rebalance_completed_rebalances", help, total);
     let age = Gauge::<f64, AtomicU64>::default();
     age.set(since.as_secs_f64() * 1000.0);
-    registry.register("worker_rebalance_time_since_last_rebalance_ms", "How long ago they did last", age);
+    registry.register("worker_rebalance_time_since_last_rebalance_ms", "Time since the last rebalance", age);
 }
 
-fn of_tasks(registry: &mut Registry, running: &[&Running], gauges: &[Figure], totals: &[Figure]) {
+fn of_tasks(registry: &mut Registry, running: &[&Running], gauges: &[Metric], totals: &[Metric]) {
     let values =
         |read: fn(&TaskCounts) -> f64| running.iter().map(move |task| (task.labels(), read(&task.counts)));
     for (name, help, read) in gauges {
@@ -208,20 +208,20 @@ fn of_tasks(registry: &mut Registry, running: &[&Running], gauges: &[Figure], to
     }
 }
 
-/// Figures that only connectors know: of Debezium's connectors under Debezium's names.
+/// Registers the metrics that connectors report themselves. Debezium connectors get Debezium's metric names.
 fn of_connectors(registry: &mut Registry, running: &[Running]) {
-    let mut figures: BTreeMap<String, Vec<(Labels, f64)>> = BTreeMap::new();
+    let mut metrics: BTreeMap<String, Vec<(Labels, f64)>> = BTreeMap::new();
     for task in running {
-        for (name, value) in task.figures.of_connector() {
+        for (name, value) in task.metrics.of_connector() {
             let (prefix, labels) = match task.debezium_labels(name) {
                 Some(labels) => ("debezium_metrics", labels),
                 None => ("tidemill_connector", task.labels()),
             };
-            figures.entry(format!("{prefix}_{name}")).or_default().push((labels, value));
+            metrics.entry(format!("{prefix}_{name}")).or_default().push((labels, value));
         }
     }
-    for (name, values) in figures {
-        gauge(registry, &name, "A figure of a connector", values);
+    for (name, values) in metrics {
+        gauge(registry, &name, "Metric reported by the connector", values);
     }
 }
 

@@ -8,7 +8,8 @@ use crate::{converters, predicates, transforms};
 
 pub(crate) const CONVERTERS: [&str; 2] = ["key.converter", "value.converter"];
 
-/// Returns a warning for each such key of a connector that has no effect. Unknown classes are errors, and reported elsewhere.
+/// Returns a warning for each nested key of a connector that has no effect. Unknown classes are reported
+/// elsewhere, as errors.
 pub(crate) fn of_connector(config: &Config) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for converter in CONVERTERS {
@@ -28,7 +29,7 @@ pub(crate) fn of_connector(config: &Config) -> Vec<Warning> {
     warnings
 }
 
-/// Returns the ways in which an `ExtractNewRecordState` of a connector loses deletes or does nothing.
+/// Returns a warning for each `ExtractNewRecordState` transform that would lose deletes or have no effect.
 pub(crate) fn unwrap_advice(config: &Config, is_sink: bool) -> Vec<String> {
     let value =
         |key: &str| config.get(key).map_or_else(String::new, |value| value.trim().to_ascii_lowercase());
@@ -39,8 +40,8 @@ pub(crate) fn unwrap_advice(config: &Config, is_sink: bool) -> Vec<String> {
         }
         if is_sink {
             return (value("value.converter.schemas.enable") == "false").then(|| format!(
-                "transform {name} has no effect on records without a schema. The Postgres and search sinks read change events \
-                 without any transform"
+                "transform {name} has no effect on records without a schema. The Postgres and \
+                 Elasticsearch sinks read change events without any transform"
             ));
         }
         let has_no_tombstones = match own("delete.tombstone.handling.mode").as_str() {
@@ -51,14 +52,15 @@ pub(crate) fn unwrap_advice(config: &Config, is_sink: bool) -> Vec<String> {
             mode => mode == "tombstone",
         };
         has_no_tombstones.then(|| format!(
-            "JsonConverter writes the deletes of transform {name} as JSON null, which is no tombstone for compaction and other \
-             consumers. Set transforms.{name}.delete.tombstone.handling.mode=delete-to-tombstone"
+            "JsonConverter writes the deletes of transform {name} as JSON null, which compaction and other \
+             consumers do not treat as a tombstone. \
+             Set transforms.{name}.delete.tombstone.handling.mode=delete-to-tombstone"
         ))
     };
     names(config, "transforms").iter().filter_map(|name| advice(name)).collect()
 }
 
-/// Returns a warning for each key behind `converter` that the converter `class` does not know.
+/// Returns a warning for each key under the prefix `converter` that the converter `class` does not declare.
 pub(crate) fn of_converter(config: &Config, converter: &str, class: &str) -> Vec<Warning> {
     let kind = converters::find(class);
     kind.map(|kind| unknown(config, &format!("{converter}."), kind.keys, &[])).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! The connectors that a worker can run, and what is wrong with their configurations.
+//! The registry of connector plugins, and validation of connector configurations.
 
 use std::sync::Arc;
 
@@ -11,41 +11,41 @@ use crate::config::{OVERRIDE_KEYS, WorkerConfig};
 use crate::converters;
 use crate::nested_keys::{self, CONVERTERS};
 use crate::secrets::{HIDDEN, Masked, is_secret_name};
-use crate::transforms::{Chain, keys_with_prefix, whole};
+use crate::transforms::{Chain, keys_with_prefix, full_match_regex};
 use crate::worker::{ERROR_KEYS, SOURCE_KEYS, TopicRules};
 
 /// Keys that every connector has.
 const COMMON: &[ConfigKey] = &[
-    ConfigKey::new("name", ConfigType::String, "The name of the connector, unique among all.")
+    ConfigKey::new("name", ConfigType::String, "The unique name of the connector.")
         .group("Common"),
-    ConfigKey::new("connector.class", ConfigType::Class, "The kind of connector.").group("Common"),
-    ConfigKey::new("tasks.max", ConfigType::Int, "Into how many tasks the work is divided at most.")
+    ConfigKey::new("connector.class", ConfigType::Class, "The name or alias of the connector class.").group("Common"),
+    ConfigKey::new("tasks.max", ConfigType::Int, "The maximum number of tasks.")
         .or("1")
         .at_least(1)
         .group("Common"),
-    ConfigKey::new("key.converter", ConfigType::Class, "How keys become bytes; the worker's, if not given.")
+    ConfigKey::new("key.converter", ConfigType::Class, "The key converter class; defaults to the worker's.")
         .optional()
         .group("Common"),
     ConfigKey::new(
         "value.converter",
         ConfigType::Class,
-        "How values become bytes; the worker's, if not given.",
+        "The value converter class; defaults to the worker's.",
     )
     .optional()
     .group("Common"),
     ConfigKey::new(
         "transforms",
         ConfigType::List,
-        "The names of the transforms that records go through, in order.",
+        "The aliases of the transforms to apply to records, in order.",
     )
     .optional()
     .group("Transforms"),
-    ConfigKey::new("predicates", ConfigType::List, "The names of the predicates that transforms may have.")
+    ConfigKey::new("predicates", ConfigType::List, "The aliases of the predicates that transforms use.")
         .optional()
         .group("Predicates"),
 ];
 
-/// Keys that every sink has. One of them must be given.
+/// Keys that every sink connector has. Exactly one of them must be set.
 const SINK: &[ConfigKey] = &[
     ConfigKey::new("topics", ConfigType::List, "The topics to read.").optional().group("Common"),
     ConfigKey::new("topics.regex", ConfigType::String, "A regular expression for the topics to read.")
@@ -53,16 +53,16 @@ const SINK: &[ConfigKey] = &[
         .group("Common"),
 ];
 
-/// Keys of Kafka Connect that have no effect here, and why.
+/// Kafka Connect keys that have no effect here, each with the reason.
 const WITHOUT_EFFECT: &[(&str, &str)] = &[
-    ("config.action.reload", "a secret is read again when its task starts again"),
+    ("config.action.reload", "secrets are resolved again when a task restarts"),
     ("tasks.max.enforce", "there are never more tasks than tasks.max"),
-    ("header.converter", "headers are texts, as with SimpleHeaderConverter"),
-    ("errors.log.include.messages", "what records contain is never logged"),
-    ("offsets.storage.topic", "offsets are kept in the worker's topic"),
+    ("header.converter", "headers are always converted to strings, as by SimpleHeaderConverter"),
+    ("errors.log.include.messages", "record contents are never logged"),
+    ("offsets.storage.topic", "offsets are stored in the worker's offset topic"),
 ];
 
-/// How keys begin that only their places in the configuration give a meaning.
+/// Prefixes of the keys that belong to a transform, predicate, converter, client or topic creation group.
 const NESTED: &[&str] = &[
     "transforms.",
     "predicates.",
@@ -80,18 +80,18 @@ pub struct Plugins {
     connectors: Vec<Arc<dyn Connector>>,
 }
 
-/// A key of a connector with its value and what is wrong with it.
+/// The validation result for one key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CheckedKey {
     pub(crate) name: String,
-    /// Nothing for a key that only its place in the configuration gives a meaning, such as one of a transform.
+    /// `None` for a nested key, such as a key of a transform.
     pub(crate) definition: Option<ConfigKey>,
     pub(crate) value: Option<String>,
     pub(crate) errors: Vec<String>,
 }
 
 impl Plugins {
-    /// Makes a list of connectors.
+    /// Creates a registry of the given connectors.
     #[must_use]
     pub fn new(connectors: Vec<Arc<dyn Connector>>) -> Self {
         Self { connectors }
@@ -102,7 +102,7 @@ impl Plugins {
         &self.connectors
     }
 
-    /// Finds a connector by its class, by an alias, or by either without package or without `Connector` at the end.
+    /// Finds a connector by class name or alias. The package and the `Connector` suffix are optional.
     pub(crate) fn find(&self, class: &str) -> Option<&Arc<dyn Connector>> {
         let is_named = |name: &str| {
             let simple = name.rsplit('.').next().unwrap_or(name);
@@ -113,13 +113,13 @@ impl Plugins {
         })
     }
 
-    /// Says whether a key holds a secret, of whichever connector it is.
+    /// Returns whether a key holds a secret, judging by its name or by its type in any connector.
     fn is_secret(&self, name: &str) -> bool {
         let mut keys = self.connectors.iter().flat_map(|connector| connector.keys());
         is_secret_name(name) || keys.any(|key| key.name == name && key.kind == ConfigType::Password)
     }
 
-    /// Returns a configuration as it may be shown: secrets are hidden, references to them are not.
+    /// Returns a configuration for display, with literal secrets hidden. References to secrets stay visible.
     pub(crate) fn shown(&self, config: &Config, sources: &Providers) -> Config {
         let shown = |(key, value): (&String, &String)| {
             let is_hidden = self.is_secret(key) && !value.is_empty() && !sources.is_reference(value);
@@ -128,14 +128,14 @@ impl Plugins {
         config.iter().map(shown).collect()
     }
 
-    /// Returns the secrets that a configuration contains.
+    /// Returns the literal secrets in a configuration.
     pub(crate) fn secrets_in(&self, config: &Config, sources: &Providers) -> Vec<String> {
         let secrets =
             config.iter().filter(|(key, value)| self.is_secret(key) && !sources.is_reference(value));
         secrets.map(|(_, value)| value.clone()).collect()
     }
 
-    /// Returns what is to be said about keys that have no effect.
+    /// Returns a warning for each key that has no effect.
     pub(crate) fn warnings(&self, config: &Config) -> Vec<String> {
         let connector = config.get("connector.class").and_then(|class| self.find(class));
         let Some(connector) = connector else { return Vec::new() };
@@ -171,8 +171,11 @@ impl Plugins {
         advice
     }
 
-    /// Checks a configuration: every value by itself, what stands between connector and topics, then the systems that it
-    /// names. Nothing is known of secrets here: values that refer to one are taken as they are, and the systems are not asked.
+    /// Validates a configuration: first each value, then the transforms and converters, and finally the
+    /// external systems.
+    ///
+    /// Secret references are not resolved here. Values that contain one are accepted unchecked, and the
+    /// external systems are then not contacted.
     pub(crate) async fn check(&self, config: &Config, worker: &WorkerConfig) -> Vec<CheckedKey> {
         let class = config.get("connector.class");
         let connector = class.and_then(|class| self.find(class));
@@ -192,12 +195,12 @@ impl Plugins {
         problems.extend(config.iter().filter(|(_, value)| *value == HIDDEN).map(|(key, _)| {
             ConfigProblem::new(
                 key,
-                format!("{HIDDEN} stands for a secret: give {key} itself, or a reference to it"),
+                format!("{HIDDEN} is a placeholder for a secret: set {key} to the real value or to a reference"),
             )
         }));
         match (class, connector) {
             (Some(class), None) => {
-                let message = format!("There is no connector {class}. {}", self.hint(class));
+                let message = format!("Unknown connector class {class}. {}", self.hint(class));
                 problems.push(ConfigProblem::new("connector.class", message));
             }
             (_, Some(connector)) => problems.extend(topics_problem(connector.as_ref(), config)),
@@ -237,14 +240,14 @@ impl Plugins {
         checked
     }
 
-    /// Returns what is to be said to somebody who asks for a connector that is not there.
+    /// Returns the hint for an unknown connector class: the closest name, if any, and the available classes.
     pub(crate) fn hint(&self, class: &str) -> String {
         let classes: Vec<&str> = self.connectors.iter().map(|connector| connector.class()).collect();
         let aliases = self.connectors.iter().flat_map(|connector| connector.aliases());
         let known = classes.iter().chain(aliases).copied();
         let meant = nearest(without_package(class.trim()), known, |class| without_package(class));
         let hint = meant.map(|name| format!("Did you mean {name}? ")).unwrap_or_default();
-        format!("{hint}There are {}", classes.join(", "))
+        format!("{hint}Available connectors: {}", classes.join(", "))
     }
 }
 
@@ -260,27 +263,27 @@ fn without_package(class: &str) -> &str {
     class.rsplit('.').next().unwrap_or(class)
 }
 
-/// Returns the keys that all connectors of its direction have.
+/// Returns the keys common to all sinks or to all sources, depending on the connector's type.
 fn connector_keys(connector: &dyn Connector) -> &'static [ConfigKey] {
     if is_sink(connector) { SINK } else { SOURCE_KEYS }
 }
 
-/// The name is a part of paths, of keys in topics, and of the name of a consumer group.
+/// Validates the connector name, which appears in URL paths, record keys and consumer group ids.
 fn name_problem(config: &Config) -> Option<ConfigProblem> {
     let name = config.get("name")?;
     let is_unfit =
-        name.trim().is_empty() || name.contains(|letter: char| letter.is_control() || letter == '/');
-    is_unfit.then(|| ConfigProblem::new("name", "A connector needs a name, without slashes and line breaks"))
+        name.trim().is_empty() || name.contains(|character: char| character.is_control() || character == '/');
+    is_unfit.then(|| ConfigProblem::new("name", "The connector name must not be empty or contain slashes or control characters"))
 }
 
 fn exactly_once_problem(config: &Config, worker: &WorkerConfig) -> Option<ConfigProblem> {
     const KEY: &str = "exactly.once.support";
     let is_required = config.get(KEY).is_some_and(|value| value.trim().eq_ignore_ascii_case("required"));
-    let message = "The worker writes nothing exactly once: set exactly.once.source.support=enabled there";
+    let message = "Exactly-once is disabled on the worker: set exactly.once.source.support=enabled there";
     (is_required && !worker.is_exactly_once).then(|| ConfigProblem::new(KEY, message))
 }
 
-/// Says whether a connector writes another system.
+/// Returns whether a connector is a sink.
 pub(crate) fn is_sink(connector: &dyn Connector) -> bool {
     matches!(connector.new_task(), Task::Sink(_))
 }
@@ -300,7 +303,8 @@ fn converter_problems(config: &Config, key: &str, worker: &WorkerConfig) -> Vec<
     problems.into_iter().map(named).collect()
 }
 
-/// A sink reads topics by their names or by a pattern, and never its own dead letter queue.
+/// Checks that a sink sets exactly one of `topics` and `topics.regex`, and does not consume its own dead
+/// letter queue.
 fn topics_problem(connector: &dyn Connector, config: &Config) -> Option<ConfigProblem> {
     if !is_sink(connector) {
         return None;
@@ -309,12 +313,12 @@ fn topics_problem(connector: &dyn Connector, config: &Config) -> Option<ConfigPr
     let queue = text("errors.deadletterqueue.topic.name");
     let reads_queue = match (text("topics"), text("topics.regex")) {
         (topics, "") if !topics.is_empty() => topics.split(',').any(|topic| topic.trim() == queue),
-        ("", pattern) if !pattern.is_empty() => match whole(pattern) {
+        ("", pattern) if !pattern.is_empty() => match full_match_regex(pattern) {
             Ok(pattern) => pattern.is_match(queue),
             Err(error) => return Some(ConfigProblem::new("topics.regex", error.to_string())),
         },
         _ => {
-            let message = "A sink needs either topics or topics.regex, not both";
+            let message = "A sink connector must set exactly one of topics and topics.regex";
             return Some(ConfigProblem::new("topics", message));
         }
     };

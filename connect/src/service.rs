@@ -1,4 +1,4 @@
-//! A worker from the outside: it starts, says where it listens, and stops.
+//! The public API of a worker: building, starting and stopping it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,37 +17,38 @@ use crate::plugins::Plugins;
 use crate::rest;
 use crate::worker::Herder;
 
-/// Why a worker does not start.
+/// An error that prevents a worker from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// Its threads cannot be started.
-    #[error("cannot start the threads of the worker")]
+    /// The worker's runtime threads cannot be started.
+    #[error("cannot start the worker's threads")]
     Threads(#[source] io::Error),
-    /// Nobody can listen there.
+    /// The REST listener cannot be bound.
     #[error("cannot listen on {address} (listeners)")]
     Listen {
-        /// The address.
+        /// The configured listener address.
         address: String,
-        /// Why not.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// Other workers could not find it.
+    /// A distributed worker listens on a wildcard address and has no advertised host name.
     #[error(
-        "the worker listens on {address}: tell others of its group where to reach it (rest.advertised.host.name)"
+        "the worker listens on the wildcard address {address}; set rest.advertised.host.name so that the \
+         other workers can reach it"
     )]
     Advertise {
-        /// The address.
+        /// The listener address.
         address: SocketAddr,
     },
-    /// What it remembers cannot be read.
+    /// The worker cannot connect to the cluster or read its stored state.
     #[error("{reason}")]
     Storage {
-        /// What went wrong, causes included.
+        /// The error message, including its causes.
         reason: String,
     },
 }
 
-/// What a worker is made of; [`start`](Self::start) makes it.
+/// Configures a worker; [`start`](Self::start) runs it.
 #[must_use]
 pub struct WorkerBuilder {
     config: WorkerConfig,
@@ -69,26 +70,28 @@ impl WorkerBuilder {
         self
     }
 
-    /// Lets the REST API change what is logged (`/admin/loggers`): `filter` is told in the form
-    /// `info,tidemill_connect::worker=debug`.
+    /// Enables changing log levels through `/admin/loggers`. On each change, `filter` receives directives
+    /// such as `info,tidemill_connect::worker=debug`.
     pub fn log_filter(mut self, filter: impl Fn(&str) + Send + Sync + 'static) -> Self {
         self.log_filter = Some(Box::new(filter));
         self
     }
 
-    /// Has `allows` decide who may ask the REST API for what: it is called before anything comes of a request, and must not block. What
-    /// is refused is answered with 403. Without it, everybody may do everything.
+    /// Sets the authorizer of the REST API. `allows` is called before each request is handled and must not
+    /// block. A denied request gets status 403. Without an authorizer, all requests are allowed.
     ///
-    /// Looking is [`Operation::Describe`](crate::Operation::Describe), all else [`Operation::Alter`](crate::Operation::Alter); of a
-    /// connector if the request names one, else of the server. Lists leave out the connectors that may not be described; `/metrics` has
-    /// all. The workers of a group hand requests on to each other with their `Authorization` header, and each asks its own `allows`.
+    /// `GET` and `HEAD` requests are [`Operation::Describe`](crate::Operation::Describe), and all others are
+    /// [`Operation::Alter`](crate::Operation::Alter). The resource is the connector if the request names one,
+    /// and otherwise the server. Listings omit connectors that the caller may not describe, but `/metrics`
+    /// includes all of them. A request that is forwarded to another worker keeps its `Authorization` header
+    /// and is authorized again there.
     ///
     /// ```no_run
     /// # fn is_valid(_token: &str) -> bool { false }
     /// # fn run(config: tidemill_connect::WorkerConfig) -> Result<(), tidemill_connect::StartError> {
     /// use tidemill_connect::{Operation, Worker};
     ///
-    /// // Everybody may look; who wants to change something needs a token.
+    /// Reads are open to all clients; changes need a token.
     /// let worker = Worker::builder(config).authorizer(|access| {
     ///     access.operation == Operation::Describe || access.authorization.is_some_and(is_valid)
     /// });
@@ -101,10 +104,10 @@ impl WorkerBuilder {
         self
     }
 
-    /// Starts the worker; connectors that were configured before run again.
+    /// Starts the worker and resumes the connectors in its stored configuration.
     ///
     /// # Errors
-    /// [`StartError`] if the address is taken or the cluster does not answer.
+    /// [`StartError`] if the listener cannot be bound or the cluster is unreachable.
     pub fn start(self) -> Result<Worker, StartError> {
         let Self { config, connectors, log_filter, authorizer } = self;
         config.warnings.iter().for_each(|warning| tidemill_config::warn(warning));
@@ -124,7 +127,7 @@ impl WorkerBuilder {
             let router = herder.config().request_guard().protect(rest::router(Arc::clone(&herder)), address);
             tokio::spawn(async move {
                 if let Err(error) = axum::serve(listener, router).with_graceful_shutdown(stopped).await {
-                    tracing::error!(%error, "the REST API does not answer any more");
+                    tracing::error!(%error, "the REST server failed");
                 }
             });
             Ok((herder, address, (stop, following)))
@@ -133,7 +136,7 @@ impl WorkerBuilder {
     }
 }
 
-/// Returns where other workers reach this one; it is also its name in states.
+/// Returns the advertised `host:port`, which is also the `worker_id` in statuses.
 fn worker_id(config: &WorkerConfig, address: SocketAddr) -> Result<String, StartError> {
     let (host, port) = &config.advertised;
     if host.is_none() && config.group.is_some() && address.ip().is_unspecified() {
@@ -151,12 +154,13 @@ pub struct Worker {
     runtime: Option<Runtime>,
     herder: Arc<Herder>,
     address: SocketAddr,
-    /// Dropped, the first ends the REST API; the second follows what others change.
+    /// The sender whose drop stops the REST server, and the task that applies configuration and assignment
+    /// changes.
     ends: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
 }
 
 impl Worker {
-    /// Begins to make a worker. `examples/clock.rs` has a connector of its own.
+    /// Returns a builder for a worker. See `examples/clock.rs` for a custom connector.
     ///
     /// ```no_run
     /// # fn run(my_connector: impl tidemill_connect_api::Connector + 'static) -> Result<(), Box<dyn std::error::Error>> {
@@ -171,37 +175,37 @@ impl Worker {
         WorkerBuilder { config, connectors: Vec::new(), log_filter: None, authorizer: Authorizer::default() }
     }
 
-    /// Starts a worker with these connectors; those that were configured before run again.
+    /// Starts a worker with the given plugins and resumes the connectors in its stored configuration.
     ///
     /// # Errors
-    /// [`StartError`] if the address is taken or the cluster does not answer.
+    /// [`StartError`] if the listener cannot be bound or the cluster is unreachable.
     pub fn start(config: WorkerConfig, plugins: Plugins) -> Result<Self, StartError> {
         Self::builder(config).plugins(plugins.all().to_vec()).start()
     }
 
-    /// Returns where the REST API listens.
+    /// Returns the address of the REST API.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Stops all tasks, after their offsets are stored.
+    /// Stops all tasks gracefully, committing their offsets.
     pub fn shutdown(mut self) {
         self.close();
     }
 
-    /// Ends without a word to anybody, as a crash would. For tests.
+    /// Stops without committing offsets or leaving the group, to simulate a crash in tests.
     #[doc(hidden)]
     pub fn kill(mut self) {
-        self.fall_silent();
+        self.stop_serving();
         if let Some(runtime) = self.runtime.take() {
             runtime.block_on(self.herder.abandon());
             runtime.shutdown_background();
         }
     }
 
-    /// Ends the REST API, and whatever could start tasks again.
-    fn fall_silent(&mut self) {
+    /// Stops the REST server and the background task that could start tasks again.
+    fn stop_serving(&mut self) {
         if let Some((stop, following)) = self.ends.take() {
             drop(stop);
             following.abort();
@@ -209,7 +213,7 @@ impl Worker {
     }
 
     fn close(&mut self) {
-        self.fall_silent();
+        self.stop_serving();
         if let Some(runtime) = self.runtime.take() {
             runtime.block_on(self.herder.stop());
             runtime.shutdown_background();

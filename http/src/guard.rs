@@ -1,4 +1,5 @@
-//! The guard in front of every HTTP and WebSocket endpoint, which keeps web pages from driving a server.
+//! The `Origin` and `Host` checks on every HTTP and WebSocket endpoint, which keep web pages from sending
+//! requests to a server.
 //!
 //! A browser sends `Origin` with every cross-origin request that can change or read data, so a foreign origin is
 //! rejected. With DNS rebinding a page appears to be same-origin, but `Host` then carries the page's domain name, so a

@@ -1,19 +1,19 @@
-//! Two readings of time and the clocks that give them.
+//! Injectable clocks that provide monotonic and wall-clock time.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// One reading of time. Timeouts use `monotonic`; what users see and what is stored uses `wall_ms`.
+/// A reading of both clocks. Timeouts use `monotonic`; displayed and stored timestamps use `wall_ms`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Now {
-    /// Time since an arbitrary start of the process; never goes backwards.
+    /// The time since an arbitrary origin in this process; never decreases.
     pub monotonic: Duration,
     /// Milliseconds since the Unix epoch, UTC; may jump when the machine's clock is set.
     pub wall_ms: i64,
 }
 
 impl Now {
-    /// Makes a reading whose two clocks agree, both at `ms` milliseconds. For tests and simulation.
+    /// Creates a reading with both clocks at `ms` milliseconds, for tests and simulation.
     #[must_use]
     pub fn at_ms(ms: i64) -> Self {
         Self { monotonic: Duration::from_millis(ms.max(0).unsigned_abs()), wall_ms: ms }
@@ -27,22 +27,22 @@ impl Now {
     }
 }
 
-/// A source of time readings: the edge at which time enters.
+/// A source of the current time.
 pub trait Clock: Send + Sync {
     /// Reads both clocks.
     fn now(&self) -> Now;
 }
 
-/// The machine's clocks.
+/// The operating system's clocks.
 #[derive(Debug)]
 pub struct SystemClock {
     started: Instant,
 }
 
 impl SystemClock {
-    /// Makes a clock whose monotonic reading starts at zero.
+    /// Creates a clock whose monotonic reading starts at zero.
     #[must_use]
-    #[expect(clippy::disallowed_methods, reason = "this is the edge where time enters")]
+    #[expect(clippy::disallowed_methods, reason = "SystemClock is the only reader of the system clocks")]
     pub fn new() -> Self {
         Self { started: Instant::now() }
     }
@@ -55,7 +55,7 @@ impl Default for SystemClock {
 }
 
 impl Clock for SystemClock {
-    #[expect(clippy::disallowed_methods, reason = "this is the edge where time enters")]
+    #[expect(clippy::disallowed_methods, reason = "SystemClock is the only reader of the system clocks")]
     fn now(&self) -> Now {
         let wall_ms = match SystemTime::now().duration_since(UNIX_EPOCH) {
             Ok(since) => i64::try_from(since.as_millis()).unwrap_or(i64::MAX),
@@ -65,14 +65,14 @@ impl Clock for SystemClock {
     }
 }
 
-/// A clock that stands still until it is moved. For tests and simulation.
+/// A clock that advances only on request, for tests and simulation.
 #[derive(Debug)]
 pub struct ManualClock {
     now: Mutex<Now>,
 }
 
 impl ManualClock {
-    /// Makes a clock that reads `now`.
+    /// Creates a clock that reads `now`.
     #[must_use]
     pub fn new(now: Now) -> Self {
         Self { now: Mutex::new(now) }

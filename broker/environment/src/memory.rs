@@ -1,12 +1,12 @@
-//! A budget of bytes that many users share.
+//! A shared memory budget.
 //!
-//! It counts what was promised, it does not allocate: whoever takes bytes from outside reserves them first and
-//! drops the reservation with the bytes.
+//! The budget only counts bytes; it does not allocate. A caller reserves bytes before it buffers external
+//! input, and drops the reservation together with the buffer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// A number of bytes that may be in use at once. Clones share the budget.
+/// A limit on the total bytes reserved at any time. Clones share the budget.
 #[derive(Debug, Clone)]
 pub struct MemoryBudget {
     shared: Arc<Shared>,
@@ -18,7 +18,7 @@ struct Shared {
     used_bytes: AtomicUsize,
 }
 
-/// Bytes taken from a [`MemoryBudget`]; given back when dropped.
+/// Bytes reserved from a [`MemoryBudget`], which are released on drop.
 #[derive(Debug)]
 pub struct Reservation {
     shared: Arc<Shared>,
@@ -26,13 +26,13 @@ pub struct Reservation {
 }
 
 impl MemoryBudget {
-    /// Makes a budget of `limit_bytes`.
+    /// Creates a budget of `limit_bytes`.
     #[must_use]
     pub fn new(limit_bytes: usize) -> Self {
         Self { shared: Arc::new(Shared { limit_bytes, used_bytes: AtomicUsize::new(0) }) }
     }
 
-    /// Takes `size_bytes` if they are free, otherwise nothing.
+    /// Reserves `size_bytes`, or returns `None` if that would exceed the limit.
     #[must_use]
     pub fn try_reserve(&self, size_bytes: usize) -> Option<Reservation> {
         self.shared
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_budget_refuses_what_would_pass_its_limit_and_recovers_when_bytes_return() {
+    fn a_budget_rejects_reservations_over_its_limit_until_bytes_are_released() {
         let budget = MemoryBudget::new(100);
         let first = budget.try_reserve(60).unwrap();
         assert!(budget.try_reserve(41).is_none());

@@ -1,6 +1,6 @@
-//! Randomness as a parameter.
+//! An injectable random number source, and a seeded implementation for deterministic tests.
 
-/// A source of random numbers that logic receives from its caller.
+/// A source of random numbers, which callers pass to the code that needs one.
 pub trait Random: Send {
     /// Returns 64 random bits.
     fn next_u64(&mut self) -> u64;
@@ -10,23 +10,23 @@ pub trait Random: Send {
     /// # Panics
     /// If `bound` is zero.
     fn below(&mut self, bound: u64) -> u64 {
-        assert!(bound > 0, "a range of no numbers has none to choose");
+        assert!(bound > 0, "bound must be greater than zero");
         // Multiply-shift: the bias is below bound / 2^64.
         let product = u128::from(self.next_u64()) * u128::from(bound);
         u64::try_from(product >> 64).expect("a product of two u64 shifted by 64 bits fits")
     }
 }
 
-/// SplitMix64 (Steele, Lea, Flood 2014): the same seed gives the same numbers everywhere.
+/// SplitMix64 (Steele, Lea, Flood 2014). The same seed produces the same sequence on every platform.
 ///
-/// Not for secrets. Edges that need unguessable numbers seed from the operating system.
+/// Not suitable for secrets. Code that needs unpredictable numbers must seed from the operating system.
 #[derive(Debug, Clone)]
 pub struct SeededRandom {
     state: u64,
 }
 
 impl SeededRandom {
-    /// Makes a generator from `seed`.
+    /// Creates a generator from `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self { state: seed }

@@ -1,6 +1,7 @@
 //! Dates and timestamps over the whole range of Postgres, including its infinities.
 //!
-//! `jiff` ends with the year 9999. The Gregorian calendar repeats every 400 years, so other years are shifted into its range.
+//! `jiff` supports years up to 9999. The Gregorian calendar repeats every 400 years, so other years are
+//! shifted into its range.
 
 use jiff::SignedDuration;
 use jiff::civil::Date;
@@ -31,28 +32,28 @@ pub enum Moment {
     Infinity,
 }
 
-/// A finite moment in the proleptic Gregorian calendar.
+/// A finite point in time in the proleptic Gregorian calendar.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CalendarTime {
-    /// The year 0 is 1 BC.
+    /// The year; year 0 is 1 BC.
     pub year: i64,
-    /// From 1.
+    /// The month, from 1 to 12.
     pub month: i8,
-    /// From 1.
+    /// The day of the month, from 1.
     pub day: i8,
     /// Nanoseconds since midnight.
     pub nanos_of_day: i128,
 }
 
 impl Moment {
-    /// Returns the start of a day since 1970.
+    /// Returns the start of the day that is `days` after 1970-01-01.
     #[must_use]
     pub fn of_days(days: i64) -> Self {
         Self::of_nanos(i128::from(days) * DAY)
     }
 
-    /// Returns the moment of a number since 1970.
+    /// Converts a number of `unit`s since the Unix epoch. Debezium's sentinel values become the infinities.
     #[must_use]
     pub fn of_timestamp(number: i64, unit: TimeUnit) -> Self {
         match number {
@@ -111,10 +112,10 @@ impl Moment {
         }
     }
 
-    /// Returns its date and time.
+    /// Returns the calendar date and time of day.
     ///
     /// # Errors
-    /// The text `infinity` or `-infinity`.
+    /// The string `infinity` or `-infinity` if the value is not finite.
     pub fn calendar(self) -> Result<CalendarTime, &'static str> {
         let nanos = match self {
             Self::NegativeInfinity => return Err("-infinity"),
@@ -125,7 +126,8 @@ impl Moment {
         Ok(CalendarTime { year, month, day, nanos_of_day: nanos.rem_euclid(DAY) })
     }
 
-    /// Returns it in ISO 8601, with or without the time of day, or as `infinity` or `-infinity`.
+    /// Formats the value in ISO 8601, with the time of day if `has_time` is set, or as `infinity` or
+    /// `-infinity`.
     #[must_use]
     pub fn iso_text(self, has_time: bool) -> String {
         let time = match self.calendar() {
@@ -176,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_of_any_year_are_read_and_written_alike() {
+    fn timestamps_of_any_year_round_trip() {
         for (text, expected) in [
             ("2024-05-06 07:08:09.000123+02", "2024-05-06T05:08:09.000123Z"),
             ("2024-02-29Z", "2024-02-29T00:00:00Z"),

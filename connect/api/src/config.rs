@@ -1,89 +1,90 @@
-//! What can be configured, in the terms of Kafka's `ConfigDef`: the REST API shows it and checks values by it.
+//! Configuration key definitions, modelled on Kafka's `ConfigDef`. The REST API lists them and validates
+//! values against them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A configuration as it was posted.
+/// A connector or task configuration, as unvalidated strings.
 pub type Config = BTreeMap<String, String>;
 
-/// The type of a value.
+/// The type of a configuration value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConfigType {
-    /// Text.
+    /// A string.
     String,
-    /// A number of 16 bits.
+    /// A 16-bit signed integer.
     Short,
-    /// A number of 32 bits.
+    /// A 32-bit signed integer.
     Int,
-    /// A number of 64 bits.
+    /// A 64-bit signed integer.
     Long,
-    /// A number with a fraction.
+    /// A 64-bit floating-point number.
     Double,
     /// `true` or `false`.
     Boolean,
-    /// Texts between commas.
+    /// A comma-separated list of strings.
     List,
-    /// The name of a plugin.
+    /// The class name of a plugin.
     Class,
-    /// Text that is shown to nobody.
+    /// A secret string, which is hidden in responses and logs.
     Password,
 }
 
-/// How much a key matters to whoever configures.
+/// The importance of a key to users, as in Kafka's `ConfigDef`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Importance {
-    /// Everybody sets it.
+    /// Most configurations set the key.
     High,
-    /// Worth a look.
+    /// Some configurations set the key.
     Medium,
-    /// For special cases.
+    /// The key is needed only in special cases.
     Low,
 }
 
-/// What stands for a value that is not given.
+/// The default of a key that is not set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DefaultValue {
-    /// Nothing: it must be given.
+    /// There is no default; the key must be set.
     Required,
-    /// No value.
+    /// The key is optional and has no value by default.
     None,
-    /// This one.
+    /// The key defaults to this value.
     Text(&'static str),
 }
 
-/// A key.
+/// The definition of a configuration key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ConfigKey {
-    /// The name. With `*` at its end it stands for all keys that begin so: those whose names have parts of their own.
+    /// The name. A trailing `*` matches any suffix, for keys whose names contain parameters.
     pub name: &'static str,
     /// The type of its value.
     pub kind: ConfigType,
-    /// What it does, in a sentence.
+    /// A one-sentence description.
     pub documentation: &'static str,
-    /// What stands for a missing value.
+    /// The default if the key is not set.
     pub default: DefaultValue,
-    /// How much it matters.
+    /// The importance to users.
     pub importance: Importance,
-    /// The heading under which it is shown.
+    /// The group under which user interfaces list the key.
     pub group: &'static str,
-    /// The only values that it may have, if there are any.
+    /// The allowed values, compared case-insensitively; empty allows any value.
     pub allowed: &'static [&'static str],
-    /// The least number that it may be.
+    /// The inclusive minimum of an integer value.
     pub min: Option<i64>,
 }
 
-/// What is wrong with a key; it says how to mend it.
+/// A validation error for one key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct ConfigProblem {
     /// The key.
     pub key: String,
-    /// What is wrong.
+    /// The error message, which should explain how to fix the value.
     pub message: String,
 }
 
 impl ConfigProblem {
-    /// Makes a problem.
+    /// Creates a validation error for `key`.
     #[must_use]
     pub fn new(key: &str, message: impl Into<String>) -> Self {
         Self { key: key.to_owned(), message: message.into() }
@@ -91,7 +92,7 @@ impl ConfigProblem {
 }
 
 impl ConfigKey {
-    /// Describes a key that must be given.
+    /// Defines a required key.
     #[must_use]
     pub const fn new(name: &'static str, kind: ConfigType, documentation: &'static str) -> Self {
         Self {
@@ -106,37 +107,37 @@ impl ConfigKey {
         }
     }
 
-    /// Lets a value stand for a missing one.
+    /// Sets the default value.
     #[must_use]
     pub const fn or(self, default: &'static str) -> Self {
         Self { default: DefaultValue::Text(default), importance: Importance::Medium, ..self }
     }
 
-    /// Lets it be missing.
+    /// Makes the key optional, without a default value.
     #[must_use]
     pub const fn optional(self) -> Self {
         Self { default: DefaultValue::None, importance: Importance::Medium, ..self }
     }
 
-    /// Puts it under another heading.
+    /// Sets the group under which the key is listed.
     #[must_use]
     pub const fn group(self, group: &'static str) -> Self {
         Self { group, ..self }
     }
 
-    /// Allows some values only, whatever their case.
+    /// Restricts the key to the given values, ignoring case.
     #[must_use]
     pub const fn one_of(self, allowed: &'static [&'static str]) -> Self {
         Self { allowed, ..self }
     }
 
-    /// Allows numbers from `min` on.
+    /// Sets the inclusive minimum of an integer value.
     #[must_use]
     pub const fn at_least(self, min: i64) -> Self {
         Self { min: Some(min), ..self }
     }
 
-    /// Returns the text that counts: the given one, or the default.
+    /// Returns the key's value in `config`, or else its default.
     #[must_use]
     pub fn text<'a>(&self, config: &'a Config) -> Option<&'a str> {
         match (config.get(self.name), self.default) {
@@ -146,7 +147,7 @@ impl ConfigKey {
         }
     }
 
-    /// Says whether a key of a configuration is this one.
+    /// Returns whether this definition applies to the key `name`.
     #[must_use]
     pub fn covers(&self, name: &str) -> bool {
         self.name.strip_suffix('*').map_or(name == self.name, |beginning| name.starts_with(beginning))
@@ -226,19 +227,19 @@ impl Parsed {
     }
 }
 
-/// The values of a plugin's keys, checked.
+/// The validated values of a plugin's keys.
 ///
-/// Reading a key that the plugin does not declare, or as another type than it declares, is a mistake in the plugin: it panics.
+/// The accessors panic if the key is not declared or has another type, because that is a bug in the plugin.
 #[derive(Clone, PartialEq)]
 pub struct Settings {
     values: BTreeMap<&'static str, Option<Parsed>>,
 }
 
 impl Settings {
-    /// Checks the values of `keys`; others are left alone.
+    /// Validates `config` against `keys`, ignoring any other keys.
     ///
     /// # Errors
-    /// All that is wrong, in the words of Kafka.
+    /// One problem for each missing or invalid key, with Kafka's messages.
     pub fn read(keys: &[ConfigKey], config: &Config) -> Result<Self, Vec<ConfigProblem>> {
         let (mut values, mut problems) = (BTreeMap::new(), Vec::new());
         for key in keys {
@@ -252,81 +253,81 @@ impl Settings {
 
     fn get(&self, key: &str) -> Option<&Parsed> {
         let value = self.values.get(key);
-        value.unwrap_or_else(|| panic!("the plugin has no key {key}")).as_ref()
+        value.unwrap_or_else(|| panic!("the plugin does not declare the key {key}")).as_ref()
     }
 
-    /// Returns a text; an empty one if it is not given.
+    /// Returns a string value, or an empty string if the key has no value.
     #[must_use]
     pub fn text(&self, key: &str) -> &str {
         match self.get(key) {
             None => "",
             Some(Parsed::Text(text)) => text,
-            Some(_) => panic!("{key} is no text"),
+            Some(_) => panic!("{key} is not declared as a string"),
         }
     }
 
-    /// Returns the texts of a list.
+    /// Returns the elements of a list; empty if the key has no value.
     #[must_use]
     pub fn list(&self, key: &str) -> &[String] {
         match self.get(key) {
             None => &[],
             Some(Parsed::List(items)) => items,
-            Some(_) => panic!("{key} is no list"),
+            Some(_) => panic!("{key} is not declared as a list"),
         }
     }
 
-    /// Returns the keys, with their values, that a name with `*` at its end stands for.
+    /// Returns all entries that match `key`, a name with a trailing `*`.
     #[must_use]
     pub fn several(&self, key: &str) -> &Config {
         match self.get(key) {
             Some(Parsed::Several(covered)) => covered,
-            _ => panic!("{key} is a single key"),
+            _ => panic!("{key} is not declared as a wildcard key"),
         }
     }
 
-    /// Returns a number, if it is given.
+    /// Returns an integer, or `None` if the key has no value.
     #[must_use]
     pub fn optional_integer(&self, key: &str) -> Option<i64> {
         match self.get(key)? {
             Parsed::Integer(value) => Some(*value),
-            _ => panic!("{key} is no integer"),
+            _ => panic!("{key} is not declared as an integer"),
         }
     }
 
-    /// Returns a number that has a default or must be given.
+    /// Returns the integer value of a key that is required or has a default.
     #[must_use]
     pub fn integer(&self, key: &str) -> i64 {
-        self.optional_integer(key).unwrap_or_else(|| panic!("{key} may be missing"))
+        self.optional_integer(key).unwrap_or_else(|| panic!("{key} must be required or have a default"))
     }
 
-    /// Returns a number that counts something, of a key that allows none below 0.
+    /// Returns an integer as `usize`. The key must be declared with a non-negative minimum.
     #[must_use]
     pub fn count(&self, key: &str) -> usize {
-        usize::try_from(self.integer(key)).unwrap_or_else(|_| panic!("{key} may be negative"))
+        usize::try_from(self.integer(key)).unwrap_or_else(|_| panic!("{key} must be declared with a non-negative minimum"))
     }
 
-    /// Returns a time that is given in milliseconds, of a key that allows none below 0.
+    /// Returns a number of milliseconds as a duration. The key must be declared with a non-negative minimum.
     #[must_use]
     pub fn milliseconds(&self, key: &str) -> Duration {
         Duration::from_millis(self.count(key) as u64)
     }
 
-    /// Returns a number with a fraction that has a default or must be given.
+    /// Returns the floating-point value of a key that is required or has a default.
     #[must_use]
     pub fn decimal(&self, key: &str) -> f64 {
         match self.get(key) {
             Some(Parsed::Decimal(value)) => *value,
-            _ => panic!("{key} is no number with a fraction, or may be missing"),
+            _ => panic!("{key} must be declared as a double that is required or has a default"),
         }
     }
 
-    /// Returns whether something is so; not if it is not given.
+    /// Returns a boolean value, or `false` if the key has no value.
     #[must_use]
     pub fn is_set(&self, key: &str) -> bool {
         match self.get(key) {
             None => false,
             Some(Parsed::Flag(value)) => *value,
-            Some(_) => panic!("{key} is neither true nor false"),
+            Some(_) => panic!("{key} is not declared as a boolean"),
         }
     }
 }
@@ -351,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_has_its_default() {
+    fn missing_keys_get_their_defaults() {
         let settings = read(&[("file", "a.txt"), ("fields", "a, b,")]).unwrap();
         assert_eq!((settings.text("file"), settings.count("batch.size")), ("a.txt", 2000));
         assert_eq!(settings.list("fields"), ["a", "b"]);
@@ -359,14 +360,14 @@ mod tests {
     }
 
     #[test]
-    fn a_name_with_an_asterisk_stands_for_all_that_begin_so() {
+    fn a_wildcard_key_matches_by_prefix() {
         let settings = read(&[("file", ""), ("mask.3.chars", "name"), ("masks", "x")]).unwrap();
         let expected = Config::from([("mask.3.chars".to_owned(), "name".to_owned())]);
         assert_eq!(settings.several("mask.*"), &expected);
     }
 
     #[test]
-    fn all_that_is_wrong_is_said_at_once_in_the_words_of_kafka() {
+    fn all_problems_are_reported_together_with_kafkas_messages() {
         let wrong = [("batch.size", "0"), ("mode", "delete"), ("password", "secret")];
         assert_eq!(
             read(&wrong).err().unwrap(),

@@ -1,4 +1,4 @@
-//! Kinds of connectors, and what they have in common.
+//! The [`Connector`] trait, and the types that source and sink tasks share.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -14,37 +14,39 @@ use crate::record::TopicPartition;
 use crate::sink::SinkTask;
 use crate::source::SourceTask;
 
-/// What methods return that wait: one allocation for a batch.
+/// The boxed future that asynchronous connector methods return. It costs one allocation per call, and thus
+/// per batch.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Why a connector cannot go on.
+/// An error that ends a connector's task.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectorError {
-    /// The same may succeed later: the other side does not answer, or is busy. The task starts again after a while.
-    #[error("cannot {action} for the moment")]
+    /// A transient error, such as an unreachable or overloaded external system. The worker restarts the task
+    /// after a backoff.
+    #[error("temporarily unable to {action}")]
     Retriable {
-        /// What was attempted.
+        /// The failed action, as a verb phrase such as `read a.txt`.
         action: String,
-        /// Why it failed.
+        /// The cause.
         source: Box<dyn Error + Send + Sync>,
     },
-    /// Somebody has to do something about it.
+    /// A permanent error. The task stays failed until an operator restarts it.
     #[error("cannot {action}")]
     Failed {
-        /// What was attempted.
+        /// The failed action, as a verb phrase such as `read a.txt`.
         action: String,
-        /// Why it failed.
+        /// The cause.
         source: Box<dyn Error + Send + Sync>,
     },
 }
 
 impl ConnectorError {
-    /// Says that something failed in a way that may pass.
+    /// Creates a transient error.
     pub fn retriable(action: impl Into<String>, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self::Retriable { action: action.into(), source: source.into() }
     }
 
-    /// Says that something failed and will fail again.
+    /// Creates a permanent error.
     pub fn failed(action: impl Into<String>, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         Self::Failed { action: action.into(), source: source.into() }
     }
@@ -59,11 +61,11 @@ impl Recoverable for ConnectorError {
     }
 }
 
-/// A task that is not started.
+/// A task that has not been started yet.
 pub enum Task {
-    /// It reads another system.
+    /// A task that reads from an external system.
     Source(Box<dyn SourceTask>),
-    /// It writes another system.
+    /// A task that writes to an external system.
     Sink(Box<dyn SinkTask>),
 }
 
@@ -76,24 +78,27 @@ impl fmt::Debug for Task {
     }
 }
 
-/// A kind of connector.
+/// A connector plugin, which declares its configuration and creates tasks.
 pub trait Connector: Send + Sync {
-    /// Returns the name by which configurations choose it: `connector.class`.
+    /// Returns the class name that `connector.class` selects.
     fn class(&self) -> &'static str;
 
-    /// Returns other names for it, such as that of the Java class whose configurations it takes.
+    /// Returns alternative class names, such as the name of a Java connector whose configurations this one
+    /// accepts.
     fn aliases(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// Returns its version.
+    /// Returns the plugin's version.
     fn version(&self) -> &'static str;
 
-    /// Returns its keys, in the order in which they are shown.
+    /// Returns the configuration keys, in display order.
     fn keys(&self) -> &'static [ConfigKey];
 
-    /// Looks at the systems that a configuration names, whose values are valid one by one; returns all that is wrong. The settings
-    /// have the keys that all connectors have, too, such as a sink's `topics`.
+    /// Validates a configuration against the external system, and returns all problems found.
+    ///
+    /// Called only after each value has passed its own validation. The settings also include the common
+    /// connector keys, such as a sink's `topics`.
     fn validate<'a>(&'a self, _settings: &'a Settings) -> BoxFuture<'a, Vec<ConfigProblem>> {
         Box::pin(std::future::ready(Vec::new()))
     }
@@ -109,18 +114,22 @@ pub trait Connector: Send + Sync {
         Box::pin(std::future::ready(Vec::new()))
     }
 
-    /// Divides the work into `max_tasks` tasks at most, and returns the configuration of each. Unless a connector says
-    /// otherwise, one task reads a source, and as many as there may be write a sink: the worker divides the topics among them.
+    /// Returns the configuration of each task, for at most `max_tasks` tasks.
+    ///
+    /// By default, a source has one task and a sink has `max_tasks`, among which the consumer group
+    /// distributes the partitions.
     fn task_configs(&self, config: &Config, max_tasks: usize) -> Vec<Config> {
         let count = if matches!(self.new_task(), Task::Sink(_)) { max_tasks } else { 1 };
         vec![config.clone(); count]
     }
 
-    /// Makes a task.
+    /// Creates a task.
     fn new_task(&self) -> Task;
 
-    /// Told that somebody changes from where a stopped sink is to go on; partitions without an offset are forgotten. One that keeps
-    /// offsets itself has to change them too (KIP-875).
+    /// Called when a user alters or resets the offsets of a stopped sink connector (KIP-875). A `None` offset
+    /// resets its partition.
+    ///
+    /// A sink that stores offsets in its target system must update them here.
     fn alter_offsets<'a>(
         &'a self,
         _context: &'a TaskContext,
@@ -129,28 +138,30 @@ pub trait Connector: Send + Sync {
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Makes a task that shows the first records of a source and leaves nothing behind there; of each of its parts no more than
-    /// `max_records` are wanted. One that never changes its source can be the task itself.
+    /// Creates a task that reads the first records of a source without side effects on it. At most
+    /// `max_records` are needed from each table or other part of the source.
+    ///
+    /// The default returns the regular task, which suits connectors that never modify their source.
     fn preview_task(&self, _max_records: usize) -> Task {
         self.new_task()
     }
 }
 
-/// Takes the figures of a task that only its connector knows: the worker shows them beside its own.
+/// Receives a task's connector-specific metrics, which the worker exports with its own.
 pub trait Gauges: Send + Sync {
-    /// Sets a figure, by a name of the connector's kind, such as Debezium's `MilliSecondsBehindSource`.
+    /// Sets a gauge. The name is connector-specific, such as Debezium's `MilliSecondsBehindSource`.
     fn set(&self, name: &'static str, value: f64);
 }
 
-/// What every task is started with.
+/// The context that a task receives when it starts.
 #[derive(Clone)]
 pub struct TaskContext {
-    /// Names the task in other systems: `CONNECTOR-NUMBER`.
+    /// The task's id, `CONNECTOR-NUMBER`, for identifying it in external systems.
     pub id: String,
-    /// The id of the Kafka cluster of its worker: names of connectors and their consumer groups belong to it.
+    /// The id of the worker's Kafka cluster, within which connector names and consumer groups are unique.
     pub cluster_id: String,
-    /// Its configuration.
+    /// The validated task configuration.
     pub settings: Settings,
-    /// Where it shows its figures.
+    /// The destination for the task's metrics.
     pub gauges: Arc<dyn Gauges>,
 }

@@ -1,68 +1,68 @@
-//! What changes records on their way, and what makes bytes of them.
+//! The traits for transforms, predicates and converters, and their error type.
 
 use bytes::Bytes;
 
 use crate::record::Record;
 use crate::value::{Datum, SchemaMismatch};
 
-/// Data that is not what it must be: Kafka Connect's `DataException`.
+/// An error caused by a record's data, like Kafka Connect's `DataException`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DataError {
-    /// A value does not fit its schema.
+    /// A value does not match its schema.
     #[error(transparent)]
     Mismatch(#[from] SchemaMismatch),
-    /// Something works with other data only.
-    #[error("{what} works with {expected}, not with {found}")]
+    /// A transform or converter does not support this kind of data.
+    #[error("{what} requires {expected}, but got {found}")]
     Unfit {
-        /// What works with it.
+        /// The transform, converter or setting that rejected the data.
         what: &'static str,
-        /// The data that it works with.
+        /// A description of the supported data.
         expected: &'static str,
-        /// The data.
+        /// A description of the actual data.
         found: String,
     },
-    /// A field is not there.
-    #[error("there is no field {field}")]
+    /// A required field is missing.
+    #[error("field {field} does not exist")]
     MissingField {
-        /// Its name.
+        /// The field name.
         field: String,
     },
-    /// A text or bytes do not mean what they should.
+    /// A string or byte sequence cannot be parsed.
     #[error("{value} is not {expected}")]
     Unreadable {
-        /// The text.
+        /// The input, or a description of it.
         value: String,
-        /// What it should be.
+        /// A description of the expected format.
         expected: String,
     },
 }
 
-/// Changes records one by one: a "single message transform".
+/// A single message transform, which modifies one record at a time.
 pub trait Transform: Send {
-    /// Returns the record as it goes on; nothing drops it.
+    /// Returns the transformed record, or `None` to drop it.
     ///
     /// # Errors
-    /// [`DataError`] if the record is not of the kind that it works with.
+    /// [`DataError`] if the transform does not support the record's data.
     fn apply(&mut self, record: Record) -> Result<Option<Record>, DataError>;
 }
 
-/// Chooses the records that a transform sees.
+/// Selects the records to which a transform applies.
 pub trait Predicate: Send {
-    /// Says whether it holds for a record.
+    /// Returns whether the record matches.
     fn test(&self, record: &Record) -> bool;
 }
 
-/// Makes bytes of keys and values, and the way back.
+/// Serializes and deserializes record keys and values.
 pub trait Converter: Send {
-    /// Reads what a topic has.
+    /// Deserializes a key or value from `topic`.
     ///
     /// # Errors
-    /// [`DataError`] if the bytes are nothing that it reads.
+    /// [`DataError`] if the bytes are not in the converter's format.
     fn read(&mut self, topic: &str, bytes: Option<&[u8]>) -> Result<Datum, DataError>;
 
-    /// Makes what a topic gets; nothing is a null.
+    /// Serializes a key or value for `topic`; `None` is a null key or value.
     ///
     /// # Errors
-    /// [`DataError`] if the value does not fit its schema, or is nothing that it writes.
+    /// [`DataError`] if the value does not match its schema or has an unsupported type.
     fn write(&mut self, topic: &str, datum: &Datum) -> Result<Option<Bytes>, DataError>;
 }

@@ -6,15 +6,15 @@ use bytes::Bytes;
 
 use crate::Schema;
 
-/// Nobody means a number with more zeros than that; a short record could ask for gigabytes of them.
+/// The maximum number of padding zeros. Without a limit, a short record could expand to gigabytes.
 const MAX_PLACES: u32 = 10_000;
 
-/// Returns how many digits of a decimal follow the point.
+/// Returns the `scale` parameter of a decimal schema, or 0 if it is missing or invalid.
 pub fn decimal_scale(schema: &Schema) -> i32 {
     schema.parameters.get("scale").and_then(|scale| scale.trim().parse().ok()).unwrap_or(0)
 }
 
-/// Returns the bytes of a decimal whose digits, without the point, are `unscaled`.
+/// Encodes an unscaled value as big-endian two's complement.
 #[must_use]
 pub fn decimal_bytes(unscaled: i128) -> Vec<u8> {
     BigInt::from(unscaled).to_signed_bytes_be()
@@ -60,7 +60,7 @@ fn short_unscaled(text: &str, scale: i32) -> Option<i64> {
     Some(sign * magnitude)
 }
 
-/// Writes a decimal with all its digits, `scale` of which follow the point; one with very many zeros as `digitsEexponent`.
+/// Formats a decimal in plain notation, or as `digitsEexponent` if the magnitude of `scale` exceeds 10,000.
 pub fn decimal_text(bytes: &[u8], scale: i32) -> String {
     let number = BigInt::from_signed_bytes_be(bytes);
     if scale.unsigned_abs() > MAX_PLACES {

@@ -1,14 +1,14 @@
-//! What all who write values as JSON have in common, whatever they make of them.
+//! Low-level helpers for writing JSON, shared by converters and sink connectors.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use tidemill_text::plain_json_length;
 
-/// Writes a text. Most have nothing to escape.
+/// Writes a JSON string, with a fast path for strings that need no escaping.
 #[inline]
 pub fn write_text(json: &mut Vec<u8>, text: &str) {
     if plain_json_length(text).is_some() {
-        serde_json::to_writer(json, text).expect("a text becomes JSON in memory");
+        serde_json::to_writer(json, text).expect("a string serializes to JSON in memory");
         return;
     }
     json.push(b'"');
@@ -16,16 +16,16 @@ pub fn write_text(json: &mut Vec<u8>, text: &str) {
     json.push(b'"');
 }
 
-/// Writes bytes as base64, which has nothing to escape.
+/// Writes bytes as a base64 JSON string.
 pub fn write_bytes(json: &mut Vec<u8>, bytes: &[u8]) {
     json.push(b'"');
     let begin = json.len();
     json.resize(begin + bytes.len().div_ceil(3) * 4, 0);
-    STANDARD.encode_slice(bytes, &mut json[begin..]).expect("three bytes become four letters");
+    STANDARD.encode_slice(bytes, &mut json[begin..]).expect("the buffer has four bytes per three input bytes");
     json.push(b'"');
 }
 
-/// Writes items with commas between them, in brackets: `[]` or `{}`.
+/// Writes comma-separated items between a pair of brackets, `[]` or `{}`.
 pub fn write_list<T>(
     json: &mut Vec<u8>,
     [open, close]: &[u8; 2],

@@ -1,9 +1,10 @@
-//! What a connector is made of. It knows neither Kafka nor the worker that runs it.
+//! The API for writing connectors. It depends on neither the Kafka client nor the worker.
 //!
-//! In reading order: `schema` and `value` are the data, in the types of Kafka Connect; `record` is what flows; `config` is how a
-//! plugin says what can be configured, `nearest` helps with misspelt names; `connector`, `source` and `sink` have the traits to
-//! implement for a connector, `data` those for what stands between it and the topics. `json` helps to write values
-//! as JSON. `logical`, `calendar` and `placeholder` give the meaning of Kafka Connect's and Debezium's logical types.
+//! In reading order: `schema` and `value` define Kafka Connect's data model, and `record` its records.
+//! `config` declares and validates configuration keys, and [`nearest`] suggests corrections for misspelt
+//! names. `connector`, `source` and `sink` have the traits that a connector implements, and `data` the traits
+//! for transforms, predicates and converters. `json` helps to write values as JSON. `logical`, `decimal`,
+//! `calendar` and `placeholder` implement the logical types of Kafka Connect and Debezium.
 
 mod calendar;
 mod config;

@@ -2,7 +2,7 @@
 
 use crate::{DATE, DECIMAL, Moment, Schema, TIME, TIMESTAMP};
 
-/// The unit of a number that stands for a time.
+/// The unit of a numeric time, timestamp or duration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TimeUnit {
@@ -14,21 +14,21 @@ pub enum TimeUnit {
     Nanos,
 }
 
-/// The meaning of a schema name.
+/// The logical type that a schema name denotes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LogicalType {
-    /// Bytes of an unscaled number; the schema has the scale.
+    /// An unscaled integer as bytes, with the scale in the schema.
     Decimal,
     /// A struct of `scale` and `value`.
     VariableDecimal,
     /// Days since 1970.
     Date,
-    /// A number since midnight.
+    /// A time of day, in units since midnight.
     Time(TimeUnit),
-    /// A number since 1970, without a time zone.
+    /// A timestamp without a time zone, in units since the Unix epoch.
     Timestamp(TimeUnit),
-    /// A length of time as a number.
+    /// A duration, in the given unit.
     Duration(TimeUnit),
     /// A date in ISO 8601.
     IsoDate,
@@ -42,11 +42,11 @@ pub enum LogicalType {
     ZonedTimestamp,
     /// A duration in ISO 8601.
     Interval,
-    /// The text of a JSON value.
+    /// A JSON value as a string.
     Json,
-    /// The text of a UUID.
+    /// A UUID as a string.
     Uuid,
-    /// The text of an XML document.
+    /// An XML document as a string.
     Xml,
     /// A label of an enum.
     Enum,
@@ -113,7 +113,7 @@ impl TimeUnit {
 }
 
 impl LogicalType {
-    /// Returns the meaning of a schema name.
+    /// Returns the logical type with this schema name, if there is one.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         NAMES.iter().find(|(known, _)| *known == name).map(|(_, logical)| *logical)
@@ -131,7 +131,7 @@ impl LogicalType {
         NAMES.iter().find(|(_, logical)| *logical == self).map_or("", |(name, _)| name)
     }
 
-    /// Returns the moment that a number of type `Date` or `Timestamp` stands for.
+    /// Converts a `Date` or `Timestamp` value to a point in time; returns `None` for other types.
     #[must_use]
     pub fn moment(self, number: i64) -> Option<Moment> {
         match self {
@@ -141,7 +141,8 @@ impl LogicalType {
         }
     }
 
-    /// Returns a number of type `Date`, `Time` or `Timestamp` in ISO 8601, or as `infinity` or `-infinity`.
+    /// Formats a `Date`, `Time` or `Timestamp` value in ISO 8601, or as `infinity` or `-infinity`; returns
+    /// `None` for other types.
     #[must_use]
     pub fn iso_text(self, number: i64) -> Option<String> {
         match self {

@@ -7,15 +7,16 @@ use md5::{Digest, Md5};
 
 use crate::{LogicalType, Schema, SchemaKind, Value};
 
-/// `unavailable.value.placeholder` in the form of each type. The source makes these values, and sinks and SQL recognise them.
+/// The `unavailable.value.placeholder` in the representation of each type. The Postgres source emits these
+/// values, and sinks and SQL recognise them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Placeholder {
     text: String,
-    /// The UUID that Java's `nameUUIDFromBytes` makes of the text.
+    /// The UUID that Java's `nameUUIDFromBytes` derives from the text.
     uuid: String,
-    /// The form of an `hstore` column.
+    /// The representation in an `hstore` column.
     pairs: String,
-    /// The form of bytes in JSON without a schema.
+    /// The representations of a bytes column in schemaless JSON: standard and URL-safe base64.
     base64: [String; 2],
 }
 
@@ -48,7 +49,7 @@ impl Placeholder {
         Value::from(self.pairs.as_str())
     }
 
-    /// Returns the placeholder that fits a schema.
+    /// Returns the placeholder as a value of `schema`.
     #[must_use]
     pub fn of(&self, schema: &Schema) -> Value {
         let text = self.text.as_str();
@@ -78,7 +79,7 @@ impl Placeholder {
         }
     }
 
-    /// Says whether a value is this placeholder, with or without its schema.
+    /// Returns whether a value is this placeholder, whether it was read with or without a schema.
     #[must_use]
     pub fn matches(&self, value: &Value) -> bool {
         /// Debezium's structs for single values have at most this many fields.
@@ -109,7 +110,7 @@ impl Placeholder {
         }
     }
 
-    /// Says whether numbers are the bytes of the text.
+    /// Returns whether `numbers` are the bytes of the text.
     fn is_spelt_by<'a>(&self, numbers: impl ExactSizeIterator<Item = &'a Value>) -> bool {
         numbers.len() == self.text.len()
             && numbers.zip(self.text.bytes()).all(|(value, byte)| match value {
@@ -140,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_placeholder_of_every_long_type_fits_its_schema_and_is_recognised() {
+    fn the_placeholder_of_every_toastable_type_fits_its_schema_and_is_recognised() {
         use SchemaKind::{Array, Boolean, Bytes, Float64, Int16, Int32, Map, String};
         let placeholder = Placeholder::default();
         assert_eq!(placeholder.uuid, "b68a35a7-17ad-35b3-af2a-ae46edb4545a");

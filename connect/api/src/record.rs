@@ -1,16 +1,16 @@
-//! Records on their way between a connector and a topic.
+//! The records that connectors produce and consume, with their headers and origin.
 
 use std::fmt;
 use std::sync::Arc;
 
 use crate::value::Datum;
 
-/// A header.
+/// A record header.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Header {
-    /// Its name; names may repeat.
+    /// The header name, which need not be unique.
     pub key: String,
-    /// Its value.
+    /// The header value.
     pub datum: Datum,
 }
 
@@ -19,7 +19,7 @@ pub struct Header {
 pub struct TopicPartition {
     /// The topic.
     pub topic: Arc<str>,
-    /// The number of the partition.
+    /// The partition number.
     pub partition: i32,
 }
 
@@ -29,12 +29,13 @@ impl fmt::Display for TopicPartition {
     }
 }
 
-/// Where a sink's record was read. Transforms do not change it, even if they send the record elsewhere.
+/// The partition and offset from which a sink record was consumed. Transforms do not change it, even if they
+/// change the topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
     /// The topic and its partition.
     pub partition: TopicPartition,
-    /// The place in the partition.
+    /// The offset in the partition.
     pub offset: i64,
 }
 
@@ -44,12 +45,12 @@ impl fmt::Display for Origin {
     }
 }
 
-/// A record, whichever way it goes.
+/// A source or sink record.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Record {
     /// The topic.
     pub topic: Arc<str>,
-    /// The partition; of a source, nothing leaves the choice to the key.
+    /// The partition. In a source record, `None` lets the producer choose by key.
     pub partition: Option<i32>,
     /// The key.
     pub key: Datum,
@@ -59,12 +60,12 @@ pub struct Record {
     pub headers: Vec<Header>,
     /// Milliseconds since the Unix epoch.
     pub timestamp: Option<i64>,
-    /// Where it was read; nothing if it comes from a source.
+    /// The position from which a sink record was consumed; `None` for a source record.
     pub origin: Option<Origin>,
 }
 
 impl Record {
-    /// Makes a record of a source, without key and headers.
+    /// Creates a source record without a key or headers.
     #[must_use]
     pub fn new(topic: Arc<str>, value: Datum) -> Self {
         Self {

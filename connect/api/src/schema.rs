@@ -1,12 +1,12 @@
-//! The types of values, those of Kafka Connect's `ConnectSchema`.
+//! Schemas, which describe the types of values like Kafka Connect's `ConnectSchema`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::value::Value;
 
-/// `org.apache.kafka.connect.data.Decimal`: bytes, the unscaled number as two's complement, the highest byte first; the
-/// parameter `scale` says how many of its digits stand behind the point.
+/// `org.apache.kafka.connect.data.Decimal`: bytes, the unscaled value in big-endian two's complement. The
+/// schema parameter `scale` holds the scale.
 pub const DECIMAL: &str = "org.apache.kafka.connect.data.Decimal";
 /// `org.apache.kafka.connect.data.Date`: int32, days since the Unix epoch.
 pub const DATE: &str = "org.apache.kafka.connect.data.Date";
@@ -15,37 +15,37 @@ pub const TIME: &str = "org.apache.kafka.connect.data.Time";
 /// `org.apache.kafka.connect.data.Timestamp`: int64, milliseconds since the Unix epoch.
 pub const TIMESTAMP: &str = "org.apache.kafka.connect.data.Timestamp";
 
-/// The shape of a value.
+/// The physical type of a schema.
 #[derive(Debug, Clone, PartialEq)]
 pub enum SchemaKind {
-    /// True or false.
+    /// A boolean.
     Boolean,
-    /// 8 bits with sign.
+    /// An 8-bit signed integer.
     Int8,
-    /// 16 bits with sign.
+    /// A 16-bit signed integer.
     Int16,
-    /// 32 bits with sign.
+    /// A 32-bit signed integer.
     Int32,
-    /// 64 bits with sign.
+    /// A 64-bit signed integer.
     Int64,
-    /// 32 bits, IEEE 754.
+    /// A 32-bit IEEE 754 floating-point number.
     Float32,
-    /// 64 bits, IEEE 754.
+    /// A 64-bit IEEE 754 floating-point number.
     Float64,
-    /// UTF-8 text.
+    /// A UTF-8 string.
     String,
-    /// Bytes.
+    /// A byte array.
     Bytes,
-    /// Elements of one schema.
+    /// An array with the given element schema.
     Array(Arc<Schema>),
-    /// Entries with keys of the first schema and values of the second.
+    /// A map with the given key and value schemas.
     Map(Arc<Schema>, Arc<Schema>),
-    /// Named fields, in order.
+    /// A struct of named fields, in order.
     Struct(Vec<Field>),
 }
 
 impl SchemaKind {
-    /// Returns the name that it has in JSON.
+    /// Returns the type name that `JsonConverter` uses.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
@@ -68,43 +68,44 @@ impl SchemaKind {
 /// A field of a struct.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Field {
-    /// Its name, unique in the struct.
+    /// The field name, unique within the struct.
     pub name: Arc<str>,
-    /// Its type.
+    /// The field's schema.
     pub schema: Arc<Schema>,
 }
 
 impl Field {
-    /// Makes a field.
+    /// Creates a field.
     #[must_use]
     pub fn new(name: &str, schema: Schema) -> Self {
         Self { name: name.into(), schema: Arc::new(schema) }
     }
 }
 
-/// A type with what is said about it.
+/// A type with its metadata.
 ///
-/// Whoever makes records shares one schema among them: what depends on a schema is worked out once for each `Arc`.
+/// Share one `Arc<Schema>` among records of the same type: converters and transforms cache their work by
+/// pointer.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Schema {
-    /// The shape.
+    /// The physical type.
     pub kind: SchemaKind,
     /// Whether a value may be null.
     pub is_optional: bool,
-    /// A name that may give it a meaning: [`TIMESTAMP`], `io.debezium.data.Json`.
+    /// The schema name, which may denote a logical type such as [`TIMESTAMP`] or `io.debezium.data.Json`.
     pub name: Option<Arc<str>>,
-    /// The version of what the name stands for.
+    /// The version of the named schema.
     pub version: Option<i32>,
     /// A description.
     pub doc: Option<Arc<str>>,
-    /// What the name's meaning needs beside it, such as the `scale` of a decimal.
+    /// The parameters of the logical type, such as the `scale` of a decimal.
     pub parameters: BTreeMap<String, String>,
-    /// The value that stands for a missing one.
+    /// The default for a missing value.
     pub default: Option<Value>,
 }
 
 impl Schema {
-    /// Makes the schema of values that are never null.
+    /// Creates a required (non-nullable) schema.
     #[must_use]
     pub fn new(kind: SchemaKind) -> Self {
         Self {
@@ -118,26 +119,26 @@ impl Schema {
         }
     }
 
-    /// Makes the schema of a struct of these fields.
+    /// Creates a struct schema with the given fields.
     #[must_use]
     pub fn of_fields<const N: usize>(fields: [(&str, Self); N]) -> Self {
         let field = |(name, schema): (&str, Self)| Field::new(name, schema);
         Self::new(SchemaKind::Struct(fields.into_iter().map(field).collect()))
     }
 
-    /// Lets values be null.
+    /// Makes the schema optional (nullable).
     #[must_use]
     pub fn optional(self) -> Self {
         Self { is_optional: true, ..self }
     }
 
-    /// Gives it a name.
+    /// Sets the schema name.
     #[must_use]
     pub fn named(self, name: &str) -> Self {
         Self { name: Some(name.into()), ..self }
     }
 
-    /// Gives what it stands for a version.
+    /// Sets the schema version.
     #[must_use]
     pub fn versioned(self, version: i32) -> Self {
         Self { version: Some(version), ..self }
@@ -150,7 +151,7 @@ impl Schema {
         self
     }
 
-    /// Returns the fields; none if it is no struct.
+    /// Returns the fields of a struct; empty for other types.
     #[must_use]
     pub fn fields(&self) -> &[Field] {
         match &self.kind {
@@ -159,13 +160,13 @@ impl Schema {
         }
     }
 
-    /// Returns the place of a field.
+    /// Returns the index of a struct field.
     #[must_use]
     pub fn position(&self, field: &str) -> Option<usize> {
         self.fields().iter().position(|known| &*known.name == field)
     }
 
-    /// Says whether it has this name.
+    /// Returns whether the schema has this name.
     #[must_use]
     pub fn is_named(&self, name: &str) -> bool {
         self.name.as_deref() == Some(name)

@@ -1,4 +1,4 @@
-//! What writes another system.
+//! The API for sink tasks, which write records to an external system.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,39 +6,41 @@ use std::sync::Arc;
 use crate::connector::{BoxFuture, ConnectorError, TaskContext};
 use crate::record::{Origin, Record, TopicPartition};
 
-/// What a sink has written for good.
+/// The records that a sink has written durably, whose offsets the worker may commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SafeOffsets {
-    /// Everything that was put.
+    /// All records passed to [`SinkTask::put`].
     All,
-    /// Of each partition what lies before this offset.
+    /// For each partition, the records before this offset.
     Before(BTreeMap<TopicPartition, i64>),
 }
 
-/// Takes records that a sink cannot write, one by one, while it goes on with the others (KIP-610).
+/// Accepts individual records that a sink cannot write, so that it can continue with the others (KIP-610).
 pub trait ErrantRecords: Send + Sync {
-    /// Reports a record; returns when that is stored for good.
+    /// Reports a record, and completes once it is skipped and, if there is a dead letter queue, written to
+    /// it.
     ///
     /// # Errors
-    /// [`ConnectorError`] if the connector is not to tolerate errors: the task returns it and ends.
+    /// [`ConnectorError`] if the connector does not tolerate errors or the report fails. The task should
+    /// return this error.
     fn report(&self, record: Origin, error: ConnectorError) -> BoxFuture<'_, Result<(), ConnectorError>>;
 }
 
-/// A part of the work of a sink.
+/// A task of a sink connector.
 ///
-/// A task belongs to one owner, who calls one method at a time and waits for its end. Only to end the task it drops a future or
-/// the task itself: what was put since the last [`flush`](Self::flush) is then put again. What it spawns on the runtime goes on
-/// between the calls.
+/// The worker calls one method at a time and awaits its completion. It drops a future or the task only to end
+/// the task; records put since the last [`flush`](Self::flush) are then delivered again. Futures that the
+/// task spawns on the runtime keep running between calls.
 pub trait SinkTask: Send {
-    /// Connects to the other system.
+    /// Connects to the external system.
     fn start(
         &mut self,
         context: TaskContext,
         errant: Arc<dyn ErrantRecords>,
     ) -> BoxFuture<'_, Result<(), ConnectorError>>;
 
-    /// Told which partitions it has from now on. Returns where to begin with those whose offsets it keeps itself, beside what it
-    /// writes; the others begin where the consumer group left off.
+    /// Called when partitions are assigned. Returns the start offsets of partitions whose offsets the sink
+    /// stores in the target system; the others resume from the consumer group's offsets.
     fn open<'a>(
         &'a mut self,
         _partitions: &'a [TopicPartition],
@@ -46,13 +48,13 @@ pub trait SinkTask: Send {
         Box::pin(std::future::ready(Ok(BTreeMap::new())))
     }
 
-    /// Takes records, in the order of each partition; they need not be written yet when it returns.
+    /// Accepts records, in offset order within each partition. The task may buffer them until the next flush.
     fn put(&mut self, records: Vec<Record>) -> BoxFuture<'_, Result<(), ConnectorError>>;
 
-    /// Writes for good what was put, or as much of it as is right for now, and says what that is.
+    /// Writes some or all buffered records durably, and returns the offsets that are safe to commit.
     fn flush(&mut self) -> BoxFuture<'_, Result<SafeOffsets, ConnectorError>>;
 
-    /// Told, after a flush, that others have these partitions from now on.
+    /// Called when partitions are revoked (after a flush) or lost.
     fn close<'a>(
         &'a mut self,
         _partitions: &'a [TopicPartition],
@@ -60,7 +62,7 @@ pub trait SinkTask: Send {
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Lets go of everything, after a last flush. Nothing is called afterwards.
+    /// Releases all resources after the last flush. No method is called afterwards.
     fn stop(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }

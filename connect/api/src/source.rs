@@ -1,54 +1,56 @@
-//! What reads another system.
+//! The API for source tasks, which read records from an external system.
 
 use std::sync::Arc;
 
 use crate::connector::{BoxFuture, ConnectorError, TaskContext};
 use crate::record::Record;
 
-/// How a source names its parts, and places in them: JSON objects.
+/// A source partition or source offset: a JSON object whose fields the connector defines.
 pub type OffsetMap = serde_json::Map<String, serde_json::Value>;
 
-/// A place in a part of a source.
+/// A position in a source partition.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SourceOffset {
-    /// The part: a file, a database.
+    /// The source partition, such as a file or a database.
     pub partition: Arc<OffsetMap>,
-    /// The place.
+    /// The offset within the partition, such as a file position or an LSN.
     pub offset: OffsetMap,
 }
 
-/// Records that were read together.
+/// The result of one poll.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct SourceBatch {
-    /// The records, in the order of the source.
+    /// The records, in source order.
     pub records: Vec<Record>,
-    /// From where to go on once they are stored. None says that the source goes on with the same transaction: nothing of it is
-    /// to be seen, and no place is stored, before a batch that has some.
+    /// The offsets from which to resume once the records are stored.
+    ///
+    /// An empty list means that the source transaction continues in the next batch. No offset is committed
+    /// until a batch carries offsets, and with exactly-once support the records stay invisible until then.
     pub offsets: Vec<SourceOffset>,
 }
 
-/// The places up to which a connector's records are stored.
+/// Read access to a connector's committed source offsets.
 pub trait StoredOffsets: Send + Sync {
-    /// Returns the place that was stored last for a part of the source.
+    /// Returns the last committed offset of a source partition.
     fn get(&self, partition: &OffsetMap) -> Option<OffsetMap>;
 }
 
-/// A part of the work of a source.
+/// A task of a source connector.
 ///
-/// A task belongs to one owner, who calls one method at a time and waits for its end. Only to end the task it drops a future or
-/// the task itself: what was read since the last [`committed`](Self::committed) is then read again.
+/// The worker calls one method at a time and awaits its completion. It drops a future or the task only to end
+/// the task; records polled since the last [`committed`](Self::committed) call are then read again.
 pub trait SourceTask: Send {
-    /// Connects to the source, to go on where the stored offsets say.
+    /// Connects to the source and resumes from the stored offsets.
     fn start(
         &mut self,
         context: TaskContext,
         offsets: Arc<dyn StoredOffsets>,
     ) -> BoxFuture<'_, Result<(), ConnectorError>>;
 
-    /// Returns the next records as soon as there are some; after about a second without any, an empty batch.
+    /// Returns the next records as soon as any are available, or an empty batch after about one second.
     fn poll(&mut self) -> BoxFuture<'_, Result<SourceBatch, ConnectorError>>;
 
-    /// Told that everything up to these places is stored: the source may forget it.
+    /// Called after these offsets are committed, so that the source may discard the data before them.
     fn committed<'a>(
         &'a mut self,
         _offsets: &'a [SourceOffset],
@@ -56,7 +58,7 @@ pub trait SourceTask: Send {
         Box::pin(std::future::ready(Ok(())))
     }
 
-    /// Lets go of everything. Nothing is called afterwards.
+    /// Releases all resources. No method is called afterwards.
     fn stop(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }

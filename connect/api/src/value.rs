@@ -1,4 +1,5 @@
-//! Values, with or without a schema beside them.
+//! Connect values, their validation against a schema, and [`Datum`], which pairs a value with its optional
+//! schema.
 
 use std::fmt::{self, Write as _};
 use std::sync::Arc;
@@ -8,10 +9,10 @@ use tidemill_text::NumberText;
 
 use crate::schema::{Field, Schema, SchemaKind};
 
-/// A value. Without a schema, what has fields is a map with texts as keys.
+/// A Connect value. Schemaless objects are maps with string keys.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
-    /// Nothing.
+    /// Null.
     Null,
     /// See [`SchemaKind::Boolean`].
     Boolean(bool),
@@ -27,33 +28,33 @@ pub enum Value {
     Float32(f32),
     /// See [`SchemaKind::Float64`].
     Float64(f64),
-    /// See [`SchemaKind::String`]. Values may share a text: what many records say is made once.
+    /// See [`SchemaKind::String`]. Records can share a string, so that a repeated one is allocated once.
     String(Arc<str>),
     /// See [`SchemaKind::Bytes`].
     Bytes(Bytes),
     /// See [`SchemaKind::Array`].
     Array(Vec<Value>),
-    /// See [`SchemaKind::Map`]; in the order in which entries were put.
+    /// See [`SchemaKind::Map`]. Entries are in insertion order.
     Map(Vec<(Value, Value)>),
     /// The values of a struct's fields, in the order of its schema.
     Struct(Vec<Value>),
 }
 
-/// A value that is not what its schema says.
+/// A value that does not match its schema.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{found} where the schema has {expected}{}", path_text(path))]
+#[error("schema mismatch: expected {expected}, found {found}{}", path_text(path))]
 pub struct SchemaMismatch {
-    /// The schema.
+    /// The type name of the schema.
     pub expected: &'static str,
-    /// The value.
+    /// The type name of the value.
     pub found: &'static str,
-    /// The fields that lead there, the innermost first.
+    /// The path of the mismatched field, innermost name first.
     pub path: Vec<String>,
 }
 
 fn path_text(path: &[String]) -> String {
     let path: Vec<&str> = path.iter().rev().map(String::as_str).collect();
-    if path.is_empty() { String::new() } else { format!(", in {}", path.join(".")) }
+    if path.is_empty() { String::new() } else { format!(" in field {}", path.join(".")) }
 }
 
 impl From<&str> for Value {
@@ -69,7 +70,7 @@ impl From<String> for Value {
 }
 
 impl Value {
-    /// Returns what kind of value it is, in Connect's words.
+    /// Returns the Connect type name of the value.
     #[must_use]
     pub fn kind_name(&self) -> &'static str {
         match self {
@@ -89,13 +90,13 @@ impl Value {
         }
     }
 
-    /// Says whether it is [`Null`](Self::Null).
+    /// Returns whether the value is [`Null`](Self::Null).
     #[must_use]
     pub fn is_null(&self) -> bool {
         matches!(self, Self::Null)
     }
 
-    /// Returns a text.
+    /// Returns the string, or `None` for other types.
     #[must_use]
     pub fn as_text(&self) -> Option<&str> {
         match self {
@@ -104,7 +105,7 @@ impl Value {
         }
     }
 
-    /// Returns a number without a fraction, whatever its size.
+    /// Returns an integer of any width as `i64`, or `None` for other types.
     #[must_use]
     pub fn as_integer(&self) -> Option<i64> {
         match self {
@@ -116,10 +117,10 @@ impl Value {
         }
     }
 
-    /// Says whether the value is what `schema` describes, in all its parts.
+    /// Checks recursively that the value matches `schema`.
     ///
     /// # Errors
-    /// [`SchemaMismatch`] names the first part that is not.
+    /// [`SchemaMismatch`] for the first nested value that does not match.
     pub fn check(&self, schema: &Schema) -> Result<(), SchemaMismatch> {
         match (self, &schema.kind) {
             (Self::Null, _) if schema.is_optional || schema.default.is_some() => Ok(()),
@@ -156,7 +157,8 @@ impl Value {
     }
 }
 
-/// A value and its schema, if it has one. It prints as Java's `toString` does, bytes as base64.
+/// A value with its optional schema. `Display` follows Java's `toString`, except that bytes are written as
+/// base64.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Datum {
     /// The schema.
@@ -166,22 +168,22 @@ pub struct Datum {
 }
 
 impl Datum {
-    /// Nothing, without a schema.
+    /// A schemaless null.
     pub const NULL: Self = Self { schema: None, value: Value::Null };
 
-    /// Joins a value with its schema.
+    /// Pairs a value with its schema.
     #[must_use]
     pub fn new(schema: Arc<Schema>, value: Value) -> Self {
         Self { schema: Some(schema), value }
     }
 
-    /// Makes a value without a schema.
+    /// Creates a schemaless datum.
     #[must_use]
     pub fn schemaless(value: Value) -> Self {
         Self { schema: None, value }
     }
 
-    /// Returns a field: of a struct, or of a map with texts as keys.
+    /// Returns a field of a struct, or an entry of a map with string keys.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&Value> {
         match &self.value {
@@ -275,9 +277,9 @@ mod tests {
         let value = |id, address| Value::Struct(vec![id, address]);
         assert_eq!(value(Value::Int64(1), Value::Null).check(&schema), Ok(()));
         let error = value(Value::Int64(1), Value::Struct(vec![Value::Null])).check(&schema).unwrap_err();
-        assert_eq!(error.to_string(), "null where the schema has string, in address.street");
+        assert_eq!(error.to_string(), "schema mismatch: expected string, found null in field address.street");
         let error = value(Value::Int32(1), Value::Null).check(&schema).unwrap_err();
-        assert_eq!(error.to_string(), "int32 where the schema has int64, in id");
+        assert_eq!(error.to_string(), "schema mismatch: expected int64, found int32 in field id");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What a text says about a time.
+//! Parsed date and time fields, and their conversion to a timestamp, date or time of day.
 
 use jiff::Span;
 use jiff::civil::{Date, DateTime};
@@ -6,7 +6,7 @@ use jiff::tz::TimeZone;
 
 const DAY_MS: i64 = 86_400_000;
 
-/// What a text says about a time.
+/// The date and time fields parsed from a string; any of them may be missing.
 #[derive(Debug, Clone, Default)]
 pub struct Fields {
     pub(crate) year: Option<i16>,
@@ -14,7 +14,7 @@ pub struct Fields {
     pub(crate) day: Option<i8>,
     pub(crate) day_of_year: Option<i16>,
     pub(crate) hour: Option<i8>,
-    /// Whether 12 hours are to be added to one of the first half of the day.
+    /// Whether PM was parsed, which adds 12 to an hour below 12.
     pub(crate) is_afternoon: bool,
     pub(crate) minute: Option<i8>,
     pub(crate) second: Option<i8>,
@@ -23,8 +23,8 @@ pub struct Fields {
 }
 
 impl Fields {
-    /// Returns the moment in milliseconds since the Unix epoch; nothing if there is no such date. What the text does not say is as at
-    /// the beginning of 1970, in the given zone.
+    /// Returns milliseconds since the Unix epoch, or `None` if the date is invalid. Missing fields default to
+    /// 1970-01-01T00:00 in `zone`.
     #[must_use]
     pub fn milliseconds(&self, zone: &TimeZone) -> Option<i64> {
         let zone = self.zone.as_ref().unwrap_or(zone);
@@ -32,7 +32,7 @@ impl Fields {
         Some(zoned.timestamp().as_millisecond())
     }
 
-    /// Returns the days since 1970-01-01; nothing if the text does not say the whole date.
+    /// Returns days since 1970-01-01, or `None` if the date is incomplete or invalid.
     #[must_use]
     pub fn days(&self) -> Option<i32> {
         let is_whole =
@@ -41,7 +41,7 @@ impl Fields {
         is_whole.then(|| i32::try_from(milliseconds.div_euclid(DAY_MS)).ok())?
     }
 
-    /// Returns the milliseconds since midnight; nothing if the text does not say the hour.
+    /// Returns milliseconds since midnight, or `None` if the hour is missing or a field is invalid.
     #[must_use]
     pub fn milliseconds_of_day(&self) -> Option<i32> {
         self.hour?;

@@ -1,12 +1,13 @@
-//! Dates and times as texts, by the patterns of Java, in English.
+//! Formats and parses dates and times with the patterns of Java's `SimpleDateFormat` and `DateTimeFormatter`,
+//! in the English locale.
 //!
 //! ```text
-//! y u year   M L month   d day   D day of the year   E weekday   'text' as it stands
+//! y u year   M L month   d day   D day of the year   E weekday   'text' literal
 //! H hour     k from 1 to 24   h from 1 to 12   K from 0 to 11   a AM or PM   m minute   s second   S fraction
-//! z V zone   Z X x offset of the zone      [only] in DateTimeFormatter: [may be missing]
+//! z V zone   Z X x zone offset      [optional section], in DateTimeFormatter only
 //! ```
 //!
-//! The other letters of Java (era, weeks, quarters) have no meaning here: a pattern with them is refused.
+//! Patterns with Java's other letters (era, weeks, quarters) are rejected.
 
 mod fields;
 mod pattern;

@@ -1,4 +1,4 @@
-//! Patterns, as they are compiled.
+//! Compiles a date pattern into a [`DateFormat`], which formats and parses with it.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -6,18 +6,20 @@ use jiff::tz::TimeZone;
 use crate::fields::Fields;
 use crate::{read, write};
 
-/// The class of Java that a pattern is for. Most letters mean the same to both, but they read texts differently.
+/// The Java class whose rules a pattern follows. Most letters have the same meaning in both, but parsing
+/// differs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
-    /// Numbers have any number of digits, and what follows behind the pattern does not count.
+    /// Lenient parsing: numbers may have any number of digits, and trailing input is ignored.
     SimpleDateFormat,
-    /// Two letters or more stand for as many digits, and nothing may follow.
+    /// Strict parsing: a field of two or more letters requires that many digits, and trailing input is an
+    /// error.
     DateTimeFormatter,
 }
 
-/// A pattern that cannot be used.
+/// An invalid or unsupported pattern.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{pattern} is no pattern of {dialect:?} that can be used: {reason}")]
+#[error("invalid {dialect:?} pattern {pattern}: {reason}")]
 pub struct PatternError {
     pattern: String,
     dialect: Dialect,
@@ -27,7 +29,7 @@ pub struct PatternError {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Element {
     Text(String),
-    /// A letter, and how often it stands.
+    /// A pattern letter and its repeat count.
     Field(char, usize),
     Optional(Vec<Element>),
 }
@@ -44,30 +46,29 @@ impl DateFormat {
     /// Compiles a pattern.
     ///
     /// # Errors
-    /// [`PatternError`] if it has letters that mean nothing, or a quote or bracket without its end.
+    /// [`PatternError`] if the pattern has an unsupported letter, an unclosed quote or an unmatched bracket.
     pub fn new(pattern: &str, dialect: Dialect) -> Result<Self, PatternError> {
         let error = |reason| PatternError { pattern: pattern.to_owned(), dialect, reason };
         let (elements, rest) = compile(pattern, dialect).map_err(error)?;
         if !rest.is_empty() {
-            return Err(error("a bracket has no beginning".to_owned()));
+            return Err(error("unmatched closing bracket".to_owned()));
         }
         Ok(Self { pattern: pattern.to_owned(), dialect, elements })
     }
 
-    /// Returns the text of the pattern.
+    /// Returns the pattern string.
     #[must_use]
     pub fn pattern(&self) -> &str {
         &self.pattern
     }
 
-    /// Says whether the pattern has one of these letters, outside of quotes.
+    /// Returns whether the pattern uses any of `letters` outside quotes.
     #[must_use]
     pub fn uses_any(&self, letters: &str) -> bool {
         uses_any(&self.elements, letters)
     }
 
-    /// Writes a time, given in milliseconds since the Unix epoch, as it is in a zone; nothing if it is outside of the years -9999 to
-    /// 9999.
+    /// Formats milliseconds since the Unix epoch in `zone`. Returns `None` outside the years -9999 to 9999.
     #[must_use]
     pub fn format(&self, milliseconds: i64, zone: &TimeZone) -> Option<String> {
         let time = Timestamp::from_millisecond(milliseconds).ok()?.to_zoned(zone.clone());
@@ -76,7 +77,7 @@ impl DateFormat {
         Some(text)
     }
 
-    /// Reads a text; nothing if it is not of the pattern.
+    /// Parses a string; returns `None` if it does not match the pattern.
     #[must_use]
     pub fn parse(&self, text: &str) -> Option<Fields> {
         let mut fields = Fields::default();
@@ -93,7 +94,7 @@ fn uses_any(elements: &[Element], letters: &str) -> bool {
     })
 }
 
-/// Reads up to the end or up to a bracket that closes, and returns what is left.
+/// Compiles up to the end or a closing bracket, and returns the elements with the remaining pattern.
 fn compile(pattern: &str, dialect: Dialect) -> Result<(Vec<Element>, &str), String> {
     let (letters, has_parts) = match dialect {
         Dialect::SimpleDateFormat => ("yYMLdHhKkmsSaDEzZX", false),
@@ -105,14 +106,14 @@ fn compile(pattern: &str, dialect: Dialect) -> Result<(Vec<Element>, &str), Stri
         let after = &rest[letter.len_utf8()..];
         rest = match letter {
             '\'' => {
-                let (text, after) = quoted(after).ok_or("a quote has no end")?;
+                let (text, after) = quoted(after).ok_or("unclosed quote")?;
                 elements.push(Element::Text(text));
                 after
             }
             '[' if has_parts => {
                 let (part, after) = compile(after, dialect)?;
                 elements.push(Element::Optional(part));
-                after.strip_prefix(']').ok_or("a bracket has no end")?
+                after.strip_prefix(']').ok_or("unclosed bracket")?
             }
             ']' if has_parts => break,
             _ if letters.contains(letter) => {
@@ -120,7 +121,7 @@ fn compile(pattern: &str, dialect: Dialect) -> Result<(Vec<Element>, &str), Stri
                 elements.push(Element::Field(letter, width));
                 &rest[width..]
             }
-            _ if letter.is_ascii_alphabetic() => return Err(format!("{letter} has no meaning here")),
+            _ if letter.is_ascii_alphabetic() => return Err(format!("unsupported pattern letter {letter}")),
             _ => {
                 elements.push(Element::Text(letter.to_string()));
                 after
@@ -130,7 +131,8 @@ fn compile(pattern: &str, dialect: Dialect) -> Result<(Vec<Element>, &str), Stri
     Ok((elements, rest))
 }
 
-/// Reads up to the quote that ends a text; two of them are one of the text, and a quote alone.
+/// Reads a quoted literal up to its closing quote. Two consecutive quotes are one literal quote, inside or
+/// outside a literal.
 fn quoted(text: &str) -> Option<(String, &str)> {
     if let Some(after) = text.strip_prefix('\'') {
         return Some(("'".to_owned(), after));

@@ -1,14 +1,14 @@
-//! Texts become times.
+//! Parses a string against a compiled date pattern.
 
 use crate::fields::Fields;
 use crate::pattern::{Dialect, Element};
 use crate::zone::read_zone;
 use crate::{MONTHS, WEEKDAYS};
 
-/// Letters that may stand for names, not numbers.
+/// Pattern letters whose values are names or zones rather than numbers.
 const NAMES: &str = "aEzVZXx";
 
-/// Reads the elements of a pattern, and returns what follows in the text.
+/// Parses `elements` into `fields`, and returns the remaining input.
 pub(crate) fn read<'a>(
     elements: &[Element],
     dialect: Dialect,
@@ -56,7 +56,7 @@ fn digits(elements: &[Element], dialect: Dialect, text: &str) -> Option<usize> {
     let is_year = matches!(elements.first(), Some(Element::Field('y' | 'Y' | 'u', _)));
     let (min, max) = match dialect {
         Dialect::SimpleDateFormat => (1, if following > 0 { width } else { available }),
-        // What follows without anything in between gets its digits first.
+        // Reserve digits for the numeric fields that follow without a separator.
         Dialect::DateTimeFormatter if width == 1 || is_year && width != 2 => {
             (width, available.checked_sub(following)?)
         }
@@ -75,7 +75,8 @@ fn set(fields: &mut Fields, dialect: Dialect, (letter, width): (char, usize), di
     let small = i8::try_from(number);
     match letter {
         'y' | 'Y' | 'u' if width <= 2 && digits.len() == 2 => {
-            // Two digits mean a year of this century, or for one class also of the last, as POSIX has it.
+            // A two-digit year is in the 2000s, except that `SimpleDateFormat` maps 69 to 99 to the 1900s, as
+            // POSIX does.
             let is_last = dialect == Dialect::SimpleDateFormat && number >= 69;
             fields.year = Some(number + if is_last { 1_900 } else { 2_000 });
         }
@@ -123,7 +124,8 @@ fn read_name<'a>(
     })
 }
 
-/// Finds the name that a text begins with: whole, only its first three letters, or either.
+/// Finds the name at the start of `text`. `is_whole` selects full names or three-letter abbreviations; `None`
+/// accepts both.
 fn named<'a>(text: &'a str, names: &[&str], is_whole: Option<bool>) -> Option<(usize, &'a str)> {
     let find = |is_whole: bool| {
         names.iter().enumerate().find_map(|(index, name)| {
@@ -137,7 +139,7 @@ fn named<'a>(text: &'a str, names: &[&str], is_whole: Option<bool>) -> Option<(u
     }
 }
 
-/// Takes a text from the beginning of another, in whatever case.
+/// Strips the prefix `start`, ignoring ASCII case.
 fn strip<'a>(text: &'a str, start: &str) -> Option<&'a str> {
     let (found, rest) = text.split_at_checked(start.len())?;
     found.eq_ignore_ascii_case(start).then_some(rest)

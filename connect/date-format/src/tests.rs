@@ -1,4 +1,4 @@
-//! Texts that Java's classes write and read.
+//! Tests that formatting and parsing agree with Java's `SimpleDateFormat` and `DateTimeFormatter`.
 
 use crate::Dialect::{DateTimeFormatter, SimpleDateFormat};
 use crate::{DateFormat, Dialect, Fields, TimeZone, zone};
@@ -59,7 +59,7 @@ fn times_are_read_as_in_java() {
         ("dd-MMM-yy", "03-Jan-17", TIME_MS / DAY_MS * DAY_MS),
         ("D yyyy", "3 2017", TIME_MS / DAY_MS * DAY_MS),
         ("HH:mm", "01:02", 3_720_000),
-        // In May, that is summer time.
+        // In May, the zone is on daylight saving time.
         ("yyyy-MM-dd'T'HH:mm:ss zzz", "2018-05-11T21:58:33 PST", 1_526_101_113_000),
     ];
     for (pattern, text, expected) in cases {
@@ -102,7 +102,7 @@ fn a_part_in_brackets_may_be_missing() {
 }
 
 #[test]
-fn a_date_or_a_time_is_only_what_a_text_says() {
+fn days_and_time_of_day_require_their_fields() {
     let read = |pattern, text| {
         let time = parse(pattern, DateTimeFormatter, text).unwrap();
         (time.days(), time.milliseconds_of_day())
@@ -136,17 +136,17 @@ fn zones_have_the_names_of_java() {
 }
 
 #[test]
-fn a_pattern_that_cannot_be_used_says_why() {
+fn an_invalid_pattern_reports_the_reason() {
     for (pattern, expected) in [
-        ("YYYY-ww", "w has no meaning here"),
-        ("yyyy'T", "a quote has no end"),
-        ("[yyyy", "a bracket has no end"),
-        ("yyyy]", "a bracket has no beginning"),
+        ("YYYY-ww", "unsupported pattern letter w"),
+        ("yyyy'T", "unclosed quote"),
+        ("[yyyy", "unclosed bracket"),
+        ("yyyy]", "unmatched closing bracket"),
     ] {
         let error = DateFormat::new(pattern, DateTimeFormatter).unwrap_err().to_string();
         assert_eq!(
             error,
-            format!("{pattern} is no pattern of DateTimeFormatter that can be used: {expected}")
+            format!("invalid DateTimeFormatter pattern {pattern}: {expected}")
         );
     }
 }

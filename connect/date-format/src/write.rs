@@ -1,4 +1,4 @@
-//! Times become texts.
+//! Formats a zoned timestamp with a compiled date pattern.
 
 use jiff::Zoned;
 
@@ -57,7 +57,7 @@ fn name(names: &[&str], number: i8, width: usize) -> String {
     if width > 3 { name.to_owned() } else { name.chars().take(3).collect() }
 }
 
-/// Writes how far the zone is from UTC: `+01`, `+0130` or `+01:30`.
+/// Formats the UTC offset as `+01`, `+0130` or `+01:30`.
 fn offset(time: &Zoned, letter: char, width: usize) -> String {
     let seconds = time.offset().seconds();
     if seconds == 0 && (letter == 'X' || width == 5) {

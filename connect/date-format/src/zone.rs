@@ -1,16 +1,17 @@
-//! Time zones by their names.
+//! Looks up time zones by Java zone id, offset or abbreviation.
 
 use jiff::tz::{Offset, TimeZone};
 
-/// A name that no time zone has.
+/// An unknown time zone id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Unknown time-zone ID: {0}")]
 pub struct UnknownZone(String);
 
-/// Finds a time zone by a name that `java.time.ZoneId` takes: `Europe/London`, `UTC`, `Z`, `+02:00`, `-0330`, `GMT+2`.
+/// Looks up a time zone by an id that `java.time.ZoneId` accepts, such as `Europe/London`, `UTC`, `Z`,
+/// `+02:00`, `-0330` or `GMT+2`.
 ///
 /// # Errors
-/// [`UnknownZone`]
+/// [`UnknownZone`] if `name` is neither a known zone nor a valid offset.
 pub fn zone(name: &str) -> Result<TimeZone, UnknownZone> {
     let offset = ["UTC", "GMT", "UT", ""].iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
     let zone = match offset {
@@ -23,7 +24,7 @@ pub fn zone(name: &str) -> Result<TimeZone, UnknownZone> {
     zone.ok_or_else(|| UnknownZone(name.to_owned()))
 }
 
-/// Reads `+2`, `+02`, `+0200` or `+02:00`, and returns what follows.
+/// Parses `+2`, `+02`, `+0200` or `+02:00`, and returns the zone with the remaining input.
 pub(crate) fn read_offset(text: &str) -> Option<(TimeZone, &str)> {
     let sign = if text.starts_with('-') { -1 } else { 1 };
     let (hours, rest) = read_number(text.strip_prefix(['+', '-'])?)?;
@@ -32,13 +33,14 @@ pub(crate) fn read_offset(text: &str) -> Option<(TimeZone, &str)> {
     Some((offset.to_time_zone(), rest))
 }
 
-/// Reads one digit or two.
+/// Parses one or two digits.
 fn read_number(text: &str) -> Option<(i32, &str)> {
     let length = text.bytes().take(2).take_while(u8::is_ascii_digit).count();
     Some((text[..length].parse().ok()?, &text[length..]))
 }
 
-/// Reads a zone as people write it in a time, and returns what follows.
+/// Parses a zone id, abbreviation or offset inside a timestamp, and returns the zone with the remaining
+/// input.
 pub(crate) fn read_zone(text: &str) -> Option<(TimeZone, &str)> {
     if text.starts_with(['+', '-']) {
         return read_offset(text);
@@ -50,7 +52,8 @@ pub(crate) fn read_zone(text: &str) -> Option<(TimeZone, &str)> {
     Some((zone(long).ok()?, rest))
 }
 
-/// Names that several zones have, and the one that Java means; summer time or not, the date decides.
+/// Ambiguous abbreviations and the zone that Java picks for each. The date, not the abbreviation, determines
+/// daylight saving time.
 const SHORT_NAMES: [(&str, &str); 14] = [
     ("z", "Z"),
     ("EST", "America/New_York"),

@@ -1,4 +1,5 @@
-//! This worker as a member of its group.
+//! The worker's membership in its Connect group: joins the group, takes part in rebalances and holds the
+//! current task assignment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -16,24 +17,24 @@ use tidemill_environment::Clock;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
-use super::message::{self, Order, Report};
+use super::message::{self, Assignment, Subscription};
 use super::planner::{Planner, Tasks};
 use crate::config::{GroupConfig, WorkerConfig};
 use crate::storage::TaskId;
 
-/// How long the worker waits for the group before it looks at the clock.
+/// Poll timeout, which bounds how late a session timeout or the end of a rebalance delay is noticed.
 const POLL: Duration = Duration::from_millis(500);
 
-/// See the module.
+/// This worker's group membership.
 pub(crate) struct Member {
     consumer: Consumer,
     shared: Arc<Shared>,
     polling: JoinHandle<()>,
 }
 
-/// What the member and the group's client share.
+/// State shared between the member and the consumer, which uses it as its assignor.
 struct Shared {
-    /// Where the REST API of this worker is, `host:port`.
+    /// The `host:port` of this worker's REST API.
     address: String,
     session_timeout: Duration,
     clock: Arc<dyn Clock>,
@@ -45,23 +46,23 @@ struct State {
     planner: Planner,
     /// The tasks of all connectors.
     all: BTreeSet<TaskId>,
-    /// Those that were divided last, if this worker leads.
-    divided: BTreeSet<TaskId>,
+    /// The tasks covered by the last assignment, if this worker is the leader.
+    last_assigned: BTreeSet<TaskId>,
     leader: Option<String>,
-    /// What this worker is to run.
-    ordered: BTreeSet<TaskId>,
+    /// The tasks assigned to this worker.
+    assigned: BTreeSet<TaskId>,
     /// Tasks that the leader assigned to no worker.
     unassigned: BTreeSet<TaskId>,
     /// Whether the session may have expired, and no assignment has arrived since.
     is_cut_off: bool,
-    /// What it may still run, and nobody else must.
+    /// The tasks that may still be running here, which no other worker may run.
     held: BTreeSet<TaskId>,
-    /// How often the group has shared its tasks since this worker is a member, and when it did last.
+    /// The number of rebalances since this worker joined, and the monotonic time of the last one.
     rebalances: (u64, Duration),
 }
 
 impl Member {
-    /// Joins the group as soon as its coordinator answers.
+    /// Starts joining the group in the background.
     pub(crate) fn join(
         config: &WorkerConfig,
         group: &GroupConfig,
@@ -75,9 +76,9 @@ impl Member {
         let state = State {
             planner: Planner::new(group.max_delay),
             all: BTreeSet::new(),
-            divided: BTreeSet::new(),
+            last_assigned: BTreeSet::new(),
             leader: None,
-            ordered: BTreeSet::new(),
+            assigned: BTreeSet::new(),
             unassigned: BTreeSet::new(),
             is_cut_off: false,
             held: BTreeSet::new(),
@@ -95,77 +96,79 @@ impl Member {
         Ok(Self { consumer, shared, polling })
     }
 
-    /// Returns where the leader's REST API is, if there is a leader.
+    /// Returns the address of the leader's REST API, if there is a leader.
     pub(crate) fn leader(&self) -> Option<String> {
         self.shared.state.lock().leader.clone()
     }
 
-    /// Says whether this worker leads the group.
+    /// Returns whether this worker is the group leader.
     pub(crate) fn is_leader(&self) -> bool {
         self.shared.state.lock().leader.as_ref() == Some(&self.shared.address)
     }
 
-    /// Returns how often the group has shared its tasks since this worker is a member, and how long ago it did last.
+    /// Returns the number of rebalances since this worker joined, and the time since the last one.
     pub(crate) fn rebalances(&self) -> (u64, Duration) {
         let (count, last) = self.shared.state.lock().rebalances;
         (count, self.shared.clock.now().monotonic.saturating_sub(last))
     }
 
-    /// Says whether this worker is to run a task.
+    /// Returns whether a task is assigned to this worker.
     pub(crate) fn has(&self, task: &TaskId) -> bool {
-        self.shared.state.lock().ordered.contains(task)
+        self.shared.state.lock().assigned.contains(task)
     }
 
-    /// Says whether this worker has lost contact with its group, so that its view of all statuses is stale.
+    /// Returns whether this worker has lost contact with its group, so that its view of all statuses is
+    /// stale.
     pub(crate) fn is_cut_off(&self) -> bool {
         self.shared.state.lock().is_cut_off
     }
 
-    /// Says whether the leader assigned a task to no worker.
+    /// Returns whether the leader left a task unassigned.
     pub(crate) fn is_unassigned(&self, task: &TaskId) -> bool {
         self.shared.state.lock().unassigned.contains(task)
     }
 
-    /// Told which tasks there are, and which of them run here. Has the group rebalance if that asks for it.
-    pub(crate) fn tell(&self, all: BTreeSet<TaskId>, running: BTreeSet<TaskId>) {
+    /// Records all configured tasks and the tasks running here. Triggers a rebalance if a revoked task has
+    /// stopped, or if this worker is the leader and the set of tasks has changed.
+    pub(crate) fn update_tasks(&self, all: BTreeSet<TaskId>, running: BTreeSet<TaskId>) {
         let is_leader = self.is_leader();
         let needs_rebalance = {
             let mut state = self.shared.state.lock();
-            let held: BTreeSet<TaskId> = state.ordered.union(&running).cloned().collect();
-            let has_let_go = state.held.iter().any(|task| !held.contains(task) && all.contains(task));
+            let held: BTreeSet<TaskId> = state.assigned.union(&running).cloned().collect();
+            let has_released = state.held.iter().any(|task| !held.contains(task) && all.contains(task));
             (state.held, state.all) = (held, all);
-            has_let_go || (is_leader && state.all != state.divided)
+            has_released || (is_leader && state.all != state.last_assigned)
         };
         if needs_rebalance {
             self.consumer.enforce_rebalance();
         }
     }
 
-    /// Waits until this worker is to run something else, or leads.
+    /// Waits until a new assignment arrives or the current one is lost.
     pub(crate) async fn changed(&self) {
         self.shared.changed.notified().await;
     }
 
-    /// Leaves the group, so that others need not wait for the end of the session.
+    /// Leaves the group, so that the other workers need not wait for the session timeout.
     pub(crate) async fn leave(&self, timeout: Duration) {
         self.polling.abort();
         self.consumer.close(timeout).await;
     }
 
-    /// Falls silent, as if the worker had crashed.
+    /// Stops polling without leaving the group, to simulate a crash.
     pub(crate) fn abandon(&self) {
         self.polling.abort();
     }
 }
 
-/// Takes part in rebalances, and gives everything up when the group may have given it to others.
+/// Takes part in rebalances, and drops all tasks when the group may have reassigned them.
 async fn poll(consumer: Consumer, shared: Arc<Shared>) {
     if let Err(error) = consumer.subscribe(&[]) {
-        return tracing::error!(%error, "the worker cannot join its group");
+        return tracing::error!(%error, "cannot join the Connect group");
     }
     loop {
         if let Err(error) = consumer.poll(POLL).await {
-            tracing::warn!(%error, "the worker cannot take part in its group (group.id)");
+            tracing::warn!(%error, "cannot take part in the Connect group; check group.id");
             tokio::time::sleep(POLL).await;
         }
         if shared.needs_rebalance(consumer.unconfirmed_for().unwrap_or_default()) {
@@ -175,16 +178,17 @@ async fn poll(consumer: Consumer, shared: Arc<Shared>) {
 }
 
 impl Shared {
-    /// Told for how long the coordinator has not confirmed that this worker is a member. Says whether it is time to give the tasks
-    /// away that wait for workers which are gone.
+    /// Returns whether a rebalance is needed, because the session may have expired or the delay for the tasks
+    /// of departed workers has elapsed. `silence` is the time since the coordinator last confirmed this
+    /// worker's membership; beyond the session timeout, the assignment is cleared.
     fn needs_rebalance(&self, silence: Duration) -> bool {
         let mut state = self.state.lock();
         if silence > self.session_timeout && state.leader.is_some() {
             tracing::warn!(
                 ?silence,
-                "the group coordinator does not answer; stopping all tasks until the worker has rejoined"
+                "no response from the group coordinator; stopping all tasks until the worker has rejoined"
             );
-            state.ordered.clear();
+            state.assigned.clear();
             (state.leader, state.is_cut_off) = (None, true);
             self.changed.notify_one();
             return true;
@@ -214,7 +218,7 @@ impl Assignor for Shared {
     }
 
     fn user_data(&self, _topics: &BTreeSet<Arc<str>>) -> Option<Bytes> {
-        Some(message::encode(&Report {
+        Some(message::encode(&Subscription {
             tasks: self.state.lock().held.clone(),
             address: Some(self.address.clone()),
         }))
@@ -227,45 +231,45 @@ impl Assignor for Shared {
     ) -> Result<BTreeMap<String, MemberAssignment>, AssignError> {
         let (mut running, mut member_ids) = (Tasks::new(), BTreeMap::new());
         for member in members {
-            let report: Report = message::decode(member.user_data.as_ref()).ok_or_else(|| AssignError {
-                reason: format!("worker {} does not say what it runs", member.member_id),
+            let subscription: Subscription = message::decode(member.user_data.as_ref()).ok_or_else(|| AssignError {
+                reason: format!("worker {} sent no valid list of its running tasks", member.member_id),
             })?;
             // A worker keeps its address when its session expires, but not its member id.
-            let address = report.address.filter(|address| !running.contains_key(address));
+            let address = subscription.address.filter(|address| !running.contains_key(address));
             let name = address.unwrap_or_else(|| member.member_id.clone());
             member_ids.insert(name.clone(), member.member_id.clone());
-            running.insert(name, report.tasks);
+            running.insert(name, subscription.tasks);
         }
         let state = &mut *self.state.lock();
         let plan = state.planner.plan(&state.all, &running, self.clock.now().monotonic);
-        state.divided.clone_from(&state.all);
+        state.last_assigned.clone_from(&state.all);
         let counts: Vec<usize> = plan.values().map(BTreeSet::len).collect();
         tracing::info!(
             ?counts,
             waits = state.planner.waits_until().is_some(),
-            "divided the tasks among workers"
+            "assigned the tasks to the workers"
         );
         let mut unassigned = state.all.clone();
         unassigned.retain(|task| !plan.values().any(|tasks| tasks.contains(task)));
-        let order = |(name, tasks): (String, BTreeSet<TaskId>)| {
-            let order = Order { leader: self.address.clone(), tasks, unassigned: unassigned.clone() };
-            let user_data = Some(message::encode(&order));
+        let worker_assignment = |(name, tasks): (String, BTreeSet<TaskId>)| {
+            let worker_assignment = Assignment { leader: self.address.clone(), tasks, unassigned: unassigned.clone() };
+            let user_data = Some(message::encode(&worker_assignment));
             (member_ids[&name].clone(), MemberAssignment { partitions: Vec::new(), user_data })
         };
-        Ok(plan.into_iter().map(order).collect())
+        Ok(plan.into_iter().map(worker_assignment).collect())
     }
 
     fn on_assignment(&self, assignment: &MemberAssignment, _group: &ConsumerGroupMetadata) {
-        if let Some(Order { leader, tasks, unassigned }) = message::decode(assignment.user_data.as_ref()) {
+        if let Some(Assignment { leader, tasks, unassigned }) = message::decode(assignment.user_data.as_ref()) {
             let now = self.clock.now().monotonic;
             let mut state = self.state.lock();
             state.rebalances = (state.rebalances.0 + 1, now);
             if leader != self.address {
-                state.planner.forget();
-                state.divided.clear();
+                state.planner.reset();
+                state.last_assigned.clear();
             }
             state.held.extend(tasks.iter().cloned());
-            (state.leader, state.ordered) = (Some(leader), tasks);
+            (state.leader, state.assigned) = (Some(leader), tasks);
             (state.unassigned, state.is_cut_off) = (unassigned, false);
         }
         self.changed.notify_one();

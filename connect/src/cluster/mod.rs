@@ -1,8 +1,10 @@
-//! Several workers with one `group.id` share the tasks of all connectors.
+//! Distributed mode: workers with the same `group.id` share the tasks of all connectors.
 //!
-//! They are members of a group of the protocol type `connect`. The member that leads a generation decides who runs what
-//! (`planner`, a state machine without I/O), and changes connectors for all; `member` is this worker in the group, `message` what
-//! members tell each other. A task moves only after whoever ran it has let go of it.
+//! The workers form a group with the protocol type `connect`. The leader of each generation assigns the tasks
+//! and applies all connector changes. A task moves only after its previous worker has stopped it.
+//!
+//! `planner` computes assignments without I/O, `member` handles this worker's membership, and `message`
+//! defines the rebalance messages.
 
 mod member;
 mod message;

@@ -1,9 +1,9 @@
-//! Decides which worker runs which task: incremental cooperative rebalancing (KIP-415).
+//! Assigns tasks to workers with incremental cooperative rebalancing (KIP-415).
 //!
 //! ```text
-//! a task that somebody runs   stays there, or is given up: whoever runs it has to let go before it can go elsewhere
-//! a new one                   goes to the worker with the fewest
-//! one whose worker is gone    waits for its return, for a while
+//! running task              stays on its worker or is revoked; it moves only after that worker has stopped it
+//! new task                  goes to the worker with the fewest tasks
+//! task of a lost worker     stays unassigned for up to scheduled.rebalance.max.delay.ms
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,16 +11,16 @@ use std::time::Duration;
 
 use crate::storage::TaskId;
 
-/// The tasks of each worker, by a name that outlasts its membership.
+/// The tasks of each worker, keyed by a name that is stable when the worker rejoins.
 pub(super) type Tasks = BTreeMap<String, BTreeSet<TaskId>>;
 
-/// What the leader remembers from one generation to the next. A new leader remembers nothing: then nothing waits.
+/// The leader's state across generations. A new leader starts without it, and so delays no task.
 #[derive(Debug)]
 pub(super) struct Planner {
     max_delay: Duration,
     /// The worker that each task was last assigned to.
     owners: BTreeMap<TaskId, String>,
-    /// Until when tasks wait whose workers are gone.
+    /// The deadline until which the tasks of departed workers stay unassigned.
     waits_until: Option<Duration>,
 }
 
@@ -29,17 +29,18 @@ impl Planner {
         Self { max_delay, owners: BTreeMap::new(), waits_until: None }
     }
 
-    /// Told that somebody else leads.
-    pub(super) fn forget(&mut self) {
+    /// Clears the state when another worker becomes the leader.
+    pub(super) fn reset(&mut self) {
         *self = Self::new(self.max_delay);
     }
 
-    /// Returns when the group has to be asked again, even if nothing changes.
+    /// Returns the time of the next scheduled rebalance, which is due even if nothing changes.
     pub(super) fn waits_until(&self) -> Option<Duration> {
         self.waits_until
     }
 
-    /// Divides `all` tasks among members who run some of them already. What a member runs and is not told to run, it gives up.
+    /// Assigns `all` tasks to the members in `running`. A running task that is missing from its member's
+    /// assignment is revoked.
     pub(super) fn plan(&mut self, all: &BTreeSet<TaskId>, running: &Tasks, now: Duration) -> Tasks {
         let claimed: BTreeSet<&TaskId> = running.values().flatten().collect();
         let mut plan = keep(all, running);
@@ -55,9 +56,9 @@ impl Planner {
         if self.waits_until.is_some() {
             free.retain(|task| !lost.contains(task));
         }
-        free.into_iter().for_each(|task| give(&mut plan, task));
+        free.into_iter().for_each(|task| assign(&mut plan, task));
         if self.waits_until.is_none() {
-            level(&mut plan);
+            revoke_excess(&mut plan);
         }
         self.owners.retain(|task, _| lost.contains(task));
         for (worker, tasks) in &plan {
@@ -67,7 +68,8 @@ impl Planner {
     }
 }
 
-/// Lets members go on with what they run; if two run the same, as after a partition of the network, one of them.
+/// Keeps running tasks on their members. A task that runs twice, as after a network partition, stays on only
+/// one of them.
 fn keep(all: &BTreeSet<TaskId>, running: &Tasks) -> Tasks {
     let mut kept = BTreeSet::new();
     let keep = |(member, tasks): (&String, &BTreeSet<TaskId>)| {
@@ -77,8 +79,9 @@ fn keep(all: &BTreeSet<TaskId>, running: &Tasks) -> Tasks {
     running.iter().map(keep).collect()
 }
 
-/// Gives a task to the member with the fewest; of several, to the one with the fewest of the same connector.
-fn give(plan: &mut Tasks, task: TaskId) {
+/// Assigns a task to the member with the fewest tasks. Ties go to the member with the fewest tasks of the
+/// same connector.
+fn assign(plan: &mut Tasks, task: TaskId) {
     let load = |tasks: &BTreeSet<TaskId>| {
         (tasks.len(), tasks.iter().filter(|other| other.connector == task.connector).count())
     };
@@ -88,10 +91,10 @@ fn give(plan: &mut Tasks, task: TaskId) {
 }
 
 /// Revokes tasks from workers that have more than their share; the next rebalance assigns them.
-fn level(plan: &mut Tasks) {
+fn revoke_excess(plan: &mut Tasks) {
     let total: usize = plan.values().map(BTreeSet::len).sum();
     let Some(share) = total.checked_div(plan.len()) else { return };
-    // So many members may have one more; those that have the most keep it.
+    // This many members may keep one extra task; the most loaded members come first.
     let mut extra = total % plan.len();
     let mut members: Vec<&mut BTreeSet<TaskId>> = plan.values_mut().collect();
     members.sort_by_key(|tasks| std::cmp::Reverse(tasks.len()));

@@ -1,4 +1,5 @@
-//! Workers come, go and let go of tasks; whatever happens, no task runs twice and all end up shared.
+//! Tests of the task planner: as workers join and leave, no task runs twice and the assignment ends up
+//! balanced.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -25,7 +26,7 @@ fn sizes(tasks: &Tasks) -> Vec<usize> {
 }
 
 #[test]
-fn a_new_worker_gets_its_share_after_the_others_have_let_go_of_it() {
+fn a_new_worker_gets_its_share_after_the_tasks_are_revoked() {
     let (mut planner, all) = (Planner::new(DELAY), tasks("a", 6));
     let mut running = planner.plan(&all, &workers(&["one", "two"]), Duration::ZERO);
     assert_eq!(sizes(&running), [3, 3]);
@@ -38,7 +39,7 @@ fn a_new_worker_gets_its_share_after_the_others_have_let_go_of_it() {
 }
 
 #[test]
-fn the_tasks_of_a_worker_that_is_gone_wait_for_its_return_and_new_ones_do_not() {
+fn tasks_of_a_departed_worker_are_delayed_but_new_tasks_are_not() {
     let (mut planner, mut all) = (Planner::new(DELAY), tasks("a", 4));
     let mut running = planner.plan(&all, &workers(&["one", "two"]), Duration::ZERO);
     running.remove("one");
@@ -65,13 +66,13 @@ fn a_worker_that_dropped_its_tasks_or_returns_gets_them_without_delay() {
 }
 
 #[test]
-fn of_two_workers_that_run_the_same_task_one_goes_on() {
+fn a_task_running_on_two_workers_stays_on_only_one() {
     let (mut planner, all) = (Planner::new(DELAY), tasks("a", 1));
     let running = [("one".to_owned(), all.clone()), ("two".to_owned(), all.clone())].into();
     assert_eq!(sizes(&planner.plan(&all, &running, Duration::ZERO)), [0, 1]);
 }
 
-/// What can happen between two generations.
+/// An event between two generations.
 #[derive(Debug, Clone)]
 enum Event {
     Join(u8),
@@ -79,7 +80,7 @@ enum Event {
     Create(u8, usize),
     Delete(u8),
     Wait(u64),
-    /// The planner forgets everything.
+    /// Resets the planner's state.
     NewLeader,
 }
 
@@ -115,10 +116,10 @@ proptest! {
                 Event::NewLeader => planner = Planner::new(DELAY),
             }
             let plan = planner.plan(&all, &running, now);
-            // Until every worker has let go of what it gives up, both the old and the new may run.
+            // Until all revoked tasks have stopped, the old and the new assignment may run concurrently.
             for (worker, given) in &plan {
                 for (other, runs) in running.iter().filter(|(other, _)| *other != worker) {
-                    assert!(given.is_disjoint(runs), "{worker} is given what {other} runs");
+                    assert!(given.is_disjoint(runs), "{worker} is assigned a task that {other} is running");
                 }
             }
             running = plan;

@@ -1,4 +1,4 @@
-//! `ByteArrayConverter`: bytes as they are.
+//! `ByteArrayConverter`: passes bytes through unchanged.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ pub(super) const KIND: ConverterKind = ConverterKind {
     build: |_| Box::new(ByteArrayConverter(Arc::new(Schema::new(SchemaKind::Bytes).optional()))),
 };
 
-/// With the schema of what it reads.
+/// Holds the schema of the values that it reads.
 struct ByteArrayConverter(Arc<Schema>);
 
 impl Converter for ByteArrayConverter {

@@ -1,7 +1,9 @@
-//! Headers as text: `SimpleHeaderConverter` and the `Values` class behind it.
+//! Converts header values to and from strings, like Kafka Connect's `SimpleHeaderConverter` and `Values`
+//! classes.
 //!
-//! What looks like a number, a boolean or a quoted text becomes one; everything else is the text itself, lists and maps
-//! included. What has parts is written as JSON, but for dates, times and decimals in it, which have no quotes.
+//! Parsing recognises numbers, booleans, null and quoted strings. Anything else, including arrays and maps,
+//! stays a string. Arrays, maps and structs are written as JSON, except that nested dates, times and decimals
+//! are unquoted.
 
 use std::sync::Arc;
 
@@ -9,7 +11,7 @@ use tidemill_connect_api::{Datum, Field, Schema, SchemaKind, Value};
 
 use crate::date_format;
 
-/// Writes what a header says.
+/// Formats a header value.
 pub(crate) fn write(datum: &Datum) -> String {
     match &datum.value {
         Value::Array(_) | Value::Map(_) | Value::Struct(_) => part(datum.schema.as_deref(), &datum.value),
@@ -17,7 +19,7 @@ pub(crate) fn write(datum: &Datum) -> String {
     }
 }
 
-/// Writes a value that is a part of another.
+/// Formats a value nested in an array, map or struct.
 fn part(schema: Option<&Schema>, value: &Value) -> String {
     let kind = schema.map(|schema| &schema.kind);
     match value {
@@ -60,7 +62,7 @@ fn in_quotes(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
-/// Reads what a header or a literal says.
+/// Parses a header value or a literal, inferring its type.
 pub(crate) fn parse(text: &str) -> Datum {
     let trimmed = text.trim();
     let (kind, value) = match trimmed {
@@ -73,9 +75,9 @@ pub(crate) fn parse(text: &str) -> Datum {
     Datum::new(Arc::new(Schema::new(kind)), value)
 }
 
-/// A number has the smallest type that holds it.
+/// Parses a number into the smallest type that holds it.
 fn number(text: &str) -> Option<(SchemaKind, Value)> {
-    if !text.starts_with(|letter: char| letter.is_ascii_digit() || "+-.".contains(letter)) {
+    if !text.starts_with(|character: char| character.is_ascii_digit() || "+-.".contains(character)) {
         return None;
     }
     if let Ok(value) = text.parse() {
@@ -110,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_has_parts_is_written_as_json() {
+    fn nested_values_are_written_as_json() {
         let text = |text: &str| Value::from(text);
         let numbers = SchemaKind::Array(Arc::new(Schema::new(SchemaKind::Int32)));
         let schema = Schema::of_fields([
@@ -132,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_has_the_type_that_it_looks_like() {
+    fn parsing_infers_the_type() {
         let text = |text: &str| Value::from(text);
         let cases = [
             ("7", Value::Int8(7)),

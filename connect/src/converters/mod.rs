@@ -1,6 +1,8 @@
-//! Converters between values and the bytes of records: one file each; `ALL` is their only registration.
+//! Converters between Connect values and the bytes of record keys and values. A new converter only needs an
+//! entry in `ALL`.
 //!
-//! `header_text` is how headers become bytes: Kafka Connect's `SimpleHeaderConverter`.
+//! `json`, `string`, `byte_array` and `number` implement the converters, and `kind` describes them.
+//! `header_text` converts headers like Kafka Connect's `SimpleHeaderConverter`.
 
 mod byte_array;
 pub(crate) mod header_text;

@@ -1,4 +1,4 @@
-//! Converters of numbers and booleans, in the formats of Kafka's serializers: all bytes of the type, the highest first.
+//! Converters for numbers and booleans, in the fixed-width, big-endian format of Kafka's serializers.
 
 use std::sync::Arc;
 
@@ -58,7 +58,7 @@ impl Converter for NumberConverter {
         let read = |bytes: &[u8]| {
             let unreadable = || DataError::Unreadable {
                 value: format!("a value of {} bytes", bytes.len()),
-                expected: format!("a {}", self.schema.kind.name()),
+                expected: format!("a valid {}", self.schema.kind.name()),
             };
             (self.read)(bytes).ok_or_else(unreadable)
         };
@@ -91,7 +91,7 @@ mod tests {
         let mut converter = build("IntegerConverter", &Config::new()).unwrap();
         assert_eq!(
             converter.read("t", Some(b"abc")).unwrap_err().to_string(),
-            "a value of 3 bytes is not a int32"
+            "a value of 3 bytes is not a valid int32"
         );
         assert!(converter.write("t", &Datum::schemaless(Value::Int64(1))).is_err());
     }

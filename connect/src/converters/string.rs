@@ -1,4 +1,4 @@
-//! `StringConverter`: text as UTF-8, and whatever else as Java prints it.
+//! `StringConverter`: encodes strings as UTF-8, and formats other values as Kafka Connect does.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ pub(super) const KIND: ConverterKind = ConverterKind {
     build: |_| Box::new(StringConverter(Arc::new(Schema::new(SchemaKind::String).optional()))),
 };
 
-/// With the schema of what it reads.
+/// Holds the schema of the values that it reads.
 struct StringConverter(Arc<Schema>);
 
 impl Converter for StringConverter {
@@ -27,7 +27,7 @@ impl Converter for StringConverter {
     }
 
     fn read(&mut self, _topic: &str, bytes: Option<&[u8]>) -> Result<Datum, DataError> {
-        // As in Java, what is no UTF-8 becomes replacement characters.
+        // As in Java, invalid UTF-8 becomes replacement characters.
         let text = |bytes| Value::from(&*String::from_utf8_lossy(bytes));
         Ok(Datum::new(Arc::clone(&self.0), bytes.map_or(Value::Null, text)))
     }

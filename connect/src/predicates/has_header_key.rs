@@ -1,4 +1,4 @@
-//! `HasHeaderKey`: holds for records that have a header of a name.
+//! `HasHeaderKey`: matches records that have a header with the configured name.
 
 use tidemill_connect_api::{ConfigKey, ConfigType, Predicate, Record};
 

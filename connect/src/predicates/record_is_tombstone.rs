@@ -1,4 +1,4 @@
-//! `RecordIsTombstone`: holds for records without a value.
+//! `RecordIsTombstone`: matches records with a null value.
 
 use tidemill_connect_api::{Predicate, Record};
 

@@ -1,18 +1,18 @@
-//! `TopicNameMatches`: holds for records whose topic matches a pattern as a whole.
+//! `TopicNameMatches`: matches records whose whole topic name matches a regular expression.
 
 use regex::Regex;
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Predicate, Record};
 
 use super::PredicateKind;
-use crate::transforms::whole;
+use crate::transforms::full_match_regex;
 
-const KEYS: &[ConfigKey] = &[ConfigKey::new("pattern", ConfigType::String, "The pattern.")];
+const KEYS: &[ConfigKey] = &[ConfigKey::new("pattern", ConfigType::String, "The regular expression that the topic name must match.")];
 
 pub(super) const KIND: PredicateKind = PredicateKind {
     class: "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
     keys: KEYS,
     build: |settings| {
-        let pattern = whole(settings.text("pattern"));
+        let pattern = full_match_regex(settings.text("pattern"));
         let pattern = pattern.map_err(|error| ConfigProblem::new("pattern", error.to_string()))?;
         Ok(Box::new(TopicNameMatches(pattern)))
     },
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn predicates_hold_for_the_records_that_their_names_say() {
+    fn predicates_match_topic_names_and_header_keys() {
         let holds = |class: &str, key: &str, value: &str, record: &Record| {
             let pairs = [("predicates.p.type", class), (key, value)];
             let config: Config = pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).into();

@@ -1,5 +1,5 @@
-//! Who may do what. Every request is asked about here before anything comes of it, also if it goes on to another worker: that one asks
-//! about it again.
+//! Authorization of REST requests. Every request is authorized before it is handled or forwarded; the
+//! receiving worker authorizes a forwarded request again.
 
 use std::sync::Arc;
 
@@ -11,18 +11,18 @@ use axum::response::{IntoResponse, Response};
 use serde_json::Value as Json;
 use tidemill_access::{Access, Operation, Resource};
 
-use super::answer::ErrorAnswer;
+use super::response::ErrorResponse;
 use super::connectors::name_in;
 use crate::worker::Herder;
 
-/// Lets a request pass whose sender may do what it asks for.
+/// Middleware that rejects unauthorized requests with 403.
 pub(super) async fn check(State(herder): State<Arc<Herder>>, mut request: Request, next: Next) -> Response {
     let changes = !matches!(*request.method(), Method::GET | Method::HEAD);
     let params = request.extract_parts::<RawPathParams>().await.ok();
     let named = params.as_ref().and_then(|params| params.iter().find(|(key, _)| *key == "name"));
     let mut connector = named.map(|(_, name)| name.to_owned());
     if connector.is_none() && changes && request.uri().path().starts_with("/connector") {
-        // It is about a connector that there is not yet: the name stands in the body.
+        // The connector does not exist yet, so its name is in the request body.
         let (head, body) = request.into_parts();
         let text = match String::from_request(Request::from_parts(head.clone(), body), &()).await {
             Ok(text) => text,
@@ -34,24 +34,24 @@ pub(super) async fn check(State(herder): State<Arc<Herder>>, mut request: Reques
     }
     let operation = if changes { Operation::Alter } else { Operation::Describe };
     let resource = connector.as_deref().map_or(Resource::Server, Resource::Connector);
-    match ask(&herder, request.headers(), operation, resource) {
+    match authorize(&herder, request.headers(), operation, resource) {
         Ok(()) => next.run(request).await,
         Err(refused) => refused.into_response(),
     }
 }
 
-/// Says whether a list has a connector for whoever sends these headers.
-pub(super) fn shows(herder: &Herder, headers: &HeaderMap, connector: &str) -> bool {
-    ask(herder, headers, Operation::Describe, Resource::Connector(connector)).is_ok()
+/// Returns whether the caller with these headers may see a connector in listings.
+pub(super) fn may_describe(herder: &Herder, headers: &HeaderMap, connector: &str) -> bool {
+    authorize(herder, headers, Operation::Describe, Resource::Connector(connector)).is_ok()
 }
 
-fn ask(
+fn authorize(
     herder: &Herder,
     headers: &HeaderMap,
     operation: Operation,
     resource: Resource<'_>,
-) -> Result<(), ErrorAnswer> {
+) -> Result<(), ErrorResponse> {
     let authorization = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let asked = herder.authorizer.check(&Access { authorization, operation, resource });
-    asked.map_err(ErrorAnswer::forbidden)
+    let checked = herder.authorizer.check(&Access { authorization, operation, resource });
+    checked.map_err(ErrorResponse::forbidden)
 }

@@ -1,4 +1,5 @@
-//! `/connectors`: what there is, what it does, and what it is to do.
+//! `/connectors`: lists, creates, configures, pauses, restarts and deletes connectors, and reports their
+//! status.
 
 use std::sync::Arc;
 
@@ -8,8 +9,8 @@ use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value as Json, json};
 use tidemill_connect_api::Config;
 
-use super::access::shows;
-use super::answer::{Answer, ErrorAnswer, empty, ok, parse, with_status};
+use super::access::may_describe;
+use super::response::{RestResult, ErrorResponse, empty, ok, parse, with_status};
 use crate::plugins::is_sink;
 use crate::storage::{Status, StoredConnector, TargetState, TaskState};
 use crate::worker::{Herder, RequestError};
@@ -70,23 +71,23 @@ fn task_status_of(herder: &Herder, name: &str, task: usize) -> Json {
     Json::Object(fields)
 }
 
-/// Reads a configuration: an object of texts, in which numbers and booleans count as texts too.
-pub(super) fn config_of(json: &Json) -> Result<Config, ErrorAnswer> {
+/// Parses a configuration from a JSON object. Numbers and booleans are converted to strings.
+pub(super) fn config_of(json: &Json) -> Result<Config, ErrorResponse> {
     let object =
-        json.as_object().ok_or_else(|| ErrorAnswer::bad_request("A configuration is a JSON object"))?;
+        json.as_object().ok_or_else(|| ErrorResponse::bad_request("The configuration must be a JSON object"))?;
     let text = |(key, value): (&String, &Json)| match value {
         Json::String(text) => Ok((key.clone(), text.clone())),
         Json::Number(_) | Json::Bool(_) => Ok((key.clone(), value.to_string())),
-        _ => Err(ErrorAnswer::bad_request(format!("The value of {key} is no text"))),
+        _ => Err(ErrorResponse::bad_request(format!("The value of {key} must be a string, number or boolean"))),
     };
     object.iter().map(text).collect()
 }
 
-/// Gives a configuration the name of its connector, which must be the one of the path.
-fn named(name: &str, mut config: Config) -> Result<Config, ErrorAnswer> {
+/// Adds `name` to a configuration, or checks that its name matches the one in the URL.
+fn named(name: &str, mut config: Config) -> Result<Config, ErrorResponse> {
     let given = config.entry("name".to_owned()).or_insert_with(|| name.to_owned());
     if given != name {
-        return Err(ErrorAnswer::bad_request(format!(
+        return Err(ErrorResponse::bad_request(format!(
             "Connector name configuration ({given}) doesn't match connector name in the URL ({name})"
         )));
     }
@@ -98,12 +99,12 @@ async fn created(herder: &Herder, name: &str, connector: &StoredConnector) -> Re
     (location, with_status(StatusCode::CREATED, &configured(herder, name, connector).await)).into_response()
 }
 
-/// Lists the connectors that whoever asks may see.
-pub(super) async fn list(State(herder): Worker, headers: HeaderMap, RawQuery(query): RawQuery) -> Answer {
+/// Lists the connectors that the caller may describe.
+pub(super) async fn list(State(herder): Worker, headers: HeaderMap, RawQuery(query): RawQuery) -> RestResult {
     let query = query.unwrap_or_default();
     let expands = |what: &str| query.split('&').any(|part| part == format!("expand={what}"));
     let mut connectors = herder.connectors();
-    connectors.retain(|name, _| shows(&herder, &headers, name));
+    connectors.retain(|name, _| may_describe(&herder, &headers, name));
     if !query.contains("expand=") {
         return ok(&json!(connectors.keys().collect::<Vec<_>>()));
     }
@@ -121,39 +122,39 @@ pub(super) async fn list(State(herder): Worker, headers: HeaderMap, RawQuery(que
     ok(&Json::Object(all))
 }
 
-/// Returns the name of the connector that a request makes or a configuration is for; it is empty if there is none.
+/// Returns the connector name in a create request or a configuration; empty if there is none.
 pub(super) fn name_in(request: &Json) -> &str {
     request["name"].as_str().or_else(|| request["config"]["name"].as_str()).unwrap_or_default().trim()
 }
 
-pub(super) async fn create(State(herder): Worker, body: String) -> Answer {
+pub(super) async fn create(State(herder): Worker, body: String) -> RestResult {
     let request = parse(&body)?;
     let name = name_in(&request);
     let target = match request["initial_state"].as_str().map(str::to_uppercase).as_deref() {
         None | Some("RUNNING") => TargetState::Started,
         Some("PAUSED") => TargetState::Paused,
         Some("STOPPED") => TargetState::Stopped,
-        Some(_) => return Err(ErrorAnswer::bad_request("initial_state is RUNNING, PAUSED or STOPPED")),
+        Some(_) => return Err(ErrorResponse::bad_request("initial_state must be RUNNING, PAUSED or STOPPED")),
     };
     let config = named(name, config_of(&request["config"])?)?;
     let connector = herder.create(name, config, target).await?;
     Ok(created(&herder, name, &connector).await)
 }
 
-pub(super) async fn info(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn info(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     ok(&info_of(&herder, &name, &herder.connector(&name)?))
 }
 
-pub(super) async fn delete(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn delete(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     herder.delete(&name).await?;
     empty(StatusCode::NO_CONTENT)
 }
 
-pub(super) async fn config(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn config(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     ok(&json!(herder.shown(&herder.connector(&name)?.config)))
 }
 
-pub(super) async fn put_config(State(herder): Worker, Path(name): Path<String>, body: String) -> Answer {
+pub(super) async fn put_config(State(herder): Worker, Path(name): Path<String>, body: String) -> RestResult {
     let config = named(&name, config_of(&parse(&body)?)?)?;
     let (connector, is_new) = herder.put(&name, config).await?;
     if is_new {
@@ -162,8 +163,8 @@ pub(super) async fn put_config(State(herder): Worker, Path(name): Path<String>, 
     ok(&configured(&herder, &name, &connector).await)
 }
 
-/// Merges: null removes a key (KIP-477).
-pub(super) async fn patch_config(State(herder): Worker, Path(name): Path<String>, body: String) -> Answer {
+/// Merges a patch into the configuration; null removes a key (KIP-477).
+pub(super) async fn patch_config(State(herder): Worker, Path(name): Path<String>, body: String) -> RestResult {
     let mut config = herder.connector(&name)?.config;
     let mut patch = parse(&body)?;
     if let Some(patch) = patch.as_object_mut() {
@@ -179,7 +180,7 @@ pub(super) async fn patch_config(State(herder): Worker, Path(name): Path<String>
     ok(&configured(&herder, &name, &connector).await)
 }
 
-pub(super) async fn status(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn status(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     ok(&status_of(&herder, &name, &herder.connector(&name)?))
 }
 
@@ -187,7 +188,7 @@ pub(super) async fn restart(
     State(herder): Worker,
     Path(name): Path<String>,
     RawQuery(query): RawQuery,
-) -> Answer {
+) -> RestResult {
     let query = query.unwrap_or_default();
     let is_set = |what: &str| query.split('&').any(|part| part.eq_ignore_ascii_case(&format!("{what}=true")));
     let (includes_tasks, only_failed) = (is_set("includeTasks"), is_set("onlyFailed"));
@@ -211,22 +212,22 @@ pub(super) async fn restart(
     Ok(with_status(StatusCode::ACCEPTED, &status))
 }
 
-pub(super) async fn pause(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn pause(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     herder.set_target(&name, TargetState::Paused).await?;
     empty(StatusCode::ACCEPTED)
 }
 
-pub(super) async fn resume(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn resume(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     herder.set_target(&name, TargetState::Started).await?;
     empty(StatusCode::ACCEPTED)
 }
 
-pub(super) async fn stop(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn stop(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     herder.set_target(&name, TargetState::Stopped).await?;
     empty(StatusCode::NO_CONTENT)
 }
 
-pub(super) async fn tasks(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn tasks(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     let connector = herder.connector(&name)?;
     let tasks = connector.tasks.iter().enumerate();
     let tasks: Vec<Json> = tasks
@@ -242,23 +243,23 @@ fn known_task(herder: &Herder, name: &str, task: usize) -> Result<(), RequestErr
     Err(RequestError::UnknownTask { connector: name.to_owned(), task })
 }
 
-pub(super) async fn task_status(State(herder): Worker, Path((name, task)): Path<(String, usize)>) -> Answer {
+pub(super) async fn task_status(State(herder): Worker, Path((name, task)): Path<(String, usize)>) -> RestResult {
     known_task(&herder, &name, task)?;
     ok(&task_status_of(&herder, &name, task))
 }
 
-pub(super) async fn restart_task(State(herder): Worker, Path((name, task)): Path<(String, usize)>) -> Answer {
+pub(super) async fn restart_task(State(herder): Worker, Path((name, task)): Path<(String, usize)>) -> RestResult {
     known_task(&herder, &name, task)?;
     herder.restart(&name, Some(task), false).await?;
     empty(StatusCode::NO_CONTENT)
 }
 
-pub(super) async fn topics(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn topics(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     let topics = herder.topics(&name)?;
     ok(&json!({ name: { "topics": topics } }))
 }
 
-pub(super) async fn reset_topics(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn reset_topics(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     herder.reset_topics(&name).await?;
     empty(StatusCode::ACCEPTED)
 }

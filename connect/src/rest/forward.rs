@@ -1,4 +1,4 @@
-//! Requests that change something go to the worker that leads the group, whichever was asked.
+//! Forwards requests that modify connectors to the group leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,49 +10,50 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use tidemill_http::{Client, HttpError};
 
-use super::answer::{Answer, ErrorAnswer};
+use super::response::{RestResult, ErrorResponse};
 use crate::worker::{Herder, RequestError, explain};
 
-/// How long a request may take, as with Kafka Connect.
+/// The time limit for a request, as in Kafka Connect.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
-/// What a request may have.
+/// The size limit for a request body.
 pub(super) const MAX_BODY_BYTES: usize = 1024 * 1024;
-/// Marks what was forwarded: leaders may change meanwhile, and requests must not go around in circles.
+/// Marks a forwarded request, so that a leader change cannot cause a forwarding loop.
 const FORWARDED: &str = "x-tidemill-forwarded";
 
-/// Answers here what is only asked, and what is about this worker.
+/// Middleware that forwards connector changes to the leader. Reads and requests about this worker are handled
+/// locally.
 pub(super) async fn to_leader(State(herder): State<Arc<Herder>>, request: Request, next: Next) -> Response {
     let changes = !matches!(*request.method(), Method::GET | Method::HEAD);
     let is_of_connectors = request.uri().path().starts_with("/connectors");
     let leader = herder.other_leader().filter(|_| changes && is_of_connectors);
     match leader {
         None => next.run(request).await,
-        Some(Err(error)) => ErrorAnswer::from(error).into_response(),
+        Some(Err(error)) => ErrorResponse::from(error).into_response(),
         Some(Ok(_)) if request.headers().contains_key(FORWARDED) => {
-            ErrorAnswer::from(RequestError::NotLeader).into_response()
+            ErrorResponse::from(RequestError::NotLeader).into_response()
         }
         Some(Ok(leader)) => forward(leader, request).await.into_response(),
     }
 }
 
-async fn forward(leader: String, request: Request) -> Answer {
+async fn forward(leader: String, request: Request) -> RestResult {
     let (head, body) = request.into_parts();
     let body = axum::body::to_bytes(body, MAX_BODY_BYTES).await;
-    let body = body.map_err(|error| ErrorAnswer::bad_request(error.to_string()))?;
+    let body = body.map_err(|error| ErrorResponse::bad_request(error.to_string()))?;
     let path = head.uri.path_and_query().map_or("/", |path| path.as_str());
     let (method, url) = (head.method.clone(), format!("http://{leader}{path}"));
-    // The leader wants to know who asks, too.
+    // The leader authorizes the request again.
     let authorization = head.headers.get(header::AUTHORIZATION).cloned();
-    let asked = tokio::task::spawn_blocking(move || ask(method, &url, authorization, &body)).await;
-    let failed = |reason: String| ErrorAnswer::from(RequestError::Forward { leader, reason });
-    match asked {
+    let sent = tokio::task::spawn_blocking(move || send(method, &url, authorization, &body)).await;
+    let failed = |reason: String| ErrorResponse::from(RequestError::Forward { leader, reason });
+    match sent {
         Ok(Ok((status, headers, body))) => Ok((status, headers, body).into_response()),
         Ok(Err(error)) => Err(failed(explain(&error))),
         Err(error) => Err(failed(error.to_string())),
     }
 }
 
-fn ask(
+fn send(
     method: Method,
     url: &str,
     authorization: Option<HeaderValue>,
@@ -63,9 +64,9 @@ fn ask(
     if let Some(authorization) = authorization {
         request = request.header("Authorization", authorization);
     }
-    let mut answer = request.send()?;
+    let mut response = request.send()?;
     let kept = [header::CONTENT_TYPE, header::LOCATION];
-    let headers = kept.into_iter().filter_map(|name| Some((name.clone(), answer.headers.get(name)?.clone())));
+    let headers = kept.into_iter().filter_map(|name| Some((name.clone(), response.headers.get(name)?.clone())));
     let headers: HeaderMap = headers.collect();
-    Ok((answer.status, headers, answer.text()?))
+    Ok((response.status, headers, response.text()?))
 }

@@ -1,11 +1,11 @@
-//! The REST API of Kafka Connect: JSON in and out, errors as `{"error_code":404,"message":".."}`.
+//! The Kafka Connect REST API. Bodies are JSON, and errors have the form `{"error_code":404,"message":".."}`.
 //!
-//! `connectors` and `offsets` are about connectors, `plugins` about what can be run, `loggers` about what is logged, `answer` is how
-//! all of them answer. What is not for this worker goes on to another (`forward`). Before anything comes of a request it passes
-//! `access`: there it is decided who may ask for what.
+//! `connectors`, `offsets`, `plugins` and `loggers` contain the handlers, and `response` builds their
+//! responses. Every request is first authorized in `access`; `forward` then sends connector changes to the
+//! leader.
 
 mod access;
-mod answer;
+mod response;
 mod connectors;
 mod forward;
 mod loggers;
@@ -23,14 +23,14 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
 use serde_json::json;
 
-use self::answer::{Answer, ErrorAnswer, in_one_form, ok, with_status};
+use self::response::{RestResult, ErrorResponse, with_json_errors, ok, with_status};
 use crate::metrics;
 use crate::worker::Herder;
 
-/// How long a worker may be busy before it is not healthy (KIP-1017).
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The health check fails if a connector change blocks the worker for longer than this (KIP-1017).
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns what answers requests.
+/// Returns the router of the REST API.
 pub(crate) fn router(herder: Arc<Herder>) -> Router {
     Router::new()
         .route("/", get(root))
@@ -58,44 +58,44 @@ pub(crate) fn router(herder: Arc<Herder>) -> Router {
         .route("/connector-plugins/{class}/config/preview", put(plugins::preview))
         .route("/admin/loggers", get(loggers::list))
         .route("/admin/loggers/{logger}", get(loggers::get).put(loggers::put))
-        .route("/metrics", get(figures))
-        .fallback(answer::not_found)
+        .route("/metrics", get(render_metrics))
+        .fallback(response::not_found)
         .layer(from_fn_with_state(Arc::clone(&herder), forward::to_leader))
         .layer(from_fn_with_state(Arc::clone(&herder), access::check))
         .layer(DefaultBodyLimit::max(forward::MAX_BODY_BYTES))
-        .layer(from_fn(run_to_the_end))
+        .layer(from_fn(run_to_completion))
         .with_state(herder)
 }
 
-/// Does what a request asks even if whoever sent it does not wait for the answer: half a change would be worse than either.
-async fn run_to_the_end(request: Request, next: Next) -> Response {
-    let answered = tokio::time::timeout(forward::TIMEOUT, tokio::spawn(next.run(request))).await;
-    match answered {
-        Ok(Ok(answer)) => in_one_form(answer).await,
-        Ok(Err(error)) => ErrorAnswer::failed(&error).into_response(),
-        Err(_) => ErrorAnswer::failed("Request timed out. The worker goes on with it.").into_response(),
+/// Runs a request to completion even if the client disconnects, so that no change is left half applied.
+async fn run_to_completion(request: Request, next: Next) -> Response {
+    let handled = tokio::time::timeout(forward::TIMEOUT, tokio::spawn(next.run(request))).await;
+    match handled {
+        Ok(Ok(response)) => with_json_errors(response).await,
+        Ok(Err(error)) => ErrorResponse::failed(&error).into_response(),
+        Err(_) => ErrorResponse::failed("Request timed out. The worker is still processing it.").into_response(),
     }
 }
 
-async fn root(State(herder): State<Arc<Herder>>) -> Answer {
+async fn root(State(herder): State<Arc<Herder>>) -> RestResult {
     let version = env!("CARGO_PKG_VERSION");
     ok(&json!({ "version": version, "commit": "", "kafka_cluster_id": herder.cluster_id() }))
 }
 
-async fn figures(State(herder): State<Arc<Herder>>) -> Answer {
+async fn render_metrics(State(herder): State<Arc<Herder>>) -> RestResult {
     const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    let text = metrics::render(&herder).await.map_err(ErrorAnswer::failed)?;
+    let text = metrics::render(&herder).await.map_err(ErrorResponse::failed)?;
     Ok(([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response())
 }
 
-async fn health(State(herder): State<Arc<Herder>>) -> Answer {
+async fn health(State(herder): State<Arc<Herder>>) -> RestResult {
     if let Some(message) = herder.outage() {
         let body = json!({ "status": "unhealthy", "message": message });
         return Ok(with_status(StatusCode::INTERNAL_SERVER_ERROR, &body));
     }
-    // Whoever changes something is done in time, or the worker is not healthy.
-    if tokio::time::timeout(PATIENCE, herder.rest()).await.is_err() {
-        let message = "A change of connectors lasts for longer than 10 s.";
+    // A change in progress must finish within the time limit.
+    if tokio::time::timeout(HEALTH_TIMEOUT, herder.wait_until_idle()).await.is_err() {
+        let message = "A connector change has been running for more than 10 s.";
         let body = json!({ "status": "unhealthy", "message": message });
         return Ok(with_status(StatusCode::INTERNAL_SERVER_ERROR, &body));
     }

@@ -1,16 +1,16 @@
-//! `/connectors/NAME/offsets`: how far a connector has come (KIP-875).
+//! `/connectors/NAME/offsets`: reads, alters and resets a connector's offsets (KIP-875).
 
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
 use serde_json::{Value as Json, json};
 
-use super::answer::{Answer, ErrorAnswer, ok, parse};
-use crate::worker::{Herder, Place};
+use super::response::{RestResult, ErrorResponse, ok, parse};
+use crate::worker::{Herder, OffsetChange};
 
 type Worker = State<Arc<Herder>>;
 
-pub(super) async fn get(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn get(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     let offsets = herder.offsets(&name).await?;
     let offsets: Vec<Json> = offsets
         .into_iter()
@@ -19,9 +19,9 @@ pub(super) async fn get(State(herder): Worker, Path(name): Path<String>) -> Answ
     ok(&json!({ "offsets": offsets }))
 }
 
-pub(super) async fn patch(State(herder): Worker, Path(name): Path<String>, body: String) -> Answer {
+pub(super) async fn patch(State(herder): Worker, Path(name): Path<String>, body: String) -> RestResult {
     let request = parse(&body)?;
-    let entry = |entry: &Json| -> Option<Place> {
+    let entry = |entry: &Json| -> Option<OffsetChange> {
         let offset = &entry["offset"];
         let partition = entry["partition"].as_object()?.clone();
         (offset.is_null() || offset.is_object()).then(|| (partition, offset.as_object().cloned()))
@@ -29,13 +29,13 @@ pub(super) async fn patch(State(herder): Worker, Path(name): Path<String>, body:
     let entries = request["offsets"].as_array().into_iter().flatten().map(entry).collect::<Option<Vec<_>>>();
     let entries = entries.filter(|entries| !entries.is_empty()).ok_or_else(|| {
         let expected = r#"{"offsets":[{"partition":{..},"offset":{..}}]}"#;
-        ErrorAnswer::bad_request(format!("Expected {expected}, with a null offset to forget one"))
+        ErrorResponse::bad_request(format!("Expected {expected}; a null offset resets that partition"))
     })?;
     herder.put_offsets(&name, Some(entries)).await?;
     ok(&json!({ "message": "The offsets for this connector have been altered successfully" }))
 }
 
-pub(super) async fn delete(State(herder): Worker, Path(name): Path<String>) -> Answer {
+pub(super) async fn delete(State(herder): Worker, Path(name): Path<String>) -> RestResult {
     herder.put_offsets(&name, None).await?;
     ok(&json!({ "message": "The offsets for this connector have been reset successfully" }))
 }

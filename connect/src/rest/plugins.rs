@@ -1,4 +1,5 @@
-//! `/connector-plugins`: what can be run, and whether a configuration is right.
+//! `/connector-plugins`: lists plugins and their configuration keys, and validates and previews connector
+//! configurations.
 
 use std::sync::Arc;
 
@@ -6,7 +7,7 @@ use axum::extract::{Path, RawQuery, State};
 use serde_json::{Value as Json, json};
 use tidemill_connect_api::{Config, ConfigKey, ConfigType, Connector, DefaultValue, Importance};
 
-use super::answer::{Answer, ErrorAnswer, ok, parse};
+use super::response::{RestResult, ErrorResponse, ok, parse};
 use super::connectors::{config_of, with_warnings};
 use crate::converters;
 use crate::plugins::{CheckedKey, is_sink};
@@ -15,7 +16,7 @@ use crate::{predicates, transforms};
 
 type Worker = State<Arc<Herder>>;
 
-pub(super) async fn list(State(herder): Worker, RawQuery(query): RawQuery) -> Answer {
+pub(super) async fn list(State(herder): Worker, RawQuery(query): RawQuery) -> RestResult {
     let connector = |connector: &Arc<dyn Connector>| {
         let kind = if is_sink(connector.as_ref()) { "sink" } else { "source" };
         json!({ "class": connector.class(), "type": kind, "version": connector.version() })
@@ -35,11 +36,11 @@ pub(super) async fn list(State(herder): Worker, RawQuery(query): RawQuery) -> An
     ok(&json!(connectors.into_iter().chain(others).chain([headers]).collect::<Vec<Json>>()))
 }
 
-fn unknown(herder: &Herder, class: &str) -> ErrorAnswer {
-    ErrorAnswer::unknown(format!("Unknown plugin {class}. {}", herder.plugins().hint(class)))
+fn unknown(herder: &Herder, class: &str) -> ErrorResponse {
+    ErrorResponse::unknown(format!("Unknown plugin {class}. {}", herder.plugins().hint(class)))
 }
 
-/// Finds what a plugin of any kind can be told.
+/// Returns the configuration keys of a connector, converter, predicate or transform.
 fn keys_of(herder: &Herder, class: &str) -> Option<&'static [ConfigKey]> {
     let is_meant = |known: &str| known == class || known.rsplit('.').next() == Some(class);
     let of_connector = herder.plugins().find(class).map(|connector| connector.keys());
@@ -78,39 +79,41 @@ fn definition_of(key: &ConfigKey, order: usize) -> Json {
     })
 }
 
-pub(super) async fn definition(State(herder): Worker, Path(class): Path<String>) -> Answer {
+pub(super) async fn definition(State(herder): Worker, Path(class): Path<String>) -> RestResult {
     let keys = keys_of(&herder, &class).ok_or_else(|| unknown(&herder, &class))?;
     ok(&json!((1..).zip(keys).map(|(order, key)| definition_of(key, order)).collect::<Vec<Json>>()))
 }
 
-/// Reads the configuration of a request for a connector of this class. It may say the class too, but no other.
-fn config_for(herder: &Herder, class: &str, body: &str) -> Result<(Arc<dyn Connector>, Config), ErrorAnswer> {
+/// Parses the configuration in a request for connector `class`. If it sets `connector.class`, that must name
+/// the same connector.
+fn config_for(herder: &Herder, class: &str, body: &str) -> Result<(Arc<dyn Connector>, Config), ErrorResponse> {
     let connector = herder.plugins().find(class).ok_or_else(|| unknown(herder, class))?;
     let mut config = config_of(&parse(body)?)?;
     let given = config.entry("connector.class".to_owned()).or_insert_with(|| connector.class().to_owned());
     let is_same = |found: &Arc<dyn Connector>| found.class() == connector.class();
     if !herder.plugins().find(given).is_some_and(is_same) {
         let message = format!("Included connector type {given} does not match request type {class}");
-        return Err(ErrorAnswer::bad_request(message));
+        return Err(ErrorResponse::bad_request(message));
     }
     Ok((Arc::clone(connector), config))
 }
 
-/// Shows the first records of a connector that does not exist yet: `?limit=10`.
+/// Returns the first records that a configuration would produce, without creating the connector. `limit`
+/// defaults to 10.
 pub(super) async fn preview(
     State(herder): Worker,
     Path(class): Path<String>,
     RawQuery(query): RawQuery,
     body: String,
-) -> Answer {
+) -> RestResult {
     let (_, config) = config_for(&herder, &class, &body)?;
     let limit = query.as_deref().and_then(|query| query.strip_prefix("limit="));
     let limit = limit.map_or(Ok(10), str::parse);
-    let limit = limit.map_err(|_| ErrorAnswer::bad_request("limit is a number of records"))?;
+    let limit = limit.map_err(|_| ErrorResponse::bad_request("limit must be a non-negative integer"))?;
     ok(&json!(herder.preview(config, limit).await?))
 }
 
-pub(super) async fn validate(State(herder): Worker, Path(class): Path<String>, body: String) -> Answer {
+pub(super) async fn validate(State(herder): Worker, Path(class): Path<String>, body: String) -> RestResult {
     let (connector, config) = config_for(&herder, &class, &body)?;
     let checked = herder.plugins().check(&config, herder.config()).await;
     let count: usize = checked.iter().map(|key| key.errors.len()).sum();

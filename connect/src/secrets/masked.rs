@@ -1,21 +1,21 @@
-//! Keeps secrets out of texts and answers.
+//! Masks secrets in log messages, errors and REST responses.
 
 use std::sync::Arc;
 
-/// What stands for a secret.
+/// The placeholder that replaces a secret.
 pub(crate) const HIDDEN: &str = "[hidden]";
-/// Shorter values are no secrets: they would be found in every text.
+/// Shorter values are not masked, because they would match almost any message.
 const MIN_BYTES: usize = 4;
 
-/// Secrets that no text may have.
+/// A set of secrets to mask.
 #[derive(Clone, Default)]
 pub(crate) struct Masked {
-    /// The longest first: one may be a part of another.
+    /// Longest first, because one secret may contain another.
     secrets: Arc<Vec<String>>,
 }
 
 impl Masked {
-    /// Remembers secrets.
+    /// Creates the set, ignoring secrets shorter than `MIN_BYTES`.
     pub(crate) fn new(mut secrets: Vec<String>) -> Self {
         secrets.retain(|secret| secret.len() >= MIN_BYTES);
         secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
@@ -23,13 +23,13 @@ impl Masked {
         Self { secrets: Arc::new(secrets) }
     }
 
-    /// Returns a text without them.
+    /// Returns `text` with every secret replaced by [`HIDDEN`].
     pub(crate) fn hide(&self, text: &str) -> String {
         self.secrets.iter().fold(text.to_owned(), |text, secret| text.replace(secret, HIDDEN))
     }
 }
 
-/// Says whether a key holds a secret by its name, whatever it belongs to.
+/// Returns whether a key's name suggests that its value is a secret.
 pub(crate) fn is_secret_name(key: &str) -> bool {
     const SIGNS: [&str; 6] = ["password", "secret", "jaas.config", "api.key", "token", "credential"];
     let key = key.to_ascii_lowercase();
@@ -41,13 +41,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_hidden_also_if_one_is_a_part_of_another() {
+    fn a_secret_that_contains_another_is_fully_hidden() {
         let masked = Masked::new(vec!["canary".to_owned(), "canary-2".to_owned(), "a".to_owned()]);
         assert_eq!(masked.hide("canary-2 and canary at a host"), "[hidden] and [hidden] at a host");
     }
 
     #[test]
-    fn keys_of_secrets_are_known_by_their_names() {
+    fn secret_keys_are_recognised_by_name() {
         assert!(is_secret_name("database.password") && is_secret_name("producer.override.sasl.jaas.config"));
         assert!(!is_secret_name("key.converter"));
     }

@@ -1,16 +1,17 @@
-//! What the records of the configuration topic add up to.
+//! The connector and task configurations that result from replaying the config topic.
 //!
 //! ```text
-//! connector-NAME          {"properties":{..}}                     null deletes it
-//! task-NAME-N             {"properties":{..}}                     counts from the next commit on
+//! connector-NAME          {"properties":{..}}                     null deletes the connector
+//! task-NAME-N             {"properties":{..}}                     takes effect at the next commit record
 //! commit-NAME             {"tasks":2}
-//! target-state-NAME       {"state":"PAUSED","state.v2":"STOPPED"} older workers know no STOPPED
-//! tasks-fencing-NAME      {"task-count":2}                        nobody writes for earlier tasks any more (KIP-618)
-//! restart-connector-NAME  {"include-tasks":true,"only-failed":false,"task":1}   "task" is of this worker only
+//! target-state-NAME       {"state":"PAUSED","state.v2":"STOPPED"} older workers do not know STOPPED
+//! tasks-fencing-NAME      {"task-count":2}                        earlier tasks are fenced (KIP-618)
+//! restart-connector-NAME  {"include-tasks":true,"only-failed":false,"task":1}   "task" is a Tidemill extension
 //! logger-cluster-NAME     {"level":"DEBUG"}
 //! ```
 //!
-//! Compaction may leave the parts of a connector in any order, so what depends on their order is decided by offsets.
+//! After compaction, a connector's records may appear in any order, so order-dependent decisions compare
+//! offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,16 +19,16 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tidemill_connect_api::Config;
 
-use super::table::Fold;
+use super::table::ReplayState;
 
-/// What a connector is to do.
+/// The requested state of a connector.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) enum TargetState {
     #[default]
     Started,
-    /// Its tasks keep what they have and do nothing.
+    /// The tasks stay assigned but process no records.
     Paused,
-    /// It has no tasks.
+    /// The connector has no tasks.
     Stopped,
 }
 
@@ -44,47 +45,47 @@ pub(crate) struct StoredConnector {
     pub(crate) config: Config,
     pub(crate) target: TargetState,
     pub(crate) tasks: Vec<Config>,
-    /// Grows whenever its tasks are committed.
+    /// The offset of the last commit of its task configurations, or -1.
     pub(crate) generation: i64,
-    /// Whether its tasks were committed after the last change that concerns them.
-    pub(crate) is_divided: bool,
-    /// Whether nobody writes for tasks of earlier generations.
+    /// Whether the task configurations were committed after the last change that affects them.
+    pub(crate) has_current_tasks: bool,
+    /// Whether the producers of earlier task generations are fenced.
     pub(crate) is_fenced: bool,
-    /// How many tasks may have written before.
+    /// The task count in the last fencing record: the number of producers that the next round must fence.
     pub(crate) fenced_tasks: usize,
 }
 
-/// A request to start tasks anew.
+/// A request to restart tasks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Restart {
-    /// One of them, or all.
+    /// The task number; `None` for all tasks.
     pub(crate) task: Option<usize>,
     pub(crate) only_failed: bool,
-    /// When, as a place in the topic.
+    /// The offset of the request in the config topic.
     pub(crate) offset: i64,
 }
 
-/// A value, and where it stands in the topic.
+/// A value with the offset of its record.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Placed<T> {
+struct WithOffset<T> {
     value: T,
     offset: i64,
 }
 
-/// See the module.
+/// The replayed state of the config topic.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ConfigState {
     configs: BTreeMap<String, Config>,
     targets: BTreeMap<String, TargetState>,
-    /// Where the last change of a connector stands after which it needs other tasks.
+    /// For each connector, the offset of the last change that requires new task configurations.
     changes: BTreeMap<String, i64>,
-    tasks: BTreeMap<String, Placed<Vec<Config>>>,
-    /// Configurations of tasks that wait for their commit.
+    tasks: BTreeMap<String, WithOffset<Vec<Config>>>,
+    /// Task configurations that have no commit record yet.
     uncommitted: BTreeMap<String, Config>,
-    fences: BTreeMap<String, Placed<usize>>,
+    fences: BTreeMap<String, WithOffset<usize>>,
     restarts: BTreeMap<(String, Option<usize>), Restart>,
-    levels: BTreeMap<String, Placed<String>>,
-    /// Behind the last record that was applied.
+    levels: BTreeMap<String, WithOffset<String>>,
+    /// The offset after the last applied record.
     end: i64,
 }
 
@@ -105,7 +106,7 @@ impl ConfigState {
             target: self.targets.get(name).copied().unwrap_or_default(),
             tasks: tasks.map(|tasks| tasks.value.clone()).unwrap_or_default(),
             generation,
-            is_divided: self.changes.get(name).is_none_or(|change| generation > *change),
+            has_current_tasks: self.changes.get(name).is_none_or(|change| generation > *change),
             is_fenced: fence.is_some_and(|fence| fence.offset > generation),
             fenced_tasks: fence.map_or(0, |fence| fence.value),
         })
@@ -114,26 +115,26 @@ impl ConfigState {
     /// Returns the tasks of all connectors.
     pub(super) fn all_tasks(&self) -> BTreeSet<TaskId> {
         let tasks = self.tasks.iter().filter(|(name, _)| self.configs.contains_key(*name));
-        let of_connector = |(name, tasks): (&String, &Placed<Vec<Config>>)| {
+        let of_connector = |(name, tasks): (&String, &WithOffset<Vec<Config>>)| {
             let name = name.clone();
             (0..tasks.value.len()).map(move |number| TaskId { connector: name.clone(), number })
         };
         tasks.flat_map(of_connector).collect()
     }
 
-    /// Returns the requests to start tasks of a connector anew.
+    /// Returns the restart requests for a connector's tasks.
     pub(super) fn restarts(&self, name: &str) -> Vec<Restart> {
         let of_connector = self.restarts.iter().filter(|((connector, _), _)| connector == name);
         of_connector.map(|(_, restart)| *restart).collect()
     }
 
-    /// Returns the level of each logger that was set for all workers from this offset on.
+    /// Returns the cluster-wide log levels that were set at or after `offset`.
     pub(super) fn levels_since(&self, offset: i64) -> BTreeMap<String, String> {
         let new = self.levels.iter().filter(|(_, level)| level.offset >= offset);
         new.map(|(logger, level)| (logger.clone(), level.value.clone())).collect()
     }
 
-    /// Returns the offset from which on records are new.
+    /// Returns the offset after the last applied record.
     pub(super) fn end(&self) -> i64 {
         self.end
     }
@@ -158,10 +159,11 @@ impl ConfigState {
         let tasks = (0..count).map(|number| self.uncommitted.remove(&format!("{name}-{number}")));
         let tasks: Option<Vec<Config>> = tasks.collect();
         if tasks.is_none() {
-            // Compaction took some away: the connector has to be asked again.
+            // Compaction removed some task records, so the connector must generate its task configurations
+            // again.
             self.change(name, offset);
         }
-        let tasks = Placed { value: tasks.unwrap_or_default(), offset };
+        let tasks = WithOffset { value: tasks.unwrap_or_default(), offset };
         self.tasks.insert(name.to_owned(), tasks);
     }
 
@@ -187,7 +189,7 @@ impl ConfigState {
     }
 }
 
-impl Fold for ConfigState {
+impl ReplayState for ConfigState {
     fn apply(&mut self, key: &[u8], value: Option<&[u8]>, offset: i64) {
         self.end = offset + 1;
         let Ok(key) = std::str::from_utf8(key) else { return };
@@ -203,11 +205,11 @@ impl Fold for ConfigState {
             self.set_target(name, &value, offset);
         } else if let Some(name) = key.strip_prefix("tasks-fencing-") {
             let count = value["task-count"].as_u64().and_then(|count| usize::try_from(count).ok());
-            self.fences.insert(name.to_owned(), Placed { value: count.unwrap_or_default(), offset });
+            self.fences.insert(name.to_owned(), WithOffset { value: count.unwrap_or_default(), offset });
         } else if let Some(name) = key.strip_prefix("restart-connector-") {
             self.restart(name, &value, offset);
         } else if let Some(logger) = key.strip_prefix("logger-cluster-") {
-            let level = value["level"].as_str().map(|level| Placed { value: level.to_owned(), offset });
+            let level = value["level"].as_str().map(|level| WithOffset { value: level.to_owned(), offset });
             self.levels.extend(level.map(|level| (logger.to_owned(), level)));
         }
     }
@@ -235,13 +237,13 @@ mod tests {
     const COMMIT: (&str, &str) = ("commit-a", r#"{"tasks":1}"#);
 
     #[test]
-    fn tasks_count_from_their_commit_on_and_a_deleted_connector_is_gone() {
+    fn tasks_take_effect_at_their_commit_and_are_deleted_with_the_connector() {
         let before = state_of(&[CONFIG, TASK]).get("a").unwrap();
-        assert_eq!((before.tasks.len(), before.target, before.is_divided), (0, TargetState::Started, false));
+        assert_eq!((before.tasks.len(), before.target, before.has_current_tasks), (0, TargetState::Started, false));
         let divided = state_of(&[CONFIG, TASK, COMMIT, ("session-key", r#"{"key":"x"}"#)]);
         let connector = divided.get("a").unwrap();
         assert_eq!(
-            (&connector.tasks, connector.is_divided, connector.generation),
+            (&connector.tasks, connector.has_current_tasks, connector.generation),
             (&vec![before.config], true, 2)
         );
         assert_eq!(divided.all_tasks().len(), 1);
@@ -250,24 +252,24 @@ mod tests {
     }
 
     #[test]
-    fn a_connector_needs_other_tasks_after_a_change_a_stop_and_a_lost_configuration() {
+    fn tasks_are_regenerated_after_a_change_a_stop_or_a_lost_task_record() {
         const STOP: (&str, &str) = ("target-state-a", r#"{"state":"PAUSED","state.v2":"STOPPED"}"#);
         const PAUSE: (&str, &str) = ("target-state-a", r#"{"state":"PAUSED","state.v2":"PAUSED"}"#);
-        let is_divided = |records: &[(&str, &str)]| state_of(records).get("a").unwrap().is_divided;
-        assert!(is_divided(&[CONFIG, TASK, COMMIT, PAUSE]));
-        assert!(!is_divided(&[CONFIG, TASK, COMMIT, STOP]));
-        assert!(!is_divided(&[CONFIG, TASK, COMMIT, CONFIG]));
-        assert!(!is_divided(&[CONFIG, COMMIT]));
+        let has_current_tasks = |records: &[(&str, &str)]| state_of(records).get("a").unwrap().has_current_tasks;
+        assert!(has_current_tasks(&[CONFIG, TASK, COMMIT, PAUSE]));
+        assert!(!has_current_tasks(&[CONFIG, TASK, COMMIT, STOP]));
+        assert!(!has_current_tasks(&[CONFIG, TASK, COMMIT, CONFIG]));
+        assert!(!has_current_tasks(&[CONFIG, COMMIT]));
     }
 
     #[test]
-    fn what_a_connector_is_to_do_counts_also_if_it_stands_before_its_configuration() {
+    fn a_target_state_applies_even_if_it_precedes_the_configuration() {
         let paused = ("target-state-a", r#"{"state":"PAUSED","state.v2":"PAUSED"}"#);
         assert_eq!(state_of(&[paused, CONFIG]).get("a").unwrap().target, TargetState::Paused);
     }
 
     #[test]
-    fn a_fence_counts_for_the_tasks_before_it() {
+    fn a_fencing_record_applies_only_to_the_preceding_commit() {
         const FENCE: (&str, &str) = ("tasks-fencing-a", r#"{"task-count":3}"#);
         let fence = |records: &[(&str, &str)]| {
             let connector = state_of(records).get("a").unwrap();

@@ -1,4 +1,5 @@
-//! Configurations and target states of connectors: what `config_state` reads is written here.
+//! Reads and writes the config topic, which stores connector and task configurations and target states.
+//! `config_state` documents the record format.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,7 @@ use super::config_state::{ConfigState, Restart, StoredConnector, TargetState, Ta
 use super::table::{Entry, StorageError, Table};
 use crate::config::WorkerConfig;
 
-/// See the module.
+/// The config topic and its replayed state.
 pub(crate) struct ConfigTopic {
     table: Table<ConfigState>,
 }
@@ -20,17 +21,17 @@ fn entry(key: String, value: Option<&Json>) -> Entry {
 }
 
 impl ConfigTopic {
-    /// Reads what is stored.
+    /// Opens the topic and replays it.
     pub(crate) async fn open(config: &WorkerConfig) -> Result<Self, StorageError> {
         Ok(Self { table: Table::open(config, &config.config_topic).await? })
     }
 
-    /// Waits until everything is known that is stored now.
+    /// Waits until the topic has been read to its current end.
     pub(crate) async fn catch_up(&self) -> Result<(), StorageError> {
         self.table.catch_up().await
     }
 
-    /// Returns what is notified of each change.
+    /// Returns a receiver that is notified of each change.
     pub(crate) fn changes(&self) -> watch::Receiver<BTreeMap<i32, i64>> {
         self.table.changes()
     }
@@ -50,17 +51,17 @@ impl ConfigTopic {
         self.table.state().all_tasks()
     }
 
-    /// Returns the requests to start tasks of a connector anew.
+    /// Returns the restart requests for a connector's tasks.
     pub(crate) fn restarts(&self, name: &str) -> Vec<Restart> {
         self.table.state().restarts(name)
     }
 
-    /// Returns the level of each logger that was set for all workers from this offset on.
+    /// Returns the cluster-wide log levels that were set at or after `offset`.
     pub(crate) fn levels_since(&self, offset: i64) -> BTreeMap<String, String> {
         self.table.state().levels_since(offset)
     }
 
-    /// Returns the offset from which on changes are new.
+    /// Returns the offset after the last applied record.
     pub(crate) fn end(&self) -> i64 {
         self.table.state().end()
     }
@@ -70,7 +71,7 @@ impl ConfigTopic {
         self.write(format!("connector-{name}"), Some(json!({ "properties": config }))).await
     }
 
-    /// Stores the configurations of its tasks, all at once.
+    /// Stores a connector's task configurations, followed by the commit record that applies them atomically.
     pub(crate) async fn put_tasks(&self, name: &str, tasks: &[Config]) -> Result<(), StorageError> {
         let task =
             |(number, task)| entry(format!("task-{name}-{number}"), Some(&json!({ "properties": task })));
@@ -79,7 +80,7 @@ impl ConfigTopic {
         self.table.put(entries).await
     }
 
-    /// Stores what a connector is to do.
+    /// Stores a connector's target state.
     pub(crate) async fn put_target(&self, name: &str, target: TargetState) -> Result<(), StorageError> {
         let (state, state_v2) = match target {
             TargetState::Started => ("STARTED", "STARTED"),
@@ -90,12 +91,12 @@ impl ConfigTopic {
         self.write(format!("target-state-{name}"), Some(value)).await
     }
 
-    /// Stores that nobody writes for earlier tasks any more, and how many there are from now on.
+    /// Records that the producers of earlier tasks are fenced, along with the new task count.
     pub(crate) async fn put_fence(&self, name: &str, task_count: usize) -> Result<(), StorageError> {
         self.write(format!("tasks-fencing-{name}"), Some(json!({ "task-count": task_count }))).await
     }
 
-    /// Asks the workers to start one task anew, or all.
+    /// Stores a request to restart one task, or all tasks if `task` is `None`.
     pub(crate) async fn put_restart(
         &self,
         name: &str,
@@ -109,7 +110,7 @@ impl ConfigTopic {
         self.write(format!("restart-connector-{name}"), Some(value)).await
     }
 
-    /// Sets what a logger says, on all workers.
+    /// Stores a log level for all workers.
     pub(crate) async fn put_level(&self, logger: &str, level: &str) -> Result<(), StorageError> {
         self.write(format!("logger-cluster-{logger}"), Some(json!({ "level": level }))).await
     }

@@ -1,4 +1,5 @@
-//! A `HashMap<byte[], byte[]>` as Java serialises it: the form of the file in which Kafka Connect's standalone worker keeps offsets.
+//! Reads and writes a Java-serialized `HashMap<byte[], byte[]>`, the offset file format of Kafka Connect's
+//! standalone mode.
 //!
 //! ```text
 //! stream header, class HashMap   load factor, threshold   buckets, size   key, value, ..   end
@@ -9,15 +10,15 @@ use std::io;
 
 use bytes::Bytes;
 
-/// Up to the fields of the map: magic, version, and the description of its class.
+/// The stream magic, version and class descriptor, up to the map's fields.
 const MAP: &[u8] = b"\xac\xed\x00\x05sr\x00\x11java.util.HashMap\x05\x07\xda\xc1\xc3\x16`\xd1\x03\x00\x02\
     F\x00\x0aloadFactorI\x00\x09thresholdxp";
-/// A load factor of 0.75 and the threshold of an empty map; whoever reads a map works out its own.
+/// A load factor of 0.75 and the threshold of an empty map; Java recomputes the threshold on reading.
 const FIELDS: &[u8] = &[0x3f, 0x40, 0, 0, 0, 0, 0, 0x0c];
-/// Eight bytes of the map's own follow: how many buckets and how many entries.
+/// The marker of an 8-byte data block, which holds the bucket count and the entry count.
 const SIZES: &[u8] = &[0x77, 8];
 const FIRST_ARRAY: &[u8] = b"ur\x00\x02[B\xac\xf3\x17\xf8\x06\x08T\xe0\x02\x00\x00xp";
-/// Refers to the class of the first.
+/// Refers back to the class descriptor in `FIRST_ARRAY`.
 const NEXT_ARRAY: &[u8] = b"uq\x00\x7e\x00\x02";
 const NULL: &[u8] = b"p";
 const END: &[u8] = b"x";
@@ -36,10 +37,10 @@ pub(super) fn write(entries: &BTreeMap<Bytes, Bytes>) -> Vec<u8> {
     bytes
 }
 
-/// Reads a map; entries whose value is null are left out.
+/// Reads a map, skipping entries with a null value.
 pub(super) fn read(bytes: &[u8]) -> io::Result<BTreeMap<Bytes, Bytes>> {
     entries(bytes).ok_or_else(|| {
-        let message = "it is no file of offsets of a standalone worker (offset.storage.file.filename)";
+        let message = "not a valid standalone offset file; check offset.storage.file.filename";
         io::Error::new(io::ErrorKind::InvalidData, message)
     })
 }
@@ -57,7 +58,7 @@ fn entries(bytes: &[u8]) -> Option<BTreeMap<Bytes, Bytes>> {
     (rest == END).then_some(entries)
 }
 
-/// Reads an array or a null, and returns what follows.
+/// Reads a byte array or a null, and returns it with the remaining input.
 fn array(bytes: &[u8]) -> Option<(Option<Bytes>, &[u8])> {
     if let Some(rest) = bytes.strip_prefix(NULL) {
         return Some((None, rest));
@@ -72,7 +73,7 @@ fn array(bytes: &[u8]) -> Option<(Option<Bytes>, &[u8])> {
 mod tests {
     use super::*;
 
-    /// What Java 17 writes for `{k1=v1, k2=null}`.
+    /// The output of Java 17 for `{k1=v1, k2=null}`.
     const OF_JAVA: &[u8] = b"\xac\xed\x00\x05sr\x00\x11java.util.HashMap\x05\x07\xda\xc1\xc3\x16`\xd1\x03\x00\x02F\x00\x0a\
         loadFactorI\x00\x09thresholdxp?@\x00\x00\x00\x00\x00\x0cw\x08\x00\x00\x00\x10\x00\x00\x00\x02ur\x00\x02[B\xac\xf3\x17\
         \xf8\x06\x08T\xe0\x02\x00\x00xp\x00\x00\x00\x02k1uq\x00~\x00\x02\x00\x00\x00\x02v1uq\x00~\x00\x02\x00\x00\x00\x02k2px";
@@ -82,14 +83,14 @@ mod tests {
         let entries = BTreeMap::from([("k1".into(), "v1".into())]);
         assert_eq!(read(OF_JAVA).unwrap(), entries);
         let written = write(&entries);
-        // One entry less, and no null.
+        // The bytes are equal up to the entry count, which differs because the null entry is dropped.
         assert_eq!(written[..MAP.len() + 17], OF_JAVA[..MAP.len() + 17]);
         assert_eq!(read(&written).unwrap(), entries);
         assert!(read(&write(&BTreeMap::new())).unwrap().is_empty());
     }
 
     #[test]
-    fn anything_else_is_refused() {
+    fn other_formats_are_rejected() {
         let message = read(&OF_JAVA[..OF_JAVA.len() - 1]).unwrap_err().to_string();
         assert!(message.contains("offset.storage.file.filename"), "{message}");
         assert!(read(b"{}").is_err());

@@ -1,4 +1,5 @@
-//! What a standalone worker keeps for itself: in memory, and offsets in a file too, as that of Kafka Connect does.
+//! The storage of a standalone worker. As in Kafka Connect, state is kept in memory and offsets are also
+//! written to a file.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,28 +10,28 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use super::java_map;
-use super::table::{Ends, Entry, Fold, StorageError};
+use super::table::{Ends, Entry, ReplayState, StorageError};
 
-/// See the module.
+/// An in-memory table, optionally backed by a file.
 pub(super) struct LocalTable<F> {
     state: Mutex<F>,
     file: AsyncMutex<Option<MapFile>>,
     end: watch::Sender<Ends>,
 }
 
-/// A file and what it has.
+/// The backing file and its entries.
 struct MapFile {
     path: PathBuf,
     entries: BTreeMap<Bytes, Bytes>,
 }
 
-impl<F: Fold> LocalTable<F> {
-    /// Makes a table that is forgotten when the worker ends.
+impl<F: ReplayState> LocalTable<F> {
+    /// Creates a table without a backing file.
     pub(super) fn new() -> Self {
         Self { state: Mutex::default(), file: AsyncMutex::default(), end: watch::Sender::default() }
     }
 
-    /// Reads the table of a file, which need not exist yet.
+    /// Loads a table from a file, which need not exist yet.
     pub(super) fn open(path: &Path) -> Result<Self, StorageError> {
         let entries = match std::fs::read(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeMap::new()),
@@ -76,7 +77,7 @@ fn failed(action: &'static str, path: &Path, source: io::Error) -> StorageError 
 }
 
 impl MapFile {
-    /// Changes entries. The file is always whole: the old one or the new one.
+    /// Applies changes and replaces the file atomically.
     async fn put(&mut self, changed: &[Entry]) -> io::Result<()> {
         for (key, value) in changed.iter().cloned() {
             match value {

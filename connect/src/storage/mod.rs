@@ -1,7 +1,9 @@
-//! What a worker remembers, in topics of Kafka Connect's own formats: configurations, offsets of sources, states.
+//! The worker's persistent state, in Kafka Connect's formats: configurations (`config_topic`,
+//! `config_state`), source offsets (`offset_topic`) and statuses (`status_topic`).
 //!
-//! Each is a `table`: a fold over its topic, which all workers follow (`topic_table`), or of a standalone worker alone
-//! (`local_table`, with a `java_map` as its file). `config_topic` writes what `config_state` reads.
+//! Each store is a `table`, whose state is built by replaying key-value entries. A `topic_table` is backed by
+//! a compacted topic that all workers consume. A standalone worker uses a `local_table`, with `java_map` as
+//! its file format.
 
 mod config_state;
 mod config_topic;

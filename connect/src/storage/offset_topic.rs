@@ -1,4 +1,4 @@
-//! How far the tasks of sources have come.
+//! Reads and writes the offset topic, which stores the offsets of source connectors.
 //!
 //! ```text
 //! ["CONNECTOR",{partition}]   {offset}, or null once it is reset
@@ -12,29 +12,30 @@ use serde_json::{Value as Json, json};
 use tidemill_connect_api::OffsetMap;
 
 use super::local_table::LocalTable;
-use super::table::{Entry, Fold, StorageError, Table};
+use super::table::{Entry, ReplayState, StorageError, Table};
 use crate::config::WorkerConfig;
 
-/// See the module.
+/// The offset topic and its replayed state.
 pub(crate) struct OffsetTopic {
     topic: Arc<str>,
     table: Table<OffsetState>,
 }
 
-/// By connector, and by partition as JSON with its fields in order.
+/// Offsets keyed by connector name and source partition, the latter as JSON with sorted fields.
 #[derive(Debug, Default)]
 struct OffsetState(BTreeMap<(String, String), StoredOffset>);
 
 #[derive(Debug, Clone, PartialEq)]
 struct StoredOffset {
-    /// The key as it stands in the topic: others may write the fields in another order.
+    /// The record key as stored. Other writers may order the fields differently, and compaction needs
+    /// identical keys.
     key: Bytes,
     partition: OffsetMap,
     offset: OffsetMap,
 }
 
 impl OffsetTopic {
-    /// Reads what is stored.
+    /// Opens the topic, or a standalone worker's offset file, and replays it.
     pub(crate) async fn open(config: &WorkerConfig) -> Result<Self, StorageError> {
         let table = match &config.offset_file {
             Some(file) => Table::Local(LocalTable::open(file)?),
@@ -43,7 +44,7 @@ impl OffsetTopic {
         Ok(Self { topic: config.offset_topic.name.as_str().into(), table })
     }
 
-    /// Waits until everything is known that is stored now, by any worker.
+    /// Waits until the topic has been read to its current end, including the writes of other workers.
     pub(crate) async fn catch_up(&self) -> Result<(), StorageError> {
         self.table.catch_up().await
     }
@@ -55,8 +56,8 @@ impl OffsetTopic {
 
     /// Returns the offset of a partition.
     pub(crate) fn get(&self, connector: &str, partition: &OffsetMap) -> Option<OffsetMap> {
-        let place = place(connector, partition);
-        self.table.state().0.get(&place).map(|stored| stored.offset.clone())
+        let partition_key = partition_key(connector, partition);
+        self.table.state().0.get(&partition_key).map(|stored| stored.offset.clone())
     }
 
     /// Returns all partitions of a connector with their offsets.
@@ -66,7 +67,7 @@ impl OffsetTopic {
         of_connector.map(|(_, stored)| (stored.partition.clone(), stored.offset.clone())).collect()
     }
 
-    /// Returns what has to be written to store the offsets of partitions; none forgets one.
+    /// Returns the entries that store the given offsets. A `None` offset becomes a tombstone.
     pub(crate) fn entries<'a>(
         &self,
         connector: &str,
@@ -74,7 +75,7 @@ impl OffsetTopic {
     ) -> Vec<Entry> {
         let state = self.table.state();
         let entry = |(partition, offset): (&OffsetMap, Option<&OffsetMap>)| {
-            let known = state.0.get(&place(connector, partition)).map(|stored| stored.key.clone());
+            let known = state.0.get(&partition_key(connector, partition)).map(|stored| stored.key.clone());
             let key = known.unwrap_or_else(|| json!([connector, partition]).to_string().into());
             (key, offset.map(|offset| Bytes::from(json!(offset).to_string())))
         };
@@ -86,27 +87,27 @@ impl OffsetTopic {
         self.table.write(entries).await
     }
 
-    /// Writes entries, and returns when they count.
+    /// Writes entries, and returns when they have been read back and applied.
     pub(crate) async fn put(&self, entries: Vec<Entry>) -> Result<(), StorageError> {
         self.table.put(entries).await
     }
 }
 
-fn place(connector: &str, partition: &OffsetMap) -> (String, String) {
+fn partition_key(connector: &str, partition: &OffsetMap) -> (String, String) {
     (connector.to_owned(), Json::Object(partition.clone()).to_string())
 }
 
-impl Fold for OffsetState {
+impl ReplayState for OffsetState {
     fn apply(&mut self, key: &[u8], value: Option<&[u8]>, _offset: i64) {
         let Ok(Json::Array(parts)) = serde_json::from_slice(key) else { return };
         let [Json::String(connector), Json::Object(partition)] = parts.as_slice() else { return };
-        let place = place(connector, partition);
+        let partition_key = partition_key(connector, partition);
         match value.and_then(|value| serde_json::from_slice(value).ok()) {
             Some(Json::Object(offset)) => {
                 let key = Bytes::copy_from_slice(key);
-                self.0.insert(place, StoredOffset { key, partition: partition.clone(), offset });
+                self.0.insert(partition_key, StoredOffset { key, partition: partition.clone(), offset });
             }
-            _ => drop(self.0.remove(&place)),
+            _ => drop(self.0.remove(&partition_key)),
         }
     }
 }

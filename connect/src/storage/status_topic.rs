@@ -1,4 +1,5 @@
-//! What connectors and tasks are doing, and which topics they use.
+//! Reads and writes the status topic, which stores connector and task statuses and each connector's active
+//! topics.
 //!
 //! ```text
 //! status-connector-NAME               {"state":"RUNNING","trace":null,"worker_id":"host:port","generation":1}
@@ -13,10 +14,10 @@ use parking_lot::Mutex;
 use serde_json::{Value as Json, json};
 
 use super::config_state::TaskId;
-use super::table::{Fold, StorageError, Table};
+use super::table::{ReplayState, StorageError, Table};
 use crate::config::WorkerConfig;
 
-/// The state of a connector or a task, in Kafka Connect's words.
+/// The state of a connector or task, as in Kafka Connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TaskState {
     Unassigned,
@@ -43,7 +44,7 @@ impl TaskState {
         Self::ALL.iter().find(|(state, _)| *state == self).map_or("UNASSIGNED", |(_, name)| name)
     }
 
-    /// Says whether the state claims that a worker is running the task.
+    /// Returns whether the state claims that a worker is running the task.
     pub(crate) fn is_active(self) -> bool {
         matches!(self, Self::Running | Self::Restarting)
     }
@@ -53,7 +54,7 @@ impl TaskState {
     }
 }
 
-/// What a connector or a task is doing, and why it failed.
+/// The state of a connector or task, with its error trace and worker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Status {
     pub(crate) state: TaskState,
@@ -63,13 +64,13 @@ pub(crate) struct Status {
 
 #[derive(Debug, Default)]
 struct StatusState {
-    /// By their keys.
+    /// Statuses by record key.
     statuses: BTreeMap<String, Status>,
     /// The topics of each connector.
     topics: BTreeMap<String, BTreeSet<String>>,
 }
 
-/// See the module.
+/// The status topic and its replayed state.
 pub(crate) struct StatusTopic {
     table: Table<StatusState>,
     worker_id: String,
@@ -77,7 +78,7 @@ pub(crate) struct StatusTopic {
     local: Mutex<BTreeMap<TaskId, Status>>,
 }
 
-/// Names a connector, or one of its tasks.
+/// Returns the record key for a connector or one of its tasks.
 fn key(connector: &str, task: Option<usize>) -> String {
     task.map_or_else(
         || format!("status-connector-{connector}"),
@@ -90,7 +91,7 @@ fn topic_key(topic: &str, connector: &str) -> String {
 }
 
 impl StatusTopic {
-    /// Reads what is stored; `worker_id` signs what this worker says.
+    /// Opens the topic and replays it. `worker_id` is recorded in the statuses that this worker writes.
     pub(crate) async fn open(config: &WorkerConfig, worker_id: String) -> Result<Self, StorageError> {
         Ok(Self {
             table: Table::open(config, &config.status_topic).await?,
@@ -136,8 +137,7 @@ impl StatusTopic {
         Status { state, trace, worker_id: self.worker_id.clone() }
     }
 
-    /// Says what a connector, or one of its tasks, is doing, if that is something else than before. That it cannot be stored is
-    /// logged.
+    /// Stores the status of a connector or task if it has changed. A failed write is only logged.
     pub(crate) async fn put(
         &self,
         connector: &str,
@@ -161,16 +161,16 @@ impl StatusTopic {
             "state": status.state.name(), "trace": status.trace, "worker_id": status.worker_id, "generation": 1,
         });
         if let Err(error) = self.table.put(vec![(key.into(), Some(value.to_string().into()))]).await {
-            tracing::warn!(%error, connector, "a state was not stored");
+            tracing::warn!(%error, connector, "cannot store a status");
         }
     }
 
-    /// Forgets a connector, or one of its tasks.
+    /// Deletes the status of a connector or task.
     pub(crate) async fn remove(&self, connector: &str, task: Option<usize>) {
         let key = key(connector, task);
         let is_known = self.table.state().statuses.contains_key(&key);
         if is_known && let Err(error) = self.table.put(vec![(key.into(), None)]).await {
-            tracing::warn!(%error, connector, "a state was not deleted");
+            tracing::warn!(%error, connector, "cannot delete a status");
         }
     }
 
@@ -179,12 +179,12 @@ impl StatusTopic {
         self.table.state().topics.get(connector).cloned().unwrap_or_default()
     }
 
-    /// Says whether it is known that a connector uses a topic.
+    /// Returns whether a topic is recorded as active for a connector.
     pub(crate) fn has_topic(&self, connector: &str, topic: &str) -> bool {
         self.table.state().topics.get(connector).is_some_and(|topics| topics.contains(topic))
     }
 
-    /// Notes that a task uses a topic.
+    /// Records that a task uses a topic.
     pub(crate) async fn add_topic(&self, task: &TaskId, topic: &str, now_ms: i64) {
         let TaskId { connector, number } = task;
         let value = json!({ "topic": {
@@ -192,11 +192,11 @@ impl StatusTopic {
         } });
         let entry = (topic_key(topic, connector).into(), Some(value.to_string().into()));
         if let Err(error) = self.table.put(vec![entry]).await {
-            tracing::warn!(%error, connector, "a topic of the connector was not noted");
+            tracing::warn!(%error, connector, "cannot record an active topic of the connector");
         }
     }
 
-    /// Forgets which topics a connector has used.
+    /// Clears a connector's active topics.
     pub(crate) async fn reset_topics(&self, connector: &str) -> Result<(), StorageError> {
         let gone =
             self.topics(connector).into_iter().map(|topic| (topic_key(&topic, connector).into(), None));
@@ -204,7 +204,7 @@ impl StatusTopic {
     }
 }
 
-impl Fold for StatusState {
+impl ReplayState for StatusState {
     fn apply(&mut self, key: &[u8], value: Option<&[u8]>, _offset: i64) {
         let Ok(key) = std::str::from_utf8(key) else { return };
         let value = value.and_then(|value| serde_json::from_slice::<Json>(value).ok());
@@ -237,7 +237,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn states_and_topics_are_told_apart_by_their_keys() {
+    fn status_and_topic_records_are_distinguished_by_key() {
         let mut state = StatusState::default();
         let status = br#"{"state":"FAILED","trace":"why","worker_id":"a:1","generation":3}"#;
         state.apply(b"status-task-shop-0", Some(status), 0);

@@ -1,4 +1,5 @@
-//! What a worker remembers of one kind: what the entries add up to that were written, in a topic or by a standalone worker.
+//! A store whose state is built by replaying key-value entries, backed by a topic or by a standalone worker's
+//! memory.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -14,35 +15,35 @@ use crate::config::{StorageTopic, WorkerConfig};
 
 pub(super) type Cause = Box<dyn Error + Send + Sync>;
 
-/// Why what a worker remembers cannot be used.
+/// An error accessing the worker's stored state.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot {action} {place}, where the worker keeps its state")]
+#[error("cannot {action} {place}, which stores the worker's state")]
 pub(crate) struct StorageError {
     pub(super) action: &'static str,
     pub(super) place: String,
     pub(super) source: Cause,
 }
 
-/// What entries add up to.
-pub(super) trait Fold: Default + Send + 'static {
-    /// Applies an entry; one that cannot be read, or is not known, changes nothing.
+/// State that is built by applying entries in order.
+pub(super) trait ReplayState: Default + Send + 'static {
+    /// Applies an entry. Malformed and unknown entries are ignored.
     fn apply(&mut self, key: &[u8], value: Option<&[u8]>, offset: i64);
 }
 
-/// A key and its value; no value deletes the key.
+/// A key and its value; `None` deletes the key.
 pub(crate) type Entry = (Bytes, Option<Bytes>);
 
-/// Of each partition, the offset behind what was read or is to be read.
+/// For each partition, the offset after the last record that was read or must be read.
 pub(super) type Ends = BTreeMap<i32, i64>;
 
-/// See the module.
+/// A topic-backed or local table.
 pub(super) enum Table<F> {
     Topic(Box<TopicTable<F>>),
     Local(LocalTable<F>),
 }
 
-impl<F: Fold> Table<F> {
-    /// Reads what is stored. A standalone worker begins with nothing.
+impl<F: ReplayState> Table<F> {
+    /// Opens the table and replays it. A standalone worker starts with an empty one.
     pub(super) async fn open(config: &WorkerConfig, topic: &StorageTopic) -> Result<Self, StorageError> {
         match config.offset_file {
             Some(_) => Ok(Self::Local(LocalTable::new())),
@@ -50,7 +51,7 @@ impl<F: Fold> Table<F> {
         }
     }
 
-    /// Returns what the entries add up to.
+    /// Returns the current state.
     pub(super) fn state(&self) -> MutexGuard<'_, F> {
         match self {
             Self::Topic(table) => table.state(),
@@ -58,7 +59,7 @@ impl<F: Fold> Table<F> {
         }
     }
 
-    /// Returns what is notified of each change.
+    /// Returns a receiver that is notified of each change.
     pub(super) fn changes(&self) -> watch::Receiver<Ends> {
         match self {
             Self::Topic(table) => table.changes(),
@@ -74,7 +75,7 @@ impl<F: Fold> Table<F> {
         }
     }
 
-    /// Waits until everything counts that any worker has written.
+    /// Waits until all entries written so far, by any worker, are applied.
     pub(super) async fn catch_up(&self) -> Result<(), StorageError> {
         match self {
             Self::Topic(table) => table.catch_up().await,
@@ -82,7 +83,7 @@ impl<F: Fold> Table<F> {
         }
     }
 
-    /// Writes entries, and returns when they count.
+    /// Writes entries, and returns when they are applied.
     pub(super) async fn put(&self, entries: Vec<Entry>) -> Result<(), StorageError> {
         match self {
             Self::Topic(table) => table.put(entries).await,

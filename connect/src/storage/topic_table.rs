@@ -1,6 +1,6 @@
-//! A compacted topic and what its records add up to: read from its beginning, then followed while workers write.
+//! A table backed by a compacted topic, which is replayed from the beginning and then consumed continuously.
 //!
-//! A change counts once it was read back, so that all workers see all changes in the same order.
+//! A write takes effect only when it is read back, so that all workers apply changes in the same order.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,20 +13,20 @@ use tidemill_client::{
 use tidemill_connect_api::Config;
 use tokio::sync::{Notify, watch};
 
-use super::table::{Cause, Ends, Entry, Fold, StorageError};
+use super::table::{Cause, Ends, Entry, ReplayState, StorageError};
 use crate::config::{StorageTopic, WorkerConfig};
 use crate::missing_topic;
 
 /// How long a poll waits for records.
 const POLL: Duration = Duration::from_secs(30);
-/// How long it takes at most to read what was written: longer than the transactions of tasks that nobody runs any more.
-const PATIENCE: Duration = Duration::from_secs(90);
-/// How long whoever waits for the reader waits before asking again.
-const LOOK: Duration = Duration::from_millis(50);
-/// How long the reader rests after the topic could not be read.
+/// The time limit for reading to the end. It must outlast the open transactions of tasks that no longer run.
+const READ_TIMEOUT: Duration = Duration::from_secs(90);
+/// The interval at which a waiting caller requests the reader's position.
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// The backoff after a failed poll.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// A compacted topic and its replayed state.
 pub(super) struct TopicTable<F> {
     topic: Arc<str>,
     partitions: Vec<TopicPartition>,
@@ -35,12 +35,12 @@ pub(super) struct TopicTable<F> {
     consumer: Consumer,
     state: Arc<Mutex<F>>,
     read: watch::Receiver<Ends>,
-    /// Has the reader say how far it is.
+    /// Wakes the reader so that it publishes its position.
     wanted: Arc<Notify>,
 }
 
-impl<F: Fold> TopicTable<F> {
-    /// Creates the topic if it is missing, and returns when everything was applied that is committed.
+impl<F: ReplayState> TopicTable<F> {
+    /// Creates the topic if it is missing, and returns when all committed records are applied.
     pub(super) async fn open(config: &WorkerConfig, topic: &StorageTopic) -> Result<Self, StorageError> {
         let failed = |action| {
             let topic = topic.name.clone();
@@ -51,7 +51,8 @@ impl<F: Fold> TopicTable<F> {
         let partitions = create(&admin, topic).await.map_err(failed("create"))?;
         let begins = offsets(&admin, &partitions, OffsetSpec::Earliest).await.map_err(failed("read"))?;
         let consumer = reader(config, &partitions).map_err(failed("read"))?;
-        // Transactions of tasks that crashed end when these start again: nobody may wait for them here.
+        // Read only to the last stable offset: the open transactions of crashed tasks end only when those
+        // tasks restart.
         let ends = consumer.end_offsets(&partitions).await.map_err(|error| failed("read")(error.into()))?;
         let producer = config.storage_producer().and_then(Producer::connect);
         let producer = producer.map_err(|error| failed("write")(error.into()))?;
@@ -65,12 +66,12 @@ impl<F: Fold> TopicTable<F> {
         Ok(table)
     }
 
-    /// Returns what the records add up to that were read so far.
+    /// Returns the state after the records read so far.
     pub(super) fn state(&self) -> MutexGuard<'_, F> {
         self.state.lock()
     }
 
-    /// Returns what is notified of each change.
+    /// Returns a receiver that is notified of each change.
     pub(super) fn changes(&self) -> watch::Receiver<Ends> {
         self.read.clone()
     }
@@ -80,7 +81,8 @@ impl<F: Fold> TopicTable<F> {
         self.consumer.cluster_unreachable_for()
     }
 
-    /// Waits until everything was applied that the topic has now, transactions that are open in it included.
+    /// Waits until the topic is applied up to its current end offsets, which includes waiting for open
+    /// transactions.
     pub(super) async fn catch_up(&self) -> Result<(), StorageError> {
         let ends = offsets(&self.admin, &self.partitions, OffsetSpec::Latest).await;
         self.wait_for(ends.map_err(|source| self.failed("read", source))?).await
@@ -92,7 +94,8 @@ impl<F: Fold> TopicTable<F> {
         self.wait_for(written).await
     }
 
-    /// Writes entries, and returns when they are acknowledged: behind which offsets.
+    /// Writes entries and waits for their acknowledgement. Returns the offset after the last one in each
+    /// partition.
     pub(super) async fn write(&self, entries: Vec<Entry>) -> Result<Ends, StorageError> {
         let mut deliveries = Vec::with_capacity(entries.len());
         for (key, value) in entries {
@@ -117,15 +120,16 @@ impl<F: Fold> TopicTable<F> {
             let mut read = self.read.clone();
             while !is_reached(&read.borrow_and_update()) {
                 self.wanted.notify_one();
-                // The end of a transaction is no record: nobody hears of it without asking.
-                if let Ok(Err(_)) = tokio::time::timeout(LOOK, read.changed()).await {
-                    return Err(self.failed("follow", "it is damaged, as the log says".into()));
+                // A transaction marker does not end the reader's poll, so its position must be requested
+                // repeatedly.
+                if let Ok(Err(_)) = tokio::time::timeout(CHECK_INTERVAL, read.changed()).await {
+                    return Err(self.failed("read", "the topic is corrupt; see the worker's log".into()));
                 }
             }
             Ok(())
         };
-        tokio::time::timeout(PATIENCE, reached).await.unwrap_or_else(|_| {
-            Err(self.failed("follow", format!("no answer for {} s", PATIENCE.as_secs()).into()))
+        tokio::time::timeout(READ_TIMEOUT, reached).await.unwrap_or_else(|_| {
+            Err(self.failed("read", format!("timed out after {} s", READ_TIMEOUT.as_secs()).into()))
         })
     }
 
@@ -141,7 +145,7 @@ async fn create(admin: &Admin, topic: &StorageTopic) -> Result<Vec<TopicPartitio
     let new = new.config("cleanup.policy", "compact");
     missing_topic::create(admin, new.replication_factor(topic.replicas.unwrap_or(-1))).await?;
     let described = admin.describe_topics(&[&topic.name]).await?.pop();
-    let (_, described) = described.ok_or("the broker does not describe it")?;
+    let (_, described) = described.ok_or("the broker returned no metadata for the topic")?;
     let of_topic = |partition| TopicPartition::new(topic.name.as_str(), partition);
     Ok(described?.partitions.iter().map(|found| of_topic(found.partition)).collect())
 }
@@ -164,8 +168,9 @@ fn reader(config: &WorkerConfig, partitions: &[TopicPartition]) -> Result<Consum
     Ok(consumer)
 }
 
-/// Applies what comes, until the runtime ends. Damage ends it at once: what follows would add up to something else.
-async fn follow<F: Fold>(
+/// Applies new records until the runtime shuts down. Stops at a corrupt batch, because skipping it would
+/// produce a wrong state.
+async fn follow<F: ReplayState>(
     consumer: Consumer,
     state: Arc<Mutex<F>>,
     read: watch::Sender<Ends>,
@@ -180,7 +185,7 @@ async fn follow<F: Fold>(
         let polled = match polled {
             Ok(polled) => polled,
             Err(error) => {
-                tracing::warn!(%error, "a topic of the worker cannot be read");
+                tracing::warn!(%error, "cannot read an internal topic of the worker");
                 tokio::time::sleep(PAUSE).await;
                 continue;
             }
@@ -188,13 +193,13 @@ async fn follow<F: Fold>(
         for batch in polled.batches() {
             if let Err(error) = apply(&state, batch) {
                 let partition = batch.topic_partition();
-                tracing::error!(%error, %partition, "a topic of the worker is damaged and no longer followed");
+                tracing::error!(%error, %partition, "stopped reading a corrupt internal topic");
                 return;
             }
         }
         let mut positions = Ends::new();
         for partition in &partitions {
-            // One that is not known yet is not waited for.
+            // Skip a partition whose position is not known yet.
             if let Ok(Ok(position)) = tokio::time::timeout(Duration::ZERO, consumer.position(partition)).await
             {
                 positions.insert(partition.partition, position);
@@ -208,7 +213,7 @@ async fn follow<F: Fold>(
     }
 }
 
-fn apply<F: Fold>(state: &Mutex<F>, batch: &ConsumedBatch) -> Result<(), BatchError> {
+fn apply<F: ReplayState>(state: &Mutex<F>, batch: &ConsumedBatch) -> Result<(), BatchError> {
     let mut state = state.lock();
     for record in batch.records() {
         let record = record?;

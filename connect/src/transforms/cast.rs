@@ -1,4 +1,4 @@
-//! `Cast`: gives fields, or the whole key or value, another type.
+//! `Cast`: casts fields, or the whole key or value, to another type.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,8 +14,8 @@ use crate::date_format;
 const KEYS: &[ConfigKey] = &[ConfigKey::new(
     "spec",
     ConfigType::List,
-    "Fields and their new types, field:type; a type alone is that of the whole value. Types are int8, int16, int32, int64, \
-     float32, float64, boolean and string.",
+    "A list of field:type pairs, or a single type to cast the whole value. The types are int8, int16, \
+     int32, int64, float32, float64, boolean and string.",
 )];
 
 pub(super) const KIND: TransformKind =
@@ -44,7 +44,7 @@ impl Target {
             "float64" => Self::Float64,
             "boolean" => Self::Boolean,
             "string" => Self::String,
-            _ => return Err(ConfigProblem::new("spec", format!("There is no type {name} to cast to"))),
+            _ => return Err(ConfigProblem::new("spec", format!("Unknown cast type {name}"))),
         })
     }
 
@@ -78,7 +78,7 @@ impl Cast {
             }
         }
         if whole.is_some() != fields.is_empty() {
-            let message = "Name either fields with their types, or one type for the whole value";
+            let message = "Specify either field:type pairs or a single type for the whole value";
             return Err(ConfigProblem::new("spec", message));
         }
         Ok(Self { whole, fields, schemas: SchemaCache::new() })
@@ -104,7 +104,8 @@ impl Cast {
     }
 }
 
-/// What the name of the old type means does not hold for the new one.
+/// Returns the schema after a cast. The logical type name is dropped, because it does not apply to the new
+/// type.
 fn cast_schema(schema: &Schema, target: Target) -> Result<Schema, DataError> {
     let default = schema.default.clone().map(|value| cast(Some(schema), value, target)).transpose()?;
     Ok(Schema { is_optional: schema.is_optional, default, ..Schema::new(target.kind()) })
@@ -143,7 +144,7 @@ impl Change for Cast {
     }
 }
 
-/// Casts as Java does: integers lose their upper bits, numbers with a fraction lose it.
+/// Casts as Java does: narrowing drops an integer's high bits, and floating-point numbers are truncated.
 fn cast(schema: Option<&Schema>, value: Value, target: Target) -> Result<Value, DataError> {
     if target == Target::String {
         return Ok(match value {
@@ -167,13 +168,13 @@ fn cast(schema: Option<&Schema>, value: Value, target: Target) -> Result<Value, 
 }
 
 fn unfit(value: &Value) -> DataError {
-    let expected = "numbers, booleans and texts; bytes become texts only";
+    let expected = "a number, boolean or string (or bytes, when casting to string)";
     DataError::Unfit { what: "Cast", expected, found: value.kind_name().to_owned() }
 }
 
 fn parse(text: &str, target: Target) -> Result<Value, DataError> {
     let unreadable =
-        || DataError::Unreadable { value: text.to_owned(), expected: format!("a {}", target.kind().name()) };
+        || DataError::Unreadable { value: text.to_owned(), expected: format!("a valid {}", target.kind().name()) };
     let parsed = match target {
         Target::Int8 => text.parse().ok().map(Value::Int8),
         Target::Int16 => text.parse().ok().map(Value::Int16),
@@ -200,7 +201,7 @@ impl Number {
         reason = "a cast in Java's sense"
     )]
     fn cast(self, target: Target) -> Value {
-        // Java makes an int of a fraction before it makes something smaller.
+        // Java converts a floating-point number to int before narrowing it further.
         let (int, long) = match self {
             Self::Integer(value) => (value as i32, value),
             Self::Decimal(value) => (value as i32, value as i64),
@@ -242,18 +243,18 @@ mod tests {
     }
 
     #[test]
-    fn a_type_alone_is_that_of_the_whole_value() {
+    fn a_single_type_casts_the_whole_value() {
         let mut to_int = build("Cast$Value", &[("spec", "int32")]);
         assert_eq!(to_int(Datum::schemaless(Value::Float64(-3.9))).unwrap().value, Value::Int32(-3));
         assert_eq!(to_int(Datum::schemaless(Value::Boolean(true))).unwrap().value, Value::Int32(1));
         let error = to_int(Datum::schemaless(text("many"))).unwrap_err();
-        assert_eq!(error.to_string(), "many is not a int32");
+        assert_eq!(error.to_string(), "many is not a valid int32");
         let mut to_text = build("Cast$Value", &[("spec", "string")]);
         assert_eq!(to_text(Datum::schemaless(Value::Float64(1.0))).unwrap().value, text("1.0"));
     }
 
     #[test]
-    fn a_field_that_is_not_there_becomes_null_without_a_schema() {
+    fn a_missing_schemaless_field_becomes_null() {
         let mut cast = build("Cast$Value", &[("spec", "a:string")]);
         let changed = cast(map(&[("b", Value::Int8(1))])).unwrap();
         assert_eq!(changed, map(&[("b", Value::Int8(1)), ("a", Value::Null)]));

@@ -1,4 +1,5 @@
-//! A connector's transforms in a row: `transforms`, and for each `transforms.NAME.type`, its keys, `.predicate` and `.negate`.
+//! A connector's transform chain, built from `transforms` and each alias's `transforms.NAME.*` keys,
+//! including `type`, `predicate` and `negate`.
 
 use tidemill_connect_api::{
     Config, ConfigKey, ConfigProblem, ConfigType, DataError, Predicate, Record, Settings, Transform,
@@ -8,12 +9,12 @@ use super::ALL;
 use crate::predicates;
 
 const LINK_KEYS: &[ConfigKey] = &[
-    ConfigKey::new("type", ConfigType::Class, "The transform."),
-    ConfigKey::new("predicate", ConfigType::String, "The predicate that chooses its records.").optional(),
-    ConfigKey::new("negate", ConfigType::Boolean, "Whether it sees the other records instead.").or("false"),
+    ConfigKey::new("type", ConfigType::Class, "The transform class."),
+    ConfigKey::new("predicate", ConfigType::String, "The alias of the predicate that selects records.").optional(),
+    ConfigKey::new("negate", ConfigType::Boolean, "Whether the predicate is negated.").or("false"),
 ];
 
-/// See the module.
+/// The transforms of a connector, in order.
 pub(crate) struct Chain {
     links: Vec<Link>,
 }
@@ -30,10 +31,10 @@ impl Link {
 }
 
 impl Chain {
-    /// Makes the transforms that a connector's configuration names.
+    /// Creates the transforms that a connector configuration lists.
     ///
     /// # Errors
-    /// All that is wrong with them.
+    /// All problems found in their keys.
     pub(crate) fn new(config: &Config) -> Result<Self, Vec<ConfigProblem>> {
         let (mut links, mut problems) = (Vec::new(), Vec::new());
         let names = names(config, "transforms");
@@ -56,7 +57,7 @@ impl Chain {
         if problems.is_empty() { Ok(Self { links }) } else { Err(problems) }
     }
 
-    /// Sends a record through all transforms; nothing is left of it if one drops it.
+    /// Applies the transforms to a record; returns `None` if one of them drops it.
     pub(crate) fn apply(&mut self, record: Record) -> Result<Option<Record>, DataError> {
         let mut record = record;
         for link in &mut self.links {
@@ -71,13 +72,13 @@ impl Chain {
     }
 }
 
-/// Returns the names that a key lists.
+/// Returns the comma-separated names in the value of `key`.
 pub(crate) fn names(config: &Config, key: &str) -> Vec<String> {
     let names = config.get(key).map_or("", String::as_str).split(',').map(str::trim);
     names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
 }
 
-/// Returns the keys that begin with `prefix`, without it.
+/// Returns the keys that start with `prefix`, with the prefix removed.
 pub(crate) fn keys_with_prefix(config: &Config, prefix: &str) -> Config {
     let stripped = config.iter().filter_map(|(key, value)| Some((key.strip_prefix(prefix)?, value)));
     stripped.map(|(key, value)| (key.to_owned(), value.clone())).collect()
@@ -92,9 +93,9 @@ fn link(config: &Config, prefix: &str) -> Result<Link, Vec<ConfigProblem>> {
         let hint = if lacks_part {
             "add $Key or $Value to its name"
         } else {
-            "GET /connector-plugins?connectorsOnly=false lists all"
+            "GET /connector-plugins?connectorsOnly=false lists the available transforms"
         };
-        let message = format!("There is no transform {class}: {hint}");
+        let message = format!("Unknown transform {class}: {hint}");
         return Err(vec![ConfigProblem::new("type", message)]);
     };
     let transform = kind.build(part, &Settings::read(kind.keys, &keys)?).map_err(|problem| vec![problem])?;
@@ -121,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn transforms_follow_each_other_and_see_what_their_predicate_chooses() {
+    fn transforms_run_in_order_on_the_records_that_their_predicates_select() {
         let mut chain = Chain::new(&config(
             "transforms=drop, hoist
              transforms.drop.type=org.apache.kafka.connect.transforms.Filter
@@ -140,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn all_that_is_wrong_is_said_with_its_key() {
+    fn every_problem_is_reported_with_its_key() {
         let wrong = Chain::new(&config(
             "transforms=a,b,c,a
              transforms.a.type=Cast

@@ -1,4 +1,5 @@
-//! Debezium's events: a struct of `before`, `after`, `source`, `op`, `ts_ms` and `transaction`, whose schema is an `Envelope`.
+//! Helpers for Debezium change events: structs with an `Envelope` schema and the fields `before`, `after`,
+//! `source`, `op`, `ts_ms` and `transaction`.
 
 use std::sync::Arc;
 
@@ -6,7 +7,7 @@ use tidemill_connect_api::{Datum, Field, Schema, Value};
 
 use super::part::or_default;
 
-/// Says whether a value is such an event.
+/// Returns whether a value is a change event.
 pub(super) fn is_event(datum: &Datum) -> bool {
     let name = datum.schema.as_ref().and_then(|schema| schema.name.as_deref());
     name.is_some_and(|name| name.ends_with(".Envelope")) && matches!(datum.value, Value::Struct(_))
@@ -19,7 +20,7 @@ pub(super) fn part(datum: &Datum, name: &str) -> Option<Datum> {
     Some(Datum::new(Arc::clone(&field.schema), datum.field(name)?.clone()))
 }
 
-/// Puts the defaults of their schemas in the places of nulls.
+/// Replaces null fields with their schema defaults.
 pub(super) fn with_defaults(row: Datum) -> Datum {
     let Datum { schema: Some(schema), value: Value::Struct(values) } = row else { return row };
     let values = values.into_iter().zip(schema.fields());
@@ -27,22 +28,24 @@ pub(super) fn with_defaults(row: Datum) -> Datum {
     Datum::new(schema, Value::Struct(values))
 }
 
-/// Names a field of an event, and what it is called elsewhere.
+/// A reference to an event field in `add.fields` or `add.headers`, with its output name.
 ///
 /// ```text
-/// op                  __op                source.ts_ms           __source_ts_ms
-/// version             __version, of source                      source.ts_ms:CHANGED   __CHANGED
+/// op                     __op
+/// source.ts_ms           __source_ts_ms
+/// version                __version, read from source
+/// source.ts_ms:CHANGED   __CHANGED
 /// ```
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Reference {
-    /// The struct that has the field; nothing for the event itself.
+    /// The nested struct that contains the field; `None` for the envelope itself.
     group: Option<String>,
     pub(super) field: String,
     pub(super) new_name: String,
 }
 
 impl Reference {
-    /// Reads a reference; `prefix` stands before its new name.
+    /// Parses a reference. `prefix` is prepended to the output name.
     pub(super) fn new(prefix: &str, text: &str) -> Self {
         let (path, new_name) = text.split_once(':').map_or((text, None), |(path, name)| (path, Some(name)));
         let (group, field) = match path.split_once('.') {
@@ -57,7 +60,8 @@ impl Reference {
         }
     }
 
-    /// Returns the schema of the field, which may be missing in some events; nothing if no event has it.
+    /// Returns the field's schema, made optional because some events lack the value; `None` if the event
+    /// schema has no such field.
     pub(super) fn schema(&self, event: &Schema) -> Option<Schema> {
         let of_group = |group: &String| {
             let group = &event.fields()[event.position(group)?].schema;
@@ -82,7 +86,7 @@ impl Reference {
     }
 }
 
-/// Returns where a field is if only its name is given.
+/// Returns the nested struct that an unqualified field name refers to.
 fn group_of(field: &str) -> Option<&'static str> {
     match field {
         "id" | "total_order" | "data_collection_order" => Some("transaction"),
@@ -93,7 +97,7 @@ fn group_of(field: &str) -> Option<&'static str> {
 
 #[cfg(test)]
 pub(super) mod fixtures {
-    //! Events for tests.
+    //! Change events for tests.
 
     use std::sync::Arc;
 
@@ -101,7 +105,7 @@ pub(super) mod fixtures {
 
     use super::super::fixtures::text;
 
-    /// Makes an event of a table with the columns `columns`, all of them optional texts.
+    /// Creates a change event for a table whose `columns` are all optional strings.
     pub(in super::super) fn event(
         op: &str,
         columns: &[&str],
@@ -138,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_field_is_found_where_it_is_and_has_the_name_that_is_wanted() {
+    fn a_reference_resolves_its_field_and_output_name() {
         let event = fixtures::event("c", &["id"], None, Some(&["1"]));
         let read = |text: &str| {
             let reference = Reference::new("__", text);

@@ -27,7 +27,7 @@ mod tests {
     use super::super::fixtures::{record, try_build};
 
     #[test]
-    fn every_header_of_a_name_goes() {
+    fn all_headers_with_a_listed_name_are_removed() {
         let mut drop = try_build("DropHeaders", &[("headers", "a,c")]).unwrap();
         let mut given = record(Datum::NULL);
         given.headers =

@@ -1,4 +1,5 @@
-//! `EventRouter`, Debezium's outbox pattern: rows that an application inserts into a table become events on topics of their own.
+//! Debezium's outbox `EventRouter`: turns rows inserted into an outbox table into events, routed to a topic
+//! per aggregate type.
 //!
 //! ```text
 //! id      aggregatetype  aggregateid  payload       ->  topic outbox.event.order, key 7, value {"total":3}, header id
@@ -18,7 +19,7 @@ use super::change_event::{is_event, part};
 use super::json_payload;
 use super::kind::TransformKind;
 use super::part::SchemaCache;
-use super::regex_router::{expand, whole};
+use super::regex_router::{expand, full_match_regex};
 
 const fn text(name: &'static str, default: &'static str, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, ConfigType::String, documentation).or(default)
@@ -29,88 +30,88 @@ const fn flag(name: &'static str, default: &'static str, documentation: &'static
 }
 
 const KEYS: &[ConfigKey] = &[
-    text("table.field.event.id", "id", "The column with the id of the event; it becomes the header id."),
-    text("table.field.event.key", "aggregateid", "The column with the key."),
+    text("table.field.event.id", "id", "The column with the event id, which becomes the id header."),
+    text("table.field.event.key", "aggregateid", "The column with the record key."),
     text(
         "table.field.event.type",
         "type",
-        "The column with the type; place it with table.fields.additional.placement.",
+        "The column with the event type; emit it with table.fields.additional.placement.",
     ),
-    text("table.field.event.payload", "payload", "The column with the value."),
-    text("table.field.event.timestamp", "", "The column with the time; else that of the change."),
+    text("table.field.event.payload", "payload", "The column with the event payload."),
+    text("table.field.event.timestamp", "", "The column with the record timestamp; defaults to the event's ts_ms."),
     text("table.field.event.schema.version", "", "The column with the version of the value's schema."),
     ConfigKey::new(
         "table.fields.additional.placement",
         ConfigType::List,
-        "More columns: NAME:header|envelope|partition:ALIAS.",
+        "Additional columns to emit, each as NAME:header|envelope|partition:ALIAS.",
     )
     .optional(),
-    flag("table.fields.additional.error.on.missing", "true", "Whether such a column must exist."),
-    flag("table.expand.json.payload", "false", "Whether a payload of JSON gets fields of its own."),
-    text("table.json.payload.null.behavior", "ignore", "Whether its fields that are null stay, as bytes.")
+    flag("table.fields.additional.error.on.missing", "true", "Whether a missing additional column is an error."),
+    flag("table.expand.json.payload", "false", "Whether a JSON payload is expanded into a struct."),
+    text("table.json.payload.null.behavior", "ignore", "Whether null JSON fields are dropped or kept as bytes.")
         .one_of(&["ignore", "optional_bytes"]),
     text(
         "table.op.invalid.behavior",
         "warn",
-        "What happens when somebody changes a row: it is only logged, or fatal.",
+        "How an update of an outbox row is handled: warn and error log it, and fatal fails the record.",
     )
     .one_of(&["warn", "error", "fatal"]),
-    text("route.by.field", "aggregatetype", "The column that decides on the topic."),
-    text("route.topic.regex", "(?<routedByValue>.*)", "The pattern for its value."),
-    text("route.topic.replacement", "outbox.event.${routedByValue}", "The topic."),
-    flag("route.tombstone.on.empty.payload", "false", "Whether an event without payload is a tombstone."),
+    text("route.by.field", "aggregatetype", "The column whose value selects the topic."),
+    text("route.topic.regex", "(?<routedByValue>.*)", "The regular expression matched against route.by.field."),
+    text("route.topic.replacement", "outbox.event.${routedByValue}", "The topic name; may refer to regex groups."),
+    flag("route.tombstone.on.empty.payload", "false", "Whether an empty payload produces a tombstone."),
 ];
 
 pub(super) const KIND: TransformKind =
     TransformKind::of_records("EventRouter", KEYS, |_, settings| Ok(Box::new(EventRouter::new(settings)?)))
         .in_package("io.debezium.transforms.outbox.");
 
-/// Where a column goes.
+/// The destination of an additional column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum Placement {
     Header,
     Envelope,
     Partition,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Placed {
+struct PlacedColumn {
     column: String,
-    place: Place,
+    place: Placement,
     alias: String,
 }
 
 struct EventRouter {
     settings: Settings,
-    placed: Vec<Placed>,
+    placed: Vec<PlacedColumn>,
     topic: Regex,
-    /// By topic and version, of which there are few.
+    /// Schema caches by topic and schema version, of which there are usually few.
     schemas: BTreeMap<(String, Option<i64>), SchemaCache>,
 }
 
-/// How many topics and versions are remembered.
-const MAX_REMEMBERED: usize = 256;
+/// The maximum number of cached combinations of topic and version.
+const MAX_CACHED: usize = 256;
 
-fn placed(text: &str) -> Result<Placed, ConfigProblem> {
+fn placed(text: &str) -> Result<PlacedColumn, ConfigProblem> {
     let mut parts = text.split(':').map(str::trim);
     let (column, place, alias) = (parts.next().unwrap_or_default(), parts.next(), parts.next());
     let place = match place.map(str::to_ascii_lowercase).as_deref() {
-        Some("header") => Place::Header,
-        Some("envelope") => Place::Envelope,
-        Some("partition") => Place::Partition,
+        Some("header") => Placement::Header,
+        Some("envelope") => Placement::Envelope,
+        Some("partition") => Placement::Partition,
         _ => {
             let message = format!(
-                "{text} is not of the form NAME:header, NAME:envelope or NAME:partition, with :ALIAS if wanted"
+                "{text} must be NAME:header, NAME:envelope or NAME:partition, optionally followed by :ALIAS"
             );
             return Err(ConfigProblem::new("table.fields.additional.placement", message));
         }
     };
-    Ok(Placed { column: column.to_owned(), place, alias: alias.unwrap_or(column).to_owned() })
+    Ok(PlacedColumn { column: column.to_owned(), place, alias: alias.unwrap_or(column).to_owned() })
 }
 
 impl EventRouter {
     fn new(settings: &Settings) -> Result<Self, ConfigProblem> {
-        let topic = whole(settings.text("route.topic.regex"));
+        let topic = full_match_regex(settings.text("route.topic.regex"));
         let columns = settings.list("table.fields.additional.placement").iter();
         Ok(Self {
             placed: columns.map(|column| placed(column)).collect::<Result<_, _>>()?,
@@ -120,7 +121,7 @@ impl EventRouter {
         })
     }
 
-    /// Returns the column that a key names.
+    /// Returns the column that the configuration key `key` names.
     fn column(&self, row: &Datum, key: &str) -> Result<Datum, DataError> {
         let name = self.settings.text(key);
         part(row, name).ok_or_else(|| DataError::MissingField { field: name.to_owned() })
@@ -140,7 +141,7 @@ impl EventRouter {
             "io.debezium.time.NanoTimestamp" => Ok(Some(time / 1_000_000)),
             _ => Err(DataError::Unfit {
                 what: "table.field.event.timestamp",
-                expected: "a column of Debezium's times",
+                expected: "a column with a Debezium timestamp type",
                 found: if name.is_empty() { "a number".to_owned() } else { name.to_owned() },
             }),
         }
@@ -159,13 +160,13 @@ impl EventRouter {
                 .eq_ignore_ascii_case("optional_bytes");
             match json_payload::read(text, name, keeps_null) {
                 Ok(expanded) => return Ok(expanded),
-                Err(error) => tracing::warn!(%error, "the payload of an outbox event stays a text"),
+                Err(error) => tracing::warn!(%error, "cannot expand an outbox payload; it stays a string"),
             }
         }
         Ok(payload)
     }
 
-    /// Puts the payload beside the columns that are placed there.
+    /// Wraps the payload and the columns with `envelope` placement in a struct.
     fn envelope(
         &mut self,
         row: &Datum,
@@ -181,7 +182,7 @@ impl EventRouter {
             name.rsplit_once('.').map_or(("", name), |(package, simple)| (package, simple));
         let name: Vec<&str> = [package, topic, simple].into_iter().filter(|part| !part.is_empty()).collect();
         let payload_schema = payload.schema.clone().unwrap_or_else(untyped);
-        if self.schemas.len() >= MAX_REMEMBERED {
+        if self.schemas.len() >= MAX_CACHED {
             self.schemas.clear();
         }
         let schemas = self.schemas.entry((topic.to_owned(), version)).or_insert_with(SchemaCache::new);
@@ -212,7 +213,7 @@ impl EventRouter {
         record.topic = topic.map_or_else(|| routed_by.clone(), |groups| expand(replacement, &groups)).into();
         let payload = self.payload(&row)?;
         let mut in_envelope = Vec::new();
-        for Placed { column, place, alias } in &self.placed {
+        for PlacedColumn { column, place, alias } in &self.placed {
             let Some(datum) = part(&row, column) else {
                 if self.settings.is_set("table.fields.additional.error.on.missing") {
                     return Err(DataError::MissingField { field: column.clone() });
@@ -220,18 +221,18 @@ impl EventRouter {
                 continue;
             };
             match place {
-                Place::Header => record.headers.push(Header { key: alias.clone(), datum }),
-                Place::Partition => {
+                Placement::Header => record.headers.push(Header { key: alias.clone(), datum }),
+                Placement::Partition => {
                     record.partition = datum.value.as_integer().and_then(|number| i32::try_from(number).ok());
                 }
-                Place::Envelope => in_envelope.push((alias.clone(), datum)),
+                Placement::Envelope => in_envelope.push((alias.clone(), datum)),
             }
         }
         let is_empty =
             payload.value.is_null() || payload.value.as_text().is_some_and(|text| text.trim().is_empty());
         record.value = if is_empty && self.settings.is_set("route.tombstone.on.empty.payload") {
             Datum::NULL
-        } else if self.placed.iter().any(|placed| placed.place == Place::Envelope) {
+        } else if self.placed.iter().any(|placed| placed.place == Placement::Envelope) {
             self.envelope(&row, payload, in_envelope, &routed_by)?
         } else {
             payload
@@ -258,18 +259,18 @@ impl Transform for EventRouter {
                 let behavior = self.settings.text("table.op.invalid.behavior").trim().to_ascii_lowercase();
                 match behavior.as_str() {
                     "fatal" => {
-                        let (what, expected) = ("EventRouter", "rows that are inserted");
+                        let (what, expected) = ("EventRouter", "an insert");
                         return Err(DataError::Unfit {
                             what,
                             expected,
-                            found: "one that was changed".to_owned(),
+                            found: "an update".to_owned(),
                         });
                     }
                     "error" => tracing::error!(
-                        "a row of an outbox table was changed; outbox tables are only inserted into"
+                        "skipped an update of an outbox row; only inserts are supported"
                     ),
                     _ => tracing::warn!(
-                        "a row of an outbox table was changed; outbox tables are only inserted into"
+                        "skipped an update of an outbox row; only inserts are supported"
                     ),
                 }
                 Ok(None)
@@ -294,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_becomes_an_event_on_the_topic_of_its_kind() {
+    fn a_row_is_routed_by_its_aggregate_type() {
         let routed = routed(&[], "{\"total\":3}");
         assert_eq!((&*routed.topic, routed.key.to_string()), ("outbox.event.order", "7".to_owned()));
         assert_eq!((routed.value.to_string(), routed.timestamp), ("{\"total\":3}".to_owned(), Some(9)));
@@ -302,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn columns_go_where_they_are_placed_and_json_gets_fields() {
+    fn additional_columns_are_placed_and_a_json_payload_is_expanded() {
         let config = [
             ("table.fields.additional.placement", "type:envelope:eventType,type:header"),
             ("table.expand.json.payload", "true"),
@@ -315,7 +316,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_payload_may_be_a_tombstone_and_other_changes_are_no_events() {
+    fn an_empty_payload_can_be_a_tombstone_and_only_inserts_are_routed() {
         assert_eq!(routed(&[("route.tombstone.on.empty.payload", "true")], " ").value, Datum::NULL);
         let row: &[&str] = &["x", "order", "7", "p", "created"];
         let mut router = try_build("EventRouter", &[("table.op.invalid.behavior", "fatal")]).unwrap();

@@ -1,4 +1,4 @@
-//! `ExtractField`: puts one of its fields in the place of key or value. Null stays null.
+//! `ExtractField`: replaces the key or value with one of its fields. Null passes through.
 
 use tidemill_connect_api::{ConfigKey, ConfigType, DataError, Datum, Value};
 
@@ -10,7 +10,7 @@ const FIELD: ConfigKey = ConfigKey::new("field", ConfigType::String, "The field 
 const REPLACE_NULL: ConfigKey = ConfigKey::new(
     "replace.null.with.default",
     ConfigType::Boolean,
-    "Whether the default of its schema stands for a field that is null.",
+    "Whether a null field is replaced with the default value of its schema.",
 )
 .or("true");
 
@@ -48,7 +48,7 @@ impl Change for ExtractField {
     }
 }
 
-/// Makes sure that there are fields.
+/// Checks that the datum is a struct or a schemaless map.
 fn entries(datum: Datum) -> Result<Datum, DataError> {
     Ok(match Fields::of(datum, "ExtractField")? {
         Fields::Struct(schema, values) => Datum::new(schema, Value::Struct(values)),
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_field_takes_the_place_of_the_value() {
+    fn the_field_replaces_the_value() {
         let mut extract = build("ExtractField$Value", &[("field", "a.b"), ("field.syntax.version", "V2")]);
         let inner = map(&[("b", Value::Int32(7))]).value;
         assert_eq!(extract(map(&[("a", inner)])).unwrap().value, Value::Int32(7));
@@ -75,13 +75,13 @@ mod tests {
     }
 
     #[test]
-    fn with_a_schema_the_field_must_exist_and_its_default_stands_for_null() {
+    fn with_a_schema_the_field_must_exist_and_null_becomes_its_default() {
         let name = Schema { default: Some(text("?")), ..Schema::new(SchemaKind::String).optional() };
         let schema = Arc::new(Schema::of_fields([("name", name)]));
         let value = || Datum::new(Arc::clone(&schema), Value::Struct(vec![Value::Null]));
         let extracted = build("ExtractField$Value", &[("field", "name")])(value()).unwrap();
         assert_eq!(extracted.value, text("?"));
         let error = build("ExtractField$Value", &[("field", "id")])(value()).unwrap_err();
-        assert_eq!(error.to_string(), "there is no field id");
+        assert_eq!(error.to_string(), "field id does not exist");
     }
 }

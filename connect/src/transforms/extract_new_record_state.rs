@@ -1,12 +1,12 @@
-//! `ExtractNewRecordState`, Debezium's "unwrap": puts the new row in the place of the event that tells of it.
+//! Debezium's `ExtractNewRecordState` ("unwrap"): replaces a change event with the row's new state.
 //!
 //! ```text
-//! delete.tombstone.handling.mode   a delete becomes            the tombstone behind it
-//! tombstone                        a null                      goes
-//! delete-to-tombstone              a null without a schema     goes
-//! rewrite                          its row, __deleted=true     goes
-//! rewrite-with-tombstone           its row, __deleted=true     stays
-//! drop                             nothing                     goes
+//! delete.tombstone.handling.mode   a delete becomes                the following tombstone is
+//! tombstone                        null                            dropped
+//! delete-to-tombstone              null without a schema           dropped
+//! rewrite                          the old row, __deleted=true     dropped
+//! rewrite-with-tombstone           the old row, __deleted=true     kept
+//! drop                             nothing                         dropped
 //! ```
 
 use std::sync::Arc;
@@ -27,34 +27,34 @@ const fn text(name: &'static str, documentation: &'static str) -> ConfigKey {
 }
 
 const KEYS: &[ConfigKey] = &[
-    text("delete.tombstone.handling.mode", "What becomes of deletes and the tombstones behind them.")
+    text("delete.tombstone.handling.mode", "How delete events and the tombstones after them are handled.")
         .optional()
         .one_of(MODES),
-    text("delete.handling.mode", "The old key for deletes.").or("none").one_of(&["none", "drop", "rewrite"]),
-    ConfigKey::new("drop.tombstones", ConfigType::Boolean, "The old key for tombstones.").or("true"),
+    text("delete.handling.mode", "Deprecated: how delete events are handled.").or("none").one_of(&["none", "drop", "rewrite"]),
+    ConfigKey::new("drop.tombstones", ConfigType::Boolean, "Deprecated: whether tombstones are dropped.").or("true"),
     text("route.by.field", "The field whose value becomes the topic.").or(""),
-    text("add.fields.prefix", "What stands before the names of added fields.").or("__"),
+    text("add.fields.prefix", "The prefix for the names of added fields.").or("__"),
     ConfigKey::new(
         "add.fields",
         ConfigType::List,
-        "Fields of the event to add: op, table, source.ts_ms:NAME.",
+        "Event fields to add to the row, such as op, table or source.ts_ms:NAME.",
     )
     .optional(),
-    text("add.headers.prefix", "What stands before the names of added headers.").or("__"),
+    text("add.headers.prefix", "The prefix for the names of added headers.").or("__"),
     ConfigKey::new("add.headers", ConfigType::List, "Fields of the event to add as headers.").optional(),
-    text("drop.fields.header.name", "The header that lists the fields to leave out.").or(""),
-    ConfigKey::new("drop.fields.from.key", ConfigType::Boolean, "Whether keys lose these fields too.")
+    text("drop.fields.header.name", "The header that lists the fields to drop.").or(""),
+    ConfigKey::new("drop.fields.from.key", ConfigType::Boolean, "Whether the fields are also dropped from keys.")
         .or("false"),
     ConfigKey::new(
         "drop.fields.keep.schema.compatible",
         ConfigType::Boolean,
-        "Whether only fields that may be null are left out.",
+        "Whether only optional fields are dropped.",
     )
     .or("true"),
     ConfigKey::new(
         "replace.null.with.default",
         ConfigType::Boolean,
-        "Whether, in rewritten rows, the default of its schema stands for a field that is null.",
+        "Whether a null field in a rewritten row is replaced with the default value of its schema.",
     )
     .or("true"),
 ];
@@ -65,7 +65,7 @@ pub(super) const KIND: TransformKind =
     })
     .in_package("io.debezium.transforms.");
 
-/// What becomes of a delete.
+/// How a delete event is handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Deletes {
     Null,
@@ -82,7 +82,7 @@ struct Unwrap {
     add_headers: Vec<Reference>,
     dropped: DroppedFields,
     replaces_null: bool,
-    /// Of rows before and after, by the schema of the event.
+    /// Output schemas by event schema: index 0 for `after` rows, 1 for the `before` rows of deletes.
     schemas: [SchemaCache; 2],
 }
 
@@ -135,7 +135,7 @@ impl Unwrap {
         let header = |reference: &Reference| {
             let datum = match &event.schema {
                 Some(schema) => Datum::new(Arc::new(reference.schema(schema)?), reference.value(event)),
-                // Of a tombstone nothing else is known.
+                // For a tombstone, only the operation is known.
                 None if reference.field == "op" => Datum::schemaless(Value::from("d")),
                 None => return None,
             };
@@ -144,7 +144,7 @@ impl Unwrap {
         self.add_headers.iter().filter_map(header).collect()
     }
 
-    /// Adds what is wanted of the event to a row of it.
+    /// Appends `__deleted` (in rewrite mode) and the `add.fields` to a row of the event.
     fn extend(&mut self, event: &Datum, row: Datum, is_deleted: bool) -> Result<Datum, DataError> {
         let rewrites = self.deletes == Deletes::Rewrite;
         let row = if rewrites && self.replaces_null { with_defaults(row) } else { row };
@@ -190,7 +190,7 @@ impl Transform for Unwrap {
         let (before, after) = (row("before")?, row("after")?);
         let is_deleted = after.value.is_null();
         if is_deleted && (before.value.is_null() || self.deletes == Deletes::Drop) {
-            // Nothing is left of a truncated table's rows.
+            // An event with neither row, such as a truncate, is always dropped.
             return Ok(None);
         }
         let row = if is_deleted { &before } else { &after };
@@ -210,7 +210,7 @@ impl Transform for Unwrap {
 }
 
 impl DroppedFields {
-    /// Takes the fields away that a header of the record lists.
+    /// Drops the fields listed in the record's `drop.fields.header.name` header.
     fn leave_out(&self, record: &mut Record) {
         let header =
             record.headers.iter().find(|header| !self.header.is_empty() && header.key == self.header);
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn the_new_row_takes_the_place_of_the_event_with_what_is_added() {
+    fn the_new_row_replaces_the_event_and_gets_the_added_fields() {
         let config =
             [("add.fields", "op,source.ts_ms"), ("add.headers", "table"), ("route.by.field", "name")];
         let unwrapped = apply(&config, insert()).unwrap();
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn deletes_and_tombstones_become_what_the_mode_says() {
+    fn deletes_and_tombstones_follow_the_handling_mode() {
         let null = Some("null".to_owned());
         let row = |deleted| Some(format!("Struct{{id=1,name=a,__deleted={deleted}}}"));
         let cases = [
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_that_a_header_lists_are_left_out() {
+    fn fields_listed_in_a_header_are_dropped() {
         let mut transform =
             try_build("ExtractNewRecordState", &[("drop.fields.header.name", "drop")]).unwrap();
         let names = Datum::schemaless(Value::Array(vec![string("name")]));

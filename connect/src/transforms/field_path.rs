@@ -1,8 +1,8 @@
-//! Names of fields, nested ones included (KIP-821).
+//! Field paths, which can address nested fields (KIP-821).
 //!
 //! ```text
-//! V1   the name as it stands
-//! V2   address.street   `dotted.name`.street   a backtick inside of a name stands for itself, or is escaped by a backslash
+//! V1   the literal field name
+//! V2   address.street   `dotted.name`.street   a backtick inside a name is literal, or escaped by a backslash
 //! ```
 
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Schema, Settings, Value};
@@ -11,26 +11,26 @@ use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Schema, Setting
 pub(super) const SYNTAX: ConfigKey = ConfigKey::new(
     "field.syntax.version",
     ConfigType::String,
-    "V1 takes a field's name as it stands; V2 reads dots as steps into nested fields.",
+    "The field path syntax: V1 takes the name literally; V2 uses dots to address nested fields.",
 )
 .or("V1")
 .one_of(&["V1", "V2"]);
 
-/// The steps that lead to a field.
+/// The sequence of field names that leads to a nested field.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct FieldPath {
     steps: Vec<String>,
 }
 
 impl FieldPath {
-    /// Reads the path that `key` has, in the syntax that the settings choose.
+    /// Parses the path in the setting `key`, using the configured syntax version.
     pub(super) fn read(settings: &Settings, key: &str) -> Result<Self, ConfigProblem> {
         let path = settings.text(key);
         if settings.text(SYNTAX.name).trim().eq_ignore_ascii_case("V1") {
             return Ok(Self { steps: vec![path.to_owned()] });
         }
         let steps = parse(path);
-        let unclosed = || ConfigProblem::new(key, format!("A backtick in {path} has no partner"));
+        let unclosed = || ConfigProblem::new(key, format!("Unclosed backtick in field path {path}"));
         Ok(Self { steps: steps.ok_or_else(unclosed)? })
     }
 
@@ -44,7 +44,7 @@ impl FieldPath {
             .try_fold(schema, |schema, step| Some(&schema.fields()[schema.position(step)?].schema))
     }
 
-    /// Returns the field of a value; null if one on the way is.
+    /// Returns the field's value, or null if the field or one of its parents is null or missing.
     pub(super) fn value(&self, schema: Option<&Schema>, value: Value) -> Value {
         let mut at = (schema, value);
         for step in &self.steps {
@@ -86,19 +86,19 @@ fn parse(path: &str) -> Option<Vec<String>> {
     }
 }
 
-/// Reads up to the backtick that ends a step: one before a dot or the end, and not behind a backslash.
+/// Reads a quoted step up to its closing backtick: an unescaped one before a dot or at the end of the path.
 fn quoted_step(text: &str) -> Option<(String, &str)> {
     let mut step = String::new();
-    for (index, letter) in text.char_indices() {
-        let after = &text[index + letter.len_utf8()..];
-        if letter == '`' && (after.is_empty() || after.starts_with('.')) {
+    for (index, character) in text.char_indices() {
+        let after = &text[index + character.len_utf8()..];
+        if character == '`' && (after.is_empty() || after.starts_with('.')) {
             if step.ends_with('\\') {
                 step.pop();
             } else {
                 return Some((step, after));
             }
         }
-        step.push(letter);
+        step.push(character);
     }
     None
 }

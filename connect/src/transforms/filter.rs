@@ -1,4 +1,4 @@
-//! `Filter`: drops records. A predicate says which.
+//! `Filter`: drops every record it is applied to, so it is used with a predicate.
 
 use tidemill_connect_api::{DataError, Record, Transform};
 

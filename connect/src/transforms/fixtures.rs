@@ -1,4 +1,4 @@
-//! What the tests of transforms are written with.
+//! Helpers for the unit tests of transforms.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use tidemill_connect_api::{Config, ConfigProblem, DataError, Datum, Record, Sett
 
 use super::ALL;
 
-/// Makes a transform as a configuration names it.
+/// Creates a transform from its class name and configuration.
 pub(super) fn try_build(
     class: &str,
     pairs: &[(&str, &str)],
@@ -16,23 +16,23 @@ pub(super) fn try_build(
     kind.build(part, &Settings::read(kind.keys, &config)?).map_err(|problem| vec![problem])
 }
 
-/// Makes a transform that is tried on values.
+/// Creates a transform, wrapped as a function from value to value.
 pub(super) fn build(class: &str, pairs: &[(&str, &str)]) -> impl FnMut(Datum) -> Result<Datum, DataError> {
     let mut transform = try_build(class, pairs).unwrap();
     move |value| Ok(transform.apply(record(value))?.unwrap().value)
 }
 
-/// Makes a record of topic `t`.
+/// Creates a record for topic `t`.
 pub(super) fn record(value: Datum) -> Record {
     Record::new(Arc::from("t"), value)
 }
 
-/// Makes a text.
+/// Creates a string value.
 pub(super) fn text(text: &str) -> Value {
     Value::from(text)
 }
 
-/// Makes a map without a schema.
+/// Creates a schemaless map.
 pub(super) fn map(entries: &[(&str, Value)]) -> Datum {
     Datum::schemaless(Value::Map(entries.iter().map(|(key, value)| (text(key), value.clone())).collect()))
 }

@@ -1,4 +1,5 @@
-//! `Flatten`: puts the fields of nested structs and maps beside the others, under joined names.
+//! `Flatten`: moves the fields of nested structs and maps to the top level, joining their names with a
+//! delimiter.
 
 use tidemill_connect_api::{ConfigKey, ConfigType, DataError, Datum, Field, Schema, SchemaKind, Value};
 
@@ -6,7 +7,7 @@ use super::kind::{TransformKind, on_part};
 use super::part::{Change, Fields, SchemaCache};
 
 const KEYS: &[ConfigKey] =
-    &[ConfigKey::new("delimiter", ConfigType::String, "What stands between the names of nested fields.")
+    &[ConfigKey::new("delimiter", ConfigType::String, "The delimiter between the names of nested fields.")
         .or(".")];
 
 pub(super) const KIND: TransformKind = TransformKind::of_parts("Flatten", KEYS, |part, settings| {
@@ -48,7 +49,7 @@ fn joined(prefix: &str, delimiter: &str, name: &str) -> String {
     if prefix.is_empty() { name.to_owned() } else { format!("{prefix}{delimiter}{name}") }
 }
 
-/// A field is optional if one around it is.
+/// Collects the flattened fields. A field is optional if any of its parents is.
 fn flat_fields(
     schema: &Schema,
     prefix: &str,
@@ -62,7 +63,7 @@ fn flat_fields(
         match schema.kind {
             SchemaKind::Struct(_) => flat_fields(schema, &name, delimiter, is_optional, flat)?,
             SchemaKind::Map(..) => {
-                let (expected, found) = ("all but maps, if there is a schema", format!("the map {name}"));
+                let (expected, found) = ("a schema without map fields", format!("the map {name}"));
                 return Err(DataError::Unfit { what: "Flatten", expected, found });
             }
             _ => flat.push(Field::new(&name, Schema { is_optional, ..(**schema).clone() })),
@@ -71,7 +72,7 @@ fn flat_fields(
     Ok(())
 }
 
-/// A nested struct that is null has as many nulls as it would have fields.
+/// Collects the flattened values. A null nested struct yields one null for each of its fields.
 fn flatten_values(schema: &Schema, values: Vec<Value>, flat: &mut Vec<Value>) {
     let mut values = values.into_iter();
     for field in schema.fields() {
@@ -107,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nested_fields_stand_beside_the_others() {
+    fn nested_fields_move_to_the_top_level() {
         let inner =
             Schema::of_fields([("x", Schema::new(SchemaKind::Int32)), ("y", Schema::new(SchemaKind::Int32))]);
         let schema = Schema::of_fields([("at", inner.optional()), ("name", Schema::new(SchemaKind::String))]);
@@ -122,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_schema_lists_stay_whole() {
+    fn schemaless_arrays_are_not_flattened() {
         let list = Value::Array(vec![Value::Int8(1)]);
         let nested = map(&[("list", list.clone()), ("none", Value::Null)]).value;
         let flat = build("Flatten$Value", &[])(map(&[("a", nested)])).unwrap();

@@ -13,7 +13,7 @@ use super::part::{Fields, Part, SchemaCache};
 const KEYS: &[ConfigKey] = &[
     ConfigKey::new("fields", ConfigType::List, "The fields that become headers."),
     ConfigKey::new("headers", ConfigType::List, "The names of their headers, in the same order."),
-    ConfigKey::new("operation", ConfigType::String, "Whether the fields go away (move) or stay (copy).")
+    ConfigKey::new("operation", ConfigType::String, "Whether the fields are removed (move) or kept (copy).")
         .one_of(&["move", "copy"]),
 ];
 
@@ -23,7 +23,7 @@ pub(super) const KIND: TransformKind = TransformKind::of_parts("HeaderFrom", KEY
 
 struct HeaderFrom {
     part: Part,
-    /// Field and header.
+    /// Pairs of field name and header name.
     pairs: Vec<(String, String)>,
     moves: bool,
     schemas: SchemaCache,
@@ -33,7 +33,7 @@ impl HeaderFrom {
     fn new(part: Part, settings: &Settings) -> Result<Self, ConfigProblem> {
         let (fields, headers) = (settings.list("fields"), settings.list("headers"));
         if fields.len() != headers.len() {
-            return Err(ConfigProblem::new("headers", "headers needs as many names as fields has"));
+            return Err(ConfigProblem::new("headers", "headers and fields must have the same number of entries"));
         }
         let pairs = fields.iter().cloned().zip(headers.iter().cloned()).collect();
         let moves = settings.text("operation").trim().eq_ignore_ascii_case("move");

@@ -1,4 +1,4 @@
-//! `HoistField`: makes the whole key or value the only field of a struct, or of a map where there is no schema.
+//! `HoistField`: wraps the key or value in a struct with a single field, or in a map if it is schemaless.
 
 use std::sync::Arc;
 

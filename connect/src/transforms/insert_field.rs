@@ -1,4 +1,5 @@
-//! `InsertField`: adds where a record is from, when, or a text, as fields. Null stays null.
+//! `InsertField`: adds the record's topic, partition, offset or timestamp, or a static string, as fields.
+//! Null passes through.
 
 use std::sync::Arc;
 
@@ -17,20 +18,20 @@ const fn field(name: &'static str, documentation: &'static str) -> ConfigKey {
 const KEYS: &[ConfigKey] = &[
     field(
         "topic.field",
-        "The field for the topic. With ! at its end it is required, with ? or nothing optional.",
+        "The field for the topic name. The suffix ! makes it required; with ? or no suffix it is optional.",
     ),
-    field("partition.field", "The field for the partition; ! and ? as above."),
-    field("offset.field", "The field for the offset, of sinks only; ! and ? as above."),
-    field("timestamp.field", "The field for the time of the record; ! and ? as above."),
-    field("static.field", "The field for static.value; ! and ? as above."),
-    field("static.value", "A text, the same for all records."),
+    field("partition.field", "The field for the partition; accepts the suffixes ! and ?."),
+    field("offset.field", "The field for the offset, in sink connectors only; accepts the suffixes ! and ?."),
+    field("timestamp.field", "The field for the record timestamp; accepts the suffixes ! and ?."),
+    field("static.field", "The field for static.value; accepts the suffixes ! and ?."),
+    field("static.value", "The string to insert into static.field."),
 ];
 
 pub(super) const KIND: TransformKind = TransformKind::of_parts("InsertField", KEYS, |part, settings| {
     Ok(Box::new(InsertField { part, inserted: inserted(settings)?, schemas: SchemaCache::new() }))
 });
 
-/// What is inserted.
+/// The origin of an inserted value.
 #[derive(Clone)]
 enum Source {
     Topic,
@@ -49,7 +50,7 @@ struct Inserted {
 fn inserted(settings: &Settings) -> Result<Vec<Inserted>, ConfigProblem> {
     let text = settings.text("static.value");
     if !settings.text("static.field").is_empty() && text.is_empty() {
-        return Err(ConfigProblem::new("static.value", "static.field needs a static.value"));
+        return Err(ConfigProblem::new("static.value", "static.field requires static.value"));
     }
     let sources = [
         ("topic.field", Source::Topic),
@@ -94,8 +95,8 @@ impl Inserted {
             Source::Offset => {
                 let unfit = || DataError::Unfit {
                     what: "offset.field of InsertField",
-                    expected: "records of a sink",
-                    found: "one of a source".to_owned(),
+                    expected: "a sink record",
+                    found: "a source record".to_owned(),
                 };
                 Value::Int64(record.origin.as_ref().ok_or_else(unfit)?.offset)
             }
@@ -164,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_has_no_offsets() {
+    fn offset_field_fails_for_source_records() {
         let mut insert = try_build("InsertField$Value", &[("offset.field", "offset")]).unwrap();
         assert!(insert.apply(record(map(&[]))).is_err());
         assert!(try_build("InsertField$Value", &[]).is_err());

@@ -1,4 +1,4 @@
-//! `InsertHeader`: adds a header, the same to all records.
+//! `InsertHeader`: adds a header with a literal value to every record.
 
 use tidemill_connect_api::{ConfigKey, ConfigType, DataError, Header, Record, Transform};
 
@@ -7,7 +7,7 @@ use crate::converters::header_text;
 
 const KEYS: &[ConfigKey] = &[
     ConfigKey::new("header", ConfigType::String, "The name of the header."),
-    ConfigKey::new("value.literal", ConfigType::String, "Its value: a text, number, true or false."),
+    ConfigKey::new("value.literal", ConfigType::String, "The header value: a string, number or boolean."),
 ];
 
 pub(super) const KIND: TransformKind = TransformKind::of_records("InsertHeader", KEYS, |_, settings| {
@@ -31,7 +31,7 @@ mod tests {
     use super::super::fixtures::{record, try_build};
 
     #[test]
-    fn a_literal_has_the_type_that_it_looks_like() {
+    fn the_type_of_a_literal_is_inferred() {
         let mut insert = try_build("InsertHeader", &[("header", "n"), ("value.literal", "300")]).unwrap();
         let headers = insert.apply(record(Datum::NULL)).unwrap().unwrap().headers;
         assert_eq!((headers[0].key.as_str(), &headers[0].datum.value), ("n", &Value::Int16(300)));

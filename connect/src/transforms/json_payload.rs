@@ -1,28 +1,28 @@
-//! Makes a value with a schema of JSON, as Debezium does for the payloads of outbox tables.
+//! Infers a schema for JSON and converts it to a Connect value, as Debezium does for outbox payloads.
 //!
-//! Numbers are int32, int64 or double, everything may be null, and structs are named after the path to them. Fields are in the
-//! order of their names. Those that are null and arrays without elements have no type and are left out, unless nulls are to stay
-//! as bytes.
+//! Numbers become int32, int64 or double, and all schemas are optional. Structs are named after their path,
+//! and their fields are sorted by name. Nulls and empty arrays have no type and are omitted, unless nulls are
+//! configured to become optional bytes.
 
 use std::sync::Arc;
 
 use serde_json::{Map, Value as Json};
 use tidemill_connect_api::{Datum, Field, Schema, SchemaKind, Value};
 
-/// JSON whose parts do not fit together.
+/// The reason why no schema can be inferred for a payload.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum JsonError {
-    #[error("it is neither an object nor an array")]
+    #[error("the payload is neither a JSON object nor an array")]
     NoContainer,
-    #[error("the elements of an array are both {one} and {other}")]
+    #[error("an array mixes elements of types {one} and {other}")]
     Mixed { one: &'static str, other: &'static str },
-    #[error("an array has no elements with a type")]
+    #[error("cannot infer the element type of an array")]
     Untyped,
     #[error("{reason}")]
     Syntax { reason: String },
 }
 
-/// Reads a text; `name` is that of its schema.
+/// Parses JSON into a value whose schema is named `name`.
 pub(super) fn read(text: &str, name: &str, keeps_null: bool) -> Result<Datum, JsonError> {
     let json: Json =
         serde_json::from_str(text).map_err(|error| JsonError::Syntax { reason: error.to_string() })?;
@@ -77,7 +77,7 @@ fn fields(
     Ok(fields)
 }
 
-/// Returns the schema of both; bytes are nulls, which fit everything.
+/// Merges the schemas of two array elements. Bytes represent null, which is compatible with any type.
 fn merge(one: Option<Schema>, other: Option<Schema>) -> Result<Option<Schema>, JsonError> {
     let (Some(one), Some(other)) = (one.clone(), other.clone()) else { return Ok(one.or(other)) };
     let kind = match (&one.kind, &other.kind) {
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_gets_the_schema_that_all_of_its_parts_fit() {
+    fn the_inferred_schema_covers_all_elements() {
         let text = r#"{"id":1,"big":5000000000,"gone":null,"none":[],"items":[{"a":1},{"a":2,"b":"x"}],"at":{"x":1.5}}"#;
         let read = read(text, "payload", false).unwrap();
         let expected = "Struct{at=Struct{x=1.5},big=5000000000,id=1,items=[Struct{a=1}, Struct{a=2,b=x}]}";
@@ -145,10 +145,10 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_together_is_said() {
+    fn inference_errors_are_reported() {
         assert_eq!(read("7", "p", false), Err(JsonError::NoContainer));
         let mixed = read(r#"{"a":[1,"x"]}"#, "p", false).unwrap_err();
-        assert_eq!(mixed.to_string(), "the elements of an array are both int32 and string");
+        assert_eq!(mixed.to_string(), "an array mixes elements of types int32 and string");
         assert!(matches!(read("{", "p", false), Err(JsonError::Syntax { .. })));
         assert_eq!(read(r#"{"a":null}"#, "p", true).unwrap().schema.unwrap().fields().len(), 1);
     }

@@ -1,4 +1,4 @@
-//! What a transform is called, what it is told, and how it is made.
+//! Transform descriptors: class name, configuration keys and constructor.
 
 use tidemill_connect_api::{ConfigKey, ConfigProblem, Settings, Transform};
 
@@ -9,7 +9,7 @@ const PACKAGE: &str = "org.apache.kafka.connect.transforms.";
 
 type Build = fn(Part, &Settings) -> Result<Box<dyn Transform>, ConfigProblem>;
 
-/// A kind of transform.
+/// Describes a transform class.
 pub(crate) struct TransformKind {
     package: &'static str,
     name: &'static str,
@@ -19,28 +19,29 @@ pub(crate) struct TransformKind {
 }
 
 impl TransformKind {
-    /// Of a transform that works on whole records.
+    /// Describes a transform that applies to the whole record.
     pub(super) const fn of_records(name: &'static str, keys: &'static [ConfigKey], build: Build) -> Self {
         Self { package: PACKAGE, name, has_parts: false, keys, build }
     }
 
-    /// Of one that is there for keys and for values: `NAME$Key` and `NAME$Value`.
+    /// Describes a transform with the variants `NAME$Key` and `NAME$Value`.
     pub(super) const fn of_parts(name: &'static str, keys: &'static [ConfigKey], build: Build) -> Self {
         Self { package: PACKAGE, name, has_parts: true, keys, build }
     }
 
-    /// Of one that is not Kafka's own.
+    /// Sets the Java package, for a transform that is not part of Kafka.
     pub(super) const fn in_package(self, package: &'static str) -> Self {
         Self { package, ..self }
     }
 
-    /// Returns the names by which configurations choose it.
+    /// Returns the fully qualified class names of the transform.
     pub(crate) fn classes(&self) -> Vec<String> {
         let suffixes: &[&str] = if self.has_parts { &["$Key", "$Value"] } else { &[""] };
         suffixes.iter().map(|suffix| format!("{}{}{suffix}", self.package, self.name)).collect()
     }
 
-    /// Says which part `class` means, if it means this transform; the package may be left out.
+    /// Returns the record part that `class` selects, or `None` if it names another transform. The package is
+    /// optional.
     pub(crate) fn part(&self, class: &str) -> Option<Part> {
         let suffix = class.strip_prefix(self.package).unwrap_or(class).strip_prefix(self.name)?;
         match (self.has_parts, suffix) {
@@ -50,13 +51,13 @@ impl TransformKind {
         }
     }
 
-    /// Makes a transform.
+    /// Creates an instance of the transform.
     pub(crate) fn build(&self, part: Part, settings: &Settings) -> Result<Box<dyn Transform>, ConfigProblem> {
         (self.build)(part, settings)
     }
 }
 
-/// Makes a transform of what changes a part.
+/// Wraps a key or value transformation as a record transform.
 #[expect(clippy::unnecessary_wraps, reason = "the last expression of every build function")]
 pub(super) fn on_part(
     part: Part,

@@ -14,26 +14,26 @@ use tidemill_connect_api::{
 use super::change_event::is_event;
 use super::kind::TransformKind;
 use super::part::{SchemaCache, put};
-use super::regex_router::{expand, whole};
+use super::regex_router::{expand, full_match_regex};
 
 const fn text(name: &'static str, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, ConfigType::String, documentation)
 }
 
 const KEYS: &[ConfigKey] = &[
-    text("topic.regex", "The pattern that the whole name of the topic must match."),
-    text("topic.replacement", "The new topic; $1 or ${name} stand for groups of the pattern."),
+    text("topic.regex", "The regular expression that the whole topic name must match."),
+    text("topic.replacement", "The new topic name; $1 or ${name} refer to groups of topic.regex."),
     ConfigKey::new(
         "key.enforce.uniqueness",
         ConfigType::Boolean,
         "Whether keys get a field that names the original table.",
     )
     .or("true"),
-    text("key.field.name", "The name of that field.").or("__dbz__physicalTableIdentifier"),
-    text("key.field.regex", "A pattern for the original topic, from which the value of that field is made.")
+    text("key.field.name", "The name of the added key field.").or("__dbz__physicalTableIdentifier"),
+    text("key.field.regex", "The regular expression on the original topic for key.field.replacement.")
         .or(""),
-    text("key.field.replacement", "The value of that field; the original topic by default.").or(""),
-    text("schema.name.adjustment.mode", "Whether schema names are restricted to the characters of Avro.")
+    text("key.field.replacement", "The value of the added key field; defaults to the original topic.").or(""),
+    text("schema.name.adjustment.mode", "Whether characters that Avro forbids in schema names are replaced.")
         .or("none")
         .one_of(&["none", "avro"]),
 ];
@@ -60,7 +60,7 @@ struct Rewrite {
 
 struct Route {
     topic: Arc<str>,
-    /// The common beginning of the schema names.
+    /// The common prefix of the schema names.
     namespace: String,
     identifier: Value,
     keys: SchemaCache,
@@ -77,7 +77,7 @@ impl Rewrite {
             return Err(ConfigProblem::new(empty, format!("Set both {regex} and {replacement}")));
         }
         Ok(Self {
-            regex: whole(settings.text(&regex).trim())
+            regex: full_match_regex(settings.text(&regex).trim())
                 .map_err(|error| ConfigProblem::new(&regex, error.to_string()))?,
             replacement: settings.text(&replacement).trim().to_owned(),
         })
@@ -108,7 +108,7 @@ impl Router {
         let topic = self.topic.apply(original)?;
         let identifier = self.identifier.as_ref().and_then(|rewrite| rewrite.apply(original));
         let is_replaced =
-            |letter: char| self.has_avro_names && !letter.is_ascii_alphanumeric() && letter != '.';
+            |character: char| self.has_avro_names && !character.is_ascii_alphanumeric() && character != '.';
         Some(Route {
             namespace: topic.replace(is_replaced, "_"),
             topic: topic.into(),

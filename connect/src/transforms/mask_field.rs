@@ -1,4 +1,5 @@
-//! `MaskField`: puts the empty value of its type, or a replacement, in the place of a field. Null stays null.
+//! `MaskField`: replaces fields with the empty value of their type, or with a configured replacement. Null
+//! passes through.
 
 use std::sync::Arc;
 
@@ -13,7 +14,7 @@ const KEYS: &[ConfigKey] = &[
     ConfigKey::new(
         "replacement",
         ConfigType::String,
-        "What stands in their place, of texts and numbers only; else it is the empty value of each type.",
+        "The replacement, for string and numeric fields only; defaults to the empty value of each type.",
     )
     .optional(),
 ];
@@ -91,11 +92,11 @@ fn replaced(value: &Value, replacement: &str) -> Result<Value, DataError> {
         Value::Float32(_) => replacement.parse().ok().map(Value::Float32),
         Value::Float64(_) => replacement.parse().ok().map(Value::Float64),
         _ => {
-            let (what, expected) = ("the replacement of MaskField", "texts and numbers");
+            let (what, expected) = ("MaskField with a replacement", "a string or a number");
             return Err(DataError::Unfit { what, expected, found: value.kind_name().to_owned() });
         }
     };
-    let expected = || format!("a {}", value.kind_name());
+    let expected = || format!("a valid {}", value.kind_name());
     replaced.ok_or_else(|| DataError::Unreadable { value: replacement.to_owned(), expected: expected() })
 }
 
@@ -116,6 +117,6 @@ mod tests {
         let mut replace = build("MaskField$Value", &[("fields", "a"), ("replacement", "***")]);
         assert_eq!(replace(given.clone()).unwrap().field("a"), Some(&text("***")));
         let mut replace = build("MaskField$Value", &[("fields", "b"), ("replacement", "***")]);
-        assert_eq!(replace(given).unwrap_err().to_string(), "*** is not a int32");
+        assert_eq!(replace(given).unwrap_err().to_string(), "*** is not a valid int32");
     }
 }

@@ -1,8 +1,10 @@
-//! Single message transforms, with the names and keys of Kafka Connect: one file each; `ALL` is their only registration.
+//! Single message transforms, with Kafka Connect's class names and keys. Each has its own file and an entry
+//! in `ALL`.
 //!
-//! `part` is what transforms of fields have in common, `field_path` how they name nested ones; `chain` puts a connector's
-//! transforms in a row. `extract_new_record_state`, `event_router`, `logical_table_router` and `timezone_converter` are Debezium's,
-//! for its events (`change_event`); `json_payload` makes records of JSON.
+//! `kind` describes a transform class, and `chain` applies a connector's transforms in order. `part` has the
+//! helpers for key and value transforms, and `field_path` addresses nested fields.
+//! `extract_new_record_state`, `event_router`, `logical_table_router` and `timezone_converter` are Debezium's
+//! transforms; they use `change_event` to read events and `json_payload` to expand outbox payloads.
 
 mod cast;
 mod chain;
@@ -35,7 +37,7 @@ mod value_to_key;
 
 pub(crate) use chain::{Chain, keys_with_prefix, names};
 pub(crate) use kind::TransformKind;
-pub(crate) use regex_router::whole;
+pub(crate) use regex_router::full_match_regex;
 
 /// All transforms.
 pub(crate) const ALL: &[TransformKind] = &[

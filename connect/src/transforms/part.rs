@@ -1,4 +1,5 @@
-//! What transforms of fields have in common: the part of a record that they see, and what they remember of schemas.
+//! Helpers for transforms that apply to a record's key or value: part selection, field access and schema
+//! caching.
 
 use std::sync::Arc;
 
@@ -27,12 +28,12 @@ impl Part {
     }
 }
 
-/// A transform that changes key or value and looks at nothing else.
+/// A transformation of a key or value that needs no other part of the record.
 pub(super) trait Change: Send {
     fn change(&mut self, datum: Datum) -> Result<Datum, DataError>;
 }
 
-/// Changes a part of each record.
+/// Applies a [`Change`] to the key or value of each record.
 pub(super) struct OnPart<C> {
     pub(super) part: Part,
     pub(super) change: C,
@@ -46,10 +47,11 @@ impl<C: Change> Transform for OnPart<C> {
     }
 }
 
-/// How many schemas are remembered.
+/// The capacity of a schema cache.
 const MAX_SCHEMAS: usize = 16;
 
-/// Schemas and what a transform makes of them. Records of one kind share theirs, so that a few are enough.
+/// Maps input schemas, compared by pointer, to output schemas. Records of one type share their schema, so a
+/// small cache suffices.
 pub(super) struct SchemaCache {
     known: Vec<(Arc<Schema>, Arc<Schema>)>,
 }
@@ -59,7 +61,7 @@ impl SchemaCache {
         Self { known: Vec::new() }
     }
 
-    /// Returns what becomes of a schema, worked out once.
+    /// Returns the cached output schema, calling `make` on a miss.
     pub(super) fn get(
         &mut self,
         schema: &Arc<Schema>,
@@ -77,23 +79,23 @@ impl SchemaCache {
     }
 }
 
-/// Fields of a datum, apart from it.
+/// The fields taken out of a struct or a schemaless map.
 pub(super) enum Fields {
-    /// With a schema: in its order.
+    /// A struct's values, in schema order.
     Struct(Arc<Schema>, Vec<Value>),
-    /// Without one.
+    /// A schemaless map's entries.
     Map(Vec<(Value, Value)>),
 }
 
 impl Fields {
-    /// Takes the fields of a datum, for `purpose`.
+    /// Takes the fields out of a datum. `purpose` names the transform in the error.
     pub(super) fn of(datum: Datum, purpose: &'static str) -> Result<Self, DataError> {
         match datum {
             Datum { schema: Some(schema), value: Value::Struct(values) } => Ok(Self::Struct(schema, values)),
             Datum { schema: None, value: Value::Map(entries) } => Ok(Self::Map(entries)),
             Datum { schema, value } => {
                 let found = value.kind_name().to_owned();
-                let expected = if schema.is_some() { "a struct" } else { "a map with texts as keys" };
+                let expected = if schema.is_some() { "a struct" } else { "a map with string keys" };
                 Err(DataError::Unfit { what: purpose, expected, found })
             }
         }
@@ -108,7 +110,7 @@ pub(super) fn put(entries: &mut Vec<(Value, Value)>, name: &str, value: Value) {
     }
 }
 
-/// Returns what a value counts as: the default of its schema stands for null.
+/// Returns the value, or the schema's default if the value is null.
 pub(super) fn or_default(value: Value, schema: &Schema) -> Value {
     match (value, &schema.default) {
         (Value::Null, Some(default)) => default.clone(),

@@ -1,4 +1,4 @@
-//! `RegexRouter`: gives records whose topic matches a pattern another topic.
+//! `RegexRouter`: renames the topic of records whose topic name matches a regular expression.
 
 use std::sync::Arc;
 
@@ -8,29 +8,29 @@ use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, DataError, Reco
 use super::kind::TransformKind;
 
 const KEYS: &[ConfigKey] = &[
-    ConfigKey::new("regex", ConfigType::String, "The pattern that the whole name of the topic must match."),
+    ConfigKey::new("regex", ConfigType::String, "The regular expression that the whole topic name must match."),
     ConfigKey::new(
         "replacement",
         ConfigType::String,
-        "The new topic; $1 or ${name} stand for groups of the pattern.",
+        "The new topic name; $1 or ${name} refer to groups of the regular expression.",
     ),
 ];
 
 pub(super) const KIND: TransformKind = TransformKind::of_records("RegexRouter", KEYS, |_, settings| {
     let regex =
-        whole(settings.text("regex")).map_err(|error| ConfigProblem::new("regex", error.to_string()))?;
+        full_match_regex(settings.text("regex")).map_err(|error| ConfigProblem::new("regex", error.to_string()))?;
     Ok(Box::new(RegexRouter { regex, replacement: settings.text("replacement").to_owned(), last: None }))
 });
 
-/// Makes a pattern that matches whole texts only, as Java's `matches`.
-pub(crate) fn whole(pattern: &str) -> Result<Regex, regex::Error> {
+/// Compiles a pattern that must match the whole input, like Java's `Matcher.matches`.
+pub(crate) fn full_match_regex(pattern: &str) -> Result<Regex, regex::Error> {
     Regex::new(&format!("^(?:{pattern})$"))
 }
 
 struct RegexRouter {
     regex: Regex,
     replacement: String,
-    /// Topic and what became of it, as records of a topic come one after the other.
+    /// The last input topic and its replacement; consecutive records usually have the same topic.
     last: Option<(Arc<str>, Arc<str>)>,
 }
 
@@ -50,14 +50,14 @@ impl Transform for RegexRouter {
     }
 }
 
-/// Puts groups into a replacement by the rules of Java's `Matcher.replaceFirst`: a number is read as long as such a group
-/// exists, a backslash takes the next letter as it is.
+/// Expands group references like Java's `Matcher.replaceFirst`: `$` takes the longest number that names an
+/// existing group, and a backslash escapes the next character.
 pub(super) fn expand(replacement: &str, captures: &Captures<'_>) -> String {
     let mut expanded = String::new();
     let mut rest = replacement;
-    while let Some(letter) = rest.chars().next() {
-        rest = &rest[letter.len_utf8()..];
-        match letter {
+    while let Some(character) = rest.chars().next() {
+        rest = &rest[character.len_utf8()..];
+        match character {
             '\\' => {
                 expanded.extend(rest.chars().next());
                 rest = rest.get(rest.chars().next().map_or(0, char::len_utf8)..).unwrap_or_default();
@@ -68,7 +68,7 @@ pub(super) fn expand(replacement: &str, captures: &Captures<'_>) -> String {
                 rest = after;
             }
             '$' => {
-                let mut length = rest.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(rest.len());
+                let mut length = rest.find(|character: char| !character.is_ascii_digit()).unwrap_or(rest.len());
                 let group = |length: usize| rest[..length].parse::<usize>().unwrap_or(usize::MAX);
                 while length > 1 && group(length) >= captures.len() {
                     length -= 1;
@@ -76,7 +76,7 @@ pub(super) fn expand(replacement: &str, captures: &Captures<'_>) -> String {
                 expanded.push_str(captures.get(group(length)).map_or("", |group| group.as_str()));
                 rest = &rest[length..];
             }
-            letter => expanded.push(letter),
+            character => expanded.push(character),
         }
     }
     expanded
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn topics_that_match_as_a_whole_are_renamed_by_the_rules_of_java() {
+    fn fully_matching_topics_are_renamed_as_in_java() {
         let cases = [
             (r"([^.]+)\.([^.]+)\.([^.]+)", "$3", "shop.public.orders", "orders"),
             (r"([^.]+)\.([^.]+)\.([^.]+)", "$1_$12", "shop.public.orders", "shop_shop2"),

@@ -1,4 +1,4 @@
-//! `ReplaceField`: leaves fields out, or gives them other names. Null stays null.
+//! `ReplaceField`: filters and renames fields. Null passes through.
 
 use std::sync::Arc;
 
@@ -14,11 +14,11 @@ const fn list(name: &'static str, documentation: &'static str) -> ConfigKey {
 }
 
 const KEYS: &[ConfigKey] = &[
-    list("exclude", "The fields to leave out, even if they are included."),
-    list("include", "The only fields to keep, if there are any here."),
-    list("renames", "New names of fields, old:new."),
-    list("blacklist", "The old name of exclude."),
-    list("whitelist", "The old name of include."),
+    list("exclude", "The fields to drop; takes precedence over include."),
+    list("include", "The fields to keep; if empty, all fields are kept."),
+    list("renames", "The fields to rename, each as old:new."),
+    list("blacklist", "Deprecated name of exclude."),
+    list("whitelist", "Deprecated name of include."),
 ];
 
 pub(super) const KIND: TransformKind = TransformKind::of_parts("ReplaceField", KEYS, |part, settings| {
@@ -52,7 +52,7 @@ impl Names {
         Ok(Self { exclude: both("exclude", "blacklist"), include: both("include", "whitelist"), renames })
     }
 
-    /// Returns the name that a field has from now on, if it stays.
+    /// Returns a field's output name, or `None` if the field is dropped.
     fn get<'a>(&'a self, field: &'a str) -> Option<&'a str> {
         let is_in = |names: &[String]| names.iter().any(|name| name == field);
         let stays = !is_in(&self.exclude) && (self.include.is_empty() || is_in(&self.include));
@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_stay_go_and_change_their_names() {
+    fn fields_are_included_excluded_and_renamed() {
         let config = [("include", "a,b"), ("blacklist", "b"), ("renames", "a:x")];
         let mut replace = build("ReplaceField$Value", &config);
         let one = || Value::Int8(1);

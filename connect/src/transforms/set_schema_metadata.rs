@@ -1,4 +1,4 @@
-//! `SetSchemaMetadata`: gives a schema another name or version.
+//! `SetSchemaMetadata`: sets the name or version of the key or value schema.
 
 use std::sync::Arc;
 
@@ -8,8 +8,8 @@ use super::kind::{TransformKind, on_part};
 use super::part::{Change, SchemaCache};
 
 const KEYS: &[ConfigKey] = &[
-    ConfigKey::new("schema.name", ConfigType::String, "The name.").optional(),
-    ConfigKey::new("schema.version", ConfigType::Int, "The version.").optional(),
+    ConfigKey::new("schema.name", ConfigType::String, "The schema name to set.").optional(),
+    ConfigKey::new("schema.version", ConfigType::Int, "The schema version to set.").optional(),
 ];
 
 pub(super) const KIND: TransformKind =
@@ -32,7 +32,7 @@ impl Change for SetSchemaMetadata {
             if datum.value.is_null() {
                 return Ok(datum);
             }
-            let (expected, found) = ("values with a schema", "one without".to_owned());
+            let (expected, found) = ("a value with a schema", "a schemaless value".to_owned());
             return Err(DataError::Unfit { what: "SetSchemaMetadata", expected, found });
         };
         let changed = self.schemas.get(schema, |schema| {
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_given_stays() {
+    fn metadata_that_is_not_configured_is_kept() {
         let schema = Arc::new(Schema::new(SchemaKind::Int8).named("old").versioned(3));
         let mut set = build("SetSchemaMetadata$Value", &[("schema.name", "new")]);
         let changed = set(Datum::new(schema, Value::Int8(1))).unwrap().schema.unwrap();

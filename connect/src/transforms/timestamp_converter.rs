@@ -1,4 +1,5 @@
-//! `TimestampConverter`: writes a point in time in another form. Null stays null.
+//! `TimestampConverter`: converts timestamps between strings, Unix time and Connect's `Date`, `Time` and
+//! `Timestamp` types. Null passes through.
 
 use std::sync::Arc;
 
@@ -12,17 +13,17 @@ use super::kind::{TransformKind, on_part};
 use super::part::{Change, Fields, SchemaCache};
 
 const KEYS: &[ConfigKey] = &[
-    ConfigKey::new("target.type", ConfigType::String, "The new form.").one_of(&[
+    ConfigKey::new("target.type", ConfigType::String, "The representation to convert to.").one_of(&[
         "string",
         "unix",
         "Date",
         "Time",
         "Timestamp",
     ]),
-    ConfigKey::new("field", ConfigType::String, "The field; without one, the whole key or value.").or(""),
-    ConfigKey::new("format", ConfigType::String, "The pattern of Java's SimpleDateFormat that texts have.")
+    ConfigKey::new("field", ConfigType::String, "The field to convert; if empty, the whole key or value.").or(""),
+    ConfigKey::new("format", ConfigType::String, "The SimpleDateFormat pattern for string input or output.")
         .or(""),
-    ConfigKey::new("unix.precision", ConfigType::String, "What numbers count since the Unix epoch.")
+    ConfigKey::new("unix.precision", ConfigType::String, "The unit of Unix time values.")
         .or("milliseconds")
         .one_of(&["seconds", "milliseconds", "microseconds", "nanoseconds"]),
 ];
@@ -53,7 +54,7 @@ struct TimestampConverter {
 struct Forms {
     target: Target,
     format: Option<DateFormat>,
-    /// Of the numbers that count from the Unix epoch.
+    /// The precision of Unix time values.
     units_per_second: i64,
 }
 
@@ -68,7 +69,7 @@ impl Forms {
         };
         let pattern = settings.text("format");
         if target == Target::Text && pattern.trim().is_empty() {
-            return Err(ConfigProblem::new("format", "The type string needs a format"));
+            return Err(ConfigProblem::new("format", "format is required when target.type is string"));
         }
         let format = (!pattern.trim().is_empty())
             .then(|| DateFormat::new(pattern, Dialect::SimpleDateFormat))
@@ -112,7 +113,8 @@ impl Forms {
         })
     }
 
-    /// Returns milliseconds since the Unix epoch; how a value counts its schema says, or, without one, its type.
+    /// Returns a value as milliseconds since the Unix epoch. Its unit comes from its logical type, or else
+    /// from its value type.
     fn read(&self, schema: Option<&Schema>, value: &Value) -> Result<Option<i64>, DataError> {
         let is = |name| schema.is_some_and(|schema| schema.is_named(name));
         Ok(Some(match value {
@@ -120,13 +122,13 @@ impl Forms {
             Value::String(text) => {
                 let format = self.format.as_ref().ok_or_else(|| DataError::Unfit {
                     what: "TimestampConverter without a format",
-                    expected: "numbers, dates and times",
-                    found: "a text".to_owned(),
+                    expected: "a number, date or time",
+                    found: "a string".to_owned(),
                 })?;
                 let time = format.parse(text).and_then(|time| time.milliseconds(&TimeZone::UTC));
                 time.ok_or_else(|| DataError::Unreadable {
                     value: text.to_string(),
-                    expected: format!("a time of the form {}", format.pattern()),
+                    expected: format!("a timestamp in the format {}", format.pattern()),
                 })?
             }
             Value::Int32(days) if is(DATE) => i64::from(*days) * DAY_MS,
@@ -137,7 +139,7 @@ impl Forms {
                 i64::try_from(milliseconds).map_err(|_| out_of_range(value))?
             }
             _ => {
-                let expected = "int64, texts, dates and times";
+                let expected = "an int64, string, date or time";
                 let found = value.kind_name().to_owned();
                 return Err(DataError::Unfit { what: "TimestampConverter", expected, found });
             }
@@ -147,7 +149,7 @@ impl Forms {
 
 fn out_of_range(value: &Value) -> DataError {
     let value = Datum::schemaless(value.clone()).to_string();
-    DataError::Unreadable { value, expected: "a point in time that the new form has".to_owned() }
+    DataError::Unreadable { value, expected: "within the range of the target type".to_owned() }
 }
 
 impl Change for TimestampConverter {
@@ -195,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_time_takes_another_form() {
+    fn timestamps_convert_between_representations() {
         let convert = |config: &[(&str, &str)], value| {
             build("TimestampConverter$Value", config)(Datum::schemaless(value)).unwrap().value
         };
@@ -213,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn the_schema_of_a_field_says_how_it_counts() {
+    fn the_logical_type_of_a_field_determines_its_unit() {
         let date = Schema::new(SchemaKind::Int32).named(DATE).optional();
         let schema = Arc::new(Schema::of_fields([("at", date)]));
         let mut convert = build("TimestampConverter$Value", &[("target.type", "unix"), ("field", "at")]);
@@ -224,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_need_a_format() {
+    fn strings_require_a_format() {
         assert!(try_build("TimestampConverter$Value", &[("target.type", "string")]).is_err());
         let mut convert = build("TimestampConverter$Value", &[("target.type", "unix")]);
         assert!(convert(Datum::schemaless(text("2017"))).is_err());

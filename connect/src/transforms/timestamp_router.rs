@@ -1,4 +1,4 @@
-//! `TimestampRouter`: makes the time of a record a part of its topic.
+//! `TimestampRouter`: builds the topic name from the original topic and the record timestamp.
 
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, DataError, Record, Transform};
 use tidemill_date_format::{DateFormat, Dialect, TimeZone};
@@ -9,13 +9,13 @@ const KEYS: &[ConfigKey] = &[
     ConfigKey::new(
         "topic.format",
         ConfigType::String,
-        "The new topic; ${topic} and ${timestamp} stand for the old one and the time.",
+        "The new topic name; ${topic} is the original topic and ${timestamp} the formatted timestamp.",
     )
     .or("${topic}-${timestamp}"),
     ConfigKey::new(
         "timestamp.format",
         ConfigType::String,
-        "The pattern of Java's SimpleDateFormat for the time, in UTC.",
+        "The SimpleDateFormat pattern for the timestamp, in UTC.",
     )
     .or("yyyyMMdd"),
 ];
@@ -36,8 +36,8 @@ impl Transform for TimestampRouter {
         let text = record.timestamp.and_then(|timestamp| self.format.format(timestamp, &TimeZone::UTC));
         let unfit = || DataError::Unfit {
             what: "TimestampRouter",
-            expected: "records with a time",
-            found: "one without".to_owned(),
+            expected: "a record with a timestamp",
+            found: "a record without one".to_owned(),
         };
         let topic =
             self.topic.replace("${topic}", &record.topic).replace("${timestamp}", &text.ok_or_else(unfit)?);

@@ -89,7 +89,7 @@ impl TimezoneConverter {
         if includes && !settings.list("exclude.list").is_empty() {
             return Err(ConfigProblem::new(
                 "include.list",
-                "Give either include.list or exclude.list, not both",
+                "Set either include.list or exclude.list, not both",
             ));
         }
         let key = if includes { "include.list" } else { "exclude.list" };
@@ -126,7 +126,7 @@ impl TimezoneConverter {
 }
 
 fn with_offset(instant: Timestamp, offset: Offset) -> String {
-    // The text has whole minutes, and local mean times before 1900 have seconds too.
+    // The output format has whole minutes, but local mean time offsets before 1900 also have seconds.
     match Offset::from_seconds(offset.seconds() / 60 * 60) {
         Ok(offset) if !offset.is_zero() => instant.display_with_offset(offset).to_string(),
         _ => instant.to_string(),

@@ -1,4 +1,4 @@
-//! `ValueToKey`: makes a new key of fields of the value.
+//! `ValueToKey`: replaces the key with a new one built from fields of the value.
 
 use tidemill_connect_api::{
     ConfigKey, ConfigType, DataError, Datum, Record, Schema, SchemaKind, Transform, Value,
@@ -7,7 +7,7 @@ use tidemill_connect_api::{
 use super::kind::TransformKind;
 use super::part::SchemaCache;
 
-const KEYS: &[ConfigKey] = &[ConfigKey::new("fields", ConfigType::List, "The fields that make the key.")];
+const KEYS: &[ConfigKey] = &[ConfigKey::new("fields", ConfigType::List, "The value fields that form the key.")];
 
 pub(super) const KIND: TransformKind = TransformKind::of_records("ValueToKey", KEYS, |_, settings| {
     Ok(Box::new(ValueToKey { fields: settings.list("fields").to_vec(), schemas: SchemaCache::new() }))
@@ -44,7 +44,7 @@ impl Transform for ValueToKey {
             }
             (_, value) => {
                 let found = value.kind_name().to_owned();
-                return Err(DataError::Unfit { what: "ValueToKey", expected: "values with fields", found });
+                return Err(DataError::Unfit { what: "ValueToKey", expected: "a struct or a map", found });
             }
         };
         Ok(Some(Record { key, ..record }))
@@ -66,6 +66,6 @@ mod tests {
         assert_eq!(key, map(&[("b", text("2")), ("a", text("1"))]));
         let schema = Arc::new(Schema::of_fields([("a", Schema::new(SchemaKind::Int8))]));
         let value = Datum::new(schema, Value::Struct(vec![Value::Int8(1)]));
-        assert_eq!(transform.apply(record(value)).unwrap_err().to_string(), "there is no field b");
+        assert_eq!(transform.apply(record(value)).unwrap_err().to_string(), "field b does not exist");
     }
 }

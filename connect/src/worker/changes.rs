@@ -1,4 +1,5 @@
-//! What the REST API changes: a change is stored first, then everything follows it.
+//! The herder operations that modify connectors. Each change is written to the config topic first and then
+//! applied.
 
 use std::collections::BTreeSet;
 
@@ -6,13 +7,13 @@ use tidemill_connect_api::Config;
 
 use super::herder::Herder;
 use super::request_error::RequestError;
-use super::task_job::Surroundings;
+use super::task_job::SharedState;
 use crate::plugins::CheckedKey;
 use crate::secrets::HIDDEN;
 use crate::storage::{StoredConnector, TargetState};
 
 impl Herder {
-    /// Creates a connector; unlike [`put`](Self::put), not if it exists.
+    /// Creates a connector. Unlike [`put`](Self::put), fails if it already exists.
     pub(crate) async fn create(
         &self,
         name: &str,
@@ -21,26 +22,27 @@ impl Herder {
     ) -> Result<StoredConnector, RequestError> {
         self.check(&config).await?;
         let _change = self.change().await?;
-        let configs = &self.surroundings.configs;
+        let configs = &self.shared.configs;
         if configs.get(name).is_some() {
             return Err(RequestError::Exists { connector: name.to_owned() });
         }
         configs.put_target(name, target).await?;
         configs.put(name, &config).await?;
-        self.settle().await;
+        self.reconcile().await;
         self.connector(name)
     }
 
-    /// Creates a connector or changes its configuration; says whether it is new. The same configuration changes nothing.
+    /// Creates or reconfigures a connector, and returns it with whether it is new. An unchanged configuration
+    /// is not written.
     pub(crate) async fn put(
         &self,
         name: &str,
         mut config: Config,
     ) -> Result<(StoredConnector, bool), RequestError> {
-        let configs = &self.surroundings.configs;
+        let configs = &self.shared.configs;
         let shown = configs.get(name).unwrap_or_default();
         for (key, value) in config.iter_mut().filter(|(_, value)| *value == HIDDEN) {
-            // Whoever sends back what was shown means what is stored.
+            // A client that sends back the masked placeholder keeps the stored secret.
             if let Some(stored) = shown.config.get(key) {
                 value.clone_from(stored);
             }
@@ -50,12 +52,12 @@ impl Herder {
         let before = configs.get(name);
         if before.as_ref().is_none_or(|before| before.config != config) {
             configs.put(name, &config).await?;
-            self.settle().await;
+            self.reconcile().await;
         }
         Ok((self.connector(name)?, before.is_none()))
     }
 
-    /// Refuses a configuration that is wrong.
+    /// Rejects an invalid configuration, and logs the warnings for a valid one.
     pub(super) async fn check(&self, config: &Config) -> Result<(), RequestError> {
         let checked = self.plugins().check(config, self.config()).await;
         let errors: Vec<String> = checked.into_iter().flat_map(|CheckedKey { errors, .. }| errors).collect();
@@ -68,13 +70,13 @@ impl Herder {
         Ok(())
     }
 
-    /// Deletes a connector. What its source has read stays known: a new connector of this name goes on there.
+    /// Deletes a connector. Its offsets are kept, so a new connector with the same name resumes from them.
     pub(crate) async fn delete(&self, name: &str) -> Result<(), RequestError> {
         let _change = self.change().await?;
         let connector = self.connector(name)?;
-        let Surroundings { configs, statuses, .. } = &*self.surroundings;
+        let SharedState { configs, statuses, .. } = &*self.shared;
         configs.delete(name).await?;
-        self.settle().await;
+        self.reconcile().await;
         statuses.remove(name, None).await;
         for task in 0..connector.tasks.len() {
             statuses.remove(name, Some(task)).await;
@@ -89,25 +91,25 @@ impl Herder {
         if connector.target == target {
             return Ok(());
         }
-        self.surroundings.configs.put_target(name, target).await?;
-        self.settle().await;
+        self.shared.configs.put_target(name, target).await?;
+        self.reconcile().await;
         if target == TargetState::Stopped {
             for task in 0..connector.tasks.len() {
-                self.surroundings.statuses.remove(name, Some(task)).await;
+                self.shared.statuses.remove(name, Some(task)).await;
             }
         }
         Ok(())
     }
 
-    /// Asks a connector again for its tasks, if it failed to say them. Those that run go on.
+    /// Retries generating a connector's task configurations if that failed. Running tasks are not restarted.
     pub(crate) async fn restart_connector(&self, name: &str) -> Result<(), RequestError> {
         let _change = self.change().await?;
         self.connector(name)?;
-        self.settle().await;
+        self.reconcile().await;
         Ok(())
     }
 
-    /// Starts one task of a connector anew, or all, or all that failed.
+    /// Restarts one task, all tasks or all failed tasks of a connector.
     pub(crate) async fn restart(
         &self,
         name: &str,
@@ -116,8 +118,8 @@ impl Herder {
     ) -> Result<(), RequestError> {
         let _change = self.change().await?;
         self.connector(name)?;
-        self.surroundings.configs.put_restart(name, task, only_failed).await?;
-        self.settle().await;
+        self.shared.configs.put_restart(name, task, only_failed).await?;
+        self.reconcile().await;
         Ok(())
     }
 
@@ -127,10 +129,10 @@ impl Herder {
             return Err(RequestError::Disabled { what: "Topic tracking", key: "topic.tracking.enable" });
         }
         self.connector(name)?;
-        Ok(self.surroundings.statuses.topics(name))
+        Ok(self.shared.statuses.topics(name))
     }
 
-    /// Forgets which topics a connector has used.
+    /// Clears a connector's active topics.
     pub(crate) async fn reset_topics(&self, name: &str) -> Result<(), RequestError> {
         self.topics(name)?;
         if !self.config().resets_topics {
@@ -138,20 +140,20 @@ impl Herder {
             return Err(RequestError::Disabled { what, key: "topic.tracking.allow.reset" });
         }
         let _change = self.change().await?;
-        Ok(self.surroundings.statuses.reset_topics(name).await?)
+        Ok(self.shared.statuses.reset_topics(name).await?)
     }
 
-    /// Sets what a logger of this worker says.
+    /// Sets a log level on this worker.
     pub(crate) fn set_level(&self, logger: &str, level: &'static str) -> Result<(), RequestError> {
         if !self.loggers.can_change() {
-            return Err(RequestError::Disabled { what: "Changing what is logged", key: "log_filter" });
+            return Err(RequestError::Disabled { what: "Changing log levels", key: "log_filter" });
         }
-        self.loggers.set(logger, level, self.surroundings.clock.now().wall_ms);
+        self.loggers.set(logger, level, self.shared.clock.now().wall_ms);
         Ok(())
     }
 
-    /// Sets what a logger says, on all workers.
+    /// Sets a log level on all workers.
     pub(crate) async fn set_level_of_all(&self, logger: &str, level: &str) -> Result<(), RequestError> {
-        Ok(self.surroundings.configs.put_level(logger, level).await?)
+        Ok(self.shared.configs.put_level(logger, level).await?)
     }
 }

@@ -1,4 +1,4 @@
-//! What stands between a connector and the bytes of its topics: transforms and converters.
+//! Applies a connector's transforms and converters, between Connect records and serialized Kafka records.
 
 use bytes::Bytes;
 use tidemill_client::{Header, ProducerRecord};
@@ -11,10 +11,10 @@ use super::task_job::TaskJob;
 use crate::converters::{self, header_text};
 use crate::transforms::{Chain, keys_with_prefix};
 
-/// Why a record does not get through, and where.
-pub(super) type Refusal = (Stage, DataError);
+/// A record's conversion error, with the stage in which it occurred.
+pub(super) type StageError = (Stage, DataError);
 
-/// See the module.
+/// The converters and transforms of one task.
 pub(super) struct Conversion {
     key: Box<dyn Converter>,
     value: Box<dyn Converter>,
@@ -22,9 +22,9 @@ pub(super) struct Conversion {
 }
 
 impl Conversion {
-    /// Makes the converters that a connector names, or the worker's, and its transforms.
+    /// Creates the connector's transforms and converters. Converters default to the worker's.
     pub(super) fn new(job: &TaskJob) -> Result<Self, TaskError> {
-        let worker = &job.surroundings.config;
+        let worker = &job.shared.config;
         let build = |key: &str, default: &str| match job.connector_config.get(key) {
             Some(class) => converters::build(class, &under(&job.connector_config, key)),
             None => converters::build(default, &worker.with_prefix(&format!("{key}."))),
@@ -37,8 +37,8 @@ impl Conversion {
         })
     }
 
-    /// Makes what a topic gets of a source's record; nothing if a transform drops it.
-    pub(super) fn write(&mut self, record: Record) -> Result<Option<ProducerRecord>, Refusal> {
+    /// Transforms and serializes a source record; returns `None` if a transform drops it.
+    pub(super) fn write(&mut self, record: Record) -> Result<Option<ProducerRecord>, StageError> {
         let Some(record) = self.transforms.apply(record).map_err(at(Stage::Transformation))? else {
             return Ok(None);
         };
@@ -52,8 +52,8 @@ impl Conversion {
         }))
     }
 
-    /// Makes what a sink gets of a topic's record; nothing if a transform drops it.
-    pub(super) fn read(&mut self, raw: &RawRecord<'_>) -> Result<Option<Record>, Refusal> {
+    /// Deserializes and transforms a consumed record; returns `None` if a transform drops it.
+    pub(super) fn read(&mut self, raw: &RawRecord<'_>) -> Result<Option<Record>, StageError> {
         let topic = &raw.origin.partition.topic;
         let record = Record {
             topic: topic.clone(),
@@ -72,11 +72,11 @@ fn under(config: &Config, key: &str) -> Config {
     keys_with_prefix(config, &format!("{key}."))
 }
 
-fn at(stage: Stage) -> impl Fn(DataError) -> Refusal {
+fn at(stage: Stage) -> impl Fn(DataError) -> StageError {
     move |error| (stage, error)
 }
 
-/// Returns the headers of a record as topics have them: texts.
+/// Serializes a record's headers as strings.
 pub(super) fn headers(record: &Record) -> Vec<Header> {
     let text = |datum: &Datum| (!datum.value.is_null()).then(|| Bytes::from(header_text::write(datum)));
     let header = |header: &tidemill_connect_api::Header| Header {

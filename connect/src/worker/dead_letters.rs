@@ -1,4 +1,5 @@
-//! The dead letter queue: a topic that gets the records which a connector skips, as they were, with headers that say why.
+//! The dead letter queue: a topic that receives skipped records unchanged, optionally with headers that
+//! describe the error.
 
 use std::any::type_name_of_val;
 use std::error::Error;
@@ -16,10 +17,10 @@ use super::task_job::TaskJob;
 use super::task_thread::Calls;
 use crate::missing_topic;
 
-/// How much of a text a header has: some errors repeat the value that they are about.
-const MAX_LETTERS: usize = 4096;
+/// The maximum length of a context header, in characters; some error messages include the whole value.
+const MAX_CHARS: usize = 4096;
 
-/// A record as its topic has it.
+/// A serialized record with its origin.
 pub(super) struct RawRecord<'a> {
     pub(super) origin: Origin,
     pub(super) key: Option<&'a [u8]>,
@@ -29,7 +30,7 @@ pub(super) struct RawRecord<'a> {
 }
 
 impl<'a> RawRecord<'a> {
-    /// Takes a record as it was read from a partition.
+    /// Wraps a record consumed from `partition`.
     pub(super) fn new(partition: &TopicPartition, record: RecordRef<'a>) -> Self {
         let header = |header: HeaderRef<'_>| Header {
             key: header.key_text().into_owned(),
@@ -45,7 +46,7 @@ impl<'a> RawRecord<'a> {
     }
 }
 
-/// See the module.
+/// Writes one task's skipped records to the dead letter queue.
 pub(super) struct DeadLetters {
     topic: Arc<str>,
     has_context: bool,
@@ -54,15 +55,15 @@ pub(super) struct DeadLetters {
 }
 
 impl DeadLetters {
-    /// Creates the topic if it is missing, with one partition. What a source skips goes the way of its records, by their producer:
-    /// also into their transactions.
+    /// Creates the topic with one partition if it is missing. A source task passes its own `producer`, so
+    /// that dead letters are part of its transactions.
     pub(super) fn open(
         job: &TaskJob,
         settings: &Settings,
         calls: &Calls,
         producer: Option<&BlockingProducer>,
     ) -> Result<Self, TaskError> {
-        let worker = &job.surroundings.config;
+        let worker = &job.shared.config;
         let topic: Arc<str> = settings.text("errors.deadletterqueue.topic.name").trim().into();
         let admin =
             worker.admin(&job.connector_config).and_then(Admin::connect).map_err(TaskError::Client)?;
@@ -80,7 +81,7 @@ impl DeadLetters {
         Ok(Self { topic, has_context, job: job.clone(), producer })
     }
 
-    /// Stores a record. One that is too large for the queue leaves its place there, and why.
+    /// Writes a record to the queue. If it is too large, writes only its origin, the error and a short key.
     pub(super) fn send(
         &self,
         record: &RawRecord<'_>,
@@ -92,29 +93,29 @@ impl DeadLetters {
             headers.extend(self.context(record, stage, error));
         }
         let stored = match self.store(record.key, record.value, headers, record.timestamp) {
-            Err(too_large) if too_large.is_about_size() => {
+            Err(too_large) if too_large.is_too_large() => {
                 let (connector, reason) = (&self.job.id.connector, explain(&too_large));
                 tracing::warn!(
                     connector,
                     queue = %self.topic,
                     record = %record.origin,
-                    "only the place of a skipped record is in the dead letter queue: {reason}"
+                    "wrote a skipped record to the dead letter queue without its value: {reason}"
                 );
                 let mut headers = self.context(record, stage, error).to_vec();
                 headers.push(header(("value.omitted", reason)));
-                let key = record.key.filter(|key| key.len() <= MAX_LETTERS);
+                let key = record.key.filter(|key| key.len() <= MAX_CHARS);
                 self.store(key, None, headers, record.timestamp)
             }
             stored => stored,
         };
-        self.job.figures.count(|counts| {
+        self.job.metrics.count(|counts| {
             counts.dead_letters += 1;
             counts.failed_dead_letters += u64::from(stored.is_err());
         });
         stored
     }
 
-    /// Returns when the queue has a letter.
+    /// Sends a record and waits for its acknowledgement.
     fn store(
         &self,
         key: Option<&[u8]>,
@@ -153,6 +154,6 @@ impl DeadLetters {
 }
 
 fn header((name, text): (&str, String)) -> Header {
-    let text: String = text.chars().take(MAX_LETTERS).collect();
+    let text: String = text.chars().take(MAX_CHARS).collect();
     Header { key: format!("__connect.errors.{name}"), value: Some(text.into()) }
 }

@@ -1,4 +1,7 @@
-//! Takes the records that a sink cannot write. The sink has values only, so the topic is read once more for what they were.
+//! The errant record reporter (KIP-610), which handles records that a sink cannot write.
+//!
+//! The sink has only converted values, so the original bytes are fetched again from the topic for the dead
+//! letter queue.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,18 +15,18 @@ use super::error_policy::{ErrorPolicy, Stage};
 use super::task_error::TaskError;
 use super::task_job::TaskJob;
 
-/// How long it takes at most to read a record.
+/// The time limit for fetching a record again.
 const REREAD: Duration = Duration::from_secs(30);
 
-/// See the module.
-pub(super) struct Errant {
+/// The errant record reporter of one sink task.
+pub(super) struct ErrantReporter {
     job: TaskJob,
     policy: Arc<ErrorPolicy>,
-    /// Made for the first record that is reported.
+    /// Created when the first record is reported.
     reader: Mutex<Option<Reader>>,
 }
 
-impl Errant {
+impl ErrantReporter {
     pub(super) fn new(job: &TaskJob, policy: Arc<ErrorPolicy>) -> Self {
         Self { job: job.clone(), policy, reader: Mutex::new(None) }
     }
@@ -42,11 +45,11 @@ impl Errant {
                 return self.policy.skip(Stage::TaskPut, error, Some(&raw), || origin.to_string());
             }
         }
-        self.policy.skip(Stage::TaskPut, error, None, || format!("{origin}, which its topic has no more"))
+        self.policy.skip(Stage::TaskPut, error, None, || format!("{origin}, which is no longer in the topic"))
     }
 }
 
-impl ErrantRecords for Errant {
+impl ErrantRecords for ErrantReporter {
     fn report(&self, record: Origin, error: ConnectorError) -> BoxFuture<'_, Result<(), ConnectorError>> {
         Box::pin(async move {
             if !self.policy.is_tolerant() {
@@ -54,12 +57,12 @@ impl ErrantRecords for Errant {
             }
             let skipped = self.skip(&record, &error);
             skipped
-                .map_err(|cause| ConnectorError::retriable(format!("report the record of {record}"), cause))
+                .map_err(|cause| ConnectorError::retriable(format!("report the errant record from {record}"), cause))
         })
     }
 }
 
-/// Reads records by their places. Those that a sink reports together are mostly neighbours: one poll serves many.
+/// Fetches records by offset. Records reported together are usually adjacent, so one poll serves many.
 struct Reader {
     consumer: BlockingConsumer,
     polled: Polled,
@@ -67,7 +70,7 @@ struct Reader {
 
 impl Reader {
     fn new(job: &TaskJob) -> Result<Self, TaskError> {
-        let config = job.surroundings.config.consumer(None, &job.connector_config);
+        let config = job.shared.config.consumer(None, &job.connector_config);
         let consumer = config.and_then(Consumer::connect).map_err(TaskError::Client)?;
         Ok(Self { consumer: consumer.blocking(), polled: Polled::default() })
     }
@@ -82,7 +85,7 @@ impl Reader {
         self.polled.batches().filter(is_meant)
     }
 
-    /// Polls the place of a record, unless it was polled with another.
+    /// Fetches the batch that contains a record, unless the previous poll returned it.
     fn read(&mut self, Origin { partition, offset }: &Origin) -> Result<(), TaskError> {
         let is_there = |batch: &ConsumedBatch| {
             let first = batch.records().next().and_then(Result::ok);

@@ -1,4 +1,5 @@
-//! What becomes of records that cannot be converted, transformed or written: the `errors.` keys.
+//! The `errors.*` keys, which control the handling of records that cannot be converted, transformed or
+//! written.
 
 use std::error::Error;
 
@@ -14,47 +15,47 @@ const fn key(name: &'static str, kind: ConfigType, documentation: &'static str) 
     ConfigKey::new(name, kind, documentation).group("Error Handling")
 }
 
-/// The keys of all connectors that concern errors.
+/// The error handling keys of all connectors.
 pub(crate) const KEYS: &[ConfigKey] = &[
     key(
         "errors.retry.timeout",
         ConfigType::Long,
-        "For how long a task is started again whose error may pass, in milliseconds; -1 for ever.",
+        "How long a task is restarted after retriable errors, in milliseconds; -1 retries forever.",
     )
     .or("-1")
     .at_least(-1),
     key(
         "errors.retry.delay.max.ms",
         ConfigType::Long,
-        "How long it waits at most before it is started again; twice as long each time up to this.",
+        "The maximum backoff before a restart, in milliseconds. The backoff doubles up to this limit.",
     )
     .or("60000")
     .at_least(0),
     key(
         "errors.tolerance",
         ConfigType::String,
-        "Whether a record that fails ends the task (none) or is skipped (all).",
+        "Whether a bad record fails the task (none) or is skipped (all).",
     )
     .or("none")
     .one_of(&["none", "all"]),
     key("errors.log.enable", ConfigType::Boolean, "Whether each skipped record is logged.").or("false"),
-    key("errors.deadletterqueue.topic.name", ConfigType::String, "The topic that gets what is skipped.")
+    key("errors.deadletterqueue.topic.name", ConfigType::String, "The topic that receives skipped records.")
         .or(""),
     key(
         "errors.deadletterqueue.topic.replication.factor",
         ConfigType::Short,
-        "Of that topic, if it is created.",
+        "The replication factor used to create the dead letter queue topic.",
     )
     .or("3"),
     key(
         "errors.deadletterqueue.context.headers.enable",
         ConfigType::Boolean,
-        "Whether headers say what went wrong.",
+        "Whether dead letters get headers that describe the error.",
     )
     .or("false"),
 ];
 
-/// Where a record failed, in Kafka Connect's words.
+/// The processing stage in which a record failed, as in Kafka Connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     KeyConverter,
@@ -77,7 +78,7 @@ impl Stage {
     }
 }
 
-/// See the module.
+/// The error handling of one task.
 pub(super) struct ErrorPolicy {
     job: TaskJob,
     is_tolerant: bool,
@@ -86,7 +87,8 @@ pub(super) struct ErrorPolicy {
 }
 
 impl ErrorPolicy {
-    /// Reads what a connector's configuration says; of a source, with its producer.
+    /// Reads the policy from the connector configuration. A source task passes its producer for the dead
+    /// letter queue.
     pub(super) fn new(
         job: &TaskJob,
         calls: &Calls,
@@ -105,16 +107,17 @@ impl ErrorPolicy {
         })
     }
 
-    /// Skips a record whose data are not what they must be, or ends the task with it.
-    pub(super) fn refuse(
+    /// Handles a record with invalid data: skips it if errors are tolerated, and otherwise returns the error
+    /// that fails the task.
+    pub(super) fn handle_bad_record(
         &self,
         stage: Stage,
         source: DataError,
         record: Option<&RawRecord<'_>>,
         place: impl Fn() -> String,
     ) -> Result<(), TaskError> {
-        let now_ms = self.job.surroundings.clock.now().wall_ms;
-        self.job.figures.count(|counts| {
+        let now_ms = self.job.shared.clock.now().wall_ms;
+        self.job.metrics.count(|counts| {
             counts.failures += 1;
             counts.last_error_ms = now_ms;
         });
@@ -124,17 +127,17 @@ impl ErrorPolicy {
         self.skip(stage, &source, record, place)
     }
 
-    /// Says whether somebody wants the records that are skipped.
+    /// Returns whether skipped records go to a dead letter queue.
     pub(super) fn keeps_records(&self) -> bool {
         self.dead_letters.is_some()
     }
 
-    /// Says whether errors end no task.
+    /// Returns whether `errors.tolerance` is `all`.
     pub(super) fn is_tolerant(&self) -> bool {
         self.is_tolerant
     }
 
-    /// Skips a record; returns when the dead letter queue has it, if there is one.
+    /// Skips a record, and waits until it is in the dead letter queue if there is one.
     pub(super) fn skip(
         &self,
         stage: Stage,
@@ -142,12 +145,12 @@ impl ErrorPolicy {
         record: Option<&RawRecord<'_>>,
         place: impl Fn() -> String,
     ) -> Result<(), TaskError> {
-        self.job.figures.count(|counts| counts.skipped += 1);
+        self.job.metrics.count(|counts| counts.skipped += 1);
         if self.logs {
             let (connector, stage) = (&self.job.id.connector, stage.name());
             let reason = self.job.masked.hide(&super::explain(error));
-            tracing::error!(connector, stage, record = place(), "a record was skipped: {reason}");
-            self.job.figures.count(|counts| counts.logged += 1);
+            tracing::error!(connector, stage, record = place(), "skipped a record: {reason}");
+            self.job.metrics.count(|counts| counts.logged += 1);
         }
         match (&self.dead_letters, record) {
             (Some(dead_letters), Some(record)) => dead_letters.send(record, stage, error),

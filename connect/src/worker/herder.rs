@@ -1,6 +1,7 @@
-//! What the REST API talks to. What is stored says what is to run; here everything follows it.
+//! The herder, which serves the REST handlers and keeps the running tasks in line with the stored
+//! configuration.
 //!
-//! What the API may change is in `changes` and `offsets`.
+//! Its modifying operations are in `changes` and `offsets`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,11 +14,11 @@ use tidemill_connect_api::Config;
 use tidemill_environment::SystemClock;
 use tokio::sync::{Mutex, MutexGuard};
 
-use super::division::Division;
+use super::task_generation::TaskGenerator;
 use super::request_error::RequestError;
 use super::running_tasks::RunningTasks;
-use super::task_figures::TaskFigures;
-use super::task_job::Surroundings;
+use super::task_metrics::TaskMetrics;
+use super::task_job::SharedState;
 use crate::cluster::Member;
 use crate::config::WorkerConfig;
 use crate::loggers::{self, Loggers};
@@ -26,35 +27,35 @@ use crate::storage::{
     ConfigTopic, OffsetTopic, Status, StatusTopic, StorageError, StoredConnector, TaskId, TaskState,
 };
 
-/// Why a worker does not start.
+/// An error that prevents the herder from starting.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum OpenError {
     #[error(transparent)]
     Storage(#[from] StorageError),
-    #[error("the configuration of the worker's clients is wrong")]
+    #[error("invalid Kafka client configuration for the worker")]
     Client(#[from] ConfigError),
-    #[error("the Kafka cluster does not answer (bootstrap.servers)")]
+    #[error("cannot reach the Kafka cluster; check bootstrap.servers")]
     Cluster(#[from] AdminError),
 }
 
-/// See the module.
+/// Manages the connectors and tasks of a worker.
 pub(crate) struct Herder {
-    pub(super) surroundings: Arc<Surroundings>,
-    division: Division,
+    pub(super) shared: Arc<SharedState>,
+    task_generator: TaskGenerator,
     tasks: RunningTasks,
-    /// Nothing if the worker is alone.
+    /// `None` if the worker is not in a group.
     member: Option<Member>,
     pub(crate) loggers: Loggers,
-    /// Decides who may ask the REST API for what.
+    /// Authorizes REST requests.
     pub(crate) authorizer: Authorizer,
-    /// Up to where levels were set that are for all workers.
+    /// The config topic offset up to which cluster-wide log levels have been applied.
     levels_until: AtomicI64,
-    /// Whoever changes something holds it meanwhile.
+    /// Held for the duration of each change, to serialize changes.
     pub(super) changes: Mutex<()>,
 }
 
 impl Herder {
-    /// Reads what is stored, and starts what is to run here.
+    /// Loads the stored state and starts this worker's tasks.
     pub(crate) async fn open(
         config: WorkerConfig,
         plugins: Plugins,
@@ -64,13 +65,13 @@ impl Herder {
     ) -> Result<Arc<Self>, OpenError> {
         let clock = Arc::new(SystemClock::new());
         let admin = config.admin(&Config::new()).and_then(Admin::connect)?;
-        // A new topic takes a while to be led: they wait for that together.
+        // Open the topics concurrently, because each new topic must wait for a leader election.
         let (configs, offsets, statuses) = tokio::try_join!(
             ConfigTopic::open(&config),
             OffsetTopic::open(&config),
             StatusTopic::open(&config, worker_id.clone()),
         )?;
-        let surroundings = Arc::new(Surroundings {
+        let shared = Arc::new(SharedState {
             cluster_id: admin.describe_cluster().await?.cluster_id,
             configs,
             offsets,
@@ -79,29 +80,29 @@ impl Herder {
             plugins,
             config,
         });
-        let config = &surroundings.config;
+        let config = &shared.config;
         let member = config.group.as_ref().map(|group| Member::join(config, group, worker_id, clock));
         let herder = Arc::new(Self {
-            division: Division(Arc::clone(&surroundings)),
-            tasks: RunningTasks::new(Arc::clone(&surroundings)),
+            task_generator: TaskGenerator(Arc::clone(&shared)),
+            tasks: RunningTasks::new(Arc::clone(&shared)),
             member: member.transpose()?,
             loggers,
             authorizer,
-            levels_until: AtomicI64::new(surroundings.configs.end()),
+            levels_until: AtomicI64::new(shared.configs.end()),
             changes: Mutex::default(),
-            surroundings,
+            shared,
         });
-        herder.settle().await;
+        herder.reconcile().await;
         Ok(herder)
     }
 
-    /// Follows what others change, for as long as the worker runs.
+    /// Applies configuration and assignment changes for as long as the worker runs.
     pub(crate) async fn follow(self: Arc<Self>) {
-        /// What failed may succeed after this time.
-        const LOOK: Duration = Duration::from_secs(30);
-        let mut stored = self.surroundings.configs.changes();
+        /// The interval at which failed steps are retried when nothing changes.
+        const RETRY_INTERVAL: Duration = Duration::from_secs(30);
+        let mut stored = self.shared.configs.changes();
         loop {
-            let ordered = async {
+            let assigned = async {
                 match &self.member {
                     Some(member) => member.changed().await,
                     None => std::future::pending().await,
@@ -109,39 +110,40 @@ impl Herder {
             };
             tokio::select! {
                 Ok(()) = stored.changed() => {}
-                () = ordered => {}
-                () = tokio::time::sleep(LOOK) => {}
+                () = assigned => {}
+                () = tokio::time::sleep(RETRY_INTERVAL) => {}
             }
             self.follow_levels();
             let _changes = self.changes.lock().await;
-            self.settle().await;
+            self.reconcile().await;
             if self.outage().is_none() {
-                self.surroundings.statuses.republish().await;
+                self.shared.statuses.republish().await;
             }
         }
     }
 
-    /// Sets the levels that were set for all workers since the last time.
+    /// Applies the cluster-wide log levels that were set since the last call.
     fn follow_levels(&self) {
-        let configs = &self.surroundings.configs;
+        let configs = &self.shared.configs;
         let until = configs.end();
         let since = self.levels_until.swap(until, Ordering::Relaxed);
         for (logger, level) in configs.levels_since(since) {
             if let Some(level) = loggers::level(&level) {
-                self.loggers.set(&logger, level, self.surroundings.clock.now().wall_ms);
+                self.loggers.set(&logger, level, self.shared.clock.now().wall_ms);
             }
         }
     }
 
-    /// Has everything follow what is stored: connectors, if this worker leads, and the tasks that run here.
-    pub(super) async fn settle(&self) {
+    /// Reconciles with the stored configuration: updates task configurations if this worker is the leader,
+    /// then starts and stops local tasks.
+    pub(super) async fn reconcile(&self) {
         if self.is_leader() {
-            self.division.settle().await;
+            self.task_generator.reconcile().await;
         }
         let is_mine = |task: &TaskId| self.member.as_ref().is_none_or(|member| member.has(task));
         let running = self.tasks.follow(is_mine).await;
         if let Some(member) = &self.member {
-            member.tell(self.surroundings.configs.all_tasks(), running);
+            member.update_tasks(self.shared.configs.all_tasks(), running);
         }
     }
 
@@ -149,13 +151,14 @@ impl Herder {
         self.member.as_ref().is_none_or(Member::is_leader)
     }
 
-    /// Returns which worker changes connectors, `host:port`, unless it is this one.
+    /// Returns the leader's `host:port`, or an error if there is no leader; `None` if this worker is the
+    /// leader.
     pub(crate) fn other_leader(&self) -> Option<Result<String, RequestError>> {
         let member = self.member.as_ref().filter(|member| !member.is_leader())?;
         Some(member.leader().ok_or(RequestError::NoLeader))
     }
 
-    /// Begins a change, which lasts until the result is dropped.
+    /// Takes the change lock. Fails unless this worker is the leader.
     pub(super) async fn change(&self) -> Result<MutexGuard<'_, ()>, RequestError> {
         let change = self.changes.lock().await;
         if self.is_leader() { Ok(change) } else { Err(RequestError::NotLeader) }
@@ -164,61 +167,61 @@ impl Herder {
     /// Stops all tasks.
     pub(crate) async fn stop(&self) {
         let _change = self.changes.lock().await;
-        let timeout = self.surroundings.config.shutdown_timeout;
+        let timeout = self.shared.config.shutdown_timeout;
         drop(self.tasks.follow(|_| false).await);
         if let Some(member) = &self.member {
             member.leave(timeout).await;
         }
     }
 
-    /// Ends without a word to anybody, as a crash would.
+    /// Drops all tasks without committing offsets or leaving the group, to simulate a crash.
     pub(crate) async fn abandon(&self) {
         self.member.iter().for_each(Member::abandon);
         self.tasks.abandon().await;
     }
 
-    /// Waits until nobody changes anything.
-    pub(crate) async fn rest(&self) {
+    /// Waits until no change is in progress.
+    pub(crate) async fn wait_until_idle(&self) {
         drop(self.changes.lock().await);
-        self.tasks.rest().await;
+        self.tasks.wait_until_idle().await;
     }
 
-    /// Returns what can be run.
+    /// Returns the available connector plugins.
     pub(crate) fn plugins(&self) -> &Plugins {
-        &self.surroundings.plugins
+        &self.shared.plugins
     }
 
-    /// Returns the id of the Kafka cluster that it belongs to.
+    /// Returns the id of the Kafka cluster.
     pub(crate) fn cluster_id(&self) -> &str {
-        &self.surroundings.cluster_id
+        &self.shared.cluster_id
     }
 
-    /// Returns how the worker runs.
+    /// Returns the worker configuration.
     pub(crate) fn config(&self) -> &WorkerConfig {
-        &self.surroundings.config
+        &self.shared.config
     }
 
     /// Returns all connectors by name.
     pub(crate) fn connectors(&self) -> BTreeMap<String, StoredConnector> {
-        let configs = &self.surroundings.configs;
+        let configs = &self.shared.configs;
         let names = configs.names().into_iter();
         names.filter_map(|name| configs.get(&name).map(|connector| (name, connector))).collect()
     }
 
     /// Returns a connector as it is stored.
     pub(crate) fn connector(&self, name: &str) -> Result<StoredConnector, RequestError> {
-        let connector = self.surroundings.configs.get(name);
+        let connector = self.shared.configs.get(name);
         connector.ok_or_else(|| RequestError::UnknownConnector { connector: name.to_owned() })
     }
 
-    /// Returns a configuration as it may be shown.
+    /// Returns a configuration with its secrets hidden.
     pub(crate) fn shown(&self, config: &Config) -> Config {
         self.plugins().shown(config, &self.config().secrets)
     }
 
-    /// Returns what a connector, or one of its tasks, is doing.
+    /// Returns the status of a connector or one of its tasks.
     pub(crate) fn status(&self, name: &str, task: Option<usize>) -> Status {
-        let mut status = self.surroundings.statuses.get(name, task);
+        let mut status = self.shared.statuses.get(name, task);
         if !status.state.is_active() {
             return status;
         }
@@ -236,24 +239,25 @@ impl Herder {
     pub(crate) fn outage(&self) -> Option<&'static str> {
         /// Shorter interruptions, such as a leader election, are not reported.
         const MIN_OUTAGE: Duration = Duration::from_secs(10);
-        if self.surroundings.statuses.cluster_unreachable_for() > MIN_OUTAGE {
+        if self.shared.statuses.cluster_unreachable_for() > MIN_OUTAGE {
             return Some("The worker cannot reach any Kafka broker.");
         }
         let is_cut_off = self.member.as_ref().is_some_and(Member::is_cut_off);
         is_cut_off.then_some("The worker has lost its group coordinator and is rejoining the group.")
     }
 
-    /// Returns the figures of all tasks that run here.
-    pub(crate) async fn figures(&self) -> BTreeMap<TaskId, Arc<TaskFigures>> {
-        self.tasks.figures().await
+    /// Returns the metrics of all tasks on this worker.
+    pub(crate) async fn metrics(&self) -> BTreeMap<TaskId, Arc<TaskMetrics>> {
+        self.tasks.metrics().await
     }
 
-    /// Returns how often the workers have shared the tasks, and how long ago they did last; nothing if this one is alone.
+    /// Returns the number of rebalances and the time since the last one; `None` if the worker is not in a
+    /// group.
     pub(crate) fn rebalances(&self) -> Option<(u64, Duration)> {
         self.member.as_ref().map(Member::rebalances)
     }
 
-    /// Says whether a configuration is one of a sink.
+    /// Returns whether a configuration belongs to a sink connector.
     pub(crate) fn is_sink(&self, config: &Config) -> bool {
         let plugin = config.get("connector.class").and_then(|class| self.plugins().find(class));
         plugin.is_some_and(|plugin| is_sink(plugin.as_ref()))

@@ -1,6 +1,7 @@
-//! Offsets that a sink keeps itself, beside what it writes: when somebody changes those of its group, they change too (KIP-875).
+//! Alters the offsets that a sink stores in its target system, when its consumer group offsets are altered
+//! (KIP-875).
 //!
-//! The sink is asked on the thread of a task, because only tasks know secrets.
+//! The connector is called on a task thread, because secrets are resolved only for tasks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,11 +18,11 @@ use super::task_thread::{Calls, TaskThread};
 use crate::secrets::Masked;
 use crate::storage::{StoredConnector, TaskId};
 
-/// How long a sink may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// The time limit for the connector's `alter_offsets` call.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Herder {
-    /// Tells a stopped sink from where it is to go on; partitions without an offset are forgotten.
+    /// Passes new offsets to a stopped sink connector. A `None` offset resets its partition.
     pub(super) async fn alter_kept_offsets(
         &self,
         name: &str,
@@ -37,8 +38,8 @@ impl Herder {
             generation: connector.generation,
             plugin,
             masked: Masked::default(),
-            figures: Arc::default(),
-            surroundings: Arc::clone(&self.surroundings),
+            metrics: Arc::default(),
+            shared: Arc::clone(&self.shared),
         };
         let failed = |error: TaskError, masked: &Masked| RequestError::KeptOffsets {
             connector: name.to_owned(),
@@ -51,9 +52,9 @@ impl Herder {
             Ok(calls.call("alter_offsets", job.plugin.alter_offsets(&context, &offsets))?)
         };
         let (_stop, stopped) = watch::channel(false);
-        let clock = Arc::clone(&self.surroundings.clock);
+        let clock = Arc::clone(&self.shared.clock);
         let thread = TaskThread::start("connect-offsets".to_owned(), stopped, clock, run);
         let mut thread = thread.map_err(|error| failed(error, &masked))?;
-        thread.join(PATIENCE).await.map_err(|error| failed(error, &masked))
+        thread.join(TIMEOUT).await.map_err(|error| failed(error, &masked))
     }
 }

@@ -1,4 +1,5 @@
-//! How far connectors have come (KIP-875): of a source its own places, of a sink the offsets of its consumer group.
+//! Reads, alters and resets connector offsets (KIP-875): source offsets in the offset topic, and sink offsets
+//! in the consumer group.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -13,19 +14,19 @@ use super::request_error::RequestError;
 use super::task_error::explain;
 use crate::storage::{StoredConnector, TargetState};
 
-/// A part of what a connector reads, and the place; no place forgets it.
-pub(crate) type Place = (OffsetMap, Option<OffsetMap>);
+/// A partition and its new offset; `None` resets the offset.
+pub(crate) type OffsetChange = (OffsetMap, Option<OffsetMap>);
 
 fn object(value: Json) -> OffsetMap {
     value.as_object().cloned().unwrap_or_default()
 }
 
 impl Herder {
-    /// Returns how far a connector has come.
+    /// Returns a connector's offsets.
     pub(crate) async fn offsets(&self, name: &str) -> Result<Vec<(OffsetMap, OffsetMap)>, RequestError> {
         let connector = self.connector(name)?;
         if !self.is_sink(&connector.config) {
-            return Ok(self.surroundings.offsets.all(name));
+            return Ok(self.shared.offsets.all(name));
         }
         let offsets = self.admin(name)?.list_group_offsets(&group(name, &connector.config), None).await;
         let entry = |(partition, offset): (TopicPartition, OffsetAndMetadata)| {
@@ -38,32 +39,33 @@ impl Herder {
         Ok(offsets.map_err(|error| failed(name, &error))?.into_iter().map(entry).collect())
     }
 
-    /// Makes an admin of the worker: what the connector overrides may refer to secrets.
+    /// Creates an admin client from the worker's settings only, because the connector's overrides may contain
+    /// unresolved secrets.
     fn admin(&self, name: &str) -> Result<Admin, RequestError> {
         self.config().admin(&Config::new()).and_then(Admin::connect).map_err(|error| failed(name, &error))
     }
 
-    /// Changes or forgets how far a stopped connector has come; without places, all that it has.
+    /// Alters the offsets of a stopped connector, or resets all of them if `changes` is `None`.
     pub(crate) async fn put_offsets(
         &self,
         name: &str,
-        places: Option<Vec<Place>>,
+        changes: Option<Vec<OffsetChange>>,
     ) -> Result<(), RequestError> {
         let _change = self.change().await?;
         let connector = self.connector(name)?;
         if connector.target != TargetState::Stopped {
             return Err(RequestError::NotStopped { connector: name.to_owned() });
         }
-        let places = match places {
-            Some(places) => places,
+        let changes = match changes {
+            Some(changes) => changes,
             None => self.offsets(name).await?.into_iter().map(|(partition, _)| (partition, None)).collect(),
         };
         if self.is_sink(&connector.config) {
-            return self.put_sink_offsets(name, &connector, &places).await;
+            return self.put_sink_offsets(name, &connector, &changes).await;
         }
-        let offsets = &self.surroundings.offsets;
+        let offsets = &self.shared.offsets;
         let entries =
-            offsets.entries(name, places.iter().map(|(partition, offset)| (partition, offset.as_ref())));
+            offsets.entries(name, changes.iter().map(|(partition, offset)| (partition, offset.as_ref())));
         Ok(offsets.put(entries).await?)
     }
 
@@ -71,19 +73,20 @@ impl Herder {
         &self,
         name: &str,
         connector: &StoredConnector,
-        places: &[Place],
+        changes: &[OffsetChange],
     ) -> Result<(), RequestError> {
-        let places: Vec<(TopicPartition, Option<i64>)> =
-            places.iter().map(sink_place).collect::<Result<_, _>>()?;
+        let changes: Vec<(TopicPartition, Option<i64>)> =
+            changes.iter().map(sink_offset).collect::<Result<_, _>>()?;
         let of_sink = |(TopicPartition { topic, partition }, offset): &(TopicPartition, Option<i64>)| {
             (SinkPartition { topic: Arc::clone(topic), partition: *partition }, *offset)
         };
         let (admin, group) = (self.admin(name)?, group(name, &self.connector(name)?.config));
-        // The group comes last: a request to forget everything finds there what that is, also when it is sent again.
-        self.alter_kept_offsets(name, connector, places.iter().map(of_sink).collect()).await?;
+        // Change the group last: a full reset reads its list of partitions from the group, and must be safe
+        // to retry.
+        self.alter_kept_offsets(name, connector, changes.iter().map(of_sink).collect()).await?;
         let mut offsets = BTreeMap::new();
         let mut forgotten = Vec::new();
-        for (partition, offset) in places {
+        for (partition, offset) in changes {
             match offset {
                 Some(offset) => drop(offsets.insert(partition, OffsetAndMetadata::new(offset))),
                 None => forgotten.push(partition),
@@ -117,15 +120,15 @@ fn failed(connector: &str, error: &dyn Error) -> RequestError {
     RequestError::Group { connector: connector.to_owned(), reason: explain(error) }
 }
 
-/// Reads `{"kafka_topic":"a","kafka_partition":0}` and `{"kafka_offset":7}`; numbers may be texts.
-fn sink_place((partition, offset): &Place) -> Result<(TopicPartition, Option<i64>), RequestError> {
+/// Parses `{"kafka_topic":"a","kafka_partition":0}` and `{"kafka_offset":7}`. Numbers may be strings.
+fn sink_offset((partition, offset): &OffsetChange) -> Result<(TopicPartition, Option<i64>), RequestError> {
     let number = |map: &OffsetMap, key: &str| match map.get(key)? {
         Json::String(text) => text.trim().parse().ok(),
         value => value.as_i64(),
     };
     let wrong = || {
         let expected = r#"{"partition":{"kafka_topic":"a","kafka_partition":0},"offset":{"kafka_offset":7}}"#;
-        RequestError::BadRequest { reason: format!("The offsets of a sink have the form {expected}") }
+        RequestError::BadRequest { reason: format!("Sink connector offsets must have the form {expected}") }
     };
     let topic = partition.get("kafka_topic").and_then(Json::as_str).ok_or_else(wrong)?;
     let number_of = number(partition, "kafka_partition").and_then(|number| i32::try_from(number).ok());
@@ -140,8 +143,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_of_sinks_are_read_also_with_numbers_as_texts() {
-        let place = |partition, offset| sink_place(&(object(partition), Some(object(offset))));
+    fn sink_offsets_accept_numeric_strings() {
+        let place = |partition, offset| sink_offset(&(object(partition), Some(object(offset))));
         let read = place(json!({ "kafka_topic": "a", "kafka_partition": "1" }), json!({ "kafka_offset": 7 }));
         assert_eq!(read.unwrap(), (TopicPartition::new("a", 1), Some(7)));
         for offset in [json!({}), json!({ "kafka_offset": -1 }), json!({ "kafka_offset": "x" })] {

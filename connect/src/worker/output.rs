@@ -1,4 +1,4 @@
-//! The way of a source's records: through transforms and converters to a producer.
+//! Sends a source task's records through the transforms and converters to the producer.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use tidemill_connect_api::Record;
 
 use super::conversion::Conversion;
 use super::error_policy::{ErrorPolicy, Stage};
-use super::source_letter::SourceLetter;
+use super::source_dead_letter::SourceDeadLetter;
 use super::task_error::TaskError;
 use super::task_job::TaskJob;
 use super::task_thread::Calls;
@@ -18,7 +18,7 @@ use super::topics::Topics;
 #[derive(Default)]
 pub(super) struct Sent {
     pub(super) records: u64,
-    /// One for all records of a batch that were sent one after the other.
+    /// One delivery for each run of consecutive records that share a producer batch.
     pub(super) deliveries: Vec<Delivery>,
 }
 
@@ -31,7 +31,7 @@ impl Sent {
     }
 }
 
-/// See the module.
+/// The output pipeline of a source task.
 pub(super) struct Output {
     job: TaskJob,
     calls: Arc<Calls>,
@@ -42,7 +42,7 @@ pub(super) struct Output {
 }
 
 impl Output {
-    /// Makes what a connector's configuration asks for.
+    /// Creates the pipeline from the connector configuration.
     pub(super) fn new(
         job: &TaskJob,
         calls: &Arc<Calls>,
@@ -58,7 +58,7 @@ impl Output {
         })
     }
 
-    /// Sends records; waits only if too many are on their way.
+    /// Sends records, blocking only while the producer's buffer is full.
     pub(super) fn send(&mut self, records: Vec<Record>) -> Result<Sent, TaskError> {
         let (read, mut sent) = (records.len(), Sent::default());
         let mut seen: Option<Arc<str>> = None;
@@ -77,15 +77,15 @@ impl Output {
                 }
                 Ok(None) => {}
                 Err((stage, error)) => {
-                    let now_ms = self.job.surroundings.clock.now().wall_ms;
-                    let letter = kept.map(|record| SourceLetter::new(&record, now_ms)).transpose()?;
-                    let raw = letter.as_ref().map(SourceLetter::raw);
+                    let now_ms = self.job.shared.clock.now().wall_ms;
+                    let dead_letter = kept.map(|record| SourceDeadLetter::new(&record, now_ms)).transpose()?;
+                    let raw = dead_letter.as_ref().map(SourceDeadLetter::raw);
                     self.policy
-                        .refuse(stage, error, raw.as_ref(), || format!("a record for topic {topic}"))?;
+                        .handle_bad_record(stage, error, raw.as_ref(), || format!("a record for topic {topic}"))?;
                 }
             }
         }
-        self.job.figures.count(|counts| {
+        self.job.metrics.count(|counts| {
             counts.read += read as u64;
             counts.written += sent.records;
             counts.batch_size.add(read as f64);
@@ -93,9 +93,10 @@ impl Output {
         Ok(sent)
     }
 
-    /// Hands a record to the producer. One that is too large ends the task, or is skipped as others are: nothing comes back.
+    /// Passes a record to the producer. An oversized record fails the task, or is skipped and yields `None`
+    /// if errors are tolerated.
     fn produce(&self, record: ProducerRecord) -> Result<Option<Delivery>, TaskError> {
-        /// So many bytes may be too many: it is noted which record it is.
+        /// Values above this size may be rejected, so their topic and key are saved for the error message.
         const LARGE: usize = 64 * 1024;
         let is_large = record.value.as_ref().is_some_and(|value| value.len() > LARGE);
         let noted = is_large.then(|| (Arc::clone(&record.topic), record.key.clone()));

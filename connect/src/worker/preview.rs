@@ -1,7 +1,8 @@
-//! Shows what a connector would do, without doing it: its first records, as its topics or its sink would get them.
+//! Previews a connector configuration: returns the first records as its topics or its sink would receive
+//! them.
 //!
-//! Of a source they are read by a task that leaves nothing behind there; of a sink from the beginning of its topics, without a
-//! consumer group. Nothing is written or remembered.
+//! A source is read by a preview task without side effects on the source system. For a sink, its topics are
+//! read from the beginning without a consumer group. No records or offsets are written.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use tidemill_connect_api::{
 };
 use tokio::sync::watch;
 
-use super::conversion::{Conversion, Refusal};
+use super::conversion::{Conversion, StageError};
 use super::dead_letters::RawRecord;
 use super::herder::Herder;
 use super::request_error::RequestError;
@@ -26,14 +27,14 @@ use super::task_thread::{Calls, TaskThread};
 use crate::converters;
 use crate::secrets::Masked;
 use crate::storage::TaskId;
-use crate::transforms::{names, whole};
+use crate::transforms::{names, full_match_regex};
 
 /// How long to wait for records.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// How many records there are at most.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The upper bound for the requested number of records.
 const MAX_RECORDS: usize = 1000;
 
-/// A record as it would arrive, or why it would not.
+/// A previewed record, or the error that prevented its conversion.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct PreviewedRecord {
     topic: String,
@@ -44,7 +45,7 @@ pub(crate) struct PreviewedRecord {
 }
 
 impl Herder {
-    /// Returns the first records of a connector, `limit` at most.
+    /// Returns up to `limit` records that a connector with this configuration would produce.
     pub(crate) async fn preview(
         &self,
         config: Config,
@@ -60,14 +61,14 @@ impl Herder {
             generation: 0,
             plugin,
             masked: Masked::default(),
-            figures: Arc::default(),
-            surroundings: Arc::clone(&self.surroundings),
+            metrics: Arc::default(),
+            shared: Arc::clone(&self.shared),
         };
         let failed = |error: TaskError, masked: &Masked| RequestError::Preview {
             reason: masked.hide(&explain(&error)),
         };
         let job = job.with_secrets().map_err(|error| failed(error, &Masked::default()))?;
-        let (masked, clock) = (job.masked.clone(), Arc::clone(&self.surroundings.clock));
+        let (masked, clock) = (job.masked.clone(), Arc::clone(&self.shared.clock));
         let found = Arc::new(Mutex::new(Vec::new()));
         let (_stop, stopped) = watch::channel(false);
         let seen = Seen { records: Arc::clone(&found), limit: limit.min(MAX_RECORDS) };
@@ -77,12 +78,12 @@ impl Herder {
         };
         let mut thread = TaskThread::start("connect-preview".to_owned(), stopped, clock, run)
             .map_err(|error| failed(error, &masked))?;
-        thread.join(PATIENCE * 2).await.map_err(|error| failed(error, &masked))?;
+        thread.join(TIMEOUT * 2).await.map_err(|error| failed(error, &masked))?;
         Ok(std::mem::take(&mut found.lock()))
     }
 }
 
-/// What was read so far.
+/// The records collected so far.
 struct Seen {
     records: Arc<Mutex<Vec<PreviewedRecord>>>,
     limit: usize,
@@ -93,20 +94,20 @@ impl Seen {
         self.records.lock().len() >= self.limit
     }
 
-    /// Takes a record, or why there is none; what a transform drops is not shown.
-    fn add(&self, topic: &str, record: Result<Option<PreviewedRecord>, Refusal>) {
-        let refused = |(stage, error): Refusal| PreviewedRecord {
+    /// Adds a record or its conversion error. Records that a transform drops are omitted.
+    fn add(&self, topic: &str, record: Result<Option<PreviewedRecord>, StageError>) {
+        let refused = |(stage, error): StageError| PreviewedRecord {
             topic: topic.to_owned(),
             error: Some(format!("{}: {error}", stage.name())),
             ..PreviewedRecord::default()
         };
         if !self.is_enough() {
-            self.records.lock().extend(record.unwrap_or_else(|refusal| Some(refused(refusal))));
+            self.records.lock().extend(record.unwrap_or_else(|error| Some(refused(error))));
         }
     }
 }
 
-/// No place is stored: a source begins at its beginning.
+/// An empty offset store, so that the source starts from the beginning.
 struct Beginning;
 
 impl StoredOffsets for Beginning {
@@ -121,13 +122,13 @@ fn of_source(
     calls: &Calls,
     seen: &Seen,
 ) -> Result<(), TaskError> {
-    let clock = &job.surroundings.clock;
-    let deadline = clock.now().monotonic + PATIENCE;
+    let clock = &job.shared.clock;
+    let deadline = clock.now().monotonic + TIMEOUT;
     let mut conversion = Conversion::new(job)?;
     calls.call("start", task.start(job.context()?, Arc::new(Beginning)))?;
     while !seen.is_enough() && clock.now().monotonic < deadline {
         let records = calls.call("poll", task.poll())?.records;
-        // A source that pauses after its first records has no more for the moment.
+        // An empty poll after the first records means that the source has caught up.
         if records.is_empty() && !seen.records.lock().is_empty() {
             break;
         }
@@ -150,7 +151,7 @@ fn of_source(
 }
 
 fn of_sink(job: &TaskJob, calls: &Calls, seen: &Seen) -> Result<(), TaskError> {
-    let config = &job.surroundings.config;
+    let config = &job.shared.config;
     let mut conversion = Conversion::new(job)?;
     let mut json = plain_json()?;
     let partitions = partitions(job, calls)?;
@@ -159,7 +160,7 @@ fn of_sink(job: &TaskJob, calls: &Calls, seen: &Seen) -> Result<(), TaskError> {
     consumer.assign(partitions.clone()).map_err(TaskError::Subscribe)?;
     consumer.seek_to_beginning(&partitions).map_err(TaskError::Seek)?;
     while !seen.is_enough() {
-        let polled = consumer.poll(PATIENCE).map_err(TaskError::Poll)?;
+        let polled = consumer.poll(TIMEOUT).map_err(TaskError::Poll)?;
         if polled.is_empty() {
             break;
         }
@@ -179,10 +180,10 @@ fn of_sink(job: &TaskJob, calls: &Calls, seen: &Seen) -> Result<(), TaskError> {
 /// Finds the partitions of a sink's topics.
 fn partitions(job: &TaskJob, calls: &Calls) -> Result<Vec<TopicPartition>, TaskError> {
     let config = &job.connector_config;
-    let admin = job.surroundings.config.admin(config).and_then(Admin::connect).map_err(TaskError::Client)?;
+    let admin = job.shared.config.admin(config).and_then(Admin::connect).map_err(TaskError::Client)?;
     let topics = calls.wait(admin.list_topics()).map_err(TaskError::Topics)?;
     let (named, pattern) = (names(config, "topics"), config.get("topics.regex"));
-    let pattern = pattern.and_then(|pattern| whole(pattern.trim()).ok());
+    let pattern = pattern.and_then(|pattern| full_match_regex(pattern.trim()).ok());
     let is_meant = |topic: &str| {
         named.iter().any(|name| name == topic) || pattern.as_ref().is_some_and(|p| p.is_match(topic))
     };
@@ -199,7 +200,7 @@ fn plain_json() -> Result<Box<dyn Converter>, TaskError> {
     converters::build("JsonConverter", &Config::from(keys)).map_err(|problems| TaskError::Config { problems })
 }
 
-/// Shows what a sink is given.
+/// Renders a record as the sink would receive it.
 fn given(record: &Record, json: &mut dyn Converter) -> PreviewedRecord {
     let mut shown =
         |datum| json.write(&record.topic, datum).map_or_else(|error| error.to_string().into(), shown);
@@ -212,7 +213,7 @@ fn given(record: &Record, json: &mut dyn Converter) -> PreviewedRecord {
     }
 }
 
-/// Shows bytes of a topic: objects and arrays as such, anything else as the text that it is.
+/// Renders serialized bytes: JSON objects and arrays as JSON, and anything else as a string.
 fn shown(bytes: Option<Bytes>) -> Json {
     let Some(bytes) = bytes else { return Json::Null };
     let json = serde_json::from_slice(&bytes).ok();

@@ -1,8 +1,8 @@
-//! Why a request is not done, in Kafka Connect's words where it has some.
+//! Errors of REST requests, with Kafka Connect's messages where it has an equivalent.
 
 use crate::storage::StorageError;
 
-/// See the module.
+/// The reason why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
     #[error("Connector {connector} not found")]
@@ -20,9 +20,9 @@ pub(crate) enum RequestError {
     NotStopped { connector: String },
     #[error("{reason}")]
     BadRequest { reason: String },
-    #[error("{reason}; therefore: there is no preview")]
+    #[error("cannot preview the connector: {reason}")]
     Preview { reason: String },
-    #[error("{what} is disabled: see {key} of the worker")]
+    #[error("{what} is disabled; see the worker's {key} setting")]
     Disabled { what: &'static str, key: &'static str },
     #[error(
         "Cannot complete request momentarily due to no known leader URL, likely because a rebalance was underway."
@@ -30,17 +30,17 @@ pub(crate) enum RequestError {
     NoLeader,
     #[error("Cannot complete request because of a conflicting operation (e.g. worker rebalance)")]
     NotLeader,
-    #[error("the leader at {leader} does not answer: {reason}")]
+    #[error("cannot forward the request to the leader at {leader}: {reason}")]
     Forward { leader: String, reason: String },
     #[error(transparent)]
     Storage(#[from] StorageError),
-    #[error("the consumer group of connector {connector} cannot be read or changed: {reason}")]
+    #[error("cannot read or alter the consumer group offsets of connector {connector}: {reason}")]
     Group { connector: String, reason: String },
     #[error(
-        "the consumer group of connector {connector} cannot be changed: {reason}; offsets that the sink keeps itself are changed \
-         already, so send the request again"
+        "cannot alter the consumer group offsets of connector {connector}: {reason}; any offsets stored in \
+         the target system are already altered, so send the request again"
     )]
     GroupBehind { connector: String, reason: String },
-    #[error("connector {connector} cannot change the offsets that it keeps itself: {reason}")]
+    #[error("connector {connector} cannot alter the offsets stored in its target system: {reason}")]
     KeptOffsets { connector: String, reason: String },
 }

@@ -1,4 +1,4 @@
-//! A task that runs, is started again while its errors may pass, and says what it does.
+//! Supervises one task: runs it, restarts it after retriable errors, and publishes its status.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,43 +9,43 @@ use tokio::task::JoinHandle;
 
 use super::error_policy;
 use super::task_error::{TaskError, explain};
-use super::task_figures::TaskFigures;
+use super::task_metrics::TaskMetrics;
 use super::task_job::TaskJob;
 use super::task_thread::TaskThread;
 use super::{sink_task, source_task};
 use crate::storage::{Restart, TaskState};
 
-/// How long a task waits before it starts again: twice as long each time, up to the greatest.
+/// The initial restart backoff, which doubles up to `errors.retry.delay.max.ms`.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
 
-/// What makes a task another one, so that it has to start anew.
+/// The properties whose change requires restarting a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TaskVersion {
     pub(super) generation: i64,
     pub(super) is_paused: bool,
 }
 
-/// See the module. Dropping it gives the task up.
+/// A supervised task. Dropping it abandons the task.
 pub(super) struct RunningTask {
     pub(super) version: TaskVersion,
-    pub(super) figures: Arc<TaskFigures>,
-    /// Requests to start it anew count from this offset of the configuration topic on.
+    pub(super) metrics: Arc<TaskMetrics>,
+    /// The config topic offset from which restart requests apply to this task.
     since: i64,
     stop: watch::Sender<bool>,
     supervisor: JoinHandle<()>,
 }
 
 impl RunningTask {
-    /// Starts a task; a paused one does nothing.
+    /// Starts a task. A paused task does not run.
     pub(super) fn start(job: TaskJob, version: TaskVersion) -> Self {
         let (stop, stopped) = watch::channel(false);
-        let (figures, since) = (Arc::clone(&job.figures), job.surroundings.configs.end());
+        let (metrics, since) = (Arc::clone(&job.metrics), job.shared.configs.end());
         let supervisor =
             if version.is_paused { tokio::spawn(async {}) } else { tokio::spawn(supervise(job, stopped)) };
-        Self { version, figures, since, stop, supervisor }
+        Self { version, metrics, since, stop, supervisor }
     }
 
-    /// Says whether one of the requests concerns it that came since it was asked last.
+    /// Returns whether a restart request that arrived since the last call applies to this task.
     pub(super) fn is_to_restart(&mut self, number: usize, requests: &[Restart], state: TaskState) -> bool {
         // Users see FAILED before the supervisor has stored that status and finished.
         let has_failed = state == TaskState::Failed || self.supervisor.is_finished();
@@ -57,20 +57,20 @@ impl RunningTask {
         is_meant && !self.version.is_paused
     }
 
-    /// Tells tasks to stop and waits for them; those that take longer than `timeout` are given up.
+    /// Signals tasks to stop and waits for them. Tasks that exceed `timeout` are abandoned.
     pub(super) async fn stop(mut tasks: Vec<Self>, timeout: Duration) {
         for task in &tasks {
             task.stop.send_replace(true);
         }
         let all = async {
             for task in &mut tasks {
-                // One that panicked has ended too.
+                // A supervisor that panicked has also ended.
                 drop((&mut task.supervisor).await);
             }
         };
         if tokio::time::timeout(timeout, all).await.is_err() {
             let late = tasks.iter().filter(|task| !task.supervisor.is_finished()).count();
-            tracing::warn!(late, "tasks did not stop in time (task.shutdown.graceful.timeout.ms)");
+            tracing::warn!(late, "tasks did not stop within task.shutdown.graceful.timeout.ms");
         }
     }
 }
@@ -82,19 +82,19 @@ impl Drop for RunningTask {
     }
 }
 
-/// Whether and when a task is started again (`errors.retry.`).
+/// The restart backoff of a task (`errors.retry.*`).
 struct Retry {
-    /// For how long; nothing is for ever.
+    /// How long to keep retrying; `None` retries forever.
     timeout: Option<Duration>,
     max_pause: Duration,
     pause: Duration,
-    /// When it began to fail.
+    /// The time of the first failure in the current series.
     since: Option<Duration>,
 }
 
 impl Retry {
     fn new(job: &TaskJob) -> Self {
-        // A wrong value fails the task at its start, which says so.
+        // An invalid value is reported when the task starts, and fails it.
         let settings = Settings::read(error_policy::KEYS, &job.connector_config).ok();
         let milliseconds = |key: &str| {
             let value = settings.as_ref()?.optional_integer(key)?;
@@ -105,8 +105,8 @@ impl Retry {
         Self { timeout: milliseconds("errors.retry.timeout"), max_pause, pause, since: None }
     }
 
-    /// Returns how long to wait before the task starts again, which ran from `began` to `now`; nothing if it has failed for too
-    /// long.
+    /// Returns the backoff before restarting a task that ran from `began` to `now`, or `None` if the retry
+    /// timeout has expired.
     fn next_pause(&mut self, began: Duration, now: Duration) -> Option<Duration> {
         if now.saturating_sub(began) > self.max_pause.max(MIN_PAUSE) {
             (self.pause, self.since) = (MIN_PAUSE.min(self.max_pause), None);
@@ -119,11 +119,11 @@ impl Retry {
 }
 
 async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
-    let (surroundings, id) = (job.surroundings.clone(), job.id.clone());
-    let status = |state, trace| surroundings.statuses.put(&id.connector, Some(id.number), state, trace);
+    let (shared, id) = (job.shared.clone(), job.id.clone());
+    let status = |state, trace| shared.statuses.put(&id.connector, Some(id.number), state, trace);
     let mut retry = Retry::new(&job);
     loop {
-        let began = surroundings.clock.now().monotonic;
+        let began = shared.clock.now().monotonic;
         status(TaskState::Running, None).await;
         let (outcome, masked) = match job.with_secrets() {
             Ok(job) => {
@@ -135,13 +135,13 @@ async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
         let Err(error) = outcome else { return };
         let trace = masked.hide(&explain(&error));
         let pause = if error.is_retriable() {
-            retry.next_pause(began, surroundings.clock.now().monotonic)
+            retry.next_pause(began, shared.clock.now().monotonic)
         } else {
             None
         };
         tracing::warn!(connector = id.connector, task = id.number, ?pause, "a task failed: {trace}");
         let Some(pause) = pause else { return status(TaskState::Failed, Some(trace)).await };
-        job.figures.count(|counts| counts.retries += 1);
+        job.metrics.count(|counts| counts.retries += 1);
         status(TaskState::Restarting, Some(trace)).await;
         tokio::select! {
             _ = stop.wait_for(|is_stopped| *is_stopped) => return,
@@ -152,14 +152,14 @@ async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
 
 /// Runs a task on a thread of its own until it ends.
 async fn run(job: TaskJob, stop: watch::Receiver<bool>) -> Result<(), TaskError> {
-    let (surroundings, id) = (job.surroundings.clone(), &job.id);
-    job.figures.count(|counts| (counts.active, counts.partitions) = (0, 0));
-    let (name, clock) = (format!("connect-{}-{}", id.connector, id.number), surroundings.clock.clone());
+    let (shared, id) = (job.shared.clone(), &job.id);
+    job.metrics.count(|counts| (counts.active, counts.partitions) = (0, 0));
+    let (name, clock) = (format!("connect-{}-{}", id.connector, id.number), shared.clock.clone());
     let mut thread = TaskThread::start(name, stop, clock, move |calls| match job.plugin.new_task() {
         Task::Source(task) => source_task::run(&job, task, calls),
         Task::Sink(task) => sink_task::run(&job, task, calls),
     })?;
-    thread.join(surroundings.config.call_timeout).await
+    thread.join(shared.config.call_timeout).await
 }
 
 #[cfg(test)]
@@ -167,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_task_waits_twice_as_long_each_time_until_it_has_failed_for_too_long() {
+    fn the_backoff_doubles_until_the_retry_timeout_expires() {
         let seconds = Duration::from_secs;
         let mut retry =
             Retry { timeout: Some(seconds(100)), max_pause: seconds(4), pause: MIN_PAUSE, since: None };

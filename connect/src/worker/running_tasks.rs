@@ -1,4 +1,4 @@
-//! The tasks that run on this worker: they follow what is stored, and what the worker was given.
+//! Starts and stops this worker's tasks to match the stored configuration and the group assignment.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,27 +7,28 @@ use tidemill_connect_api::Connector;
 use tokio::sync::Mutex;
 
 use super::running_task::{RunningTask, TaskVersion};
-use super::task_figures::TaskFigures;
-use super::task_job::{Surroundings, TaskJob};
+use super::task_metrics::TaskMetrics;
+use super::task_job::{SharedState, TaskJob};
 use crate::plugins::is_sink;
 use crate::secrets::Masked;
 use crate::storage::{StoredConnector, TargetState, TaskId, TaskState};
 
-/// See the module.
+/// The tasks running on this worker.
 pub(super) struct RunningTasks {
-    surroundings: Arc<Surroundings>,
+    shared: Arc<SharedState>,
     running: Mutex<BTreeMap<TaskId, RunningTask>>,
 }
 
 impl RunningTasks {
-    pub(super) fn new(surroundings: Arc<Surroundings>) -> Self {
-        Self { surroundings, running: Mutex::default() }
+    pub(super) fn new(shared: Arc<SharedState>) -> Self {
+        Self { shared, running: Mutex::default() }
     }
 
-    /// Ends what is not to run, or not like this, and starts what is missing. Returns what runs from now on.
+    /// Stops tasks that are unassigned, outdated or due for a restart, and starts missing ones. Returns the
+    /// running tasks.
     pub(super) async fn follow(&self, is_mine: impl Fn(&TaskId) -> bool) -> BTreeSet<TaskId> {
         let mut running = self.running.lock().await;
-        let Surroundings { configs, statuses, config, .. } = &*self.surroundings;
+        let SharedState { configs, statuses, config, .. } = &*self.shared;
         let mut wanted = BTreeMap::new();
         for name in configs.names() {
             let Some(connector) = configs.get(&name).map(Arc::new) else { continue };
@@ -58,13 +59,13 @@ impl RunningTasks {
     }
 
     fn plugin(&self, connector: &StoredConnector) -> Option<&Arc<dyn Connector>> {
-        self.surroundings.plugins.find(connector.config.get("connector.class")?)
+        self.shared.plugins.find(connector.config.get("connector.class")?)
     }
 
-    /// Returns which tasks of a connector are to run; nothing if none can run now.
+    /// Returns the version of a connector's tasks that should run, or `None` if they cannot run now.
     fn version(&self, connector: &StoredConnector) -> Option<TaskVersion> {
         let needs_fence =
-            needs_fence(self.plugin(connector)?.as_ref(), self.surroundings.config.is_exactly_once);
+            needs_fence(self.plugin(connector)?.as_ref(), self.shared.config.is_exactly_once);
         let can_run = connector.target != TargetState::Stopped && (connector.is_fenced || !needs_fence);
         let is_paused = connector.target == TargetState::Paused;
         can_run.then_some(TaskVersion { generation: connector.generation, is_paused })
@@ -78,29 +79,29 @@ impl RunningTasks {
             generation: connector.generation,
             plugin: Arc::clone(self.plugin(connector)?),
             masked: Masked::default(),
-            figures: Arc::default(),
-            surroundings: Arc::clone(&self.surroundings),
+            metrics: Arc::default(),
+            shared: Arc::clone(&self.shared),
         })
     }
 
-    /// Waits until nobody starts or ends tasks.
-    pub(super) async fn rest(&self) {
+    /// Waits until no task is being started or stopped.
+    pub(super) async fn wait_until_idle(&self) {
         drop(self.running.lock().await);
     }
 
-    /// Returns the figures of all tasks that run here.
-    pub(super) async fn figures(&self) -> BTreeMap<TaskId, Arc<TaskFigures>> {
+    /// Returns the metrics of all tasks on this worker.
+    pub(super) async fn metrics(&self) -> BTreeMap<TaskId, Arc<TaskMetrics>> {
         let running = self.running.lock().await;
-        running.iter().map(|(id, task)| (id.clone(), Arc::clone(&task.figures))).collect()
+        running.iter().map(|(id, task)| (id.clone(), Arc::clone(&task.metrics))).collect()
     }
 
-    /// Gives all tasks up, as if the worker had crashed.
+    /// Abandons all tasks, to simulate a crash.
     pub(super) async fn abandon(&self) {
         self.running.lock().await.clear();
     }
 }
 
-/// Says whether tasks must wait until nobody writes for earlier ones any more (KIP-618).
+/// Returns whether a connector's tasks must wait until the previous generation is fenced (KIP-618).
 pub(super) fn needs_fence(plugin: &dyn Connector, is_exactly_once: bool) -> bool {
     is_exactly_once && !is_sink(plugin)
 }

@@ -1,5 +1,5 @@
-//! A sink's task: reads its share of the topics as a member of the group `connect-CONNECTOR`, and commits what the sink has
-//! written for good.
+//! Runs a sink task: consumes its partitions in the group `connect-CONNECTOR`, and commits offsets once the
+//! sink has written the records durably.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, RandomState};
@@ -14,41 +14,41 @@ use tidemill_connect_api::{Record, SafeOffsets, SinkTask, TopicPartition as Sink
 
 use super::conversion::Conversion;
 use super::dead_letters::RawRecord;
-use super::errant::Errant;
+use super::errant::ErrantReporter;
 use super::error_policy::ErrorPolicy;
 use super::offsets;
 use super::task_error::TaskError;
-use super::task_job::{Surroundings, TaskJob};
+use super::task_job::{SharedState, TaskJob};
 use super::task_thread::Calls;
 use super::topics::Topics;
 
-/// How long a task waits for records before it looks at the clock.
+/// The poll timeout, which bounds how late a stop request or a due flush is noticed.
 const POLL: Duration = Duration::from_millis(500);
-/// How often it looks how far it is behind.
-const LOOK: Duration = Duration::from_secs(1);
+/// The interval between updates of the lag metric.
+const LAG_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs a task until it is told to stop.
+/// Runs a sink task until it is stopped or fails.
 pub(super) fn run(job: &TaskJob, task: Box<dyn SinkTask>, calls: &Arc<Calls>) -> Result<(), TaskError> {
-    let surroundings = &job.surroundings;
+    let shared = &job.shared;
     let mut input = Input::new(job, calls)?;
     let sink =
         Sink { job: job.clone(), task, calls: Arc::clone(calls), next: BTreeMap::new(), failure: None };
     let sink = Arc::new(Mutex::new(sink));
-    let errant = Arc::new(Errant::new(job, Arc::clone(&input.policy)));
+    let errant = Arc::new(ErrantReporter::new(job, Arc::clone(&input.policy)));
     match calls.call_until_stopped("start", sink.lock().task.start(job.context()?, errant)) {
         Some(started) => started?,
         None => return Ok(()),
     }
     let consumer = subscribed(job, Arc::new(Rebalances(Arc::downgrade(&sink))))?;
     let copied = copy(job, calls, &consumer, &mut input, &sink);
-    // Gives the partitions back, before which everything that was put is flushed and committed.
-    consumer.close_and_leave(surroundings.config.shutdown_timeout);
+    // Closing revokes the partitions, which first flushes the sink and commits its offsets.
+    consumer.close_and_leave(shared.config.shutdown_timeout);
     let mut sink = sink.lock();
     calls.call("stop", sink.task.stop());
     copied.and(sink.failure.take().map_or(Ok(()), Err))
 }
 
-/// Gives the sink what its partitions have until the task is to end.
+/// Passes consumed records to the sink until the task is stopped.
 fn copy(
     job: &TaskJob,
     calls: &Calls,
@@ -56,9 +56,9 @@ fn copy(
     input: &mut Input,
     sink: &Mutex<Sink>,
 ) -> Result<(), TaskError> {
-    let Surroundings { config, clock, .. } = &*job.surroundings;
+    let SharedState { config, clock, .. } = &*job.shared;
     let mut flushed = clock.now().monotonic;
-    let mut looked = flushed;
+    let mut lag_updated = flushed;
     let mut topics = Topics::of_sink(job);
     while !calls.is_stopped() {
         let polled = consumer.poll(POLL).map_err(TaskError::Poll)?;
@@ -70,12 +70,12 @@ fn copy(
             sink.put(batch, records)?;
         }
         let now = clock.now().monotonic;
-        if now.saturating_sub(looked) >= LOOK {
+        if now.saturating_sub(lag_updated) >= LAG_INTERVAL {
             let lag = lag(consumer);
-            job.figures.count(|counts| counts.lag = lag);
-            looked = now;
+            job.metrics.count(|counts| counts.lag = lag);
+            lag_updated = now;
         }
-        // When nothing more comes, there is time to hear what became of the last records.
+        // Also flush when idle, so that the last records are committed or their errors reported.
         if polled.is_empty() || now.saturating_sub(flushed) >= config.offset_flush_interval {
             sink.flush(consumer)?;
             flushed = now;
@@ -84,14 +84,15 @@ fn copy(
     Ok(())
 }
 
-/// Returns how many records the partition has left that is furthest behind.
+/// Returns the maximum lag of the assigned partitions, in records.
 fn lag(consumer: &BlockingConsumer) -> u64 {
     let lags = consumer.assignment().into_iter().filter_map(|partition| consumer.lag(&partition));
     lags.max().unwrap_or_default().unsigned_abs()
 }
 
-/// Names the task as a static member. A task that is stopped during an outage cannot leave its group; its successor in this
-/// process then replaces it at once instead of waiting for its session to expire.
+/// Returns the task's `group.instance.id`. A task that is stopped during an outage cannot leave its group.
+/// With static membership, its successor in this process replaces it immediately instead of waiting for the
+/// session timeout.
 fn instance_id(job: &TaskJob) -> String {
     static PROCESS: LazyLock<u64> = LazyLock::new(|| RandomState::new().hash_one(()));
     let task = BuildHasherDefault::<DefaultHasher>::default().hash_one(&job.id.connector);
@@ -100,7 +101,7 @@ fn instance_id(job: &TaskJob) -> String {
 
 fn subscribed(job: &TaskJob, listener: Arc<Rebalances>) -> Result<BlockingConsumer, TaskError> {
     let group = offsets::group(&job.id.connector, &job.connector_config);
-    let config = job.surroundings.config.consumer(Some(&group), &job.connector_config);
+    let config = job.shared.config.consumer(Some(&group), &job.connector_config);
     let mut config = config.map_err(TaskError::Client)?;
     config.group_instance_id.get_or_insert_with(|| instance_id(job));
     let consumer = Consumer::connect(config).map_err(TaskError::Client)?;
@@ -116,26 +117,26 @@ fn subscribed(job: &TaskJob, listener: Arc<Rebalances>) -> Result<BlockingConsum
     Ok(consumer.blocking())
 }
 
-/// The connector's task and what it was given.
+/// The connector's task and its uncommitted offsets.
 struct Sink {
     job: TaskJob,
     task: Box<dyn SinkTask>,
     calls: Arc<Calls>,
-    /// Behind the last record of each partition that was put since the last flush.
+    /// For each partition with records put since the last flush, the offset after the last of them.
     next: BTreeMap<TopicPartition, i64>,
-    /// Of a rebalance, which happens while the task polls.
+    /// An error from a rebalance callback, which runs inside `poll`.
     failure: Option<TaskError>,
 }
 
 impl Sink {
     fn put(&mut self, batch: &ConsumedBatch, records: Vec<Record>) -> Result<(), TaskError> {
-        let (clock, written) = (&self.job.surroundings.clock, records.len() as u64);
+        let (clock, written) = (&self.job.shared.clock, records.len() as u64);
         let began = clock.now().monotonic;
         if !records.is_empty() {
             self.calls.call("put", self.task.put(records))?;
         }
         let time = clock.now().monotonic.saturating_sub(began);
-        self.job.figures.count(|counts| {
+        self.job.metrics.count(|counts| {
             counts.read += batch.len() as u64;
             counts.written += written;
             counts.active += written;
@@ -146,9 +147,9 @@ impl Sink {
         Ok(())
     }
 
-    /// Has everything written that was put, and commits what is.
+    /// Flushes the sink and commits the offsets that it reports as durable.
     fn flush(&mut self, consumer: &BlockingConsumer) -> Result<(), TaskError> {
-        if self.next.is_empty() || self.calls.is_given_up() {
+        if self.next.is_empty() || self.calls.is_abandoned() {
             return Ok(());
         }
         let offsets = match self.calls.call("flush", self.task.flush())? {
@@ -159,10 +160,10 @@ impl Sink {
         };
         let offsets =
             offsets.into_iter().map(|(partition, offset)| (partition, OffsetAndMetadata::new(offset)));
-        let began = self.job.surroundings.clock.now().monotonic;
+        let began = self.job.shared.clock.now().monotonic;
         let committed = consumer.commit_sync(Some(offsets.collect())).map_err(TaskError::Commit);
-        let time = self.job.surroundings.clock.now().monotonic.saturating_sub(began);
-        self.job.figures.count(|counts| {
+        let time = self.job.shared.clock.now().monotonic.saturating_sub(began);
+        self.job.metrics.count(|counts| {
             counts.active = 0;
             counts.commit_time_ms.add_time(time);
             counts.failed_commits += u64::from(committed.is_err());
@@ -171,7 +172,7 @@ impl Sink {
     }
 
     fn open(&mut self, consumer: &BlockingConsumer, partitions: &[SinkPartition]) -> Result<(), TaskError> {
-        self.job.figures.count(|counts| counts.partitions += partitions.len() as u64);
+        self.job.metrics.count(|counts| counts.partitions += partitions.len() as u64);
         for (partition, offset) in self.calls.call("open", self.task.open(partitions))? {
             consumer.seek(&of_client(partition), offset).map_err(TaskError::Seek)?;
         }
@@ -180,7 +181,7 @@ impl Sink {
 
     fn close(&mut self, partitions: &[TopicPartition]) -> Result<(), TaskError> {
         let count = partitions.len() as u64;
-        self.job.figures.count(|counts| counts.partitions = counts.partitions.saturating_sub(count));
+        self.job.metrics.count(|counts| counts.partitions = counts.partitions.saturating_sub(count));
         self.next.retain(|partition, _| !partitions.contains(partition));
         Ok(self.calls.call("close", self.task.close(&of_sink(partitions)))?)
     }
@@ -198,12 +199,13 @@ fn of_sink(partitions: &[TopicPartition]) -> Vec<SinkPartition> {
     partitions.iter().map(one).collect()
 }
 
-/// Tells the sink which partitions it has. The consumer may outlive the task for a moment.
+/// Forwards rebalance callbacks to the sink. The reference is weak because the consumer may briefly outlive
+/// the task.
 struct Rebalances(Weak<Mutex<Sink>>);
 
 impl Rebalances {
-    /// Acts on the sink and keeps the first thing that goes wrong for the task.
-    fn tell(&self, act: impl FnOnce(&mut Sink) -> Result<(), TaskError>) {
+    /// Runs `act` on the sink, and saves the first error for the poll loop.
+    fn with_sink(&self, act: impl FnOnce(&mut Sink) -> Result<(), TaskError>) {
         if let Some(sink) = self.0.upgrade() {
             let mut sink = sink.lock();
             let failure = act(&mut sink).err();
@@ -214,23 +216,24 @@ impl Rebalances {
 
 impl RebalanceListener for Rebalances {
     fn on_assigned(&self, consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
-        self.tell(|sink| sink.open(consumer, &of_sink(partitions)));
+        self.with_sink(|sink| sink.open(consumer, &of_sink(partitions)));
     }
 
     fn on_revoked(&self, consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
-        self.tell(|sink| {
+        self.with_sink(|sink| {
             let flushed = sink.flush(consumer);
             flushed.and(sink.close(partitions))
         });
     }
 
     fn on_lost(&self, _consumer: &BlockingConsumer, partitions: &[TopicPartition]) {
-        // Others may have written these records again: they go on where the group left off.
-        self.tell(|sink| sink.close(partitions));
+        // Do not commit: the new owner resumes from the group's offsets and may already have rewritten these
+        // records.
+        self.with_sink(|sink| sink.close(partitions));
     }
 }
 
-/// What makes records of batches.
+/// Converts consumed batches to sink records.
 struct Input {
     conversion: Conversion,
     policy: Arc<ErrorPolicy>,
@@ -242,7 +245,8 @@ impl Input {
         Ok(Self { conversion: Conversion::new(job)?, policy })
     }
 
-    /// Reads the records of a batch; those that fail are skipped, or end the task.
+    /// Converts the records of a batch. A bad record is skipped or fails the task, depending on the error
+    /// policy.
     fn read(&mut self, batch: &ConsumedBatch) -> Result<Vec<Record>, TaskError> {
         let partition = SinkPartition { topic: Arc::clone(batch.topic()), partition: batch.partition() };
         let mut records = Vec::with_capacity(batch.len());
@@ -251,7 +255,7 @@ impl Input {
             match self.conversion.read(&raw) {
                 Ok(converted) => records.extend(converted),
                 Err((stage, error)) => {
-                    self.policy.refuse(stage, error, Some(&raw), || raw.origin.to_string())?;
+                    self.policy.handle_bad_record(stage, error, Some(&raw), || raw.origin.to_string())?;
                 }
             }
         }

@@ -1,4 +1,5 @@
-//! How a source's records and places become stored: one after the other, or together.
+//! The offset commit strategy of a source task, and its at-least-once implementation. `source_transactions`
+//! implements exactly-once.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -11,32 +12,32 @@ use super::task_error::TaskError;
 use super::task_job::TaskJob;
 use super::task_thread::Calls;
 
-/// How many batches may wait for their acknowledgement.
+/// The maximum number of unacknowledged source batches.
 const MAX_UNACKNOWLEDGED: usize = 16;
 
-/// See the module. A source tells with its offsets where a unit of its records ends.
+/// Commits source offsets. A batch that carries offsets ends a unit of records that may be committed.
 pub(super) trait SourceCommit {
-    /// Told before records are sent.
+    /// Called before a batch is sent.
     fn begin(&mut self) -> Result<(), TaskError>;
 
-    /// Told what was sent, and from where the source goes on behind it.
+    /// Called after a batch is sent, with the offsets from which the source would resume.
     fn sent(&mut self, sent: Sent, offsets: Vec<SourceOffset>) -> Result<(), TaskError>;
 
-    /// Says whether it is time to store, `since` the last time.
+    /// Returns whether a commit is due, given the time `since` the last one.
     fn is_due(&self, since: Duration) -> bool;
 
-    /// Stores what can be stored, and returns the places.
+    /// Commits the offsets that are ready, and returns them.
     fn store(&mut self) -> Result<Vec<SourceOffset>, TaskError>;
 
-    /// Gives up what is not stored.
+    /// Discards uncommitted work when the task ends.
     fn end(&mut self);
 }
 
-/// The last place of each part of a source, by the part as JSON.
+/// The latest offset of each source partition, keyed by the partition's JSON.
 #[derive(Default)]
-pub(super) struct Places(BTreeMap<String, SourceOffset>);
+pub(super) struct LatestOffsets(BTreeMap<String, SourceOffset>);
 
-impl Places {
+impl LatestOffsets {
     pub(super) fn add(&mut self, offsets: Vec<SourceOffset>) {
         let place = |offset: SourceOffset| (serde_json::json!(*offset.partition).to_string(), offset);
         self.0.extend(offsets.into_iter().map(place));
@@ -47,12 +48,12 @@ impl Places {
     }
 }
 
-/// At least once: places are stored when the records before them are.
+/// At-least-once delivery: offsets are stored after all preceding records are acknowledged.
 pub(super) struct AtLeastOnce {
     job: TaskJob,
     calls: Arc<Calls>,
     unacknowledged: VecDeque<(Sent, Vec<SourceOffset>)>,
-    acknowledged: Places,
+    acknowledged: LatestOffsets,
 }
 
 impl AtLeastOnce {
@@ -61,7 +62,7 @@ impl AtLeastOnce {
             job: job.clone(),
             calls: Arc::clone(calls),
             unacknowledged: VecDeque::new(),
-            acknowledged: Places::default(),
+            acknowledged: LatestOffsets::default(),
         }
     }
 
@@ -69,7 +70,7 @@ impl AtLeastOnce {
         if let Some((sent, offsets)) = self.unacknowledged.pop_front() {
             for delivery in sent.deliveries {
                 if let Err(error) = delivery.wait_for_batch() {
-                    // What follows may be stored, but the source has to go back before it.
+                    // Later batches may have been written, but the source must resume before the failed one.
                     self.unacknowledged.clear();
                     return Err(TaskError::Delivery(error));
                 }
@@ -77,7 +78,7 @@ impl AtLeastOnce {
             self.acknowledged.add(offsets);
         }
         let active = self.unacknowledged.iter().map(|(sent, _)| sent.records).sum();
-        self.job.figures.count(|counts| counts.active = active);
+        self.job.metrics.count(|counts| counts.active = active);
         Ok(())
     }
 }
@@ -98,24 +99,24 @@ impl SourceCommit for AtLeastOnce {
     }
 
     fn is_due(&self, since: Duration) -> bool {
-        since >= self.job.surroundings.config.offset_flush_interval
+        since >= self.job.shared.config.offset_flush_interval
     }
 
     fn store(&mut self) -> Result<Vec<SourceOffset>, TaskError> {
         while !self.unacknowledged.is_empty() {
             self.acknowledge_first()?;
         }
-        let places = self.acknowledged.take();
-        if places.is_empty() || self.calls.is_given_up() {
+        let source_offsets = self.acknowledged.take();
+        if source_offsets.is_empty() || self.calls.is_abandoned() {
             return Ok(Vec::new());
         }
-        let offsets = &self.job.surroundings.offsets;
+        let offsets = &self.job.shared.offsets;
         let entries = offsets.entries(
             &self.job.id.connector,
-            places.iter().map(|place| (&*place.partition, Some(&place.offset))),
+            source_offsets.iter().map(|place| (&*place.partition, Some(&place.offset))),
         );
         self.calls.wait(offsets.write(entries))?;
-        Ok(places)
+        Ok(source_offsets)
     }
 
     fn end(&mut self) {}

@@ -1,4 +1,5 @@
-//! A source's task: records are sent as they come; how far the source has come is stored with them, or once they are.
+//! Runs a source task: sends polled records, and commits source offsets either in the same transaction or
+//! after the records are acknowledged.
 
 use std::sync::Arc;
 
@@ -9,14 +10,14 @@ use super::output::Output;
 use super::source_commit::{AtLeastOnce, SourceCommit};
 use super::source_transactions::{Transactions, interval};
 use super::task_error::TaskError;
-use super::task_job::{Surroundings, TaskJob};
+use super::task_job::{SharedState, TaskJob};
 use super::task_thread::Calls;
 
-/// Runs a task until it is told to stop.
+/// Runs a source task until it is stopped or fails.
 pub(super) fn run(job: &TaskJob, mut task: Box<dyn SourceTask>, calls: &Arc<Calls>) -> Result<(), TaskError> {
-    let surroundings = &job.surroundings;
+    let shared = &job.shared;
     let producer = producer(job)?;
-    let commit: Box<dyn SourceCommit> = if surroundings.config.is_exactly_once {
+    let commit: Box<dyn SourceCommit> = if shared.config.is_exactly_once {
         let transactions = Transactions::new(job, calls, producer.clone())?;
         if !is_current(job, calls)? {
             return Ok(());
@@ -26,17 +27,17 @@ pub(super) fn run(job: &TaskJob, mut task: Box<dyn SourceTask>, calls: &Arc<Call
         Box::new(AtLeastOnce::new(job, calls))
     };
     let output = Output::new(job, calls, producer)?;
-    // Another worker may have stored places.
-    calls.wait(surroundings.offsets.catch_up())?;
+    // Another worker may have committed offsets for this connector.
+    calls.wait(shared.offsets.catch_up())?;
     let offsets =
-        ConnectorOffsets { surroundings: Arc::clone(surroundings), connector: job.id.connector.clone() };
+        ConnectorOffsets { shared: Arc::clone(shared), connector: job.id.connector.clone() };
     match calls.call_until_stopped("start", task.start(job.context()?, Arc::new(offsets))) {
         Some(started) => started?,
         None => return Ok(()),
     }
     let mut source = Source { job, calls, task, output, commit };
     let moved = source.copy();
-    // What was sent need not be read again, even if the task cannot go on.
+    // Commit even after a failure, so that acknowledged records are not read again.
     let stored = source.store();
     source.commit.end();
     calls.call("stop", source.task.stop());
@@ -44,36 +45,37 @@ pub(super) fn run(job: &TaskJob, mut task: Box<dyn SourceTask>, calls: &Arc<Call
 }
 
 fn producer(job: &TaskJob) -> Result<BlockingProducer, TaskError> {
-    let worker = &job.surroundings.config;
+    let worker = &job.shared.config;
     let mut config = worker.producer(&job.connector_config).map_err(TaskError::Client)?;
     if worker.is_exactly_once {
         config.transactional_id = Some(worker.transactional_id(&job.id.connector, job.id.number));
-        // The coordinator must not end transactions before their time.
+        // The transaction timeout must exceed the commit interval.
         config.transaction_timeout = config.transaction_timeout.max(interval(job)? * 2);
     }
     Ok(Producer::connect(config).map_err(TaskError::Client)?.blocking())
 }
 
-/// Says whether the connector still has the tasks of which this is one: if others were stored, it would write what they write.
+/// Returns whether this task belongs to the connector's latest task generation. An outdated task would
+/// duplicate the records of its successors.
 fn is_current(job: &TaskJob, calls: &Calls) -> Result<bool, TaskError> {
-    let configs = &job.surroundings.configs;
+    let configs = &job.shared.configs;
     calls.wait(configs.catch_up())?;
     Ok(configs.get(&job.id.connector).is_some_and(|connector| connector.generation == job.generation))
 }
 
-/// The offsets of a connector as its tasks see them.
+/// The stored offsets of one connector.
 struct ConnectorOffsets {
-    surroundings: Arc<Surroundings>,
+    shared: Arc<SharedState>,
     connector: String,
 }
 
 impl StoredOffsets for ConnectorOffsets {
     fn get(&self, partition: &OffsetMap) -> Option<OffsetMap> {
-        self.surroundings.offsets.get(&self.connector, partition)
+        self.shared.offsets.get(&self.connector, partition)
     }
 }
 
-/// A running source.
+/// A running source task.
 struct Source<'a> {
     job: &'a TaskJob,
     calls: &'a Calls,
@@ -83,9 +85,9 @@ struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// Sends what the source has until the task is to end.
+    /// Polls the source and sends its records until the task is stopped.
     fn copy(&mut self) -> Result<(), TaskError> {
-        let clock = &self.job.surroundings.clock;
+        let clock = &self.job.shared.clock;
         let mut stored = clock.now().monotonic;
         while !self.calls.is_stopped() {
             let began = clock.now().monotonic;
@@ -94,7 +96,7 @@ impl Source<'_> {
             let polled = clock.now().monotonic;
             if !records.is_empty() || !offsets.is_empty() {
                 let time = polled.saturating_sub(began);
-                self.job.figures.count(|counts| counts.batch_time_ms.add_time(time));
+                self.job.metrics.count(|counts| counts.batch_time_ms.add_time(time));
                 self.commit.begin()?;
                 let sent = self.output.send(records)?;
                 self.commit.sent(sent, offsets)?;
@@ -107,20 +109,20 @@ impl Source<'_> {
         Ok(())
     }
 
-    /// Stores how far the source has come, and tells it.
+    /// Commits the source offsets and notifies the connector's task.
     fn store(&mut self) -> Result<(), TaskError> {
-        let clock = &self.job.surroundings.clock;
+        let clock = &self.job.shared.clock;
         let began = clock.now().monotonic;
         let stored = self.commit.store();
         let time = clock.now().monotonic.saturating_sub(began);
-        self.job.figures.count(|counts| match &stored {
+        self.job.metrics.count(|counts| match &stored {
             Ok(_) => counts.commit_time_ms.add_time(time),
             Err(_) => counts.failed_commits += 1,
         });
-        let places = stored?;
-        if places.is_empty() {
+        let source_offsets = stored?;
+        if source_offsets.is_empty() {
             return Ok(());
         }
-        Ok(self.calls.call("committed", self.task.committed(&places))?)
+        Ok(self.calls.call("committed", self.task.committed(&source_offsets))?)
     }
 }

@@ -1,11 +1,11 @@
-//! Exactly once (KIP-618): records and the place behind them become visible together, in one transaction.
+//! Exactly-once source support (KIP-618): records and their source offsets are written in one transaction.
 //!
 //! ```text
-//! transaction.boundary=poll | connector   a transaction ends wherever the source names a place
-//! transaction.boundary=interval           there too, but not before transaction.boundary.interval.ms have passed
+//! transaction.boundary=poll | connector   commit after each batch that carries offsets
+//! transaction.boundary=interval           the same, but only once transaction.boundary.interval.ms has elapsed
 //! ```
 //!
-//! The transactional id is that of the task, so that whoever runs it fences whoever ran it before.
+//! Each task has a fixed transactional id, so a new instance of a task fences the previous one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use tidemill_client::{BlockingProducer, ProducerRecord, TransactionError};
 use tidemill_connect_api::{ConfigKey, ConfigType, Settings, SourceOffset};
 
 use super::output::Sent;
-use super::source_commit::{Places, SourceCommit};
+use super::source_commit::{LatestOffsets, SourceCommit};
 use super::task_error::TaskError;
 use super::task_job::TaskJob;
 use super::task_thread::Calls;
@@ -23,16 +23,16 @@ const fn key(name: &'static str, kind: ConfigType, documentation: &'static str) 
     ConfigKey::new(name, kind, documentation).group("Exactly Once Support")
 }
 
-/// The keys of all sources that concern transactions.
+/// The transaction keys of all source connectors.
 pub(crate) const KEYS: &[ConfigKey] = &[
     key(
         "exactly.once.support",
         ConfigType::String,
-        "Whether the connector is refused (required) by a worker that writes nothing exactly once.",
+        "With required, the connector is rejected unless the worker has exactly-once support enabled.",
     )
     .or("requested")
     .one_of(&["requested", "required"]),
-    key("transaction.boundary", ConfigType::String, "When transactions end.").or("poll").one_of(&[
+    key("transaction.boundary", ConfigType::String, "When transactions are committed.").or("poll").one_of(&[
         "poll",
         "interval",
         "connector",
@@ -40,25 +40,25 @@ pub(crate) const KEYS: &[ConfigKey] = &[
     key(
         "transaction.boundary.interval.ms",
         ConfigType::Long,
-        "How long transactions last at least, with the boundary interval; else as offset.flush.interval.ms.",
+        "The commit interval for transaction.boundary=interval; defaults to offset.flush.interval.ms.",
     )
     .optional()
     .at_least(0),
 ];
 
-/// See the module.
+/// Commits records and source offsets in transactions.
 pub(super) struct Transactions {
     job: TaskJob,
     calls: Arc<Calls>,
     producer: BlockingProducer,
     interval: Duration,
     is_open: bool,
-    /// Whether the source has named a place behind everything that was sent.
+    /// Whether the last batch carried offsets, so that they cover all records sent.
     is_complete: bool,
-    places: Places,
+    source_offsets: LatestOffsets,
 }
 
-/// Returns how long transactions of a connector last at least.
+/// Returns the minimum time between a connector's transaction commits.
 pub(super) fn interval(job: &TaskJob) -> Result<Duration, TaskError> {
     let settings = Settings::read(KEYS, &job.connector_config);
     let settings = settings.map_err(|problems| TaskError::Config { problems })?;
@@ -67,11 +67,11 @@ pub(super) fn interval(job: &TaskJob) -> Result<Duration, TaskError> {
     }
     let given = settings.optional_integer("transaction.boundary.interval.ms");
     let given = given.map(|given| Duration::from_millis(given.unsigned_abs()));
-    Ok(given.unwrap_or(job.surroundings.config.offset_flush_interval))
+    Ok(given.unwrap_or(job.shared.config.offset_flush_interval))
 }
 
 impl Transactions {
-    /// Fences whoever ran the task before; their open transactions end.
+    /// Initializes transactions, which fences the task's previous instance and ends its open transaction.
     pub(super) fn new(
         job: &TaskJob,
         calls: &Arc<Calls>,
@@ -84,20 +84,20 @@ impl Transactions {
             interval: interval(job)?,
             is_open: false,
             is_complete: false,
-            places: Places::default(),
+            source_offsets: LatestOffsets::default(),
         };
         transactions.finish(BlockingProducer::init_transactions)?;
         Ok(transactions)
     }
 
-    /// Does what may take longer than a call waits, until it is done or nobody wants it any more.
+    /// Retries a transactional operation after timeouts, until it completes or the task is abandoned.
     fn finish(
         &self,
         operation: impl Fn(&BlockingProducer) -> Result<(), TransactionError>,
     ) -> Result<(), TaskError> {
         loop {
             match operation(&self.producer) {
-                Err(TransactionError::Timeout { .. }) if !self.calls.is_given_up() => {}
+                Err(TransactionError::Timeout { .. }) if !self.calls.is_abandoned() => {}
                 done => return done.map_err(TaskError::Transaction),
             }
         }
@@ -115,10 +115,10 @@ impl SourceCommit for Transactions {
     }
 
     fn sent(&mut self, sent: Sent, offsets: Vec<SourceOffset>) -> Result<(), TaskError> {
-        // The commit tells if one of the records was not written.
+        // Deliveries are not awaited, because the commit fails if any record failed.
         self.is_complete = !offsets.is_empty();
-        self.places.add(offsets);
-        self.job.figures.count(|counts| counts.active += sent.records);
+        self.source_offsets.add(offsets);
+        self.job.metrics.count(|counts| counts.active += sent.records);
         Ok(())
     }
 
@@ -127,37 +127,37 @@ impl SourceCommit for Transactions {
     }
 
     fn store(&mut self) -> Result<Vec<SourceOffset>, TaskError> {
-        if !self.is_complete || self.calls.is_given_up() {
+        if !self.is_complete || self.calls.is_abandoned() {
             return Ok(Vec::new());
         }
-        // Whatever fails from here on, records must not be committed without their place.
+        // If a later step fails, the records must not be committed without their offsets.
         self.is_complete = false;
-        let offsets = &self.job.surroundings.offsets;
-        let places = self.places.take();
+        let offsets = &self.job.shared.offsets;
+        let source_offsets = self.source_offsets.take();
         let entries = offsets.entries(
             &self.job.id.connector,
-            places.iter().map(|place| (&*place.partition, Some(&place.offset))),
+            source_offsets.iter().map(|place| (&*place.partition, Some(&place.offset))),
         );
         for (key, value) in entries {
             let record =
                 ProducerRecord { value, ..ProducerRecord::new(Arc::clone(offsets.topic())).key(key) };
-            // The commit tells if it was not written.
-            let unsent = |source| TaskError::Send { record: "the place of the source".to_owned(), source };
+            // The commit fails if this record is not written.
+            let unsent = |source| TaskError::Send { record: "the source offsets".to_owned(), source };
             drop(self.producer.send(record).map_err(unsent)?);
         }
         self.finish(BlockingProducer::commit_transaction)?;
         self.is_open = false;
-        self.job.figures.count(|counts| counts.active = 0);
-        Ok(places)
+        self.job.metrics.count(|counts| counts.active = 0);
+        Ok(source_offsets)
     }
 
     fn end(&mut self) {
-        // Whoever runs the task instead ends the transactions of a thread that was given up.
+        // The transaction of an abandoned thread is aborted by the task's next instance.
         if self.is_open
-            && !self.calls.is_given_up()
+            && !self.calls.is_abandoned()
             && let Err(error) = self.finish(BlockingProducer::abort_transaction)
         {
-            tracing::warn!(%error, connector = self.job.id.connector, "a transaction of a source was not aborted");
+            tracing::warn!(%error, connector = self.job.id.connector, "cannot abort a source transaction");
         }
     }
 }

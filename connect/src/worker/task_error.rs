@@ -1,4 +1,4 @@
-//! What ends a task.
+//! Errors that end a task, and their classification as retriable or fatal.
 
 use std::error::Error;
 use std::io;
@@ -15,24 +15,24 @@ use tidemill_recovery::{Recoverable, Recovery};
 use super::error_policy::Stage;
 use crate::storage::StorageError;
 
-/// See the module.
+/// An error that ends a task.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum TaskError {
     #[error(transparent)]
     Connector(#[from] ConnectorError),
-    #[error("the configuration is wrong: {}", .problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
+    #[error("invalid configuration: {}", .problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "))]
     Config { problems: Vec<ConfigProblem> },
-    #[error("a secret is missing")]
+    #[error("cannot resolve a secret")]
     Secret(#[source] ProviderError),
     #[error("{} failed for {record} (errors.tolerance=all skips such records)", .stage.name())]
     Data { stage: Stage, record: String, source: DataError },
-    #[error("cannot make a Kafka client")]
+    #[error("cannot create a Kafka client")]
     Client(#[source] ConfigError),
     #[error("cannot send {record}{}", advice_for_sending(.source))]
     Send { record: String, source: SendError },
-    #[error("a record was not stored{}", advice_for_storing(.0))]
+    #[error("cannot deliver a record{}", advice_for_storing(.0))]
     Delivery(#[source] DeliveryError),
-    #[error("records and their place were not stored together")]
+    #[error("cannot write records and source offsets in a transaction")]
     Transaction(#[source] TransactionError),
     #[error(transparent)]
     Storage(#[from] StorageError),
@@ -40,13 +40,13 @@ pub(super) enum TaskError {
     Subscribe(#[source] SubscribeError),
     #[error("cannot read the topics")]
     Poll(#[source] PollError),
-    #[error("cannot go to the offsets that the sink keeps")]
+    #[error("cannot seek to the requested offsets")]
     Seek(#[source] OffsetError),
-    #[error("a fetched batch is damaged")]
+    #[error("a fetched batch is corrupt")]
     Batch(#[source] BatchError),
     #[error("cannot commit the offsets of the sink")]
     Commit(#[source] CommitError),
-    #[error("the topic does not send the record of {record} once more, for the dead letter queue")]
+    #[error("cannot fetch the record from {record} again for the dead letter queue")]
     NotReread { record: String },
     #[error("cannot list the topics")]
     Topics(#[source] AdminError),
@@ -54,14 +54,14 @@ pub(super) enum TaskError {
     Topic { topic: String, source: Box<AdminError> },
     #[error("the connector panicked: {message}")]
     Panicked { message: String },
-    #[error("the connector did not return from {method} for {limit:?} (tidemill.task.call.timeout.ms)")]
+    #[error("the connector did not return from {method} within {limit:?} (tidemill.task.call.timeout.ms)")]
     Stuck { method: &'static str, limit: Duration },
     #[error("cannot start a thread")]
     Thread(#[source] io::Error),
 }
 
 impl TaskError {
-    /// Says whether the task may go on after a while.
+    /// Returns whether restarting the task may succeed.
     pub(super) fn is_retriable(&self) -> bool {
         let is_temporary =
             |error: &dyn Recoverable| matches!(error.recovery(), Recovery::Retry | Recovery::Refresh);
@@ -73,9 +73,11 @@ impl TaskError {
             Self::Poll(error) => is_temporary(error),
             Self::Seek(error) => is_temporary(error),
             Self::Topics(error) => is_temporary(error),
-            // Others have its partitions; it begins anew where they are now.
+            // The partitions were reassigned; the restarted task rejoins and resumes from the committed
+            // offsets.
             Self::Commit(error) => is_temporary(error) || error.recovery() == Recovery::Fenced,
-            // The next transaction may succeed; whoever fenced this task is gone, or the herder ends it.
+            // The next transaction may succeed. If the task was fenced, either the other instance has ended
+            // or the herder stops this one.
             Self::Transaction(error) => {
                 is_temporary(error) || matches!(error.recovery(), Recovery::Abort | Recovery::Fenced)
             }
@@ -84,8 +86,8 @@ impl TaskError {
         }
     }
 
-    /// Says whether a record was larger than its producer or its topic allows.
-    pub(super) fn is_about_size(&self) -> bool {
+    /// Returns whether a record exceeded the size limit of the producer or the topic.
+    pub(super) fn is_too_large(&self) -> bool {
         matches!(
             self,
             Self::Send { source: SendError::TooLarge { .. }, .. }
@@ -97,7 +99,8 @@ impl TaskError {
 fn advice_for_sending(error: &SendError) -> &'static str {
     match error {
         SendError::TooLarge { .. } => {
-            ": raise producer.override.max.request.size, and max.message.bytes of the topic, or leave its largest field out"
+            ": raise producer.override.max.request.size and the topic's max.message.bytes, or drop the \
+             largest field"
         }
         _ => "",
     }
@@ -106,13 +109,13 @@ fn advice_for_sending(error: &SendError) -> &'static str {
 fn advice_for_storing(error: &DeliveryError) -> &'static str {
     match error {
         DeliveryError::Refused { code: ErrorCode::MessageTooLarge, .. } => {
-            ": raise max.message.bytes of the topic, or leave the largest field out"
+            ": raise the topic's max.message.bytes, or drop the largest field"
         }
         _ => "",
     }
 }
 
-/// Returns what went wrong in one line, the root cause first.
+/// Formats an error and its causes on one line, root cause first.
 pub(crate) fn explain(error: &dyn Error) -> String {
     let mut causes = vec![error.to_string()];
     let mut next = error.source();

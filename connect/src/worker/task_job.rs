@@ -1,4 +1,4 @@
-//! What a task is given to run.
+//! The inputs of a task: its configuration, its plugin and the worker's shared state.
 
 use std::sync::Arc;
 
@@ -6,14 +6,14 @@ use tidemill_connect_api::{Config, Connector, Settings, TaskContext};
 use tidemill_environment::Clock;
 
 use super::task_error::TaskError;
-use super::task_figures::TaskFigures;
+use super::task_metrics::TaskMetrics;
 use crate::config::WorkerConfig;
 use crate::plugins::Plugins;
 use crate::secrets::Masked;
 use crate::storage::{ConfigTopic, OffsetTopic, StatusTopic, TaskId};
 
-/// What the tasks of a worker share.
-pub(super) struct Surroundings {
+/// The state shared by the herder and all tasks of a worker.
+pub(super) struct SharedState {
     pub(super) config: WorkerConfig,
     pub(super) cluster_id: String,
     pub(super) plugins: Plugins,
@@ -23,27 +23,27 @@ pub(super) struct Surroundings {
     pub(super) clock: Arc<dyn Clock>,
 }
 
-/// See the module.
+/// Everything needed to run one task.
 #[derive(Clone)]
 pub(super) struct TaskJob {
     pub(super) id: TaskId,
-    /// Of the connector: what concerns the worker.
+    /// The connector configuration, from which the worker reads converters, transforms and client overrides.
     pub(super) connector_config: Config,
-    /// Of the task: what the connector made of it.
+    /// The task configuration that the connector generated.
     pub(super) config: Config,
-    /// That of the connector's tasks when it was given out.
+    /// The generation of the task configurations that this job belongs to.
     pub(super) generation: i64,
     pub(super) plugin: Arc<dyn Connector>,
-    /// What no text about the task may have.
+    /// The secrets to mask in messages about the task.
     pub(super) masked: Masked,
-    pub(super) figures: Arc<TaskFigures>,
-    pub(super) surroundings: Arc<Surroundings>,
+    pub(super) metrics: Arc<TaskMetrics>,
+    pub(super) shared: Arc<SharedState>,
 }
 
 impl TaskJob {
-    /// Puts secrets in the places of the references to them.
+    /// Returns a copy of the job with its secret references resolved.
     pub(super) fn with_secrets(&self) -> Result<Self, TaskError> {
-        let Surroundings { config: worker, plugins, .. } = &*self.surroundings;
+        let SharedState { config: worker, plugins, .. } = &*self.shared;
         let configs = [&self.connector_config, &self.config];
         let mut secrets = configs.map(|config| plugins.secrets_in(config, &worker.secrets)).concat();
         let [connector_config, config] = configs.map(|config| {
@@ -56,14 +56,14 @@ impl TaskJob {
         Ok(Self { connector_config: connector_config?, config: config?, masked, ..self.clone() })
     }
 
-    /// Returns what the connector's task is started with.
+    /// Returns the context that is passed to the connector's task when it starts.
     pub(super) fn context(&self) -> Result<TaskContext, TaskError> {
         let settings = Settings::read(self.plugin.keys(), &self.config);
         Ok(TaskContext {
             id: format!("{}-{}", self.id.connector, self.id.number),
-            cluster_id: self.surroundings.cluster_id.clone(),
+            cluster_id: self.shared.cluster_id.clone(),
             settings: settings.map_err(|problems| TaskError::Config { problems })?,
-            gauges: Arc::clone(&self.figures) as _,
+            gauges: Arc::clone(&self.metrics) as _,
         })
     }
 }

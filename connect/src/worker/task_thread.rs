@@ -1,4 +1,4 @@
-//! The thread of a task: a connector that blocks or panics harms nobody else.
+//! Runs each task on its own thread, so that a connector that blocks or panics does not affect other tasks.
 
 use std::future::Future;
 use std::panic::{self, AssertUnwindSafe};
@@ -13,13 +13,13 @@ use tokio::sync::{oneshot, watch};
 
 use super::task_error::TaskError;
 
-/// What the thread and whoever waits for it tell each other.
+/// State shared between a task thread and its supervisor.
 #[derive(Default)]
 struct Activity {
-    /// What the connector is doing, and since when.
+    /// The connector method in progress, and its start time.
     call: Mutex<Option<(&'static str, Duration)>>,
-    /// Nobody waits any more: another thread may do the same work.
-    is_given_up: AtomicBool,
+    /// Set when the supervisor abandons the thread; another thread may then run the same task.
+    is_abandoned: AtomicBool,
 }
 
 /// Calls the methods of a connector, one at a time.
@@ -31,22 +31,22 @@ pub(super) struct Calls {
 }
 
 impl Calls {
-    /// Says whether the task is to end.
+    /// Returns whether the task should stop.
     pub(super) fn is_stopped(&self) -> bool {
-        *self.stop.borrow() || self.is_given_up()
+        *self.stop.borrow() || self.is_abandoned()
     }
 
-    /// Says whether the task is no longer this thread's: it must store nothing any more.
-    pub(super) fn is_given_up(&self) -> bool {
-        self.activity.is_given_up.load(Ordering::Relaxed)
+    /// Returns whether the thread was abandoned, after which it must not commit offsets.
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.activity.is_abandoned.load(Ordering::Relaxed)
     }
 
-    /// Waits for something that is no call of the connector.
+    /// Blocks on a future that is not a connector call, so the call timeout does not apply.
     pub(super) fn wait<T>(&self, future: impl Future<Output = T>) -> T {
         self.runtime.block_on(future)
     }
 
-    /// Waits for the end of a call.
+    /// Blocks on a connector call, subject to the call timeout.
     pub(super) fn call<T>(&self, method: &'static str, call: impl Future<Output = T>) -> T {
         *self.activity.call.lock() = Some((method, self.clock.now().monotonic));
         let outcome = self.runtime.block_on(call);
@@ -54,7 +54,7 @@ impl Calls {
         outcome
     }
 
-    /// Waits for the end of a call, or until the task is to end.
+    /// Blocks on a connector call; returns `None` if the task is stopped first.
     pub(super) fn call_until_stopped<T>(
         &self,
         method: &'static str,
@@ -71,7 +71,7 @@ impl Calls {
     }
 }
 
-/// A thread that runs a task. Dropping it gives the thread up.
+/// A thread that runs a task. Dropping it abandons the thread.
 pub(super) struct TaskThread {
     ended: oneshot::Receiver<Result<(), TaskError>>,
     clock: Arc<dyn Clock>,
@@ -88,7 +88,7 @@ impl TaskThread {
     ) -> Result<Self, TaskError> {
         let (end, ended) = oneshot::channel();
         let activity = Arc::<Activity>::default();
-        // What a connector spawns goes on between the calls.
+        // A worker thread keeps the futures that a connector spawns running between calls.
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.map_err(TaskError::Thread)?;
         let calls = Calls { runtime, stop, clock: Arc::clone(&clock), activity: Arc::clone(&activity) };
@@ -98,25 +98,25 @@ impl TaskThread {
             let panicked = |cause: Box<dyn std::any::Any + Send>| {
                 let text = cause.downcast_ref::<String>().map(String::as_str);
                 let text = text.or_else(|| cause.downcast_ref::<&str>().copied());
-                Err(TaskError::Panicked { message: text.unwrap_or("without a message").to_owned() })
+                Err(TaskError::Panicked { message: text.unwrap_or("no panic message").to_owned() })
             };
-            // Nobody waits for a thread that was given up.
+            // An abandoned thread has no receiver.
             drop(end.send(outcome.unwrap_or_else(panicked)));
         };
         std::thread::Builder::new().name(name).spawn(body).map_err(TaskError::Thread)?;
         Ok(Self { ended, clock, activity })
     }
 
-    /// Waits for the end of the task. One whose connector is busy with one call for longer than `limit` is given up: its thread
-    /// stays behind.
+    /// Waits for the task to end. Fails if one connector call exceeds `limit`, in which case the thread is
+    /// left running.
     pub(super) async fn join(&mut self, limit: Duration) -> Result<(), TaskError> {
-        const LOOK: Duration = Duration::from_secs(1);
+        const CHECK_INTERVAL: Duration = Duration::from_secs(1);
         loop {
             tokio::select! {
                 ended = &mut self.ended => {
-                    return ended.unwrap_or_else(|_| Err(TaskError::Panicked { message: "at its end".to_owned() }));
+                    return ended.unwrap_or_else(|_| Err(TaskError::Panicked { message: "the task thread exited without a result".to_owned() }));
                 }
-                () = tokio::time::sleep(LOOK) => {}
+                () = tokio::time::sleep(CHECK_INTERVAL) => {}
             }
             let call = *self.activity.call.lock();
             if let Some((method, since)) = call
@@ -130,6 +130,6 @@ impl TaskThread {
 
 impl Drop for TaskThread {
     fn drop(&mut self) {
-        self.activity.is_given_up.store(true, Ordering::Relaxed);
+        self.activity.is_abandoned.store(true, Ordering::Relaxed);
     }
 }

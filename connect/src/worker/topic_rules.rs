@@ -1,22 +1,22 @@
-//! How the topics of a source are created (KIP-158): `topic.creation.default.*`, and the same for groups of topics.
+//! Topic creation rules for source connectors (KIP-158): `topic.creation.default.*` and named groups.
 //!
 //! ```text
-//! topic.creation.groups=compacted                      looked at in this order, the default group at last
-//! topic.creation.compacted.include=users,orders.*      patterns for whole names; exclude is stronger
-//! topic.creation.compacted.partitions=5                else as the default group; -1 is the broker's default
-//! topic.creation.compacted.cleanup.policy=compact      any key of topics
+//! topic.creation.groups=compacted                      matched in this order, with the default group last
+//! topic.creation.compacted.include=users,orders.*      patterns for whole names; exclude takes precedence
+//! topic.creation.compacted.partitions=5                inherited from the default group; -1 is the broker's default
+//! topic.creation.compacted.cleanup.policy=compact      any topic configuration key
 //! ```
 
 use regex::Regex;
 use tidemill_client::NewTopic;
 use tidemill_connect_api::{Config, ConfigProblem};
 
-use crate::transforms::{keys_with_prefix, names, whole};
+use crate::transforms::{keys_with_prefix, names, full_match_regex};
 
 const PREFIX: &str = "topic.creation.";
 const GROUPS: &str = "topic.creation.groups";
 
-/// See the module.
+/// The topic creation groups of a source connector.
 #[derive(Debug)]
 pub(crate) struct TopicRules {
     /// The default group is the last.
@@ -33,10 +33,10 @@ struct Group {
 }
 
 impl TopicRules {
-    /// Reads the rules of a source; there are none unless it has such keys.
+    /// Parses a connector's rules; returns `None` if it has no `topic.creation.*` keys.
     ///
     /// # Errors
-    /// All that is wrong with them.
+    /// The first problem of each invalid group.
     pub(crate) fn new(config: &Config) -> Result<Option<Self>, Vec<ConfigProblem>> {
         if !config.keys().any(|key| key.starts_with(PREFIX)) {
             return Ok(None);
@@ -53,7 +53,7 @@ impl TopicRules {
         if problems.is_empty() { Ok(Some(Self { groups })) } else { Err(problems) }
     }
 
-    /// Returns how to create a topic.
+    /// Returns the creation request for a topic, from the first group that matches it.
     pub(super) fn new_topic(&self, topic: &str) -> Option<NewTopic> {
         let is_match = |patterns: &[Regex]| patterns.iter().any(|pattern| pattern.is_match(topic));
         let is_meant = |group: &&Group| is_match(&group.include) && !is_match(&group.exclude);
@@ -69,7 +69,7 @@ impl Group {
         let mut number = |name: &str| {
             let key = format!("{prefix}{name}");
             let missing =
-                || ConfigProblem::new(&key, format!("{key} is missing: -1 is the broker's default"));
+                || ConfigProblem::new(&key, format!("{key} is required; set it to -1 for the broker's default"));
             let text = config.remove(name).or_else(|| default.get(name).cloned()).ok_or_else(missing)?;
             let number = text.trim().parse::<i16>().ok().filter(|number| *number == -1 || *number > 0);
             number.ok_or_else(|| {
@@ -84,17 +84,17 @@ impl Group {
             let key = format!("{prefix}{name}");
             let texts = config.remove(name).unwrap_or_default();
             let texts = texts.split(',').map(str::trim).filter(|text| !text.is_empty());
-            let pattern = |text| whole(text).map_err(|error| ConfigProblem::new(&key, error.to_string()));
+            let pattern = |text| full_match_regex(text).map_err(|error| ConfigProblem::new(&key, error.to_string()));
             texts.map(pattern).collect::<Result<Vec<Regex>, _>>()
         };
         let (mut include, exclude) = (patterns("include")?, patterns("exclude")?);
         if is_default {
-            include.extend(whole(".*"));
+            include.extend(full_match_regex(".*"));
         } else if include.is_empty() {
             let key = format!("{prefix}include");
             return Err(ConfigProblem::new(
                 &key,
-                format!("{key} is missing: it names the topics of the group"),
+                format!("{key} is required; list the topic patterns of the group"),
             ));
         }
         Ok(Self { include, exclude, partitions, replicas, config })
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_group_that_includes_a_topic_says_how_it_is_created() {
+    fn the_first_matching_group_configures_a_topic() {
         let rules = rules(
             "topic.creation.groups=compacted
              topic.creation.default.partitions=3
@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_with_its_key_and_without_keys_there_are_no_rules() {
+    fn rules_are_optional_and_problems_name_their_key() {
         assert!(rules("topic=a").unwrap().is_none());
         let wrong = rules(
             "topic.creation.groups=a

@@ -1,4 +1,4 @@
-//! The topics that a task uses: they are noted, and those of a source are created if the source says how.
+//! Tracks the topics that a task uses, and creates a source's topics if it has topic creation rules.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -11,23 +11,23 @@ use super::task_thread::Calls;
 use super::topic_rules::TopicRules;
 use crate::missing_topic;
 
-/// See the module.
+/// The topic tracker of one task.
 pub(super) struct Topics {
     job: TaskJob,
     creation: Option<(TopicRules, Admin)>,
-    /// Those that exist.
+    /// Topics that are known to exist.
     existing: HashSet<Arc<str>>,
 }
 
 impl Topics {
-    /// Of a sink, which creates none.
+    /// Creates the tracker for a sink task, which creates no topics.
     pub(super) fn of_sink(job: &TaskJob) -> Self {
         Self { job: job.clone(), creation: None, existing: HashSet::new() }
     }
 
-    /// Of a source.
+    /// Creates the tracker for a source task.
     pub(super) fn of_source(job: &TaskJob) -> Result<Self, TaskError> {
-        let worker = &job.surroundings.config;
+        let worker = &job.shared.config;
         let rules =
             TopicRules::new(&job.connector_config).map_err(|problems| TaskError::Config { problems })?;
         let creation = rules.filter(|_| worker.creates_topics).map(|rules| {
@@ -37,9 +37,10 @@ impl Topics {
         Ok(Self { creation: creation.transpose()?, ..Self::of_sink(job) })
     }
 
-    /// Told of a topic before its records are written, or after they were read.
+    /// Creates the topic if needed and records it as active. Called before writing to a topic or after
+    /// reading from it.
     pub(super) fn see(&mut self, topic: &Arc<str>, calls: &Calls) -> Result<(), TaskError> {
-        let TaskJob { id, surroundings, .. } = &self.job;
+        let TaskJob { id, shared, .. } = &self.job;
         if let Some((rules, admin)) = &self.creation
             && !self.existing.contains(topic)
         {
@@ -49,9 +50,9 @@ impl Topics {
             }
             self.existing.insert(Arc::clone(topic));
         }
-        if surroundings.config.tracks_topics && !surroundings.statuses.has_topic(&id.connector, topic) {
-            let now_ms = surroundings.clock.now().wall_ms;
-            calls.wait(surroundings.statuses.add_topic(id, topic, now_ms));
+        if shared.config.tracks_topics && !shared.statuses.has_topic(&id.connector, topic) {
+            let now_ms = shared.clock.now().wall_ms;
+            calls.wait(shared.statuses.add_topic(id, topic, now_ms));
         }
         Ok(())
     }

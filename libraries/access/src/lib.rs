@@ -1,37 +1,38 @@
-//! Who may do what. Servers ask before anything comes of a request, and whoever embeds them decides.
+//! The authorization hook of Tidemill's HTTP servers. A server calls the embedding application's authorizer
+//! before it handles a request.
 //!
-//! Nobody proves here who he is: what a request says of that is handed on as it came.
+//! This crate does not authenticate: it passes the request's credentials to the authorizer unchanged.
 
 use std::fmt;
 
-/// What somebody wants to do. It cannot be printed, since it has what proves who somebody is.
+/// An access to authorize. It does not implement `Debug`, because it contains credentials.
 #[derive(Clone, Copy)]
 pub struct Access<'a> {
-    /// The `Authorization` header of the request, which nobody has checked yet; nothing without one.
+    /// The request's unverified `Authorization` header, if it has one.
     pub authorization: Option<&'a str>,
-    /// What is to be done.
+    /// The requested operation.
     pub operation: Operation,
-    /// What it is to be done with.
+    /// The target of the operation.
     pub resource: Resource<'a>,
 }
 
-/// What is done, in the words of Kafka's access control lists.
+/// An operation, named as in Kafka ACLs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Operation {
-    /// Saying what there is, and how it is.
+    /// Listing resources, or reading their configuration or status.
     Describe,
     /// Reading records.
     Read,
     /// Writing records.
     Write,
-    /// Creating, changing, starting, stopping or deleting something.
+    /// Creating, changing, starting, stopping or deleting a resource.
     Alter,
 }
 
-/// What something is done with.
+/// The target of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Resource<'a> {
-    /// The server that is asked, with everything that is not named below.
+    /// The server itself, including all resources that have no variant of their own.
     Server,
     /// A connector, by name.
     Connector(&'a str),
@@ -49,23 +50,23 @@ impl fmt::Display for Resource<'_> {
     }
 }
 
-/// Says whether something is allowed.
+/// A callback that returns whether an access is allowed.
 type Decision = dyn Fn(&Access<'_>) -> bool + Send + Sync;
 
-/// Decides who may do what. By default everybody may do everything.
+/// Authorizes requests. The default allows all of them.
 #[derive(Default)]
 pub struct Authorizer(Option<Box<Decision>>);
 
 impl Authorizer {
-    /// Makes one that allows what `allows` says.
+    /// Creates an authorizer that allows an access if `allows` returns true.
     pub fn new(allows: impl Fn(&Access<'_>) -> bool + Send + Sync + 'static) -> Self {
         Self(Some(Box::new(allows)))
     }
 
-    /// Asks whether something is allowed.
+    /// Checks whether an access is allowed.
     ///
     /// # Errors
-    /// What is not, in the words of ksqlDB.
+    /// ksqlDB's "Authorization denied" message if the access is denied.
     pub fn check(&self, access: &Access<'_>) -> Result<(), String> {
         if self.0.as_ref().is_none_or(|allows| allows(access)) {
             return Ok(());
@@ -79,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn everybody_may_do_everything_until_somebody_decides() {
+    fn the_default_allows_everything_and_a_callback_can_deny() {
         let access =
             Access { authorization: None, operation: Operation::Read, resource: Resource::Topic("pay") };
         assert_eq!(Authorizer::default().check(&access), Ok(()));

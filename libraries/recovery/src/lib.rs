@@ -1,24 +1,24 @@
-//! What a caller can do about an error that crosses a package.
+//! Classifies errors that cross crate boundaries by how the caller can recover from them.
 
-/// The one question a caller asks of an error from another package.
+/// How a caller can recover from an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Recovery {
     /// The same call may succeed later without any change.
     Retry,
-    /// The caller's view of the cluster is stale: refresh it, then call again.
+    /// The caller's cluster metadata is stale; refresh it and retry.
     Refresh,
     /// The transaction or unit of work must be aborted; the next one may succeed.
     Abort,
-    /// Another owner took over; this one must stop using what it owned.
+    /// Another owner has taken over; the caller must stop using the resource.
     Fenced,
-    /// Stored or received bytes are damaged; trying again reads the same damage.
+    /// Stored or received bytes are corrupt; a retry would read the same bytes.
     Corrupt,
-    /// The call can never succeed as it is; a person must change something.
+    /// The call cannot succeed until an operator or the caller changes something.
     Fatal,
 }
 
-/// Implemented by every error that crosses a package.
+/// Implemented by every error that crosses a crate boundary.
 pub trait Recoverable: std::error::Error {
-    /// Says what the caller can do.
+    /// Returns how the caller can recover.
     fn recovery(&self) -> Recovery;
 }

@@ -1,11 +1,12 @@
-//! Texts in JSON: how much of them stands there as it is.
+//! Finds the first byte of a string that needs escaping in JSON.
 
-/// Returns how many bytes of a text stand for themselves in JSON, up to a quote, a backslash, or what must not be there; nothing if all
-/// do. Most of JSON is texts: eight bytes are looked at together.
+/// Returns the byte offset of the first quote, backslash or control character, or `None` if there is none.
+///
+/// Strings make up most of typical JSON, so the scan tests eight bytes at a time.
 #[inline]
 pub fn plain_json_length(text: &str) -> Option<usize> {
     const ONES: u64 = u64::from_le_bytes([1; 8]);
-    // Marks the highest bit of each byte that is less. Behind the first there may be marks too many.
+    // Sets the high bit of each byte below `limit`. Bytes after the first match may be false positives.
     let less = |word: u64, limit: u64| word.wrapping_sub(ONES * limit) & !word & (ONES << 7);
     let equal = |word: u64, byte: u8| less(word ^ (ONES * u64::from(byte)), 1);
     let (words, rest) = text.as_bytes().as_chunks();
@@ -25,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_ends_at_the_first_byte_that_does_not_stand_for_itself() {
+    fn the_scan_stops_at_the_first_byte_that_needs_escaping() {
         for length in 0..20 {
             for end in ['"', '\\', '\n', '\0', '\u{1f}'] {
                 let text = format!(

@@ -1,23 +1,26 @@
-//! Which known name somebody may have meant.
+//! Suggests the closest known name for a misspelt one.
 
-/// Longer names take long to compare, and nobody types them.
-const MAX_LETTERS: usize = 100;
+/// Longer input gets no suggestion: it is slow to compare and unlikely to be typed by hand.
+const MAX_CHARS: usize = 100;
 
-/// Returns what has the name that needs the fewest changes, whatever its case, if it is near enough to be meant.
+/// Returns the item whose name has the smallest case-insensitive edit distance to `given`.
+///
+/// Returns `None` if that distance exceeds a third of the length of `given`, or if `given` has more than 100
+/// characters.
 pub fn nearest<T>(
     given: &str,
     known: impl IntoIterator<Item = T>,
     name: impl for<'a> Fn(&'a T) -> &'a str,
 ) -> Option<T> {
     let given = given.to_lowercase();
-    let letters = given.chars().count();
-    let most = letters / 3;
-    // As many letters as the lengths differ by have to change in any case.
-    let is_possible = |known: &T| name(known).chars().count().abs_diff(letters) <= most;
-    let known = known.into_iter().filter(|known| letters <= MAX_LETTERS && is_possible(known));
+    let length = given.chars().count();
+    let max_distance = length / 3;
+    // The difference in length is a lower bound for the edit distance.
+    let is_possible = |known: &T| name(known).chars().count().abs_diff(length) <= max_distance;
+    let known = known.into_iter().filter(|known| length <= MAX_CHARS && is_possible(known));
     let with_distance = known.map(|known| (strsim::levenshtein(&given, &name(&known).to_lowercase()), known));
     let (distance, known) = with_distance.min_by_key(|(distance, _)| *distance)?;
-    (distance <= most).then_some(known)
+    (distance <= max_distance).then_some(known)
 }
 
 #[cfg(test)]
@@ -25,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_misspelt_name_finds_the_one_that_was_meant_and_a_strange_one_none() {
+    fn only_a_close_name_is_suggested() {
         let known = ["public.orders", "public.customers"];
         let nearest = |given| nearest(given, known, |name| name);
         assert_eq!(nearest("public.Custmers"), Some("public.customers"));

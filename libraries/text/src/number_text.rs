@@ -1,9 +1,11 @@
-//! Numbers with a fraction as Java prints them: `1.0`, `1.0E10`, `NaN`.
+//! Formats floating-point numbers as Java does: `1.0`, `1.0E10`, `NaN`.
 
 use std::fmt::{self, LowerExp};
 
-/// Prints as `Double.toString` or `Float.toString` (Java 19 and later): the fewest digits that mean the number, at least one
-/// behind the point, with an exponent outside of 0.001 to 10,000,000.
+/// Displays a number like `Double.toString` or `Float.toString` in Java 19 and later.
+///
+/// The output has the fewest digits that round-trip, and at least one fractional digit. Magnitudes below
+/// 0.001 or from 10,000,000 use scientific notation.
 #[derive(Debug, Clone, Copy)]
 pub struct NumberText<T>(pub T);
 

@@ -1,5 +1,7 @@
-//! Writes payloads. What is the same in all values of a schema is worked out once: the names of fields as JSON, and what stands for a
-//! null. What is the same in one value after the other is copied.
+//! Serializes JSON payloads.
+//!
+//! The parts that depend only on the schema, such as encoded field names and the replacement for null, are
+//! computed once. The JSON of a struct that repeats in consecutive values is cached and copied.
 
 use std::sync::Arc;
 
@@ -8,17 +10,17 @@ use tidemill_connect_api::{DECIMAL, Field, Schema, SchemaKind, Value, decimal_sc
 
 use super::payload::Payload;
 
-/// How the values of a schema are written.
+/// The precomputed serialization plan for one schema.
 pub(super) struct Form {
-    /// What stands before a value: the name and a colon, if it is a field.
+    /// The encoded field name and colon that precede the value; empty unless the value is a struct field.
     label: Vec<u8>,
-    /// What stands for a null.
+    /// The JSON written for null.
     null: Vec<u8>,
-    /// How many digits follow the point, if it is a decimal that is written as a number.
+    /// The scale, for a decimal that is written as a JSON number.
     scale: Option<i32>,
-    /// Whether it is a text that is never null: a map with such keys is an object.
+    /// Whether the schema is a required string. A map with such keys is written as an object.
     is_name: bool,
-    /// Of an array its elements, of a map its keys and values, of a struct its fields.
+    /// The plans for an array's elements, a map's keys and values, or a struct's fields.
     parts: Vec<Self>,
     last: LastStruct,
 }
@@ -56,21 +58,22 @@ impl Form {
     }
 }
 
-/// A struct as it was written last. Each row of a snapshot comes from the same source, and to say so takes longer than most rows.
+/// The last struct written, with its JSON. All rows of a snapshot have the same `source` block, which takes
+/// longer to serialize than most rows.
 #[derive(Default)]
 struct LastStruct {
     values: Vec<Value>,
     json: Vec<u8>,
-    /// How often in a row it was another one.
+    /// The number of consecutive cache misses.
     changes: u32,
 }
 
 impl LastStruct {
-    /// Writes a struct: with `write`, unless it is the same again.
+    /// Copies the cached JSON if the struct is unchanged, and otherwise calls `write`.
     fn write(&mut self, json: &mut Vec<u8>, values: &[Value], write: impl FnOnce(&mut Vec<u8>)) {
-        /// What has changed so often is not looked at any more.
+        /// Caching stops after this many consecutive misses.
         const MAX_CHANGES: u32 = 16;
-        /// What is longer is not kept: there may be a thousand schemas.
+        /// Longer JSON is not cached, because there may be a thousand schemas.
         const MAX_BYTES: usize = 4096;
         if self.changes == MAX_CHANGES {
             return write(json);
@@ -92,7 +95,7 @@ impl LastStruct {
     }
 }
 
-/// Says whether two values are known to be the same without much of a look: texts are if they are shared.
+/// Compares two values cheaply, with false negatives: strings are compared by pointer.
 fn is_same((one, other): (&Value, &Value)) -> bool {
     match (one, other) {
         (Value::Null, Value::Null) => true,
@@ -102,7 +105,7 @@ fn is_same((one, other): (&Value, &Value)) -> bool {
     }
 }
 
-/// Writes a value that fits its schema; one without a form has none.
+/// Writes a value that matches its schema. `form` is `None` for a schemaless value.
 pub(super) fn write(json: &mut Vec<u8>, value: &Value, form: Option<&mut Form>) {
     match value {
         Value::Null => match form {
@@ -116,9 +119,9 @@ pub(super) fn write(json: &mut Vec<u8>, value: &Value, form: Option<&mut Form>) 
         Value::Int64(value) => write_number(json, value),
         Value::Float32(value) if value.is_finite() => write_number(json, value),
         Value::Float64(value) if value.is_finite() => write_number(json, value),
-        // As Jackson does, for want of such numbers in JSON.
-        Value::Float32(value) => write_no_number(json, (*value).into()),
-        Value::Float64(value) => write_no_number(json, *value),
+        // JSON has no NaN or infinity, so they are written as strings, as Jackson does.
+        Value::Float32(value) => write_non_finite(json, (*value).into()),
+        Value::Float64(value) => write_non_finite(json, *value),
         Value::String(value) => write_text(json, value),
         Value::Bytes(value) => match form.and_then(|form| form.scale) {
             Some(scale) => json.extend_from_slice(decimal_text(value, scale).as_bytes()),
@@ -141,7 +144,7 @@ pub(super) fn write(json: &mut Vec<u8>, value: &Value, form: Option<&mut Form>) 
     }
 }
 
-/// A map whose keys are no texts is a list of pairs.
+/// Writes a map as an object, or as an array of pairs if its keys are not strings.
 fn write_map(json: &mut Vec<u8>, entries: &[(Value, Value)], form: Option<&mut Form>) {
     let (mut key_form, mut value_form) = match form.map(|form| form.parts.as_mut_slice()) {
         Some([key, value]) => (Some(key), Some(value)),
@@ -164,7 +167,7 @@ fn write_map(json: &mut Vec<u8>, entries: &[(Value, Value)], form: Option<&mut F
     });
 }
 
-fn write_no_number(json: &mut Vec<u8>, value: f64) {
+fn write_non_finite(json: &mut Vec<u8>, value: f64) {
     let text = if value.is_nan() {
         "NaN"
     } else if value > 0.0 {
@@ -176,7 +179,7 @@ fn write_no_number(json: &mut Vec<u8>, value: f64) {
 }
 
 fn write_number(json: &mut Vec<u8>, value: &impl serde::Serialize) {
-    serde_json::to_writer(json, value).expect("a number becomes JSON in memory");
+    serde_json::to_writer(json, value).expect("a number serializes to JSON in memory");
 }
 
 #[cfg(test)]
@@ -184,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_struct_is_not_kept() {
+    fn a_large_struct_is_not_cached() {
         let schema = Schema::of_fields([("text", Schema::new(SchemaKind::String))]);
         let payload = Payload { has_numeric_decimals: false, replaces_null: true };
         let mut form = Form::new(&schema, &payload);

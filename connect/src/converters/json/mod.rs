@@ -1,11 +1,12 @@
-//! `JsonConverter`: with `schemas.enable` (the default) an envelope of schema and payload, otherwise the payload alone.
+//! `JsonConverter`: writes an envelope of schema and payload if `schemas.enable` is true (the default), and
+//! otherwise only the payload.
 //!
 //! ```text
 //! {"schema":{"type":"struct","fields":[{"type":"int64","optional":false,"field":"id"}],"optional":false},"payload":{"id":1}}
 //! ```
 //!
-//! A schema is longer than most payloads: its text is made, and read, once. `schema` and `payload` are the two halves, `form` is how
-//! payloads are written, and `plain` are those without a schema.
+//! The schema is usually longer than the payload, so each schema is serialized and parsed only once. `schema`
+//! reads and writes schemas, `payload` reads payloads, `form` writes them, and `plain` reads schemaless JSON.
 
 mod form;
 mod payload;
@@ -27,22 +28,22 @@ use payload::Payload;
 use plain::Plain;
 
 const KEYS: &[ConfigKey] = &[
-    ConfigKey::new("schemas.enable", ConfigType::Boolean, "Whether each value has its schema with it.")
+    ConfigKey::new("schemas.enable", ConfigType::Boolean, "Whether each value includes its schema.")
         .or("true"),
-    ConfigKey::new("schemas.cache.size", ConfigType::Int, "How many schemas are remembered.")
+    ConfigKey::new("schemas.cache.size", ConfigType::Int, "The maximum number of cached schemas.")
         .or("1000")
         .at_least(1),
     ConfigKey::new(
         "decimal.format",
         ConfigType::String,
-        "Decimals as numbers (NUMERIC) or as bytes (BASE64).",
+        "Whether decimals are written as JSON numbers (NUMERIC) or as base64 strings (BASE64).",
     )
     .or("BASE64")
     .one_of(&["BASE64", "NUMERIC"]),
     ConfigKey::new(
         "replace.null.with.default",
         ConfigType::Boolean,
-        "Whether the default of its schema stands for a null.",
+        "Whether a null is replaced with the default value of its schema.",
     )
     .or("true"),
 ];
@@ -57,22 +58,22 @@ struct JsonConverter {
     has_schemas: bool,
     payload: Payload,
     max_schemas: usize,
-    /// By the address of the schema, which is kept with it.
+    /// Keyed by the schema's address, which stays valid because the entry holds the schema.
     written: HashMap<usize, (Arc<Schema>, Written)>,
-    /// By its text.
+    /// Parsed schemas, keyed by their JSON.
     read: HashMap<Box<str>, Arc<Schema>>,
-    /// How many bytes are set aside for a value: a few more than the last one had.
+    /// The initial buffer capacity for the next value, in bytes: slightly more than the size of the last one.
     room: usize,
 }
 
-/// What is written with each value of a schema.
+/// The cached output for one schema.
 struct Written {
-    /// What stands before the payload.
+    /// The start of the envelope, up to the payload.
     opening: Vec<u8>,
     form: Form,
 }
 
-/// Exactly these two.
+/// The envelope, which must have exactly these two fields.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Envelope<'a> {
@@ -156,14 +157,14 @@ impl Converter for JsonConverter {
     fn read(&mut self, _topic: &str, bytes: Option<&[u8]>) -> Result<Datum, DataError> {
         let Some(bytes) = bytes else { return Ok(Datum::NULL) };
         let text =
-            std::str::from_utf8(bytes).map_err(|error| no_json(&String::from_utf8_lossy(bytes), &error))?;
+            std::str::from_utf8(bytes).map_err(|error| invalid_json(&String::from_utf8_lossy(bytes), &error))?;
         if !self.has_schemas {
             return Ok(Datum::schemaless(parsed::<Plain>(text)?.0));
         }
         let envelope: Envelope<'_> = serde_json::from_str(text).map_err(|_| DataError::Unreadable {
             value: shortened(text),
             expected:
-                "an object of \"schema\" and \"payload\" alone; for plain JSON set schemas.enable=false"
+                "an object with only \"schema\" and \"payload\"; for plain JSON set schemas.enable=false"
                     .to_owned(),
         })?;
         let payload = envelope.payload.map_or("null", RawValue::get);
@@ -177,7 +178,7 @@ impl Converter for JsonConverter {
     }
 }
 
-/// Returns what stands before the payloads of a schema.
+/// Returns the start of the envelope for a schema, up to the payload.
 fn opening(schema: &Schema, payload: &Payload) -> Result<Vec<u8>, DataError> {
     let mut json = b"{\"schema\":".to_vec();
     schema::write(&mut json, schema, payload)?;
@@ -186,17 +187,17 @@ fn opening(schema: &Schema, payload: &Payload) -> Result<Vec<u8>, DataError> {
 }
 
 fn parsed<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, DataError> {
-    serde_json::from_str(text).map_err(|error| no_json(text, &error))
+    serde_json::from_str(text).map_err(|error| invalid_json(text, &error))
 }
 
-fn no_json(text: &str, error: &dyn std::error::Error) -> DataError {
-    DataError::Unreadable { value: shortened(text), expected: format!("JSON ({error})") }
+fn invalid_json(text: &str, error: &dyn std::error::Error) -> DataError {
+    DataError::Unreadable { value: shortened(text), expected: format!("valid JSON ({error})") }
 }
 
-/// Errors are for people: the beginning of a value says enough.
+/// Truncates a value for an error message.
 fn shortened(text: &str) -> String {
-    const LETTERS: usize = 100;
-    let mut short: String = text.chars().take(LETTERS).collect();
+    const MAX_CHARS: usize = 100;
+    let mut short: String = text.chars().take(MAX_CHARS).collect();
     if short.len() < text.len() {
         short.push('…');
     }
@@ -245,7 +246,7 @@ mod tests {
         };
         assert!(
             Arc::ptr_eq(&schema(&mut converter), &schema(&mut converter)),
-            "records of one kind share a schema"
+            "records with the same schema share one Arc"
         );
     }
 
@@ -258,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn null_is_null_and_plain_json_where_a_schema_is_expected_is_an_error_that_helps() {
+    fn null_stays_null_and_a_missing_envelope_suggests_schemas_enable() {
         assert_eq!(converter("true").write("t", &Datum::NULL).unwrap(), None);
         assert_eq!(converter("true").read("t", None).unwrap(), Datum::NULL);
         for text in ["{}", "{\"payload\":1}", "{\"id\":7}", "{\"schema\":null,\"payload\":1,\"id\":7}", "7"] {
@@ -269,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_again_has_the_same_text_and_what_has_changed_its_own() {
+    fn the_struct_cache_follows_repeated_and_changed_values() {
         let source = [("name", Schema::new(SchemaKind::String)), ("at", Schema::new(SchemaKind::Int64))];
         let schema = Arc::new(Schema::of_fields([("source", Schema::of_fields(source))]));
         let (name, mut converter) = (Value::from("a"), converter("false"));
@@ -283,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_null_is_the_default_of_its_schema_unless_it_is_to_stay() {
+    fn replace_null_with_default_controls_how_null_is_written() {
         let note = Schema { default: Some(Value::from("a\nb")), ..Schema::new(SchemaKind::String) };
         let schema = Schema::of_fields([("\"note\"", note)]);
         let datum = Datum::new(schema.into(), Value::Struct(vec![Value::Null]));
@@ -297,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn decimals_are_numbers_where_that_is_asked() {
+    fn the_numeric_decimal_format_writes_numbers() {
         let config = [("schemas.enable", "false"), ("decimal.format", "NUMERIC")];
         let config = config.map(|(key, value)| (key.to_owned(), value.to_owned()));
         let mut converter = build("JsonConverter", &Config::from(config)).unwrap();

@@ -1,18 +1,18 @@
-//! Reads payloads, in the form in which `form` writes them.
+//! Parses a JSON payload according to its schema; the inverse of `form`.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value as Json;
 use tidemill_connect_api::{DECIMAL, DataError, Schema, SchemaKind, Value, decimal_from_text, decimal_scale};
 
-/// So many digits a number with 64 bits keeps.
+/// The number of decimal digits that an `f64` preserves exactly.
 const EXACT_DIGITS: usize = 15;
 
-/// How values are written, beyond what their schemas say.
+/// The converter options that affect payloads.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Payload {
     pub(super) has_numeric_decimals: bool,
-    /// Whether the default of its schema is written for a null.
+    /// Whether null is replaced with the schema's default.
     pub(super) replaces_null: bool,
 }
 
@@ -21,7 +21,7 @@ impl Payload {
     pub(super) fn read(&self, json: &Json, schema: &Schema) -> Result<Value, DataError> {
         let unreadable = || DataError::Unreadable {
             value: super::shortened(&json.to_string()),
-            expected: format!("a {}", schema.kind.name()),
+            expected: format!("a valid {}", schema.kind.name()),
         };
         if json.is_null() {
             return match &schema.default {
@@ -37,11 +37,11 @@ impl Payload {
             SchemaKind::Int16 => integer.and_then(|value| value.try_into().ok()).map(Value::Int16),
             SchemaKind::Int32 => integer.and_then(|value| value.try_into().ok()).map(Value::Int32),
             SchemaKind::Int64 => integer.map(Value::Int64),
-            #[expect(clippy::cast_possible_truncation, reason = "it was written from 32 bits")]
+            #[expect(clippy::cast_possible_truncation, reason = "the value was written from an f32")]
             SchemaKind::Float32 => double(json).map(|value| Value::Float32(value as f32)),
             SchemaKind::Float64 => double(json).map(Value::Float64),
             SchemaKind::String => json.as_str().map(Value::from),
-            // A number with more digits was rounded when it was read.
+            // A number with more than `EXACT_DIGITS` digits was rounded by the JSON parser, and is rejected.
             SchemaKind::Bytes if json.is_number() && schema.is_named(DECIMAL) => {
                 let text = json.to_string();
                 let is_exact =

@@ -1,11 +1,11 @@
-//! Reads JSON that has no schema: numbers are `int64` or `double`, objects maps with their entries in the order of their names.
+//! Parses schemaless JSON. Numbers become `int64` or `double`, and objects become maps sorted by key.
 
 use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use tidemill_connect_api::Value;
 
-/// A value that is read so.
+/// A value parsed from schemaless JSON.
 pub(super) struct Plain(pub(super) Value);
 
 impl<'de> Deserialize<'de> for Plain {
@@ -20,7 +20,7 @@ impl<'de> Visitor<'de> for PlainVisitor {
     type Value = Value;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("any JSON")
+        formatter.write_str("any JSON value")
     }
 
     fn visit_unit<E>(self) -> Result<Value, E> {
@@ -61,7 +61,7 @@ impl<'de> Visitor<'de> for PlainVisitor {
             entries.push((name, value));
         }
         entries.sort_by(|(one, _), (other, _)| one.as_text().cmp(&other.as_text()));
-        // Of fields with one name the last counts.
+        // For duplicate keys, the last value wins.
         entries.dedup_by(|later, kept| {
             let is_again = later.0 == kept.0;
             if is_again {
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn objects_have_each_name_once_and_in_order() {
+    fn object_keys_are_deduplicated_and_sorted() {
         let text = r#"{"b":1,"a\n":[null,-1,1.5,18446744073709551615],"b":true,"b":"x"}"#;
         let Plain(value) = serde_json::from_str(text).unwrap();
         let numbers = [Value::Int64(-1), Value::Float64(1.5), Value::Float64(1.844_674_407_370_955_2e19)];

@@ -1,4 +1,4 @@
-//! Schemas as JSON, their members in the order in which Java writes them.
+//! Reads and writes Connect schemas as JSON, with the member order of Kafka's `JsonConverter`.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use tidemill_connect_api::{DataError, Field, Schema, SchemaKind};
 use super::form::{self, Form};
 use super::payload::Payload;
 
-/// How deep schemas may be inside of each other.
+/// The maximum nesting depth of a schema.
 const MAX_DEPTH: usize = 100;
 
 /// Writes a schema.
@@ -19,7 +19,7 @@ pub(super) fn write(json: &mut Vec<u8>, schema: &Schema, payload: &Payload) -> R
     Ok(())
 }
 
-/// Writes all but the last brace: the name of a field may follow.
+/// Writes a schema without its closing brace, so that a field name can follow.
 fn write_open(json: &mut Vec<u8>, schema: &Schema, payload: &Payload) -> Result<(), DataError> {
     json.extend_from_slice(b"{\"type\":");
     write_text(json, schema.kind.name());
@@ -84,7 +84,7 @@ fn read_within(json: &Json, payload: &Payload, depth: usize) -> Result<Schema, D
         expected: expected.to_owned(),
     };
     let depth =
-        depth.checked_sub(1).ok_or_else(|| unreadable("less than 100 schemas inside of each other"))?;
+        depth.checked_sub(1).ok_or_else(|| unreadable("within the nesting limit of 100 levels"))?;
     let part = |name: &str| read_within(&json[name], payload, depth).map(Arc::new);
     let kind = match json["type"].as_str().unwrap_or_default() {
         "boolean" => SchemaKind::Boolean,
@@ -99,15 +99,15 @@ fn read_within(json: &Json, payload: &Payload, depth: usize) -> Result<Schema, D
         "array" => SchemaKind::Array(part("items")?),
         "map" => SchemaKind::Map(part("keys")?, part("values")?),
         "struct" => {
-            let fields = json["fields"].as_array().ok_or_else(|| unreadable("one with \"fields\""))?;
+            let fields = json["fields"].as_array().ok_or_else(|| unreadable("a struct schema with \"fields\""))?;
             let field = |field: &Json| {
                 let name =
-                    field["field"].as_str().ok_or_else(|| unreadable("one whose fields have names"))?;
+                    field["field"].as_str().ok_or_else(|| unreadable("a struct schema with named fields"))?;
                 Ok(Field::new(name, read_within(field, payload, depth)?))
             };
             SchemaKind::Struct(fields.iter().map(field).collect::<Result<_, DataError>>()?)
         }
-        _ => return Err(unreadable("one with a \"type\" of Kafka Connect")),
+        _ => return Err(unreadable("a schema with a valid Kafka Connect \"type\"")),
     };
     let parameters = json["parameters"].as_object().into_iter().flatten();
     let text = |value: &Json| value.as_str().map_or_else(|| value.to_string(), str::to_owned);

@@ -21,7 +21,7 @@ fn dates_and_times_are_written_by_patterns() {
         ("TIMESTAMPTOSTRING(0L, 'HH', 'Mars')", "error: Invalid time zone: Unknown time-zone ID: Mars"),
         (
             "TIMESTAMPTOSTRING(0L, 'i')",
-            "error: i is no pattern of DateTimeFormatter that can be used: i has no meaning here",
+            "error: invalid DateTimeFormatter pattern i: unsupported pattern letter i",
         ),
     ]);
 }

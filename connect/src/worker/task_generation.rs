@@ -1,6 +1,7 @@
-//! What only one worker does, the leader: it divides the work of connectors into tasks and says what connectors do.
+//! The leader's duties: generating task configurations, fencing earlier source tasks and publishing connector
+//! statuses.
 //!
-//! Everything is decided by what is stored, so that a new leader goes on where the last one ended.
+//! All decisions depend only on stored state, so a new leader continues where the previous one stopped.
 
 use std::sync::Arc;
 
@@ -9,18 +10,18 @@ use tidemill_connect_api::Config;
 
 use super::running_tasks::needs_fence;
 use super::task_error::explain;
-use super::task_job::Surroundings;
+use super::task_job::SharedState;
 use crate::storage::{StoredConnector, TargetState, TaskState};
 
-/// See the module.
-pub(super) struct Division(pub(super) Arc<Surroundings>);
+/// Brings the stored task configurations in line with the connector configurations.
+pub(super) struct TaskGenerator(pub(super) Arc<SharedState>);
 
-impl Division {
-    /// Divides every connector that was changed since it was divided.
-    pub(super) async fn settle(&self) {
+impl TaskGenerator {
+    /// Regenerates the task configurations of every changed connector, and updates all connector statuses.
+    pub(super) async fn reconcile(&self) {
         for name in self.0.configs.names() {
             let Some(connector) = self.0.configs.get(&name) else { continue };
-            let (state, trace) = match (connector.target, self.divide(&name, &connector).await) {
+            let (state, trace) = match (connector.target, self.generate(&name, &connector).await) {
                 (TargetState::Stopped, _) => (TaskState::Stopped, None),
                 (_, Err(trace)) => (TaskState::Failed, Some(trace)),
                 (TargetState::Started, _) => (TaskState::Running, None),
@@ -30,12 +31,13 @@ impl Division {
         }
     }
 
-    /// Asks a connector for its tasks and stores them; what went wrong is for people.
-    async fn divide(&self, name: &str, connector: &StoredConnector) -> Result<(), String> {
-        let Surroundings { configs, config: worker, plugins, .. } = &*self.0;
+    /// Generates and stores a connector's task configurations if they are outdated. The error is the trace
+    /// for its status.
+    async fn generate(&self, name: &str, connector: &StoredConnector) -> Result<(), String> {
+        let SharedState { configs, config: worker, plugins, .. } = &*self.0;
         let class = connector.config.get("connector.class").map_or("", String::as_str);
-        let plugin = plugins.find(class).ok_or_else(|| format!("the worker has no connector {class}"))?;
-        if !connector.is_divided {
+        let plugin = plugins.find(class).ok_or_else(|| format!("connector class {class} is not available on this worker"))?;
+        if !connector.has_current_tasks {
             let tasks = match connector.target {
                 TargetState::Stopped => Vec::new(),
                 _ => plugin.task_configs(&connector.config, max_tasks(&connector.config)),
@@ -49,7 +51,7 @@ impl Division {
         Ok(())
     }
 
-    /// Makes sure that nobody writes for earlier tasks any more, wherever they still run (KIP-618).
+    /// Fences the producers of the previous task generation, on whichever worker they still run (KIP-618).
     async fn fence(&self, name: &str, connector: &StoredConnector) -> Result<(), String> {
         let worker = &self.0.config;
         let ids: Vec<String> =

@@ -1,4 +1,4 @@
-//! What a task has done, in figures: those that Kafka Connect has for every task, and those of its connector.
+//! Task metrics: the standard Kafka Connect metrics of every task, and the gauges that its connector reports.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,49 +6,49 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tidemill_connect_api::Gauges;
 
-/// Measurements of one kind.
+/// The count, sum and maximum of a series of samples.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub(crate) struct Measured {
+pub(crate) struct Samples {
     count: f64,
     sum: f64,
     pub(crate) max: f64,
 }
 
-impl Measured {
-    /// Adds a measurement.
+impl Samples {
+    /// Adds a sample.
     pub(crate) fn add(&mut self, value: f64) {
         self.count += 1.0;
         self.sum += value;
         self.max = self.max.max(value);
     }
 
-    /// Adds a time, in milliseconds.
+    /// Adds a duration, in milliseconds.
     pub(crate) fn add_time(&mut self, time: Duration) {
         self.add(time.as_secs_f64() * 1000.0);
     }
 
-    /// Returns the average; 0 of nothing.
+    /// Returns the average, or 0 if there are no samples.
     pub(crate) fn average(&self) -> f64 {
         if self.count > 0.0 { self.sum / self.count } else { 0.0 }
     }
 }
 
-/// The figures that every task has, since it was started here.
+/// The standard metrics of a task, since it started on this worker.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct TaskCounts {
-    /// Records as they came: from the source, or from topics.
+    /// Records polled from the source or consumed from topics.
     pub(crate) read: u64,
-    /// Records that went on: to topics, or to the sink.
+    /// Records sent to topics or passed to the sink.
     pub(crate) written: u64,
-    /// Records that are on their way: not acknowledged, or not flushed.
+    /// Records in flight: not yet acknowledged or flushed.
     pub(crate) active: u64,
-    pub(crate) batch_size: Measured,
-    /// Polls of a source, puts of a sink.
-    pub(crate) batch_time_ms: Measured,
-    pub(crate) commit_time_ms: Measured,
+    pub(crate) batch_size: Samples,
+    /// The duration of a source's polls or a sink's puts.
+    pub(crate) batch_time_ms: Samples,
+    pub(crate) commit_time_ms: Samples,
     pub(crate) failed_commits: u64,
     pub(crate) partitions: u64,
-    /// Records that a sink's topics have and it has not read, of the partition where these are most.
+    /// The maximum lag of a sink's partitions, in records.
     pub(crate) lag: u64,
     pub(crate) skipped: u64,
     pub(crate) failures: u64,
@@ -60,31 +60,31 @@ pub(crate) struct TaskCounts {
     pub(crate) last_error_ms: i64,
 }
 
-/// See the module.
+/// The metrics of one task, shared between its thread and the metrics endpoint.
 #[derive(Debug, Default)]
-pub(crate) struct TaskFigures {
+pub(crate) struct TaskMetrics {
     counts: Mutex<TaskCounts>,
     of_connector: Mutex<BTreeMap<&'static str, f64>>,
 }
 
-impl TaskFigures {
-    /// Counts something.
+impl TaskMetrics {
+    /// Updates the standard metrics.
     pub(crate) fn count(&self, change: impl FnOnce(&mut TaskCounts)) {
         change(&mut self.counts.lock());
     }
 
-    /// Returns the figures that every task has.
+    /// Returns a snapshot of the standard metrics.
     pub(crate) fn counts(&self) -> TaskCounts {
         self.counts.lock().clone()
     }
 
-    /// Returns the figures of the connector.
+    /// Returns the gauges that the connector reported.
     pub(crate) fn of_connector(&self) -> BTreeMap<&'static str, f64> {
         self.of_connector.lock().clone()
     }
 }
 
-impl Gauges for TaskFigures {
+impl Gauges for TaskMetrics {
     fn set(&self, name: &'static str, value: f64) {
         self.of_connector.lock().insert(name, value);
     }
@@ -96,7 +96,7 @@ mod tests {
 
     #[test]
     fn measurements_have_an_average_and_a_maximum() {
-        let mut measured = Measured::default();
+        let mut measured = Samples::default();
         assert_eq!((measured.average(), measured.max), (0.0, 0.0));
         measured.add_time(Duration::from_millis(10));
         measured.add(20.0);

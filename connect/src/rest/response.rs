@@ -1,4 +1,4 @@
-//! How requests are answered.
+//! REST responses: JSON bodies, the error format, and the HTTP status of each request error.
 
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
@@ -6,38 +6,38 @@ use serde_json::{Value as Json, json};
 
 use crate::worker::{RequestError, explain};
 
-/// An answer, or an error that becomes one.
-pub(super) type Answer = Result<Response, ErrorAnswer>;
+/// The result of a request handler.
+pub(super) type RestResult = Result<Response, ErrorResponse>;
 
-/// `{"error_code":..,"message":".."}`.
-pub(super) struct ErrorAnswer {
+/// An error response: `{"error_code":..,"message":".."}`.
+pub(super) struct ErrorResponse {
     status: StatusCode,
     message: String,
 }
 
-impl ErrorAnswer {
-    /// Says that a request is wrong.
+impl ErrorResponse {
+    /// Creates a 400 error.
     pub(super) fn bad_request(message: impl Into<String>) -> Self {
         Self { status: StatusCode::BAD_REQUEST, message: message.into() }
     }
 
-    /// Says that something is wrong here.
+    /// Creates a 500 error.
     pub(super) fn failed(message: impl ToString) -> Self {
         Self { status: StatusCode::INTERNAL_SERVER_ERROR, message: message.to_string() }
     }
 
-    /// Says that whoever asks may not.
+    /// Creates a 403 error.
     pub(super) fn forbidden(message: impl Into<String>) -> Self {
         Self { status: StatusCode::FORBIDDEN, message: message.into() }
     }
 
-    /// Says that there is no such thing.
+    /// Creates a 404 error.
     pub(super) fn unknown(message: impl Into<String>) -> Self {
         Self { status: StatusCode::NOT_FOUND, message: message.into() }
     }
 }
 
-impl From<RequestError> for ErrorAnswer {
+impl From<RequestError> for ErrorResponse {
     fn from(error: RequestError) -> Self {
         let status = match &error {
             RequestError::UnknownConnector { .. } | RequestError::UnknownTask { .. } => StatusCode::NOT_FOUND,
@@ -59,51 +59,51 @@ impl From<RequestError> for ErrorAnswer {
     }
 }
 
-impl IntoResponse for ErrorAnswer {
+impl IntoResponse for ErrorResponse {
     fn into_response(self) -> Response {
         let body = json!({ "error_code": self.status.as_u16(), "message": self.message });
         with_status(self.status, &body)
     }
 }
 
-/// Answers 200 with JSON.
-pub(super) fn ok(body: &Json) -> Answer {
+/// Returns a 200 response with a JSON body.
+pub(super) fn ok(body: &Json) -> RestResult {
     Ok(with_status(StatusCode::OK, body))
 }
 
-/// Answers with JSON.
+/// Returns a response with a JSON body.
 pub(super) fn with_status(status: StatusCode, body: &Json) -> Response {
     (status, [(header::CONTENT_TYPE, "application/json")], body.to_string()).into_response()
 }
 
-/// Answers without a body.
-pub(super) fn empty(status: StatusCode) -> Answer {
+/// Returns a response without a body.
+pub(super) fn empty(status: StatusCode) -> RestResult {
     Ok(status.into_response())
 }
 
-/// Answers for a path that is not there.
-pub(super) async fn not_found(uri: Uri) -> ErrorAnswer {
-    ErrorAnswer::unknown(format!("HTTP 404 Not Found: {}", uri.path()))
+/// Handles an unknown path.
+pub(super) async fn not_found(uri: Uri) -> ErrorResponse {
+    ErrorResponse::unknown(format!("HTTP 404 Not Found: {}", uri.path()))
 }
 
-/// Gives an error the form that all errors have: those that the framework makes are texts.
-pub(super) async fn in_one_form(answer: Response) -> Response {
+/// Converts axum's plain-text error responses to the JSON error format.
+pub(super) async fn with_json_errors(response: Response) -> Response {
     const MAX_TEXT_BYTES: usize = 4096;
-    let status = answer.status();
-    let is_json = answer.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == "application/json");
+    let status = response.status();
+    let is_json = response.headers().get(header::CONTENT_TYPE).is_some_and(|kind| kind == "application/json");
     if is_json || !(status.is_client_error() || status.is_server_error()) {
-        return answer;
+        return response;
     }
-    let text = axum::body::to_bytes(answer.into_body(), MAX_TEXT_BYTES).await.unwrap_or_default();
+    let text = axum::body::to_bytes(response.into_body(), MAX_TEXT_BYTES).await.unwrap_or_default();
     let message = match String::from_utf8_lossy(&text).trim() {
         "" => format!("HTTP {status}"),
         text => format!("HTTP {status}: {text}"),
     };
-    ErrorAnswer { status, message }.into_response()
+    ErrorResponse { status, message }.into_response()
 }
 
-/// Reads the JSON of a request.
-pub(super) fn parse(body: &str) -> Result<Json, ErrorAnswer> {
+/// Parses a JSON request body.
+pub(super) fn parse(body: &str) -> Result<Json, ErrorResponse> {
     serde_json::from_str(body.trim_start_matches('\u{feff}'))
-        .map_err(|error| ErrorAnswer::bad_request(format!("The request is no JSON: {error}")))
+        .map_err(|error| ErrorResponse::bad_request(format!("The request body is not valid JSON: {error}")))
 }

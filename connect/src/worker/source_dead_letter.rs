@@ -1,4 +1,5 @@
-//! A record of a source on its way to the dead letter queue. No topic has ever had its bytes: it becomes JSON, with its schemas.
+//! Serializes a failed source record for the dead letter queue. The record has no original bytes, so it is
+//! written as JSON with schemas.
 
 use std::sync::Arc;
 
@@ -11,8 +12,8 @@ use super::dead_letters::RawRecord;
 use super::task_error::TaskError;
 use crate::converters;
 
-/// See the module.
-pub(super) struct SourceLetter {
+/// A source record serialized for the dead letter queue.
+pub(super) struct SourceDeadLetter {
     origin: Origin,
     key: Option<Bytes>,
     value: Option<Bytes>,
@@ -20,8 +21,8 @@ pub(super) struct SourceLetter {
     timestamp: i64,
 }
 
-impl SourceLetter {
-    /// Takes a record as its source gave it; without a time of its own it has that of now.
+impl SourceDeadLetter {
+    /// Serializes a record as the source produced it. The timestamp defaults to `now_ms`.
     pub(super) fn new(record: &Record, now_ms: i64) -> Result<Self, TaskError> {
         let wrong = |problems| TaskError::Config { problems };
         let mut json = converters::build("JsonConverter", &Config::new()).map_err(wrong)?;
@@ -29,12 +30,12 @@ impl SourceLetter {
             if datum.value.is_null() {
                 return None;
             }
-            // What is not as its schema says has no JSON, but a text.
+            // A value that does not match its schema cannot be written as JSON, so it is written as a string.
             json.write(&record.topic, datum).unwrap_or_else(|_| Some(datum.to_string().into()))
         };
         let topic = Arc::clone(&record.topic);
         Ok(Self {
-            // It never had a place there.
+            // The record was never written, so it has no partition or offset.
             origin: Origin { partition: TopicPartition { topic, partition: -1 }, offset: -1 },
             key: bytes(&record.key),
             value: bytes(&record.value),
@@ -43,7 +44,7 @@ impl SourceLetter {
         })
     }
 
-    /// Returns it in the form of a record that was read from a topic.
+    /// Returns the record in the same form as a consumed one.
     pub(super) fn raw(&self) -> RawRecord<'_> {
         RawRecord {
             origin: self.origin.clone(),
@@ -63,17 +64,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_is_json_with_its_schema_or_else_a_text() {
+    fn a_record_is_written_as_json_with_its_schema_or_else_as_a_string() {
         let schema = Arc::new(Schema::new(SchemaKind::String));
-        let letter = |value: Value| {
+        let dead_letter = |value: Value| {
             let record = Record::new("lines".into(), Datum::new(Arc::clone(&schema), value));
-            SourceLetter::new(&record, 7).unwrap()
+            SourceDeadLetter::new(&record, 7).unwrap()
         };
-        let whole = letter(Value::from("a"));
+        let whole = dead_letter(Value::from("a"));
         let raw = whole.raw();
         assert_eq!((raw.key, raw.timestamp, &*raw.origin.partition.topic), (None, 7, "lines"));
         let written: Json = serde_json::from_slice(raw.value.unwrap()).unwrap();
         assert_eq!((&written["schema"]["type"], &written["payload"]), (&json!("string"), &json!("a")));
-        assert_eq!(letter(Value::Int32(5)).raw().value, Some(b"5".as_slice()));
+        assert_eq!(dead_letter(Value::Int32(5)).raw().value, Some(b"5".as_slice()));
     }
 }
