@@ -1,4 +1,5 @@
-//! The runtime of everything asynchronous in the applications of this process: stream threads only wait for it.
+//! The process-wide Tokio runtime for `map_values_async` calls and query servers. Stream threads do not run
+//! on it.
 
 use std::io;
 use std::sync::OnceLock;
@@ -10,7 +11,7 @@ const THREADS: usize = 2;
 /// Returns the runtime; the first caller starts it.
 ///
 /// # Errors
-/// If the operating system refuses its threads.
+/// If its worker threads cannot be spawned.
 pub(crate) fn async_runtime() -> io::Result<&'static Runtime> {
     static RUNTIME: OnceLock<Runtime> = OnceLock::new();
     if let Some(runtime) = RUNTIME.get() {

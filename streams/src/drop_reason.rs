@@ -5,9 +5,9 @@ use std::fmt::{self, Display};
 /// Why a record was dropped.
 #[derive(Debug, Clone)]
 pub(crate) enum DropReason {
-    /// The source's key serde has no null.
+    /// The key is null, and the source's key type is not nullable.
     SourceWithoutKey,
-    /// The source's value serde has no null.
+    /// The value is null, and the source's value type is not nullable.
     SourceWithoutValue,
     NegativeTimestamp,
     NullKey,
@@ -45,7 +45,7 @@ impl Display for DropReason {
             Self::Late { timestamp, close_ms } => {
                 return write!(formatter, "it is late: its timestamp is {timestamp}, and windows have closed up to {close_ms}");
             }
-            Self::Undecodable(error) => return write!(formatter, "it cannot be deserialised: {error}"),
+            Self::Undecodable(error) => return write!(formatter, "it cannot be deserialized: {error}"),
             Self::Unprocessable(error) => return write!(formatter, "processing failed: {error}"),
             Self::Unsendable(error) => return write!(formatter, "it cannot be produced: {error}"),
         })

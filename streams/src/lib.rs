@@ -1,8 +1,9 @@
-//! Stream topologies with local state, in the words of Kafka Streams.
+//! A stream-processing library with local state and the API of Kafka Streams.
 //!
-//! Those who know Kafka Streams begin with the [`guide`].
+//! If you know Kafka Streams, start with the [`guide`].
 //!
-//! A topology is written with [`StreamsBuilder`], tried with [`TopologyTestDriver`] and run by [`Application`].
+//! Build a topology with [`StreamsBuilder`], test it with [`TopologyTestDriver`] and run it with
+//! [`Application`].
 //!
 //! ```
 //! use std::time::Duration;
@@ -28,9 +29,9 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! In reading order: `record` and [`serde`] are what flows, `dsl` is how a topology is written, `topology` what was
-//! written, `runtime` runs it, `state` is what it remembers, `queries` finds it in other processes, `testing` drives it without
-//! a broker.
+//! Source layout, in reading order: `record` and [`serde`] define the data, `dsl` builds a `topology` from
+//! `operator` implementations, `runtime` runs it, `state` holds its stores, `queries` reads them across
+//! instances, and `testing` runs a topology without a broker.
 
 mod async_runtime;
 mod drop_reason;

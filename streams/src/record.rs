@@ -1,25 +1,25 @@
-//! What flows between operators: one record, its headers, and the bound its parts must meet.
+//! The records that operators exchange, their headers, and the trait bound on keys and values.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-/// What a key or a value must be able to do: be owned by its record, move to the thread that runs the task, and
-/// be copied where a stream has several readers. Holds for every such type.
+/// The bound on keys and values: owned, `Send` to the task's thread, and `Clone` for streams with several
+/// consumers. It is implemented for every such type.
 pub trait Data: Clone + Send + 'static {}
 
 impl<T: Clone + Send + 'static> Data for T {}
 
-/// The types of an operator that makes records of others, for its `PhantomData`.
+/// The input and output types of a mapping operator, for its `PhantomData`.
 pub(crate) type MapTypes<K, V, K2, V2> = fn(K, V) -> (K2, V2);
 
-/// The offset of a record that no source record caused.
+/// The offset of a record that does not derive from a source record.
 const NO_OFFSET: i64 = -1;
 
-/// A record between two operators.
+/// A record that flows between operators.
 ///
-/// Kafka's null is a matter of types here: a stream whose keys or values may be null has `Option<..>` as its
-/// key or value type and reads them with [`nullable`](crate::serde::nullable).
+/// Nullability is part of the type: a stream whose keys or values may be null uses `Option<..>` and reads
+/// them with [`nullable`](crate::serde::nullable).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record<K, V> {
     /// The key.
@@ -30,17 +30,17 @@ pub struct Record<K, V> {
     pub timestamp: i64,
     /// The headers, in order; names may repeat.
     pub headers: Headers,
-    /// The offset of the source record that caused this one.
+    /// The offset of the source record that this one derives from.
     offset: i64,
 }
 
 impl<K, V> Record<K, V> {
-    /// Makes a record without headers.
+    /// Creates a record without headers.
     pub fn new(key: K, value: V, timestamp: i64) -> Self {
         Self { key, value, timestamp, headers: Headers::default(), offset: NO_OFFSET }
     }
 
-    /// Makes a record that a source record caused.
+    /// Creates a record that derives from the source record `origin`.
     pub(crate) fn caused_by(origin: Origin, key: K, value: V, timestamp: i64) -> Self {
         Self { key, value, timestamp, headers: origin.headers, offset: origin.offset }
     }
@@ -69,26 +69,26 @@ impl<K, V> Record<K, V> {
         Self { headers, ..self }
     }
 
-    /// Takes the record apart: key, value, timestamp, what caused it.
+    /// Splits the record into key, value, timestamp and origin.
     pub(crate) fn into_parts(self) -> (K, V, i64, Origin) {
         let origin = Origin { headers: self.headers, offset: self.offset, timestamp: self.timestamp };
         (self.key, self.value, self.timestamp, origin)
     }
 
-    /// Returns the offset of the source record that caused this one; -1 if none did.
+    /// Returns the offset of the source record that this one derives from; -1 if there is none.
     pub(crate) fn offset(&self) -> i64 {
         self.offset
     }
 }
 
-/// What causes a record: it goes with everything that comes of it.
+/// The input record's context, which is propagated to all records derived from it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Origin {
     /// The headers.
     pub(crate) headers: Headers,
     /// The offset of the source record; -1 if there is none.
     pub(crate) offset: i64,
-    /// The timestamp of the record that came in, milliseconds; what comes of it may have another.
+    /// The timestamp of the input record, in milliseconds; derived records may have a different one.
     pub(crate) timestamp: i64,
 }
 
@@ -98,25 +98,25 @@ impl Default for Origin {
     }
 }
 
-/// An update of a table on its way between two operators.
+/// A table update that flows between operators.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Change<V> {
-    /// The value now; `None` if the key was deleted.
+    /// The new value; `None` if the key was deleted.
     pub(crate) new: Option<V>,
-    /// The value before, where something that follows needs it.
+    /// The previous value, if a downstream operator needs it.
     pub(crate) old: Option<V>,
-    /// False for an update of a versioned table that came after a later version.
+    /// False for an out-of-order update of a versioned table.
     pub(crate) is_latest: bool,
 }
 
 impl<V> Change<V> {
-    /// Makes the update to `new` from `old`.
+    /// Creates the update from `old` to `new`.
     pub(crate) fn new(new: Option<V>, old: Option<V>) -> Self {
         Self { new, old, is_latest: true }
     }
 }
 
-/// One header.
+/// A record header.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Header {
     /// The name; names may repeat within a record.
@@ -125,7 +125,8 @@ pub struct Header {
     pub value: Option<Bytes>,
 }
 
-/// The headers of a record: shared, so that a record without them costs nothing and a copy is cheap.
+/// The headers of a record. They are reference-counted, so cloning is cheap, and an empty list does not
+/// allocate.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Headers {
     entries: Option<Arc<[Header]>>,
@@ -144,13 +145,13 @@ impl Headers {
         self.entries.as_deref().unwrap_or_default()
     }
 
-    /// Returns the value of the last header named `key`, as Kafka's `lastHeader` does.
+    /// Returns the last header named `key`, like Kafka's `lastHeader`.
     #[must_use]
     pub fn last(&self, key: &str) -> Option<&Header> {
         self.as_slice().iter().rfind(|header| header.key == key)
     }
 
-    /// Returns these headers and one more at their end.
+    /// Returns a copy with one header appended.
     #[must_use]
     pub fn with(&self, key: &str, value: impl Into<Bytes>) -> Self {
         let header = Header { key: key.to_owned(), value: Some(value.into()) };

@@ -1,9 +1,9 @@
-//! The name of a task: `<sub-topology>_<partition>`, as in Kafka Streams.
+//! The id of a task: `<sub-topology>_<partition>`, as in Kafka Streams.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// One sub-topology at one partition of its source topics: the unit of work that is assigned.
+/// Identifies a task, the unit of assignment: one sub-topology for one partition number of its source topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct TaskId {
     /// The number of the sub-topology.
@@ -18,7 +18,7 @@ impl fmt::Display for TaskId {
     }
 }
 
-/// A text that is not a task id.
+/// The error of parsing a string that is not a task id.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a task id such as 0_1")]
 pub struct InvalidTaskId(String);

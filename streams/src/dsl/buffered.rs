@@ -1,11 +1,12 @@
-//! Records that wait in a store, in the layout of Kafka Streams' buffers.
+//! The stored form of a buffered record (suppression, join grace period), in the format of Kafka Streams'
+//! buffers.
 //!
 //! ```text
-//! i64 timestamp | i64 offset | text topic | i32 partition | i32 count, headers of text key and bytes value
-//! bytes prior value | bytes old value, or i32 -2 if it is the prior one | bytes new value | i64 time to wait for
+//! i64 timestamp | i64 offset | string topic | i32 partition | i32 count, headers of string key and bytes value
+//! bytes prior value | bytes old value, or i32 -2 if it is the prior one | bytes new value | i64 buffer time
 //! ```
 //!
-//! Text and bytes follow an `i32` with their length, -1 for null. All numbers are big-endian.
+//! Strings and bytes are prefixed by their `i32` length, -1 for null. All numbers are big-endian.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use crate::serde::{Presence, Serde, SerdeError};
 const NULL: i32 = -1;
 const SAME_AS_PRIOR: i32 = -2;
 
-/// A record that waits.
+/// A buffered record with its source position.
 #[derive(Debug, Clone)]
 pub(super) struct Buffered<V> {
     pub(super) timestamp: i64,
@@ -31,12 +32,12 @@ pub(super) struct Buffered<V> {
     /// The value before the last update.
     pub(super) old: Option<V>,
     pub(super) new: Option<V>,
-    /// The time it waits for, milliseconds.
+    /// The buffer time, which determines when it is released, in milliseconds.
     pub(super) time_ms: i64,
 }
 
 impl<V: Data> Buffered<V> {
-    /// Makes a record wait for `time_ms`.
+    /// Creates a buffered record with the buffer time `time_ms`.
     pub(super) fn new(
         (new, old, prior): (Option<V>, Option<V>, Option<V>),
         timestamp: i64,
@@ -56,7 +57,7 @@ impl<V: Data> Buffered<V> {
         }
     }
 
-    /// Returns the record as it came, with what `value` makes of the new and the old value.
+    /// Rebuilds the original record, with the value that `value` derives from the new and the old value.
     pub(super) fn into_record<K: Data, R: Data>(
         self,
         key: K,
@@ -67,7 +68,7 @@ impl<V: Data> Buffered<V> {
     }
 }
 
-/// The serde of [`Buffered`] with values of the inner one.
+/// The serde of [`Buffered`], wrapping the value serde.
 pub(super) struct BufferedSerde<V>(pub(super) Arc<dyn Serde<V>>);
 
 impl<V: Data> BufferedSerde<V> {
@@ -151,12 +152,12 @@ fn write_bytes(bytes: Option<&[u8]>, output: &mut Vec<u8>) {
     output.extend_from_slice(bytes.unwrap_or_default());
 }
 
-/// Reads what the other functions wrote.
+/// A cursor over a serialized buffered record.
 struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
     fn too_short() -> SerdeError {
-        SerdeError::Invalid { type_name: "a buffered record", reason: "it ends too early".to_owned() }
+        SerdeError::Invalid { type_name: "a buffered record", reason: "it is truncated".to_owned() }
     }
 
     fn fixed<const N: usize>(&mut self) -> Result<[u8; N], SerdeError> {
@@ -198,7 +199,7 @@ mod tests {
     use crate::serde::string;
 
     #[test]
-    fn a_buffered_record_reads_back_and_names_an_equal_old_value_once() {
+    fn buffered_record_round_trips_and_deduplicates_the_old_value() {
         let serde = BufferedSerde(Arc::new(string()) as Arc<dyn Serde<String>>);
         let buffered = Buffered {
             timestamp: 1,

@@ -1,4 +1,5 @@
-//! Where a topology begins.
+//! [`StreamsBuilder`], the entry point of the DSL: defines sources, tables and stores, and builds the
+//! topology.
 
 use std::any::TypeId;
 use std::cell::RefCell;
@@ -45,16 +46,16 @@ pub struct StreamsBuilder {
 }
 
 impl StreamsBuilder {
-    /// Begins an empty topology.
+    /// Creates an empty builder.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Begins an empty topology that does without all internal topics and stores it can (Kafka Streams:
-    /// `topology.optimization=all`).
+    /// Creates an empty builder with all optimizations, which remove redundant internal topics and stores
+    /// (Kafka Streams: `topology.optimization=all`).
     ///
-    /// An application that was not optimised before has other internal topics: reset it first.
+    /// Optimizing changes the internal topics, so reset an existing application first.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Grouped, Materialized, StreamsBuilder, TopologyError, serde::string};
@@ -74,7 +75,7 @@ impl StreamsBuilder {
         Self::optimized_by(Optimization::ALL)
     }
 
-    /// Begins an empty topology with some optimizations; see [`optimized`](Self::optimized).
+    /// Creates an empty builder with the selected optimizations; see [`optimized`](Self::optimized).
     #[must_use]
     pub fn optimized_by(optimization: Optimization) -> Self {
         let builder = Self::default();
@@ -90,17 +91,19 @@ impl StreamsBuilder {
         self.stream_of(&[topic], consumed)
     }
 
-    /// Reads several topics as one stream; there is no order between their records but that of their timestamps.
+    /// Reads several topics as one stream. Records of different topics are interleaved by timestamp.
     pub fn stream_of<K: Data, V: Data>(&self, topics: &[&str], consumed: Consumed<K, V>) -> KStream<K, V> {
         let topics = topics.iter().map(|topic| TopicName::External((*topic).to_owned())).collect();
         self.add_stream((topics, None), consumed)
     }
 
-    /// Reads every topic whose whole name matches a regular expression as one stream, also those that are created later.
+    /// Reads all topics whose whole name matches a regular expression as one stream, including topics created
+    /// later.
     ///
-    /// The application looks for new topics every `metadata.max.age.ms`, five minutes by default. A topic that is deleted is read
-    /// no more. The application's own topics do not match, and what another source reads must not. If state or a repartition topic
-    /// follows, there must be a topic at the start, and later ones may not have more partitions.
+    /// The application checks for new and deleted topics every `metadata.max.age.ms`, five minutes by
+    /// default. Its internal topics never match, and the pattern must not match a topic of another source. If
+    /// the stream feeds a store or repartition topic, at least one topic must match at startup, and later
+    /// topics must not have more partitions.
     ///
     /// The syntax is that of the crate [`regex`](https://docs.rs/regex/latest/regex/#syntax), which has no look-around and no
     /// back-references.
@@ -121,11 +124,11 @@ impl StreamsBuilder {
     /// ```
     pub fn stream_pattern<K: Data, V: Data>(&self, pattern: &str, consumed: Consumed<K, V>) -> KStream<K, V> {
         let pattern = TopicPattern::new(pattern);
-        let pattern = pattern.map_err(|mistake| self.graph.borrow_mut().report(mistake)).ok();
+        let pattern = pattern.map_err(|error| self.graph.borrow_mut().report(error)).ok();
         self.add_stream((Vec::new(), pattern), consumed)
     }
 
-    /// Adds a source of these topics, or of those of this pattern, unless there is one.
+    /// Adds a source for these topics or this pattern, or reuses an identical one.
     fn add_stream<K: Data, V: Data>(
         &self,
         (topics, pattern): (Vec<TopicName>, Option<TopicPattern>),
@@ -144,9 +147,9 @@ impl StreamsBuilder {
         KStream::of_source(Rc::clone(&self.graph), node, serdes)
     }
 
-    /// Reads `topic` as a table: each record replaces the value of its key, one without value deletes the key.
+    /// Reads `topic` as a table: each record replaces the value of its key, and a tombstone deletes the key.
     ///
-    /// The table is stored only if `materialized` names it, or if an operator needs its values.
+    /// The table is materialized only if `materialized` names a store, or if an operator needs its values.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Materialized, StreamsBuilder, TopologyTestDriver, serde::{i64, nullable, string}};
@@ -193,7 +196,8 @@ impl StreamsBuilder {
         add_table_source(&self.graph, (table_name, source, sources), store_name, materialized, serdes)
     }
 
-    /// Reads all of `topic` into a table that every instance has whole, so that streams can be joined with it by any key.
+    /// Reads `topic` into a global table, which is fully replicated in every instance and can be joined by
+    /// any key.
     ///
     /// See [`KStream::join_global`](crate::KStream::join_global).
     pub fn global_table<K: Data, V: Data>(
@@ -205,9 +209,12 @@ impl StreamsBuilder {
         add_global_table(&self.graph, topic, consumed, materialized)
     }
 
-    /// Reads all of `topic` into a store that every instance has whole, by way of a processor that `supplier` makes for each
-    /// partition. It alone writes the store, which has one value for each key and no changelog: with every start the topic is
-    /// processed again. Other processors read it if they are connected with it.
+    /// Adds a global store, which is fully replicated in every instance and updated from `topic` by a custom
+    /// processor.
+    ///
+    /// `supplier` creates one processor per partition, and only these processors write the store. It must be
+    /// a key-value store and has no changelog: the topic is reprocessed at every start. Other processors can
+    /// read it if they connect to it.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, ProcessError, Processor, ProcessorContext, Produced, Record, StoreBuilder};
@@ -227,7 +234,7 @@ impl StreamsBuilder {
     ///     }
     /// }
     ///
-    /// /// Answers questions about places.
+    /// /// Looks up the highest level of a place.
     /// struct Answer;
     ///
     /// impl Processor<String, String, String, i64> for Answer {
@@ -275,27 +282,27 @@ impl StreamsBuilder {
         add_global_store(&self.graph, store, topic, consumed, supplier);
     }
 
-    /// Adds a store for processors that connect to it by its name; see [`KStream::process`](crate::KStream::process).
+    /// Adds a store that processors connect to by name; see [`KStream::process`](crate::KStream::process).
     pub fn add_state_store<K: Data, V: Data>(&self, store: StoreBuilder<K, V>) {
         self.graph.borrow_mut().add_store(store.build());
     }
 
-    /// Returns the topology.
+    /// Builds the topology.
     ///
     /// # Errors
-    /// The first mistake that was made while building, see [`TopologyError`].
+    /// The first [`TopologyError`] that occurred while the topology was defined.
     pub fn build(&self) -> Result<Topology, TopologyError> {
         self.graph.borrow().build()
     }
 }
 
-/// Lets deletions through, which a table's values do not have.
+/// Creates the value serde nullable, so that the source accepts tombstones.
 fn table_serdes<K: Data, V: Data>(consumed: Consumed<K, V>) -> SourceSerdes<K, Option<V>> {
     let Consumed { key, value, extractor, .. } = consumed;
     let extractor = extractor.map(|extractor| -> crate::operator::TimestampExtractor<K, Option<V>> {
         Arc::new(move |record: &Record<K, Option<V>>, partition_time| match &record.value {
             Some(value) => extractor(&record.clone().with_value(value.clone()), partition_time),
-            // There is no value to find a time in.
+            // A tombstone has no value to extract a timestamp from.
             None => record.timestamp,
         })
     });

@@ -1,4 +1,4 @@
-//! Tables and stores that every instance has whole.
+//! Global tables and global stores, which are fully replicated in every instance.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -14,8 +14,9 @@ use crate::record::Data;
 use crate::state::{StoreKind, StoreSerdes, TableStore};
 use crate::topology::{StoreSpec, TopicName, TopologyError, TopologyGraph};
 
-/// A table that every instance has whole, so that a stream can be joined with it by any key. Its values are those of the
-/// moment: a join may see a change of the table a little before or after it would in a table that is partitioned.
+/// A table that is fully replicated in every instance, so that a stream can join it by any key. Its updates
+/// are not synchronized with the stream by timestamp: a join may see an update earlier or later than with a
+/// partitioned table.
 pub struct GlobalKTable<K, V> {
     graph: GraphHandle,
     pub(super) store: usize,
@@ -28,7 +29,8 @@ impl<K, V> Clone for GlobalKTable<K, V> {
     }
 }
 
-/// Adds a global table. Its nodes are there for `describe` alone: the topic is copied into the store as it is.
+/// Adds a global table. Its nodes exist only for `describe`; the runtime copies the topic directly into the
+/// store.
 pub(super) fn add_global_table<K: Data, V: Data>(
     handle: &GraphHandle,
     topic: &str,
@@ -53,7 +55,7 @@ pub(super) fn add_global_table<K: Data, V: Data>(
     GlobalKTable { graph: Rc::clone(handle), store, serdes }
 }
 
-/// Adds a store that a processor of the user's own keeps.
+/// Adds a global store that a user processor updates.
 pub(super) fn add_global_store<K, V, K2, V2, P, S>(
     handle: &GraphHandle,
     store: StoreBuilder<K2, V2>,
@@ -81,7 +83,7 @@ pub(super) fn add_global_store<K, V, K2, V2, P, S>(
     graph.connect_store(node, position);
 }
 
-/// Adds the source of a global table or store; returns it and the name of the node that is to follow.
+/// Adds the source of a global table or store, and returns it with the name for its processor node.
 fn add_global_source<K: Data, V: Data>(
     graph: &mut TopologyGraph,
     topic: &str,

@@ -1,4 +1,4 @@
-//! A grouped stream, about to be aggregated, per key or per key and window.
+//! The grouped and windowed stream types, which are the input of aggregations.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -36,13 +36,13 @@ pub(super) enum TimeOrSliding {
     Sliding(SlidingWindows),
 }
 
-/// When a windowed aggregation says what it found (KIP-825).
+/// When a windowed aggregation emits results (KIP-825).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum EmitStrategy {
     /// With every update of a window.
     #[default]
     OnWindowUpdate,
-    /// Once for each window, when it accepts no more records.
+    /// Once per window, when it closes.
     OnWindowClose,
 }
 
@@ -85,7 +85,7 @@ pub(super) struct AggregationNames {
 }
 
 impl AggregationNames {
-    /// Generates what the user did not name, in the order of Kafka Streams.
+    /// Generates the missing names, in the same order as Kafka Streams.
     pub(super) fn new<A>(
         graph: &mut TopologyGraph,
         materialized: &Materialized<A>,
@@ -97,7 +97,7 @@ impl AggregationNames {
     }
 }
 
-/// Uses up the number that Kafka Streams does when a count is stored as told, but under no name.
+/// Consumes a name index, as Kafka Streams does for a count with an explicit but unnamed `Materialized`.
 pub(super) fn skip_number_of_count(graph: &mut TopologyGraph, materialized: &Materialized<i64>) {
     if materialized.is_explicit && materialized.name.is_none() {
         graph.generate_store_name("KSTREAM-AGGREGATE-");
@@ -110,9 +110,9 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
         Self { next_name: Some(name.to_owned()), ..self.clone() }
     }
 
-    /// Returns the node behind which the records of a key are together, and the sources of their partitions. There is a
-    /// repartition topic in between if keys were changed, named by the user or after the store.
-    pub(super) fn together(
+    /// Returns the node whose output is partitioned by key, and its sources. If the key was changed, this
+    /// adds a repartition topic, named by the user or after the store.
+    pub(super) fn repartition_if_needed(
         &self,
         graph: &mut TopologyGraph,
         store_name: &str,
@@ -120,7 +120,7 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
         if !self.key_changed {
             return (self.node, Rc::clone(&self.sources));
         }
-        // Aggregations share a topic that has a name.
+        // Aggregations share a repartition topic only if it is named.
         let existing = if self.topic_name.is_some() { self.repartitioned.get() } else { None };
         let repartition = Repartition {
             prefix: self.topic_name.clone().unwrap_or_else(|| store_name.to_owned()),

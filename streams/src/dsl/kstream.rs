@@ -1,4 +1,4 @@
-//! A stream of independent records.
+//! [`KStream`], a stream of independent records, and the helpers that its operators share.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -13,23 +13,23 @@ use crate::serde::Serde;
 
 /// A stream of records with keys `K` and values `V`. Each method adds a node to the topology; nothing runs yet.
 ///
-/// The operators are in `dsl/operators`, one file each. Where nulls are possible, the types say `Option`.
+/// Nullable keys and values have `Option` types.
 #[must_use = "a stream does nothing until an operator ends it, such as `to`"]
 pub struct KStream<K, V> {
     pub(super) graph: GraphHandle,
     pub(super) node: usize,
     pub(super) key: Option<Arc<dyn Serde<K>>>,
     pub(super) value: Option<Arc<dyn Serde<V>>>,
-    /// The sources whose partitions its records are in.
+    /// The source nodes that determine its partitioning.
     pub(super) sources: Rc<BTreeSet<usize>>,
-    /// Whether records may be in partitions where their keys do not belong.
+    /// Whether the key may have changed, so that grouping or joining requires a repartition.
     pub(super) key_changed: bool,
-    /// The source of the repartition topic that a join added behind this very stream.
+    /// The source of the repartition topic that a join added for this stream.
     pub(super) repartitioned: Rc<Cell<Option<usize>>>,
     pub(super) next_name: Option<String>,
 }
 
-/// How keys and values are written, where it is known.
+/// The key and value serdes, if known.
 pub(super) type KnownSerdes<K, V> = (Option<Arc<dyn Serde<K>>>, Option<Arc<dyn Serde<V>>>);
 
 impl<K, V> Clone for KStream<K, V> {
@@ -48,7 +48,7 @@ impl<K, V> Clone for KStream<K, V> {
 }
 
 impl<K: Data, V: Data> KStream<K, V> {
-    /// Makes the stream that `node` forwards, of records that are where their keys belong.
+    /// Creates the output stream of `node`, which is partitioned by key.
     pub(super) fn new(
         graph: GraphHandle,
         node: usize,
@@ -67,7 +67,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         }
     }
 
-    /// Makes the stream that a source forwards.
+    /// Creates the output stream of a source node.
     pub(super) fn of_source(graph: GraphHandle, source: usize, serdes: KnownSerdes<K, V>) -> Self {
         Self::new(graph, source, serdes, Rc::new(BTreeSet::from([source])))
     }
@@ -86,13 +86,13 @@ impl<K: Data, V: Data> KStream<K, V> {
         Self { next_name: Some(name.to_owned()), ..self.clone() }
     }
 
-    /// Says how keys are written from here on: what new keys need before [`to_table`](Self::to_table) or a join.
+    /// Sets the key serde. After a key change, [`to_table`](Self::to_table) and joins need one.
     pub fn key_serde(&self, serde: impl Serde<K>) -> Self {
         Self { key: Some(Arc::new(serde)), ..self.clone() }
     }
 
-    /// Has [`Application::node_records`](crate::Application::node_records) know the last operator by this label. Its node, and
-    /// with it topics and stores, are called as without.
+    /// Labels the last operator for [`Application::node_records`](crate::Application::node_records). The
+    /// names of nodes, topics and stores are not affected.
     pub fn counted_as(self, label: &'static str) -> Self {
         self.graph.borrow_mut().label_node(self.node, label);
         self
@@ -110,7 +110,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         graph.add_node(name, stateless_role(transform), &[self.node])
     }
 
-    /// Returns the stream of `node`, whose records stayed where they were.
+    /// Returns the output stream of `node`, which preserves keys.
     pub(super) fn with_node<V2: Data>(
         &self,
         node: usize,
@@ -121,7 +121,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         KStream { key_changed: self.key_changed, ..stream }
     }
 
-    /// Returns the stream of `node`, whose keys are new.
+    /// Returns the output stream of `node`, which changes keys.
     pub(super) fn with_new_keys<K2: Data, V2: Data>(
         &self,
         node: usize,
@@ -132,8 +132,8 @@ impl<K: Data, V: Data> KStream<K, V> {
         KStream { key_changed: true, ..KStream::new(graph, node, (None, value), sources) }
     }
 
-    /// Returns this stream with its records where their keys belong, as a join needs them. `name` is the user's for the
-    /// repartition topic.
+    /// Returns this stream partitioned by key for a join, repartitioning it if necessary. `name` is the
+    /// user's name for the repartition topic.
     pub(super) fn copartitioned(
         &self,
         name: Option<String>,
@@ -156,8 +156,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         Self::of_source(Rc::clone(&self.graph), source, (key, value))
     }
 
-    /// Says that the records of this stream and those of `others` are joined by their keys, and returns the sources of
-    /// all.
+    /// Requires this stream to be co-partitioned with `others`, and returns the sources of both.
     pub(super) fn join_sources(&self, others: &BTreeSet<usize>) -> Rc<BTreeSet<usize>> {
         let all: BTreeSet<usize> = self.sources.union(others).copied().collect();
         self.graph.borrow_mut().copartition(all.clone());

@@ -1,4 +1,4 @@
-//! A table: the latest value of every key.
+//! [`KTable`], a changelog stream interpreted as the latest value of each key.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -10,15 +10,13 @@ use crate::dsl::kstream::KnownSerdes;
 use crate::record::Data;
 use crate::serde::Serde;
 
-/// A table with keys `K` and values `V`, which changes as the streams behind it go on.
-///
-/// Its operators are in `dsl/operators`, one file each.
+/// A continuously updated table with keys `K` and values `V`. Each method adds a node to the topology.
 pub struct KTable<K, V> {
     pub(super) graph: GraphHandle,
     pub(super) node: usize,
     pub(super) key: Option<Arc<dyn Serde<K>>>,
     pub(super) value: Option<Arc<dyn Serde<V>>>,
-    /// The sources whose partitions its rows are in.
+    /// The source nodes that determine its partitioning.
     pub(super) sources: Rc<BTreeSet<usize>>,
     pub(super) view: Rc<dyn TableView<K, V>>,
     pub(super) next_name: Option<String>,
@@ -39,7 +37,7 @@ impl<K, V> Clone for KTable<K, V> {
 }
 
 impl<K: Data, V: Data> KTable<K, V> {
-    /// Makes the table whose updates `node` forwards.
+    /// Creates the table whose updates `node` forwards.
     pub(super) fn new(
         graph: GraphHandle,
         node: usize,
@@ -56,21 +54,21 @@ impl<K: Data, V: Data> KTable<K, V> {
         Self { next_name: Some(name.to_owned()), ..self.clone() }
     }
 
-    /// Has [`Application::node_records`](crate::Application::node_records) know the last operator by this label. Its node, and
-    /// with it topics and stores, are called as without.
+    /// Labels the last operator for [`Application::node_records`](crate::Application::node_records). The
+    /// names of nodes, topics and stores are not affected.
     #[must_use]
     pub fn counted_as(self, label: &'static str) -> Self {
         self.graph.borrow_mut().label_node(self.node, label);
         self
     }
 
-    /// Says how keys are written from here on: what a join by a foreign key needs.
+    /// Sets the key serde, which a foreign-key join needs.
     #[must_use]
     pub fn key_serde(&self, serde: impl Serde<K>) -> Self {
         Self { key: Some(Arc::new(serde)), ..self.clone() }
     }
 
-    /// Says how values are written from here on, where they are not stored anyway.
+    /// Sets the value serde, for a table that does not get one from a store.
     #[must_use]
     pub fn value_serde(&self, serde: impl Serde<V>) -> Self {
         Self { value: Some(Arc::new(serde)), ..self.clone() }

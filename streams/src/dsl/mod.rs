@@ -1,14 +1,16 @@
-//! The words a topology is written in, those of Kafka Streams.
+//! The Kafka Streams DSL and Processor API.
 //!
-//! `builder` begins a topology; `kstream`, `ktable`, `global_ktable` and `grouped` are what operators apply to, `operators/`
-//! has one file per operator, `options` is what can be said about serdes, stores and names, `processor` is for code of the
-//! user's own. Behind them: `roles` makes nodes of operators, `repartition` topics between them, `fold` is what aggregations
-//! have in common, `table_view` and `window_storage` say how a table's values are found, `source_changelog` how some are
-//! restored, `buffered` how records wait.
+//! * `builder` starts a topology. `kstream`, `ktable`, `global_ktable` and `grouped` define the types that
+//!   the `operators` apply to, and `options` their serdes, stores and names.
+//! * `processor` and `state_store` are the Processor API.
+//! * `roles` turns operators into nodes, `repartition` adds repartition topics, and `aggregation` holds the
+//!   functions of an aggregation.
+//! * `table_view` and `window_storage` provide table lookups, `source_changelog` restores tables from their
+//!   source topics, and `buffered` is the format of buffered records.
 
+mod aggregation;
 mod buffered;
 mod builder;
-mod fold;
 mod global_ktable;
 mod grouped;
 mod kstream;

@@ -1,4 +1,5 @@
-//! What can be said about an operator beside what it does: serdes, stores, names.
+//! The option types of DSL operators (`Consumed`, `Produced`, `Materialized` and others): serdes, stores and
+//! names.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use crate::state::Emission;
 use crate::topology::SourceChangelog;
 use crate::windows::saturating_ms;
 
-/// How a topic is read.
+/// Options for reading a topic.
 pub struct Consumed<K, V> {
     pub(super) key: Arc<dyn Serde<K>>,
     pub(super) value: Arc<dyn Serde<V>>,
@@ -31,17 +32,17 @@ impl<V: Data> Consumed<(), V> {
 }
 
 impl<K: Data, V: Data> Consumed<K, V> {
-    /// Reads keys and values by these serdes and takes the records' timestamps as event time.
+    /// Uses these serdes, and the record timestamps as event time.
     ///
     /// A record with a null key or value is dropped with a warning, unless that serde is [`nullable`](crate::serde::nullable).
     pub fn with(key: impl Serde<K>, value: impl Serde<V>) -> Self {
         Self { key: Arc::new(key), value: Arc::new(value), extractor: None, name: None }
     }
 
-    /// Takes what `extractor` returns as event time, in milliseconds since the Unix epoch.
+    /// Uses the result of `extractor` as event time, in milliseconds since the Unix epoch.
     ///
-    /// It is given the record, with Kafka's timestamp, and the greatest event time of the partition so far (-1 before
-    /// the first record). A negative result drops the record.
+    /// The extractor receives the record, with its Kafka timestamp, and the partition time: the greatest
+    /// event time of the partition so far, or -1. A negative result drops the record.
     #[must_use]
     pub fn timestamp_extractor<F>(self, extractor: F) -> Self
     where
@@ -50,7 +51,7 @@ impl<K: Data, V: Data> Consumed<K, V> {
         Self { extractor: Some(Arc::new(extractor)), ..self }
     }
 
-    /// Names the source node; of a table the node behind it, whose source gets `-source` added.
+    /// Names the source node. For a table, this names the table node, and the source is `<name>-source`.
     #[must_use]
     pub fn named(self, name: &str) -> Self {
         Self { name: Some(name.to_owned()), ..self }
@@ -60,7 +61,7 @@ impl<K: Data, V: Data> Consumed<K, V> {
 /// Chooses the partition of a record, given key, value and the number of partitions.
 pub(super) type Partitioner<K, V> = Arc<dyn Fn(&K, &V, i32) -> i32 + Send + Sync>;
 
-/// How a topic is written.
+/// Options for writing a topic.
 pub struct Produced<K, V> {
     pub(super) key: Option<Arc<dyn Serde<K>>>,
     pub(super) value: Option<Arc<dyn Serde<V>>>,
@@ -69,18 +70,18 @@ pub struct Produced<K, V> {
 }
 
 impl<K: Data, V: Data> Produced<K, V> {
-    /// Writes keys and values by these serdes.
+    /// Uses these serdes.
     pub fn with(key: impl Serde<K>, value: impl Serde<V>) -> Self {
         Self { key: Some(Arc::new(key)), value: Some(Arc::new(value)), ..Self::inherited() }
     }
 
-    /// Writes by the serdes that the stream still has: those of its source, grouping or store.
+    /// Uses the serdes that the stream inherited from its source, grouping or store.
     #[must_use]
     pub fn inherited() -> Self {
         Self { key: None, value: None, partitioner: None, name: None }
     }
 
-    /// Has `partitioner` choose the partition, given key, value and the number of partitions.
+    /// Sets a custom partitioner, which receives the key, the value and the partition count.
     #[must_use]
     pub fn partitioner<F>(self, partitioner: F) -> Self
     where
@@ -96,8 +97,8 @@ impl<K: Data, V: Data> Produced<K, V> {
     }
 }
 
-/// How a stream or a table is grouped: the serdes of the repartition topic, should there be one, and of the stores that
-/// follow.
+/// Options for grouping a stream or table: the serdes of the repartition topic, if any, and of the
+/// aggregation's store.
 pub struct Grouped<K, V> {
     pub(super) key: Option<Arc<dyn Serde<K>>>,
     pub(super) value: Option<Arc<dyn Serde<V>>>,
@@ -110,7 +111,7 @@ impl<K: Data, V: Data> Grouped<K, V> {
         Self { key: Some(Arc::new(key)), value: Some(Arc::new(value)), name: None }
     }
 
-    /// Uses the serdes that the stream still has.
+    /// Uses the stream's current serdes.
     #[must_use]
     pub fn inherited() -> Self {
         Self { key: None, value: None, name: None }
@@ -123,7 +124,7 @@ impl<K: Data, V: Data> Grouped<K, V> {
     }
 }
 
-/// How a stream is repartitioned.
+/// Options for repartitioning a stream.
 pub struct Repartitioned<K, V> {
     pub(super) key: Option<Arc<dyn Serde<K>>>,
     pub(super) value: Option<Arc<dyn Serde<V>>>,
@@ -137,7 +138,7 @@ impl<K: Data, V: Data> Repartitioned<K, V> {
         Self { key: Some(Arc::new(key)), value: Some(Arc::new(value)), ..Self::inherited() }
     }
 
-    /// Uses the serdes that the stream still has.
+    /// Uses the stream's current serdes.
     #[must_use]
     pub fn inherited() -> Self {
         Self { key: None, value: None, name: None, partitions: None }
@@ -149,14 +150,14 @@ impl<K: Data, V: Data> Repartitioned<K, V> {
         Self { name: Some(name.to_owned()), ..self }
     }
 
-    /// Gives the topic `partitions`, instead of as many as the topics have that are read before.
+    /// Sets the partition count. The default is that of the upstream source topics.
     #[must_use]
     pub fn partitions(self, partitions: i32) -> Self {
         Self { partitions: Some(partitions), ..self }
     }
 }
 
-/// How a stream is joined with a table.
+/// Options for a stream-table join.
 pub struct Joined<K, V> {
     pub(super) key: Option<Arc<dyn Serde<K>>>,
     pub(super) value: Option<Arc<dyn Serde<V>>>,
@@ -165,32 +166,32 @@ pub struct Joined<K, V> {
 }
 
 impl<K: Data, V: Data> Joined<K, V> {
-    /// Uses these serdes of the stream's keys and values where its records must be repartitioned or stored first.
+    /// Uses these serdes if the stream must be repartitioned or buffered.
     pub fn with(key: impl Serde<K>, value: impl Serde<V>) -> Self {
         Self { key: Some(Arc::new(key)), value: Some(Arc::new(value)), ..Self::inherited() }
     }
 
-    /// Uses the serdes that the stream still has.
+    /// Uses the stream's current serdes.
     #[must_use]
     pub fn inherited() -> Self {
         Self { key: None, value: None, name: None, grace_ms: None }
     }
 
-    /// Names the join's node and, should there be one, the repartition topic.
+    /// Names the join node and the repartition topic, if any.
     #[must_use]
     pub fn named(self, name: &str) -> Self {
         Self { name: Some(name.to_owned()), ..self }
     }
 
-    /// Has records wait for `grace` of stream time, so that the table may learn meanwhile what it was at their time. The
-    /// table must keep versions.
+    /// Buffers stream records for `grace` of stream time, so that out-of-order table updates can arrive
+    /// first. The table must be versioned.
     #[must_use]
     pub fn grace(self, grace: Duration) -> Self {
         Self { grace_ms: Some(saturating_ms(grace)), ..self }
     }
 }
 
-/// How two streams are joined.
+/// Options for a stream-stream join.
 pub struct StreamJoined<K, V, V2> {
     pub(super) key: Option<Arc<dyn Serde<K>>>,
     pub(super) value: Option<Arc<dyn Serde<V>>>,
@@ -203,7 +204,7 @@ pub struct StreamJoined<K, V, V2> {
 }
 
 impl<K: Data, V: Data, V2: Data> StreamJoined<K, V, V2> {
-    /// Uses these serdes of the keys, the values and the other stream's values.
+    /// Uses these serdes for the keys, this stream's values and the other stream's values.
     pub fn with(key: impl Serde<K>, value: impl Serde<V>, other_value: impl Serde<V2>) -> Self {
         Self {
             key: Some(Arc::new(key)),
@@ -213,7 +214,7 @@ impl<K: Data, V: Data, V2: Data> StreamJoined<K, V, V2> {
         }
     }
 
-    /// Uses the serdes that the streams still have.
+    /// Uses the streams' current serdes.
     #[must_use]
     pub fn inherited() -> Self {
         Self {
@@ -228,38 +229,39 @@ impl<K: Data, V: Data, V2: Data> StreamJoined<K, V, V2> {
         }
     }
 
-    /// Begins the names of the join's nodes and repartition topics with `name`.
+    /// Sets the name prefix of the join's nodes and repartition topics.
     #[must_use]
     pub fn named(self, name: &str) -> Self {
         Self { name: Some(name.to_owned()), ..self }
     }
 
-    /// Begins the names of the join's stores, and so of their changelogs, with `name`.
+    /// Sets the name prefix of the join's stores and changelogs.
     #[must_use]
     pub fn store_name(self, name: &str) -> Self {
         Self { store_name: Some(name.to_owned()), ..self }
     }
 
-    /// Keeps the stores in memory; a restart restores all of them from their changelogs.
+    /// Keeps the stores in memory; every restart fully restores them from their changelogs.
     #[must_use]
     pub fn in_memory(self) -> Self {
         Self { persistent: false, ..self }
     }
 
-    /// Keeps changelogs, which are created with these topic settings, such as `("max.message.bytes", "5000000")`.
+    /// Enables the changelogs and creates them with these topic settings, such as `("max.message.bytes",
+    /// "5000000")`.
     #[must_use]
     pub fn logging_enabled(self, configs: &[(&str, &str)]) -> Self {
         Self { logged: true, changelog_configs: topic_configs(configs), ..self }
     }
 
-    /// Keeps no changelogs: what waits for its match is lost when the task moves.
+    /// Disables the changelogs, so buffered records are lost when the task moves.
     #[must_use]
     pub fn logging_disabled(self) -> Self {
         Self { logged: false, ..self }
     }
 }
 
-/// How a table is stored.
+/// Options for materializing a table in a state store.
 pub struct Materialized<V> {
     pub(super) name: Option<String>,
     pub(super) value: Option<Arc<dyn Serde<V>>>,
@@ -269,9 +271,9 @@ pub struct Materialized<V> {
     pub(super) emission: Option<Emission>,
     pub(super) retention_ms: Option<i64>,
     pub(super) history_ms: Option<i64>,
-    /// What the table is restored from, if not from a changelog of its own.
+    /// The source topic that replaces the changelog, if any.
     pub(super) source: Option<SourceChangelog>,
-    /// Whether anything was said: Kafka Streams numbers generated names by it.
+    /// Whether the user set any option, which affects Kafka Streams' numbering of generated names.
     pub(super) is_explicit: bool,
 }
 
@@ -297,60 +299,62 @@ impl<V: Data> Materialized<V> {
         Self { is_explicit: true, ..Self::default() }
     }
 
-    /// Returns this with `value`, unless a serde was given.
+    /// Uses `value` as the value serde unless one is already set.
     pub(super) fn or_value_serde(self, value: Option<Arc<dyn Serde<V>>>) -> Self {
         Self { value: self.value.or(value), ..self }
     }
 
-    /// Stores values by `value` under a generated name.
+    /// Uses this value serde and a generated store name.
     pub fn with(value: impl Serde<V>) -> Self {
         Self::explicit().value_serde(value)
     }
 
-    /// Stores under `name`, which names the changelog topic and is the name to query.
+    /// Names the store. The name is used for interactive queries and in the name of the changelog topic.
     #[must_use]
     pub fn named(name: &str) -> Self {
         Self { name: Some(name.to_owned()), ..Self::explicit() }
     }
 
-    /// Stores values by `value`.
+    /// Sets the value serde.
     #[must_use]
     pub fn value_serde(self, value: impl Serde<V>) -> Self {
         Self { value: Some(Arc::new(value)), ..self }
     }
 
-    /// Keeps the store in memory; a restart restores all of it from the changelog.
+    /// Keeps the store in memory; every restart fully restores it from the changelog.
     #[must_use]
     pub fn in_memory(self) -> Self {
         Self { persistent: false, ..self }
     }
 
-    /// Keeps a changelog, which is created with these topic settings, such as `("max.message.bytes", "5000000")`.
+    /// Enables the changelog and creates it with these topic settings, such as `("max.message.bytes",
+    /// "5000000")`.
     #[must_use]
     pub fn logging_enabled(self, configs: &[(&str, &str)]) -> Self {
         Self { logged: true, changelog_configs: topic_configs(configs), ..self }
     }
 
-    /// Keeps no changelog: the store is lost with its machine, and when its task moves.
+    /// Disables the changelog, so the state is lost if the local disk is lost or the task moves.
     #[must_use]
     pub fn logging_disabled(self) -> Self {
         Self { logged: false, ..self }
     }
 
-    /// Says when this table's updates are forwarded, whatever the application's setting.
+    /// Sets when this table forwards its updates, overriding the application's setting.
     #[must_use]
     pub fn emission(self, emission: Emission) -> Self {
         Self { emission: Some(emission), ..self }
     }
 
-    /// Keeps windows for `retention` of stream time, at least their size and grace.
+    /// Retains windows for `retention` of stream time, but at least for their size plus the grace period.
     #[must_use]
     pub fn retention(self, retention: Duration) -> Self {
         Self { retention_ms: Some(saturating_ms(retention)), ..self }
     }
 
-    /// Keeps the values a key has had for `history` of stream time, so that joins find what was valid at a record's time,
-    /// and late updates do not replace later ones (Java: `Stores.persistentVersionedKeyValueStore`).
+    /// Uses a versioned store with a history retention of `history` in stream time (Java:
+    /// `Stores.persistentVersionedKeyValueStore`). Joins then see the value that was valid at a record's
+    /// timestamp, and out-of-order updates do not overwrite newer ones.
     #[must_use]
     pub fn versioned(self, history: Duration) -> Self {
         Self { history_ms: Some(saturating_ms(history)), ..self }

@@ -1,4 +1,5 @@
-//! The processor API: code of the user's own in a node, with stores, time and a choice of where to forward.
+//! The Processor API: the trait for custom processors, and their context with stores, punctuations and
+//! forwarding.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,12 +14,12 @@ use crate::state::{
 };
 use crate::task_id::TaskId;
 
-/// A node's own code. Each task has one of its own; its calls come one after the other.
+/// A custom stream processor. Each task has its own instance, and its methods are never called concurrently.
 pub trait Processor<K: Data, V: Data, K2: Data, V2: Data>: Send + 'static {
-    /// Called once, when the task's state is restored: the place to schedule punctuations.
+    /// Called once, after the task's state is restored. Schedule punctuations here.
     ///
     /// # Errors
-    /// Any error ends the task.
+    /// Any error fails the task.
     fn init(&mut self, _context: &mut ProcessorContext<'_, '_, K2, V2>) -> Result<(), ProcessError> {
         Ok(())
     }
@@ -26,38 +27,43 @@ pub trait Processor<K: Data, V: Data, K2: Data, V2: Data>: Send + 'static {
     /// Called for each record, in order.
     ///
     /// # Errors
-    /// Any error ends the task, unless [`processing_exceptions`](crate::StreamsConfig::processing_exceptions) leaves the record out: then
-    /// what was forwarded for it is left out too, what was stored stays. [`ProcessError::user`] makes an error.
+    /// Any error fails the task, unless
+    /// [`processing_exceptions`](crate::StreamsConfig::processing_exceptions) skips the record. The records
+    /// forwarded for it are then discarded, but store writes remain. Create errors with
+    /// [`ProcessError::user`].
     fn process(
         &mut self,
         record: Record<K, V>,
         context: &mut ProcessorContext<'_, '_, K2, V2>,
     ) -> Result<(), ProcessError>;
 
-    /// Called behind the last of the records that are processed together: a place to forward what they come to. How many there are
-    /// depends on how many wait, and may be one.
+    /// Called after the last record of a run, for example to forward a result for the whole run. A run is a
+    /// batch of consecutive records that are processed together; its size depends on the backlog and may be
+    /// one.
     ///
-    /// It is not called behind a record that failed: that one was alone, or the task begins again at its last commit.
+    /// It is not called after a failed record: either that record was a run of its own, or the task restarts
+    /// from its last commit.
     ///
     /// # Errors
-    /// As of [`process`](Self::process).
+    /// As for [`process`](Self::process).
     fn end_run(&mut self, _context: &mut ProcessorContext<'_, '_, K2, V2>) -> Result<(), ProcessError> {
         Ok(())
     }
 
-    /// Called before each commit: the last moment to forward what the records since the one before come to. What a processor holds
-    /// back beyond it is lost when the task ends.
+    /// Called before each commit, as the last chance to forward buffered results. Anything that the processor
+    /// keeps only in memory past a commit is lost when the task closes.
     ///
     /// # Errors
-    /// Any error ends the task.
+    /// Any error fails the task.
     fn flush(&mut self, _context: &mut ProcessorContext<'_, '_, K2, V2>) -> Result<(), ProcessError> {
         Ok(())
     }
 
-    /// Called when a punctuation is due; `timestamp` is the time that it follows, in milliseconds.
+    /// Called when a punctuation is due. `timestamp` is the current stream or wall-clock time, in
+    /// milliseconds.
     ///
     /// # Errors
-    /// Any error ends the task.
+    /// Any error fails the task.
     fn punctuate(
         &mut self,
         _punctuation: PunctuationId,
@@ -67,11 +73,11 @@ pub trait Processor<K: Data, V: Data, K2: Data, V2: Data>: Send + 'static {
         Ok(())
     }
 
-    /// Called once at the end, unless the task failed.
+    /// Called once when the task closes, unless it failed.
     fn close(&mut self) {}
 }
 
-/// Where a record came from.
+/// The source position of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordMetadata {
     /// The source topic, by its name on the cluster.
@@ -93,18 +99,18 @@ pub(super) struct ConnectedStore {
     pub(super) window_size_ms: i64,
 }
 
-/// What a processor may do while it is called.
+/// A processor's access to its stores, its child nodes, punctuations and record metadata.
 pub struct ProcessorContext<'a, 'b, K2, V2> {
     inner: &'a mut OperatorContext<'b>,
     stores: &'a HashMap<String, ConnectedStore>,
     /// The offset of the record that is processed; -1 if there is none.
     offset: i64,
-    /// What is to be forwarded next, and to which child: nothing means all.
+    /// The records to forward next, and their child node; `None` means all children.
     pending: (Option<usize>, Vec<Record<K2, V2>>),
 }
 
 impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
-    /// Makes the context of a call; `stores` are those that the node is connected with, by name.
+    /// Creates the context of a call; `stores` are those that the node is connected with, by name.
     pub(super) fn new(
         inner: &'a mut OperatorContext<'b>,
         stores: &'a HashMap<String, ConnectedStore>,
@@ -112,17 +118,17 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         Self { inner, stores, offset: -1, pending: (None, Vec::new()) }
     }
 
-    /// Makes room for as many records as will probably be forwarded.
+    /// Reserves space for the expected number of forwarded records.
     pub(super) fn expect(&mut self, records: usize) {
         self.pending.1.reserve(records);
     }
 
-    /// Says which record is processed next; -1 for none.
+    /// Sets the offset of the current record; -1 for none.
     pub(super) fn begin(&mut self, offset: i64) {
         self.offset = offset;
     }
 
-    /// Hands over what was forwarded.
+    /// Passes the pending records to the task.
     pub(super) fn finish(&mut self) {
         let (child, records) = std::mem::take(&mut self.pending);
         match child {
@@ -139,12 +145,12 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         self.pending.1.push(record);
     }
 
-    /// Forwards a record to all nodes that follow.
+    /// Forwards a record to all child nodes.
     pub fn forward(&mut self, record: Record<K2, V2>) {
         self.push(None, record);
     }
 
-    /// Forwards a record to the following node of this name.
+    /// Forwards a record to the named child node.
     ///
     /// # Errors
     /// [`ProcessError::UnknownChild`] if there is none.
@@ -155,10 +161,10 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         Ok(())
     }
 
-    /// Returns a key-value store that the node is connected with.
+    /// Returns a connected key-value store.
     ///
     /// # Errors
-    /// [`StateError`] if it is not, or if the store has other types.
+    /// [`StateError`] if no such store is connected, or its types differ.
     pub fn key_value_store<K: Data, V: Data>(
         &mut self,
         name: &str,
@@ -170,10 +176,10 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         }
     }
 
-    /// Returns a window store that the node is connected with.
+    /// Returns a connected window store.
     ///
     /// # Errors
-    /// [`StateError`] if it is not, or if the store has other types.
+    /// [`StateError`] if no such store is connected, or its types differ.
     pub fn window_store<K: Data, V: Data>(
         &mut self,
         name: &str,
@@ -183,10 +189,10 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         Ok(WindowStore::new(rows, connected.window_size_ms))
     }
 
-    /// Returns a session store that the node is connected with.
+    /// Returns a connected session store.
     ///
     /// # Errors
-    /// [`StateError`] if it is not, or if the store has other types.
+    /// [`StateError`] if no such store is connected, or its types differ.
     pub fn session_store<K: Data, V: Data>(
         &mut self,
         name: &str,
@@ -195,10 +201,10 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         Ok(SessionStore::new(found.0))
     }
 
-    /// Returns a versioned store that the node is connected with.
+    /// Returns a connected versioned store.
     ///
     /// # Errors
-    /// [`StateError`] if it is not, or if the store has other types.
+    /// [`StateError`] if no such store is connected, or its types differ.
     pub fn versioned_store<K: Data, V: Data>(
         &mut self,
         name: &str,
@@ -210,10 +216,11 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         }
     }
 
-    /// Returns a store of the user's own kind that the node is connected with.
+    /// Returns a connected [`CustomStore`].
     ///
     /// # Errors
-    /// [`StateError`] if it is not, if the store is of another type, or if what was committed cannot be read.
+    /// [`StateError`] if no such store is connected, its type differs, or its committed entries cannot be
+    /// loaded.
     pub fn custom_store<S: CustomStore>(&mut self, name: &str) -> Result<&mut S, ProcessError> {
         // Before the first record there is no stream time.
         let time_ms = match self.current_stream_time_ms() {
@@ -224,7 +231,7 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         Ok(self.find::<CustomStateStore<S>, S>(name, "custom", is_kind)?.0.open(time_ms)?)
     }
 
-    /// Returns a connected store of type `S`; `T` is what the error calls its types.
+    /// Returns a connected store of type `S`. `T` names the requested types in the error.
     fn find<S: StateStore, T>(
         &mut self,
         name: &str,
@@ -239,22 +246,23 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         Ok((store, connected))
     }
 
-    /// Has [`Processor::punctuate`] called every `interval` of the chosen time.
+    /// Schedules a call of [`Processor::punctuate`] every `interval` of stream or wall-clock time.
     pub fn schedule(&mut self, interval: Duration, kind: PunctuationType) -> PunctuationId {
         self.inner.schedule(interval, kind)
     }
 
-    /// Ends a punctuation.
+    /// Cancels a punctuation.
     pub fn cancel(&mut self, punctuation: PunctuationId) {
         self.inner.cancel(punctuation);
     }
 
-    /// Has the task commit as soon as it can.
+    /// Requests a commit as soon as possible.
     pub fn commit(&mut self) {
         *self.inner.commit_requested = true;
     }
 
-    /// Returns where the record came from; nothing in a punctuation, at the end of a run and before a commit.
+    /// Returns the source position of the current record; `None` in a punctuation, at the end of a run and in
+    /// a flush.
     #[must_use]
     pub fn record_metadata(&self) -> Option<RecordMetadata> {
         let (partition, offset) = self.record_position()?;
@@ -273,13 +281,13 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         self.inner.stream_time_at(self.offset)
     }
 
-    /// Returns what the machine's clock shows, in milliseconds since the Unix epoch.
+    /// Returns the wall-clock time, in milliseconds since the Unix epoch.
     #[must_use]
     pub fn current_system_time_ms(&self) -> i64 {
         self.inner.time.wall_ms
     }
 
-    /// Returns the task.
+    /// Returns the id of the task.
     #[must_use]
     pub fn task_id(&self) -> TaskId {
         self.inner.task

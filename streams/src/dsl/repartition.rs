@@ -1,8 +1,8 @@
-//! Repartition topics: they bring the records of one key together after keys were changed.
+//! Adds repartition topics, which partition a stream by its new key.
 //!
-//! Node and topic names are those of Kafka Streams. It uses up three numbers of generated names each time a repartition
-//! topic might be added, whatever the names and whether the topic is there already. Records without key are dropped in
-//! front of the topic, unless a left or outer join follows, which makes something of them.
+//! Node and topic names match those of Kafka Streams, which consumes three name indexes whenever it might add
+//! a repartition topic, even if the topic is named or already exists. Records with null keys are dropped
+//! before the topic, unless a downstream left or outer join processes them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,30 +14,30 @@ use crate::record::{Data, Record};
 use crate::serde::Serde;
 use crate::topology::{NodeRole, TopicName, TopologyError, TopologyGraph};
 
-/// A repartition topic that may be added behind a node.
+/// The definition of a repartition topic.
 pub(super) struct Repartition<K, V> {
-    /// What the names of its topic and nodes begin with.
+    /// The name prefix of its topic and nodes.
     pub(super) prefix: String,
     pub(super) key: Option<Arc<dyn Serde<K>>>,
     pub(super) value: Option<Arc<dyn Serde<V>>>,
-    /// The number of partitions, if it is not to follow from the topics that are read before.
+    /// The partition count; `None` derives it from the upstream source topics.
     pub(super) partitions: Option<i32>,
 }
 
 impl<K: Data, V: Data> Repartition<K, V> {
-    /// Adds the topic behind `parent`, unless there is one already that can be shared; returns its source.
+    /// Adds the topic after `parent`, or reuses a shareable one, and returns its source.
     ///
     /// A missing serde is reported to the graph.
     pub(super) fn add(self, graph: &mut TopologyGraph, parent: usize, existing: Option<usize>) -> usize {
         let existing = existing.or_else(|| graph.shared_repartition(parent));
-        let is_optimized = graph.is_optimized_behind(parent);
+        let is_optimized = graph.is_optimized_after(parent);
         let source = self.add_own(graph, parent, existing, is_optimized);
         graph.note_repartition(parent, source);
         source
     }
 
-    /// Adds filter, sink and source behind `parent`, unless there is a source already; returns the source. Kafka Streams makes
-    /// an optimised topic anew, under other names and at once.
+    /// Adds the filter, sink and source after `parent`, unless `existing` is given, and returns the source.
+    /// `is_optimized` reproduces the names and order of a topic that the Kafka Streams optimizer recreates.
     ///
     /// A missing serde is reported to the graph.
     pub(super) fn add_own(
@@ -83,7 +83,7 @@ impl<K: Data, V: Data> Repartition<K, V> {
     }
 }
 
-/// Adds a sink behind `parent` and the source that reads what it wrote; returns the source.
+/// Adds a sink after `parent` and a source for the same topic; returns the source.
 pub(super) fn add_topic<K: Data, V: Data>(
     graph: &mut TopologyGraph,
     topic: TopicName,
@@ -101,8 +101,8 @@ pub(super) fn add_topic<K: Data, V: Data>(
     graph.add_node(source_name, source_role(vec![topic], serdes), &[])
 }
 
-/// Says whether a name looks like a generated one of a stream's node or store, in Kafka Streams' eyes: then its number does not
-/// belong into other names.
+/// Returns whether Kafka Streams would treat a name as generated, in which case it does not derive node names
+/// from it.
 fn is_generated(name: &str) -> bool {
     let number = name.rsplit_once('-').map(|(_, number)| number);
     name.starts_with("KSTREAM")

@@ -1,4 +1,4 @@
-//! How operators become nodes: the roles that the graph gives them.
+//! Helpers that wrap sources and operators in a [`NodeRole`] for the topology graph.
 
 use std::any::TypeId;
 use std::marker::PhantomData;
@@ -9,12 +9,12 @@ use crate::operator::{Operator, OperatorContext, SourceSerdes, TypedQueue, erase
 use crate::record::{Data, Record};
 use crate::topology::{NodeRole, NodeSetup, TopicName, TopicPattern};
 
-/// Makes the role of a source that names its topics.
+/// Creates the role of a source that names its topics.
 pub(super) fn source_role<K: Data, V: Data>(topics: Vec<TopicName>, serdes: SourceSerdes<K, V>) -> NodeRole {
     named_or_matching_role((topics, None), serdes)
 }
 
-/// Makes the role of a source that names its topics or has a pattern for them.
+/// Creates the role of a source that names its topics or has a pattern for them.
 pub(super) fn named_or_matching_role<K: Data, V: Data>(
     (topics, pattern): (Vec<TopicName>, Option<TopicPattern>),
     serdes: SourceSerdes<K, V>,
@@ -25,7 +25,7 @@ pub(super) fn named_or_matching_role<K: Data, V: Data>(
     NodeRole::Source { topics, pattern, queue, types: TypeId::of::<(K, V)>() }
 }
 
-/// Makes the role of a processor that `make` makes for each task, and which uses `stores`.
+/// Creates the role of a processor that uses `stores`; `make` instantiates it for each task.
 pub(super) fn operator_role<O: Operator>(
     stores: Vec<usize>,
     make: impl Fn(&NodeSetup<'_>) -> O + Send + Sync + 'static,
@@ -33,7 +33,7 @@ pub(super) fn operator_role<O: Operator>(
     NodeRole::Processor { processor: Arc::new(move |setup| erased(make(setup))), stores }
 }
 
-/// Makes the role of a node that applies `transform` to each run.
+/// Creates the role of a node that applies `transform` to each run.
 pub(super) fn stateless_role<K, V, K2, V2, F>(transform: F) -> NodeRole
 where
     K: Data,
@@ -46,7 +46,7 @@ where
     operator_role(Vec::new(), move |_| Stateless { transform: Arc::clone(&transform), input: PhantomData })
 }
 
-/// Makes the role of a node that only forwards.
+/// Creates the role of a node that only forwards.
 pub(super) fn forwarding_role<K: Data, V: Data>() -> NodeRole {
     stateless_role::<K, V, K, V, _>(|run| run)
 }

@@ -1,7 +1,7 @@
-//! Tables that are restored from the topics they are read from (`reuse.ktable.source.topics`).
+//! Restores a table from its source topic instead of a changelog (`reuse.ktable.source.topics`).
 //!
-//! A record is read as when it was processed, and written as its table stores it. So event times of an extractor, and records
-//! that could not be read, are the same after a restore.
+//! Each record is decoded as during processing, and encoded with the store's serdes. A restore therefore
+//! yields the same extracted timestamps and skips the same records.
 
 use std::sync::Arc;
 
@@ -11,7 +11,8 @@ use crate::serde::{Presence, Serde, SerdeError};
 use crate::state::StoreSerdes;
 use crate::topology::{SourceChangelog, SourceRow};
 
-/// Makes `topic`, which is read by the serdes of `source`, the changelog of a table with the serdes `stored`.
+/// Uses `topic` as the changelog of a table. `source` has the serdes of the topic, `stored` those of the
+/// store.
 pub(super) fn source_changelog<K: Data, V: Data>(
     topic: &str,
     source: SourceSerdes<K, Option<V>>,
@@ -24,7 +25,7 @@ pub(super) fn source_changelog<K: Data, V: Data>(
     SourceChangelog { topic: topic.into(), read: Arc::new(read) }
 }
 
-/// Returns a row as its table stores it; nothing without a key.
+/// Encodes a record as a store row; `None` for a null key.
 fn stored_row<K: Data, V: Data>(
     decoded: &Record<K, Option<V>>,
     offset: i64,
@@ -39,7 +40,7 @@ fn stored_row<K: Data, V: Data>(
     Ok(Some(SourceRow { key, value, timestamp: decoded.timestamp }))
 }
 
-/// Returns the bytes of a part of a row, nothing for null.
+/// Serializes a key or value; `None` for null.
 fn serialize<T: 'static>(serde: &dyn Serde<T>, part: &T) -> Result<Option<Vec<u8>>, SerdeError> {
     let mut bytes = Vec::new();
     Ok((serde.serialize(part, &mut bytes)? == Presence::Present).then_some(bytes))

@@ -1,4 +1,4 @@
-//! Stores that processors use directly.
+//! [`StoreBuilder`], which defines state stores for the Processor API.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,12 +23,12 @@ pub struct StoreBuilder<K, V> {
     persistent: bool,
     logged: bool,
     changelog_configs: Properties,
-    /// Makes a store of the user's own kind.
+    /// The factory of a custom store.
     custom: Option<StoreFactory>,
 }
 
 impl StoreBuilder<Bytes, Bytes> {
-    /// Describes a store of the user's own kind, which `make` makes empty for each task; on disk and with a changelog.
+    /// Describes a persistent, logged [`CustomStore`]. `make` creates an empty instance for each task.
     ///
     /// ```
     /// # use std::collections::BTreeSet;
@@ -102,7 +102,7 @@ impl StoreBuilder<Bytes, Bytes> {
 }
 
 impl<K: Data, V: Data> StoreBuilder<K, V> {
-    /// Describes a store of one value per key, on disk and with a changelog.
+    /// Describes a persistent, logged key-value store.
     pub fn key_value(name: &str, key: impl Serde<K>, value: impl Serde<V>) -> Self {
         let serdes = StoreSerdes { key: Arc::new(key), value: Arc::new(value) };
         let (kind, name) = (StoreKind::KeyValue, name.to_owned());
@@ -118,8 +118,8 @@ impl<K: Data, V: Data> StoreBuilder<K, V> {
         }
     }
 
-    /// Describes a store of one value per key and window of `size`, on disk and with a changelog. A window is kept until
-    /// one that starts `retention` later is stored.
+    /// Describes a persistent, logged store for windows of `size`. A window expires when one that starts
+    /// `retention` later is stored.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -168,32 +168,33 @@ impl<K: Data, V: Data> StoreBuilder<K, V> {
         Self { kind, window_size_ms: Some(saturating_ms(size)), ..Self::key_value(name, key, value) }
     }
 
-    /// Describes a store of one value per key and session, on disk and with a changelog. A session is kept until one that
-    /// ends `retention` later is stored.
+    /// Describes a persistent, logged session store. A session expires when one that ends `retention` later
+    /// is stored.
     pub fn session(name: &str, key: impl Serde<K>, value: impl Serde<V>, retention: Duration) -> Self {
         let kind = StoreKind::Session { retention_ms: saturating_ms(retention) };
         Self { kind, ..Self::key_value(name, key, value) }
     }
 
-    /// Describes a store of the values that each key has had within the last `history`, on disk and with a changelog.
+    /// Describes a persistent, logged versioned store with a history retention of `history`.
     pub fn versioned(name: &str, key: impl Serde<K>, value: impl Serde<V>, history: Duration) -> Self {
         let kind = StoreKind::Versioned { history_ms: saturating_ms(history) };
         Self { kind, ..Self::key_value(name, key, value) }
     }
 
-    /// Keeps the store in memory; a restart restores all of it from the changelog.
+    /// Keeps the store in memory; every restart fully restores it from the changelog.
     #[must_use]
     pub fn in_memory(self) -> Self {
         Self { persistent: false, ..self }
     }
 
-    /// Keeps a changelog, which is created with these topic settings, such as `("max.message.bytes", "5000000")`.
+    /// Enables the changelog and creates it with these topic settings, such as `("max.message.bytes",
+    /// "5000000")`.
     #[must_use]
     pub fn logging_enabled(self, configs: &[(&str, &str)]) -> Self {
         Self { logged: true, changelog_configs: topic_configs(configs), ..self }
     }
 
-    /// Keeps no changelog: the store is lost with its machine, and when its task moves.
+    /// Disables the changelog, so the state is lost if the local disk is lost or the task moves.
     #[must_use]
     pub fn logging_disabled(self) -> Self {
         Self { logged: false, ..self }
@@ -204,13 +205,13 @@ impl<K: Data, V: Data> StoreBuilder<K, V> {
         &self.name
     }
 
-    /// Says whether others can read the store while it is written.
+    /// Returns whether other threads can read the store while it is written, as a global store requires.
     pub(super) fn can_be_shared(&self) -> bool {
         self.kind == StoreKind::KeyValue && self.custom.is_none()
     }
 
     pub(super) fn build(self) -> StoreSpec {
-        // Nobody follows its updates.
+        // Its updates are never forwarded.
         let spec = match self.kind {
             StoreKind::Window { .. } | StoreKind::Session { .. } => {
                 StoreSpec::new(self.name, self.kind, self.serdes, SeriesStore::new)

@@ -1,7 +1,7 @@
-//! What operators need of a table beside its updates: its values, and the value before each update.
+//! Gives downstream operators access to a table's current values and to the old value of each update.
 //!
-//! Both are decided while the topology is built. A table that nobody asks has no store: a source table gets one when its
-//! values are needed, a filtered or mapped one finds them by way of the table it comes from.
+//! Both are requested while the topology is built, and tables are materialized only on demand. A source table
+//! gets a store when its values are needed; a filtered or mapped table computes them from its parent.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -14,9 +14,9 @@ use crate::record::Data;
 use crate::state::{OldValues, StateError, StoreKind, StoreSerdes, TableStore};
 use crate::topology::{StoreSpec, TopologyError};
 
-/// Finds the current values of a table while a task runs.
+/// Looks up the values of a table at run time, like Kafka Streams' `KTableValueGetter`.
 pub(crate) trait Lookup<K, V>: Send + Sync {
-    /// Has the values of `keys` in memory, which are asked for next.
+    /// Loads the values of `keys` into the cache ahead of their lookups.
     fn prefetch(
         &self,
         _stores: &mut TaskStores,
@@ -28,7 +28,7 @@ pub(crate) trait Lookup<K, V>: Send + Sync {
     /// Returns the value of `key` and its timestamp.
     fn get(&self, stores: &mut TaskStores, key: &K) -> Result<Option<(V, i64)>, StateError>;
 
-    /// Returns the value that `key` had at `as_of_ms`, if the table knows its past; otherwise the current one.
+    /// Returns the value of `key` at `as_of_ms` if the table is versioned, and otherwise the current one.
     fn get_as_of(
         &self,
         stores: &mut TaskStores,
@@ -39,31 +39,32 @@ pub(crate) trait Lookup<K, V>: Send + Sync {
     }
 }
 
-/// The values of a table.
+/// The lookup for a table and the stores that it reads.
 pub(super) struct TableValues<K, V> {
-    /// The stores that whoever asks must be connected with.
+    /// The stores that the calling node must be connected to.
     pub(super) stores: Vec<usize>,
     pub(super) lookup: Arc<dyn Lookup<K, V>>,
 }
 
-/// See the module.
+/// The build-time interface of a table towards its downstream operators.
 pub(super) trait TableView<K, V> {
-    /// Returns how values are found; gives the table a store if there is no other way.
+    /// Returns the table's lookup, materializing the table if necessary.
     fn values(&self) -> TableValues<K, V>;
 
-    /// Has updates carry the value before, and says whether they will. No store is made for it unless `force` is set.
+    /// Requests old values in updates, and returns whether they will be sent. Only `force` materializes the
+    /// table for this.
     fn send_old_values(&self, force: bool) -> bool;
 
-    /// Says whether late updates are known as such, because the table keeps versions.
+    /// Returns whether the table is versioned, so that out-of-order updates are marked.
     fn is_versioned(&self) -> bool;
 
-    /// Returns the grace period of the windows that the table is over, milliseconds.
+    /// Returns the grace period of a windowed table, in milliseconds.
     fn grace_ms(&self) -> Option<i64> {
         None
     }
 }
 
-/// What a table's node and its view share: the store, once there is one, and whether old values are wanted.
+/// State shared by a table's node and its view: the store, if any, and whether old values are wanted.
 #[derive(Clone, Default)]
 pub(super) struct TableState {
     store: Arc<OnceLock<usize>>,
@@ -78,11 +79,11 @@ impl TableState {
 
     /// Returns the position of the store of a table that always has one.
     pub(super) fn stored(&self) -> usize {
-        self.store().expect("the table was given a store when it was made")
+        self.store().expect("the table was materialized when it was created")
     }
 }
 
-/// The store of a table of keys, or the plan of one.
+/// The store of a non-windowed table, which is added to the topology on demand.
 pub(super) struct TableStorage<K, V> {
     graph: GraphHandle,
     node: usize,
@@ -95,7 +96,7 @@ pub(super) struct TableStorage<K, V> {
 }
 
 impl<K: Data, V: Data> TableStorage<K, V> {
-    /// Plans the store `name` of the table at `node`. Without serdes it cannot be made.
+    /// Prepares the store `name` for the table at `node`. Without serdes, materializing it reports an error.
     pub(super) fn new(
         graph: &GraphHandle,
         node: usize,
@@ -127,7 +128,7 @@ impl<K: Data, V: Data> TableStorage<K, V> {
         })
     }
 
-    /// Gives the table its store, if it has none, and returns the position.
+    /// Adds the store to the topology, unless it was already added, and returns its position.
     pub(super) fn materialize(&self) -> usize {
         *self.state.store.get_or_init(|| {
             let mut graph = self.graph.borrow_mut();

@@ -1,4 +1,4 @@
-//! The store of a table over windows or sessions, and how its values are found.
+//! The store and lookups of a windowed or session-windowed table.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::state::{Emission, OldValues, SeriesStore, StateError, StoreKind, Stor
 use crate::topology::{StoreSpec, TopologyError, TopologyGraph};
 use crate::windows::Windowed;
 
-/// See the module.
+/// The view of a windowed table, which is always materialized.
 pub(super) struct WindowStorage {
     pub(super) store: usize,
     pub(super) old_values: OldValues,
@@ -21,21 +21,21 @@ pub(super) struct WindowStorage {
     grace_ms: i64,
 }
 
-/// What a store of windows is to be.
+/// The definition of a window or session store.
 pub(super) struct WindowStoreSetup<'a, K, A> {
     pub(super) name: String,
     pub(super) kind: StoreKind,
-    /// Of time windows, the size in milliseconds.
+    /// The window size in milliseconds; `None` for sessions.
     pub(super) size_ms: Option<i64>,
     pub(super) grace_ms: i64,
     pub(super) materialized: &'a Materialized<A>,
     pub(super) key: Option<Arc<dyn Serde<K>>>,
-    /// Whether updates are not forwarded, but what is final at the end.
+    /// Whether only final results are emitted.
     pub(super) emits_on_close: bool,
 }
 
 impl WindowStorage {
-    /// Adds the store; its nodes are to be connected. A missing serde is reported to the graph.
+    /// Adds the store, which the caller then connects to its nodes. A missing serde is reported to the graph.
     pub(super) fn add<K: Data, A: Data>(
         graph: &mut TopologyGraph,
         setup: WindowStoreSetup<'_, K, A>,

@@ -1,4 +1,5 @@
-//! Records for a topic of dead letters: as they came, with headers that say where they were and why they are there (KIP-1034).
+//! Builds dead-letter records: the raw input, with headers that give its source position and the error
+//! (KIP-1034).
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use crate::record::{Header, Headers};
 pub(crate) const TASK_ERROR: &str = "tidemill_streams::runtime::error::TaskError";
 pub(crate) const THREAD_ERROR: &str = "tidemill_streams::runtime::error::ThreadError";
 
-/// A record that nobody could make sense of.
+/// An owned copy of a serialized record.
 #[derive(Debug, Clone)]
 pub(crate) struct RawRecord {
     pub(crate) key: Option<Bytes>,
@@ -21,7 +22,7 @@ pub(crate) struct RawRecord {
     pub(crate) headers: Headers,
 }
 
-/// Why a record is a dead letter.
+/// The contents of the error headers of a dead-letter record.
 pub(crate) struct Reason<'a> {
     /// The type of the error.
     pub(crate) exception: &'static str,
@@ -31,7 +32,7 @@ pub(crate) struct Reason<'a> {
 }
 
 impl RawRecord {
-    /// Copies a record as it came.
+    /// Copies a fetched record.
     pub(crate) fn copy_of(record: &SourceRecord<'_>) -> Self {
         Self {
             key: record.key.map(Bytes::copy_from_slice),
@@ -41,7 +42,7 @@ impl RawRecord {
         }
     }
 
-    /// Returns the record for `topic`.
+    /// Converts it into a dead-letter record for `topic`.
     pub(crate) fn into_dead_letter(self, topic: Arc<str>, reason: Reason<'_>) -> OutgoingRecord {
         let mut about = vec![("exception", reason.exception.to_owned()), ("message", reason.message)];
         if let Some((source, partition, offset)) = reason.source {

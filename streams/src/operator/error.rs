@@ -11,53 +11,55 @@ use crate::task_id::TaskId;
 /// Why a node could not process its records.
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
-    /// A record to be sent or stored does not fit its serde.
-    #[error("cannot serialise the {part} of a record: {source}")]
+    /// A record to be produced or stored cannot be serialized.
+    #[error("cannot serialize the {part} of a record: {source}")]
     Serialize {
         /// `key` or `value`.
         part: &'static str,
-        /// What the serde said.
+        /// The serde's error.
         source: SerdeError,
     },
     /// A store failed.
     #[error(transparent)]
     State(#[from] StateError),
-    /// More is held back than allowed.
+    /// A suppression buffer has exceeded its limit.
     #[error(
-        "{records} updates of about {bytes} bytes are held back, more than allowed: raise the limits of the buffer or let \
-         it emit early"
+        "the suppression buffer is full ({records} records, about {bytes} bytes): raise the limits of its \
+         BufferConfig or use emit_early_when_full"
     )]
     BufferFull {
-        /// How many.
+        /// The number of buffered records.
         records: usize,
-        /// Their size.
+        /// Their estimated size.
         bytes: usize,
     },
-    /// A processor forwards to a node that does not follow it.
-    #[error("no node named {child} follows")]
+    /// A processor forwarded to a node that is not its child.
+    #[error("cannot forward to {child}: the processor has no child node with that name")]
     UnknownChild {
-        /// The name that was asked for.
+        /// The requested child.
         child: String,
     },
-    /// A processor of the user's own failed.
+    /// A user-defined processor failed.
     #[error("{0}")]
     User(Box<dyn std::error::Error + Send + Sync>),
 }
 
 impl ProcessError {
-    /// Makes the error of a processor of the user's own.
+    /// Wraps the error of a user-defined processor.
     pub fn user(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
         Self::User(error.into())
     }
 }
 
-/// Why a task stopped. Its uncommitted work is dropped; it is done again by whoever runs the task next.
+/// The error that stopped a task. Its uncommitted work is discarded, and the task's next owner reprocesses
+/// it.
 #[derive(Debug, thiserror::Error)]
 pub enum TaskError {
-    /// A record cannot be read.
+    /// A source record cannot be deserialized.
     #[error(
-        "task {task}: cannot read the record at offset {offset} of {topic}-{partition}: {source}; give the source the serdes \
-         of its topic, or have deserialization.exception.handler leave such records out"
+        "task {task}: cannot read the record at offset {offset} of {topic}-{partition}: {source}; check the \
+         source's serdes, or set deserialization.exception.handler to LogAndContinueExceptionHandler \
+         to skip such records"
     )]
     Deserialize {
         /// The task.
@@ -68,13 +70,13 @@ pub enum TaskError {
         partition: i32,
         /// The offset of the record.
         offset: i64,
-        /// What the serde said.
+        /// The serde's error.
         source: SerdeError,
     },
-    /// A record has no event time.
+    /// A record has a negative timestamp, and its source has no timestamp extractor.
     #[error(
-        "task {task}: the record at offset {offset} of {topic}-{partition} has the timestamp {timestamp}: \
-         give the source a timestamp extractor"
+        "task {task}: the record at offset {offset} of {topic}-{partition} has the invalid timestamp \
+         {timestamp}: give the source a timestamp extractor"
     )]
     InvalidTimestamp {
         /// The task.
@@ -85,7 +87,7 @@ pub enum TaskError {
         partition: i32,
         /// The offset of the record.
         offset: i64,
-        /// What it has instead.
+        /// The invalid timestamp.
         timestamp: i64,
     },
     /// A node failed.
@@ -95,7 +97,7 @@ pub enum TaskError {
         task: TaskId,
         /// The name of the node.
         node: String,
-        /// Why.
+        /// The cause.
         source: ProcessError,
     },
     /// User code panicked.
@@ -103,17 +105,17 @@ pub enum TaskError {
     Panicked {
         /// The task.
         task: TaskId,
-        /// The name of the node whose code it was.
+        /// The name of the node that panicked.
         node: String,
-        /// What the panic said.
+        /// The panic message.
         message: String,
     },
-    /// The task's state failed.
+    /// The task's state cannot be read or written.
     #[error("task {task}: {source}")]
     State {
         /// The task.
         task: TaskId,
-        /// Why.
+        /// The cause.
         source: StateError,
     },
 }

@@ -1,11 +1,13 @@
-//! Records of a task that user code could not process, and with which the application goes on (KIP-1033).
+//! Applies the processing exception handler within a task: isolates and skips records on which user code
+//! fails (KIP-1033).
 //!
-//! Runs of records go through the nodes as a whole: what fails in the middle of one cannot be told from the rest, and ends the
-//! task. So a task that is to go on gives its nodes *one record after the other*. The way of a record ends at the node that fails,
-//! as in Kafka Streams: what other nodes make of it stays.
+//! Nodes normally process whole runs (batches of records). A failure inside a run cannot be attributed to one
+//! record, so it fails the task. To skip a record, the task must process records *one by one*. As in Kafka
+//! Streams, a failed record stops at the failing node, and its effects on other nodes remain.
 //!
-//! Without transactions nothing can be taken back that was sent, so every record is alone from the beginning. With them, a task
-//! begins as fast as any other; after a failure it begins again at the last commit, and its records are alone for a while.
+//! Without transactions, sent output cannot be aborted, so all records are processed one by one. With
+//! transactions a task starts with whole runs; after a failure it restarts at the last commit and processes
+//! records one by one for a while.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -21,25 +23,26 @@ use crate::drop_reason::DropReason;
 use crate::record::Headers;
 use crate::task_id::TaskId;
 
-/// How many records more are alone after one that failed.
+/// How many further records are processed one by one after a failure.
 pub(crate) const RECORDS_AFTER_FAILURE: u64 = 10_000;
-/// How far behind the next offset of a topic records are kept as they came: some fail when an update that was held back goes on.
+/// For how many offsets processed records stay available for dead-lettering. A record can fail late, when its
+/// buffered update is flushed.
 const KEPT_OFFSETS: i64 = 1_000;
 
-/// See the module.
+/// The one-by-one mode of a task, its retained input and its skipped records.
 #[derive(Default)]
 pub(crate) struct FailedRecords {
     handlers: FailureHandlers,
-    /// How many records more are alone, with the commit that ends it.
+    /// How many more records are processed one by one. It stays at 1 until the next commit.
     one_by_one: u64,
-    /// The offset of the source record whose effects are processed; -1 if there is none.
+    /// The offset of the source record being processed; -1 if there is none.
     offset: i64,
-    /// Source records as they came, by topic and in the order of their offsets.
+    /// The raw source records, by topic and in offset order.
     kept: HashMap<Arc<str>, VecDeque<(i64, RawRecord)>>,
-    left_out: Vec<LeftOut>,
+    skipped: Vec<SkippedRecord>,
 }
 
-struct LeftOut {
+struct SkippedRecord {
     topic: Option<Arc<str>>,
     offset: i64,
     error: TaskError,
@@ -47,33 +50,33 @@ struct LeftOut {
 }
 
 impl FailedRecords {
-    /// Has so many records processed one by one.
+    /// Starts with `one_by_one` records to process individually.
     pub(crate) fn new(handlers: FailureHandlers, one_by_one: u64) -> Self {
         Self { handlers, one_by_one, ..Self::default() }
     }
 
-    /// Returns how many records more are alone.
+    /// Returns how many more records are processed one by one.
     pub(crate) fn one_by_one(&self) -> u64 {
         self.one_by_one
     }
 
-    /// Says whether each record is alone.
-    pub(crate) fn are_alone(&self) -> bool {
+    /// Returns whether records are currently processed one by one.
+    pub(crate) fn is_one_by_one(&self) -> bool {
         self.one_by_one > 0
     }
 
-    /// Has at least `count` records more processed one by one.
+    /// Processes at least `count` more records one by one.
     pub(crate) fn extend(&mut self, count: u64) {
         self.one_by_one = self.one_by_one.max(count);
     }
 
-    /// Says whether records may fail with which the application goes on. A sink may refuse one that is not alone, whatever else its
-    /// handler waits for.
+    /// Returns whether raw records must be retained because one may be skipped. A sink can skip an
+    /// unserializable record within a run, even if the production handler is deferred.
     fn are_wanted(&self) -> bool {
-        self.are_alone() || self.handlers.production.is_set()
+        self.is_one_by_one() || self.handlers.production.is_set()
     }
 
-    /// Keeps records as they came, for the case that one fails.
+    /// Retains copies of raw records for dead-lettering.
     pub(crate) fn keep(&mut self, topic: &Arc<str>, records: &[SourceRecord<'_>]) {
         if self.are_wanted() {
             let copies = records.iter().map(|record| (record.offset, RawRecord::copy_of(record)));
@@ -81,34 +84,35 @@ impl FailedRecords {
         }
     }
 
-    /// Forgets the records of a topic that are far behind `next_offset`, be it that they were processed or dropped.
+    /// Discards the retained records of a topic that are far before `next_offset`, whether processed or
+    /// dropped.
     pub(crate) fn forget(&mut self, topic: &str, next_offset: i64) {
         if let Some(records) = self.kept.get_mut(topic) {
             while records.pop_front_if(|(offset, _)| *offset < next_offset - KEPT_OFFSETS).is_some() {}
         }
     }
 
-    /// Forgets whose effects were processed.
+    /// Clears the current source record.
     pub(crate) fn forget_source(&mut self) {
         self.offset = -1;
     }
 
-    /// Takes note of the source record whose effects are processed next. A record without offset has that of the one before it,
-    /// of which a processor made it.
+    /// Sets the current source record. A record without an offset was created by a processor, and keeps the
+    /// offset of the previous one.
     pub(crate) fn note_source(&mut self, offset: i64) {
         if offset >= 0 {
             self.offset = offset;
         }
     }
 
-    /// Takes note of records that were processed. Returns true if only a commit is missing until records are processed in runs
-    /// again: with it goes on what was held back.
+    /// Counts processed records. Returns true if only a commit, which flushes buffered updates, remains
+    /// before whole runs resume.
     pub(crate) fn note_processed(&mut self, count: usize) -> bool {
         self.one_by_one = self.one_by_one.saturating_sub(count as u64).max(1);
         self.one_by_one == 1
     }
 
-    /// Takes note of a commit.
+    /// Ends the one-by-one mode if it was only waiting for this commit.
     pub(crate) fn note_commit(&mut self) {
         if self.one_by_one == 1 {
             self.one_by_one = 0;
@@ -118,44 +122,44 @@ impl FailedRecords {
         }
     }
 
-    /// Goes on without the record whose effects are processed.
+    /// Skips the current source record.
     ///
     /// # Errors
-    /// The error, if the application is to end.
-    pub(crate) fn leave_out_current(
+    /// Returns `error` if the record must not be skipped.
+    pub(crate) fn skip_current(
         &mut self,
         topic: Option<&Arc<str>>,
         error: TaskError,
     ) -> Result<(), TaskError> {
-        self.leave_out(topic, self.offset, error)
+        self.skip(topic, self.offset, error)
     }
 
-    /// Goes on without a source record.
+    /// Skips a source record.
     ///
     /// # Errors
-    /// The error, if the application is to end, or if the record is not alone. One that cannot be serialised needs not be: a sink
-    /// has changed nothing by then.
-    pub(crate) fn leave_out(
+    /// Returns `error` if the handler chooses to fail, or if records are not processed one by one. A
+    /// serialization error is exempt from the latter, because the sink has changed nothing yet.
+    pub(crate) fn skip(
         &mut self,
         topic: Option<&Arc<str>>,
         offset: i64,
         error: TaskError,
     ) -> Result<(), TaskError> {
         let is_of_sink = matches!(error, TaskError::Process { source: ProcessError::Serialize { .. }, .. });
-        if !self.are_alone() && !is_of_sink {
+        if !self.is_one_by_one() && !is_of_sink {
             return Err(error);
         }
         let RecordFailureResponse::Continue { dead_letter_topic } = self.handlers.response_to(&error) else {
             return Err(error);
         };
-        if self.are_alone() {
+        if self.is_one_by_one() {
             self.extend(RECORDS_AFTER_FAILURE);
         }
-        self.left_out.push(LeftOut { topic: topic.cloned(), offset, error, dead_letter_topic });
+        self.skipped.push(SkippedRecord { topic: topic.cloned(), offset, error, dead_letter_topic });
         Ok(())
     }
 
-    /// Logs and counts what was left out since the last call, and writes its dead letters.
+    /// Logs and counts the records skipped since the last call, and outputs their dead-letter records.
     pub(crate) fn report(
         &mut self,
         task: TaskId,
@@ -163,8 +167,8 @@ impl FailedRecords {
         metrics: &mut TaskMetrics,
         output: &mut Vec<OutgoingRecord>,
     ) {
-        for LeftOut { topic, offset, error, dead_letter_topic } in std::mem::take(&mut self.left_out) {
-            // What was held back does not know its topic, but there may be only one.
+        for SkippedRecord { topic, offset, error, dead_letter_topic } in std::mem::take(&mut self.skipped) {
+            // A flushed update has no topic, but it can be inferred if the task reads only one.
             let only = || self.kept.keys().next().filter(|_| self.kept.len() == 1).cloned();
             let topic = topic.or_else(only);
             let (name, partition) = (topic.as_deref(), task.partition);
@@ -197,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn records_far_behind_are_forgotten_although_none_was_processed() {
+    fn old_retained_records_are_discarded_even_if_unprocessed() {
         let mut failed = FailedRecords::new(FailureHandlers::default(), u64::MAX);
         let record = |offset| SourceRecord {
             offset,

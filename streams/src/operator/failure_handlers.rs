@@ -1,4 +1,5 @@
-//! What happens with records that cannot be processed or sent: the application's choice (KIP-210, KIP-1033).
+//! The processing and production exception handlers, for records that cannot be processed or produced
+//! (KIP-210, KIP-1033).
 
 use std::error::Error;
 use std::fmt;
@@ -8,26 +9,26 @@ use std::sync::Arc;
 use super::{ProcessError, TaskError};
 use crate::state::StateError;
 
-/// What happens with a record that cannot be processed or sent.
+/// The response to a record that cannot be processed or produced.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum RecordFailureResponse {
-    /// The application ends with the error (`FAIL`).
+    /// The application fails with the error (`FAIL`).
     #[default]
     Fail,
-    /// The record is logged, counted as dropped and left out (`CONTINUE`).
+    /// The record is logged, counted as dropped and skipped (`CONTINUE`).
     Continue {
-        /// Where such records are written as they came (KIP-1034).
+        /// The topic that receives skipped records unchanged (KIP-1034).
         dead_letter_topic: Option<String>,
     },
 }
 
 type Respond = dyn Fn(&(dyn Error + 'static)) -> RecordFailureResponse + Send + Sync;
 
-/// Decides what happens with a record that cannot be processed or sent, as `ProcessingExceptionHandler` and
-/// `ProductionExceptionHandler` of Kafka Streams do. The default ends the application.
+/// Chooses the response to a record that cannot be processed or produced, like Kafka Streams'
+/// `ProcessingExceptionHandler` and `ProductionExceptionHandler`. The default fails the application.
 ///
-/// It is given the error with which the application would end: a [`TaskError`], or a [`ThreadError`](crate::ThreadError) for a
-/// record that cannot be sent. It may be asked more than once about the same record.
+/// The handler receives a [`TaskError`], or a [`ThreadError`](crate::ThreadError) for a record that cannot be
+/// produced. It may be called more than once for the same record.
 ///
 /// ```
 /// use tidemill_streams::{RecordFailureHandler, RecordFailureResponse, StreamsConfig, TaskError};
@@ -43,46 +44,48 @@ type Respond = dyn Fn(&(dyn Error + 'static)) -> RecordFailureResponse + Send + 
 /// ```
 #[derive(Clone, Default)]
 pub struct RecordFailureHandler {
-    /// Nothing if the application always ends.
+    /// `None` if the response is always to fail.
     respond: Option<Arc<Respond>>,
-    /// Whether what is sent is not kept for it until a record was refused.
-    is_late: bool,
+    /// Whether sent records are only tracked after a first rejection.
+    is_deferred: bool,
 }
 
 impl RecordFailureHandler {
-    /// Makes a handler of a function.
+    /// Creates a handler from a function.
     pub fn new(
         respond: impl Fn(&(dyn Error + 'static)) -> RecordFailureResponse + Send + Sync + 'static,
     ) -> Self {
-        Self { respond: Some(Arc::new(respond)), is_late: false }
+        Self { respond: Some(Arc::new(respond)), is_deferred: false }
     }
 
-    /// Has records sent as fast as without this handler until one is refused: its thread fails, and only the one that takes its place
-    /// asks the handler. So it is for `production_exceptions` of applications whose
-    /// [`thread_failures`](crate::StreamsConfig::thread_failures) have threads replaced. It is asked at once about what
-    /// cannot be serialised.
+    /// Defers this handler until a record has been rejected, which avoids the cost of tracking every sent
+    /// record.
+    ///
+    /// The first rejection fails the thread, and only its replacement calls the handler. Use it for
+    /// `production_exceptions` when [`thread_failures`](crate::StreamsConfig::thread_failures) replaces
+    /// threads. Serialization errors always reach the handler immediately.
     #[must_use]
     pub fn after_refusal(self) -> Self {
-        Self { is_late: true, ..self }
+        Self { is_deferred: true, ..self }
     }
 
-    /// Returns the handler of a thread that takes the place of one that failed for a refused record.
-    pub(crate) fn at_once(self) -> Self {
-        Self { is_late: false, ..self }
+    /// Cancels the deferral, for the replacement of a thread that failed on a rejected record.
+    pub(crate) fn without_deferral(self) -> Self {
+        Self { is_deferred: false, ..self }
     }
 
-    /// Says whether there is a function, be it for later.
+    /// Returns whether a handler function is set, even a deferred one.
     #[must_use]
     pub fn is_set(&self) -> bool {
         self.respond.is_some()
     }
 
-    /// Says whether the application may go on.
+    /// Returns whether the handler is active and may skip records.
     pub(crate) fn may_continue(&self) -> bool {
-        self.is_set() && !self.is_late
+        self.is_set() && !self.is_deferred
     }
 
-    /// Asks the handler; one that panics has said nothing.
+    /// Calls the handler. If it panics, the response is to fail.
     pub(crate) fn response_to(&self, error: &(dyn Error + 'static)) -> RecordFailureResponse {
         let respond = self.respond.as_ref();
         let response = respond.and_then(|respond| catch_unwind(AssertUnwindSafe(|| respond(error))).ok());
@@ -108,14 +111,14 @@ impl fmt::Debug for RecordFailureHandler {
 /// Both handlers of an application.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct FailureHandlers {
-    /// Of records that cannot be processed.
+    /// For records that cannot be processed.
     pub(crate) processing: RecordFailureHandler,
-    /// Of records that cannot be sent.
+    /// For records that cannot be produced.
     pub(crate) production: RecordFailureHandler,
 }
 
 impl FailureHandlers {
-    /// Asks the handler that is concerned. What is no fault of a single record ends the application in any case.
+    /// Calls the responsible handler. Errors that are not caused by a single record always fail.
     pub(crate) fn response_to(&self, error: &TaskError) -> RecordFailureResponse {
         let handler = match error {
             TaskError::Panicked { .. } => &self.processing,
@@ -138,8 +141,8 @@ impl FailureHandlers {
         handler.response_to(error)
     }
 
-    /// Returns how many records of a task are processed one by one where nothing can be taken back that was sent: all of them,
-    /// if the application may go on without one.
+    /// Returns how many records a task without transactions processes one by one: all of them if the handler
+    /// may skip one.
     pub(crate) fn one_by_one(&self) -> u64 {
         if self.processing.may_continue() { u64::MAX } else { 0 }
     }

@@ -1,4 +1,5 @@
-//! What a node does in a task: takes runs, forwards runs.
+//! The trait of processor nodes, which receive and forward runs (batches of consecutive records), and their
+//! context.
 //!
 //! Operators implement the typed [`Operator`]; [`erased`] puts it behind the untyped [`RunProcessor`] that tasks drive.
 
@@ -20,12 +21,12 @@ use crate::drop_reason::DropReason;
 use crate::record::{Data, Record};
 use crate::task_id::TaskId;
 
-/// What time it is for a task.
+/// The stream time and wall-clock time of a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct TaskTime {
     /// The greatest timestamp of the records processed so far, milliseconds; -1 before the first.
     pub(crate) stream_ms: i64,
-    /// The machine's clock, milliseconds since the Unix epoch.
+    /// The wall-clock time, in milliseconds since the Unix epoch.
     pub(crate) wall_ms: i64,
 }
 
@@ -36,11 +37,11 @@ pub(crate) trait NodeGraph {
     fn child_position(&self, node: usize, name: &str) -> Option<usize>;
 }
 
-/// What an operator may touch while it processes a run.
+/// The parts of a task that an operator can access while it processes a run.
 pub(crate) struct OperatorContext<'a> {
     /// The task's stores.
     pub(crate) stores: &'a mut TaskStores,
-    /// Records for topics.
+    /// The records to produce.
     pub(crate) output: &'a mut Vec<OutgoingRecord>,
     /// The task's counts.
     pub(crate) metrics: &'a mut TaskMetrics,
@@ -48,11 +49,11 @@ pub(crate) struct OperatorContext<'a> {
     pub(crate) drops: &'a mut DropLog,
     /// The task.
     pub(crate) task: TaskId,
-    /// What time it is.
+    /// The current times.
     pub(crate) time: TaskTime,
-    /// The topic that the records come from; nothing for what no record causes.
+    /// The source topic of the run; `None` during a flush or punctuation.
     pub(crate) topic: Option<&'a Arc<str>>,
-    /// Whether user code asked for a commit.
+    /// Whether user code requested a commit.
     pub(crate) commit_requested: &'a mut bool,
     pub(crate) progress: &'a Progress,
     pub(crate) punctuations: &'a mut Punctuations,
@@ -70,7 +71,7 @@ pub(crate) struct Forwarded {
 }
 
 impl OperatorContext<'_> {
-    /// Returns the stream time when the source record with this offset was processed; that of now for -1.
+    /// Returns the stream time as of the source record with this offset, or the current one for -1.
     pub(crate) fn stream_time_at(&self, offset: i64) -> i64 {
         if offset < 0 { self.time.stream_ms } else { self.progress.at(offset) }
     }
@@ -111,30 +112,30 @@ impl OperatorContext<'_> {
         self.graph.child_position(self.node, name)
     }
 
-    /// Goes on without a source record that the operator holds and cannot process.
+    /// Skips a source record that the operator cannot process.
     ///
     /// # Errors
-    /// The error, if the application is to end, or if records are not processed one by one: then that is done first.
-    pub(crate) fn leave_out(&mut self, offset: i64, error: ProcessError) -> Result<(), ProcessError> {
+    /// Returns `error` if the handler chooses to fail, or if the task must first restart in one-by-one mode.
+    pub(crate) fn skip(&mut self, offset: i64, error: ProcessError) -> Result<(), ProcessError> {
         let node = self.graph.node_name(self.node).to_owned();
         let error = TaskError::Process { task: self.task, node, source: error };
-        self.failed_records.leave_out(self.topic, offset, error).map_err(|error| match error {
+        self.failed_records.skip(self.topic, offset, error).map_err(|error| match error {
             TaskError::Process { source, .. } => source,
             other => ProcessError::user(other),
         })
     }
 
-    /// Processes one of several records that the operator has in hand. Returns nothing if it fails and the application goes on
-    /// without it: the others are not lost then.
+    /// Calls `process` for one of several records that the operator holds. Returns `None` if it fails and is
+    /// skipped, so that the other records are not lost.
     ///
     /// # Errors
-    /// As [`leave_out`](Self::leave_out).
+    /// As [`skip`](Self::skip).
     pub(crate) fn attempt<T>(
         &mut self,
         offset: i64,
         process: impl FnOnce(&mut Self) -> Result<Option<T>, ProcessError>,
     ) -> Result<Option<T>, ProcessError> {
-        if !self.failed_records.are_alone() {
+        if !self.failed_records.is_one_by_one() {
             return process(self);
         }
         let error = match catch_unwind(AssertUnwindSafe(|| process(self))) {
@@ -142,28 +143,28 @@ impl OperatorContext<'_> {
             Ok(Err(error)) => error,
             Err(panic) => ProcessError::user(format!("user code panicked: {}", message_of(panic.as_ref()))),
         };
-        self.leave_out(offset, error).map(|()| None)
+        self.skip(offset, error).map(|()| None)
     }
 
-    /// Has the node called at intervals.
+    /// Schedules a punctuation for this node.
     pub(crate) fn schedule(&mut self, interval: Duration, kind: PunctuationType) -> PunctuationId {
         self.punctuations.schedule(self.node, interval, kind, self.time.wall_ms)
     }
 
-    /// Ends such calls.
+    /// Cancels a punctuation.
     pub(crate) fn cancel(&mut self, punctuation: PunctuationId) {
         self.punctuations.cancel(punctuation);
     }
 }
 
-/// A processor with its input types. Its effects on a run must equal those on its records one by one.
+/// A typed processor. Processing a run must have the same effects as processing its records one by one.
 pub(crate) trait Operator: Send + 'static {
-    /// The keys it takes.
+    /// The input key type.
     type InKey: Data;
-    /// The values it takes.
+    /// The input value type.
     type InValue: Data;
 
-    /// Called once, before everything else, when the task's state is restored.
+    /// Called once before all other methods, after the task's state is restored.
     fn init(&mut self, _context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
         Ok(())
     }
@@ -175,12 +176,12 @@ pub(crate) trait Operator: Send + 'static {
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError>;
 
-    /// Forwards what was held back; called before every commit, parents first.
+    /// Forwards buffered records. Called before every commit, parents first.
     fn flush(&mut self, _context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
         Ok(())
     }
 
-    /// Does what was scheduled for `timestamp`, in milliseconds of the time that was asked for.
+    /// Handles a punctuation. `timestamp` is the current stream or wall-clock time, in milliseconds.
     fn punctuate(
         &mut self,
         _punctuation: PunctuationId,
@@ -194,7 +195,7 @@ pub(crate) trait Operator: Send + 'static {
     fn close(&mut self) {}
 }
 
-/// A processor as tasks see it.
+/// The type-erased form of an [`Operator`].
 pub(crate) trait RunProcessor: Send {
     /// See [`Operator::init`].
     fn init(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError>;
@@ -244,7 +245,7 @@ impl<O: Operator> RunProcessor for Erased<O> {
     }
 }
 
-/// Hides the types of an operator.
+/// Erases the types of an operator.
 pub(crate) fn erased<O: Operator>(operator: O) -> Box<dyn RunProcessor> {
     Box::new(Erased { operator })
 }

@@ -1,4 +1,4 @@
-//! What a task wants to be sent.
+//! The serialized records that a task passes to its thread to be produced.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,13 +7,13 @@ use bytes::Bytes;
 
 use crate::record::Headers;
 
-/// Which partition a record goes to.
+/// How the partition of a record is chosen.
 pub(crate) enum Placement {
-    /// The one of this part of the key's hash.
+    /// By the hash of these key bytes.
     ByKey(Bytes),
-    /// Any: the record has no key.
+    /// By the producer, because the record has no key.
     Any,
-    /// What the user chooses of so many.
+    /// By a custom partitioner, which is given the partition count.
     Chosen(Box<dyn FnOnce(i32) -> i32 + Send>),
 }
 
@@ -32,11 +32,11 @@ impl fmt::Debug for Placement {
 pub(crate) struct OutgoingRecord {
     /// The topic on the cluster.
     pub(crate) topic: Arc<str>,
-    /// The serialised key.
+    /// The serialized key.
     pub(crate) key: Option<Bytes>,
-    /// Its partition.
+    /// How to choose its partition.
     pub(crate) placement: Placement,
-    /// The serialised value.
+    /// The serialized value.
     pub(crate) value: Option<Bytes>,
     /// Milliseconds since the Unix epoch.
     pub(crate) timestamp: i64,

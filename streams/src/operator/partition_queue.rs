@@ -1,7 +1,7 @@
-//! Records of one source partition that wait to be processed, decoded on arrival.
+//! The input queue of one source partition. Records are deserialized when they are added.
 //!
-//! The queue is first in, first out; which queue is served next is the task's choice. The offset to commit is that of the
-//! head, or, when the queue is empty, the end of what was pushed: dropped records and gaps advance it too.
+//! The queue is FIFO; the task chooses which of its queues to serve next. The offset to commit is that of the
+//! head or, if the queue is empty, the end of the last push, so dropped records and gaps advance it too.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,30 +31,30 @@ pub(crate) struct SourceRecord<'a> {
 pub(crate) enum QueueError {
     /// It cannot be decoded.
     Deserialize {
-        /// The record.
+        /// The offset of the record.
         offset: i64,
-        /// What the serde said.
+        /// The serde's error.
         source: SerdeError,
     },
-    /// It has no event time.
+    /// It has a negative timestamp, and there is no extractor.
     InvalidTimestamp {
-        /// The record.
+        /// The offset of the record.
         offset: i64,
-        /// What it has instead.
+        /// The invalid timestamp.
         timestamp: i64,
     },
 }
 
-/// Where a run ends at the latest.
+/// The limits of the next run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RunLimit {
-    /// The most records.
+    /// The maximum number of records.
     pub(crate) max_records: usize,
-    /// The first record with a greater timestamp belongs to another run: another queue comes first.
+    /// The run ends before the first record with a greater timestamp, where another queue comes first.
     pub(crate) last_timestamp: i64,
-    /// The first record that reaches this timestamp is the last: something is due then.
+    /// The run ends after the first record that reaches this timestamp, when a punctuation is due.
     pub(crate) until_ms: Option<i64>,
-    /// The stream time before.
+    /// The stream time before the run.
     pub(crate) stream_time_ms: i64,
 }
 
@@ -66,9 +66,10 @@ pub(crate) struct TakenRun {
     pub(crate) progress: Progress,
 }
 
-/// A queue as tasks see it.
+/// The type-erased interface of a queue.
 pub(crate) trait PartitionQueue: Send {
-    /// Decodes and appends records; `end_offset` is the offset after the last fetched one. `dropped` is told the offset of each dropped record.
+    /// Deserializes and appends records; `end_offset` is the offset after the last fetched one. `dropped` is
+    /// called with the reason and offset of each dropped record.
     fn push(
         &mut self,
         records: &[SourceRecord<'_>],
@@ -76,7 +77,7 @@ pub(crate) trait PartitionQueue: Send {
         dropped: &mut dyn FnMut(DropReason, i64),
     ) -> Result<(), QueueError>;
 
-    /// Returns how many records wait.
+    /// Returns the number of queued records.
     fn len(&self) -> usize;
 
     /// Returns the event time of the next record, milliseconds.
@@ -88,13 +89,13 @@ pub(crate) trait PartitionQueue: Send {
     /// Takes the longest run that the limit allows.
     fn take_run(&mut self, limit: RunLimit) -> TakenRun;
 
-    /// Returns the offset to commit; nothing before the first push.
+    /// Returns the offset to commit; `None` before the first push.
     fn next_offset(&self) -> Option<i64>;
 
     /// Returns the greatest event time of the records before that offset, milliseconds; -1 if there was none.
     fn taken_time_ms(&self) -> i64;
 
-    /// Says how far time had come when the partition was read before.
+    /// Restores the committed partition time.
     fn resume(&mut self, time_ms: i64);
 }
 
@@ -102,13 +103,11 @@ pub(crate) trait PartitionQueue: Send {
 /// result drops the record.
 pub(crate) type TimestampExtractor<K, V> = Arc<dyn Fn(&Record<K, V>, i64) -> i64 + Send + Sync>;
 
-/// How a source reads its topic.
+/// The serdes and timestamp extractor of a source.
 pub(crate) struct SourceSerdes<K, V> {
-    /// Of the keys.
     pub(crate) key: Arc<dyn Serde<K>>,
-    /// Of the values.
     pub(crate) value: Arc<dyn Serde<V>>,
-    /// The user's choice of event time; without one the record's timestamp must be valid.
+    /// The timestamp extractor. Without one, the record's own timestamp must be valid.
     pub(crate) extractor: Option<TimestampExtractor<K, V>>,
 }
 
@@ -128,7 +127,7 @@ pub(crate) struct TypedQueue<K, V> {
 }
 
 impl<K: Data, V: Data> TypedQueue<K, V> {
-    /// Makes an empty queue.
+    /// Creates an empty queue.
     pub(crate) fn new(serdes: SourceSerdes<K, V>) -> Self {
         Self { serdes, records: VecDeque::new(), end_offset: None, partition_time: -1, taken_time_ms: -1 }
     }
@@ -265,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_ends_with_the_record_that_makes_something_due() {
+    fn a_run_ends_with_the_record_that_triggers_a_punctuation() {
         let mut queue = queue();
         let records = [record(0, 5, ONE), record(1, 9, ONE), record(2, 3, ONE)];
         queue.push(&records, 3, &mut |_, _| ()).unwrap();
@@ -295,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_that_are_no_value_name_their_offset() {
+    fn deserialization_error_reports_the_offset() {
         let refused = queue().push(&[record(4, 0, Some(b"x"))], 5, &mut |_, _| ());
         assert!(matches!(refused, Err(QueueError::Deserialize { offset: 4, .. })));
     }

@@ -1,23 +1,23 @@
-//! Calls that a processor asked for at intervals: when each is due.
+//! Schedules punctuations, the periodic callbacks of processors.
 //!
-//! As in Kafka Streams, an interval of stream time begins at zero, so that the first record causes the first call; one of
-//! wall-clock time begins now. However many intervals have passed, there is one call, and the next one is due at the next
-//! whole interval.
+//! As in Kafka Streams, a stream-time schedule starts at zero, so the first record triggers the first call; a
+//! wall-clock schedule starts now. Missed intervals result in a single call, and the next call is due at the
+//! next interval boundary.
 
 use std::time::Duration;
 
 use crate::windows::saturating_ms;
 
-/// Which time a punctuation follows.
+/// The notion of time that drives a punctuation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum PunctuationType {
-    /// The greatest timestamp of the records that the task has processed: stands still without records.
+    /// The greatest timestamp that the task has processed. It does not advance without records.
     StreamTime,
-    /// The clock of the machine.
+    /// The system clock.
     WallClockTime,
 }
 
-/// A punctuation that was scheduled; the same for all its calls.
+/// Identifies a scheduled punctuation in all its calls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct PunctuationId(u64);
 
@@ -38,7 +38,7 @@ struct Schedule {
 }
 
 impl Punctuations {
-    /// Has `node` called every `interval` of `kind`; `wall_ms` is the time now.
+    /// Schedules a call of `node` every `interval` of `kind`; `wall_ms` is the current time.
     pub(super) fn schedule(
         &mut self,
         node: usize,
@@ -57,7 +57,7 @@ impl Punctuations {
         id
     }
 
-    /// Ends a punctuation; one that has ended already stays so.
+    /// Cancels a punctuation. Cancelling it again has no effect.
     pub(super) fn cancel(&mut self, id: PunctuationId) {
         self.schedules.retain(|schedule| schedule.id != id);
     }
@@ -67,12 +67,12 @@ impl Punctuations {
         self.schedules.iter().filter(|schedule| schedule.kind == kind).map(|schedule| schedule.due_ms).min()
     }
 
-    /// Returns the node and the punctuation that is due longest at `now_ms`, and plans its next call.
+    /// Returns the most overdue punctuation at `now_ms` with its node, and schedules its next call.
     pub(crate) fn take_due(&mut self, kind: PunctuationType, now_ms: i64) -> Option<(usize, PunctuationId)> {
         let schedules = self.schedules.iter().enumerate();
         let due = schedules.filter(|(_, schedule)| schedule.kind == kind && schedule.due_ms <= now_ms);
         let (position, _) = due.min_by_key(|(_, schedule)| schedule.due_ms)?;
-        // Of two that are due together, that one comes first which was planned first.
+        // Of two that are due at the same time, the one that was scheduled first fires first.
         let mut schedule = self.schedules.remove(position);
         let passed = (now_ms - schedule.due_ms) / schedule.interval_ms;
         schedule.due_ms = schedule.due_ms.saturating_add((passed + 1).saturating_mul(schedule.interval_ms));

@@ -1,7 +1,7 @@
-//! A run of records on its way between two operators, without its types.
+//! A type-erased run: a batch of consecutive records that passes from one operator to the next.
 //!
-//! Edges of the graph are untyped; both ends know the types, because the DSL made both. A run is downcast once, however
-//! many records it has.
+//! The edges of the graph are untyped, but the DSL guarantees that both ends use the same types. A run is
+//! downcast once, however many records it has.
 
 use std::any::Any;
 
@@ -43,7 +43,7 @@ impl<K: Data, V: Data> AnyRun for Vec<Record<K, V>> {
 }
 
 impl ErasedRun {
-    /// Makes a run.
+    /// Creates a run.
     pub(crate) fn new<K: Data, V: Data>(records: Vec<Record<K, V>>) -> Self {
         Self { records: Box::new(records) }
     }
@@ -53,12 +53,12 @@ impl ErasedRun {
         self.records.len()
     }
 
-    /// Returns the offset of the source record that caused the first record; -1 if none did.
+    /// Returns the source offset of the first record; -1 if it has none.
     pub(crate) fn offset(&self) -> i64 {
         self.records.offset()
     }
 
-    /// Returns a copy for another reader.
+    /// Returns a copy for another child node.
     pub(crate) fn copy(&self) -> Self {
         Self { records: self.records.copy() }
     }

@@ -32,7 +32,7 @@ impl TaskStores {
             .filter_map(|(index, slot)| slot.as_mut().map(|store| (index, store)))
     }
 
-    /// Returns the estimated bytes that all stores hold above their backends.
+    /// Returns the estimated size of all store caches, in bytes.
     pub(crate) fn size_bytes(&self) -> usize {
         self.slots.iter().flatten().map(|store| store.size_bytes()).sum()
     }

@@ -1,6 +1,7 @@
-//! How the stream time of a task moved while a run was taken: what a processor sees must not depend on the size of runs.
+//! Tracks how stream time advances within a run, so that the time a processor sees does not depend on the run
+//! size.
 
-/// The records of a run that moved the stream time: offset, and the time from then on in milliseconds.
+/// The offset of each record in a run that advanced the stream time, with the new time in milliseconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
     before_ms: i64,
@@ -13,7 +14,7 @@ impl Progress {
         Self { before_ms, steps: Vec::new() }
     }
 
-    /// Takes note of a record.
+    /// Adds a record.
     pub(crate) fn note(&mut self, offset: i64, timestamp: i64) {
         if timestamp > self.last_ms() {
             self.steps.push((offset, timestamp));
@@ -37,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_record_has_the_time_of_its_turn() {
+    fn each_record_sees_the_stream_time_at_its_offset() {
         let mut progress = Progress::since(5);
         for (offset, timestamp) in [(10, 3), (11, 7), (13, 6), (14, 9)] {
             progress.note(offset, timestamp);

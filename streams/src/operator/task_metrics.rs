@@ -1,21 +1,22 @@
-//! What tasks count.
+//! The counters of a task: processed and dropped records, commits and punctuations.
 
-/// Counts since a task, or an application, started.
+/// Counters since the start of a task or an application.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct TaskMetrics {
     /// Records taken from source partitions (Kafka: `process-total`).
     pub processed_records: u64,
-    /// Records that Kafka's rules drop: null keys or values where there must be none, negative timestamps, and late
-    /// ones (Kafka: `dropped-records-total`).
+    /// Records dropped, for example for a null key or value, a negative timestamp or lateness (Kafka:
+    /// `dropped-records-total`).
     pub dropped_records: u64,
-    /// Those of the dropped that came after the end and the grace of their window, once per window.
+    /// Dropped records that arrived after the end of their window plus the grace period, counted once per
+    /// window.
     pub late_records: u64,
-    /// The latest event time of the records that came to windowed aggregations, milliseconds; nothing before the first. Windows close
-    /// by it, those of each partition by that of its own records.
+    /// The greatest event time seen by windowed aggregations, in milliseconds; `None` before the first
+    /// record. Each partition closes its windows by its own event time.
     pub window_time_ms: Option<i64>,
-    /// Commits, one for each task that had something to commit.
+    /// Commits, counted once per task with uncommitted work.
     pub commits: u64,
-    /// Punctuations that were done.
+    /// Punctuation calls.
     pub punctuations: u64,
 }
 
@@ -30,7 +31,7 @@ impl TaskMetrics {
         self.punctuations += other.punctuations;
     }
 
-    /// Takes note of the event time that a windowed aggregation has come to, milliseconds; -1 before its first record.
+    /// Records the event time of a windowed aggregation, in milliseconds; -1 before its first record.
     pub(crate) fn note_window_time(&mut self, time_ms: i64) {
         self.window_time_ms = self.window_time_ms.max((time_ms >= 0).then_some(time_ms));
     }
@@ -55,7 +56,7 @@ mod tests {
     const SIZE: Duration = Duration::from_secs(1);
 
     #[test]
-    fn windows_of_each_kind_tell_how_far_their_time_has_come_also_when_a_task_begins_again() {
+    fn all_window_kinds_report_window_time_across_restarts() {
         let kinds: [fn(&Words); 3] = [
             |words| drop(words.windowed_by(TimeWindows::of_size(SIZE)).count(Materialized::default())),
             |words| {

@@ -1,4 +1,4 @@
-//! The handles that an application gives on its stores.
+//! The interactive query methods of [`Application`]: store handles and store metadata.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::state::{
 };
 
 impl Application {
-    /// Returns a handle on the partitions of a key-value store that are here; it sees what is committed.
+    /// Returns a read-only handle on the committed state of the local partitions of a key-value store.
     ///
     /// # Errors
     /// [`StateError::UnknownStore`] or [`StateError::WrongType`].
@@ -22,8 +22,8 @@ impl Application {
         self.topology().key_value_store(name, self.published())
     }
 
-    /// Returns a handle on a key-value store wherever its partitions are. Processes find each other by their
-    /// `application.server`, where a [`QueryServer`](crate::QueryServer) answers.
+    /// Returns a handle on a key-value store across all instances. Remote keys are fetched from the
+    /// [`QueryServer`](crate::QueryServer) at the owner's `application.server`.
     ///
     /// # Errors
     /// [`StateError::UnknownStore`] or [`StateError::WrongType`].
@@ -35,7 +35,7 @@ impl Application {
         Ok(SharedKeyValueStore(SharedStore::new(name, serdes, self.finder())))
     }
 
-    /// Returns a handle on a window store wherever its partitions are; see
+    /// Returns a handle on a window store across all instances; see
     /// [`shared_key_value_store`](Self::shared_key_value_store).
     ///
     /// # Errors
@@ -48,7 +48,7 @@ impl Application {
         Ok(SharedWindowStore(SharedStore::new(name, serdes, self.finder())))
     }
 
-    /// Returns a handle on a session store wherever its partitions are; see
+    /// Returns a handle on a session store across all instances; see
     /// [`shared_key_value_store`](Self::shared_key_value_store).
     ///
     /// # Errors
@@ -61,28 +61,37 @@ impl Application {
         Ok(SharedSessionStore(SharedStore::new(name, serdes, self.finder())))
     }
 
-    /// Returns the partitions of a store that are here without being in use, because they are followed (`num.standby.replicas`)
-    /// or still restored, and how many records of its changelog each lacked a second ago; the greatest number if that is not
-    /// known yet. Handles read them when asked to: see [`ReadOnlyKeyValueStore::with_copies`].
+    /// Returns the changelog lag, in records, of each local partition of a store that is a standby
+    /// (`num.standby.replicas`) or still restoring.
+    ///
+    /// Lags are refreshed every second and are `i64::MAX` until known. To read these partitions, use
+    /// [`ReadOnlyKeyValueStore::with_stale_stores`].
     #[must_use]
-    pub fn copy_lags(&self, store: &str) -> BTreeMap<i32, i64> {
+    pub fn standby_lags(&self, store: &str) -> BTreeMap<i32, i64> {
         self.published().lags(store)
     }
 
-    /// Returns the partitions of a store whose tasks run here. Handles read a single one when asked to: see
+    /// Alias of [`standby_lags`](Self::standby_lags).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn copy_lags(&self, store: &str) -> BTreeMap<i32, i64> {
+        self.standby_lags(store)
+    }
+
+    /// Returns the partitions of a store whose tasks are active in this instance. To read only one, use
     /// [`ReadOnlyKeyValueStore::with_partition`].
     #[must_use]
     pub fn open_partitions(&self, store: &str) -> Vec<i32> {
         self.published().open_partitions(store)
     }
 
-    /// Returns the processes of the application that have an `application.server`, with their tasks.
+    /// Returns the instances that have an `application.server`, with their tasks.
     #[must_use]
     pub fn hosts(&self) -> Vec<StateHost> {
         self.finder().locations().hosts()
     }
 
-    /// Returns which processes have each partition of a store, in the order of partitions.
+    /// Returns the active and standby instances of each partition of a store, in partition order.
     ///
     /// # Errors
     /// [`StateError::UnknownStore`].
@@ -90,7 +99,7 @@ impl Application {
         self.finder().locations().of_partitions(store)
     }
 
-    /// Returns a handle on the partitions of a window store that are here; it sees what is committed.
+    /// Returns a read-only handle on the committed state of the local partitions of a window store.
     ///
     /// # Errors
     /// [`StateError::UnknownStore`] or [`StateError::WrongType`].
@@ -101,7 +110,7 @@ impl Application {
         self.topology().window_store(name, self.published())
     }
 
-    /// Returns a handle on the partitions of a session store that are here; it sees what is committed.
+    /// Returns a read-only handle on the committed state of the local partitions of a session store.
     ///
     /// # Errors
     /// [`StateError::UnknownStore`] or [`StateError::WrongType`].
@@ -112,7 +121,7 @@ impl Application {
         self.topology().session_store(name, self.published())
     }
 
-    /// Returns a handle on the partitions of a versioned store that are here; it sees what is committed.
+    /// Returns a read-only handle on the committed state of the local partitions of a versioned store.
     ///
     /// # Errors
     /// [`StateError::UnknownStore`] or [`StateError::WrongType`].

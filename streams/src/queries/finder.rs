@@ -1,9 +1,9 @@
-//! Looks a key up where it is: in this process, or over HTTP in another one.
+//! Looks up a key in the local store, or over HTTP in the instance that owns its partition.
 //!
 //! ```text
 //! GET /stores/STORE/hex/KEY?partition=1&from=0&to=60000&limit=10
 //!     200 {"partition": 1, "entries": [{"start": 0, "end": 60000, "timestamp": 17, "value": "<hexadecimal>"}]}
-//!     404 no such key or store    503 not here, not now
+//!     404 unknown key or store    503 the partition is not active in this instance
 //! ```
 //!
 //! Only entries of windows and sessions have a start and an end.
@@ -19,36 +19,40 @@ use super::location::{KeyLocation, Locations};
 use crate::state::{KeySpan, PublishedState, RowFormat, RowTime, StateError};
 use crate::windows::Window;
 
-/// How long another process may take to answer.
+/// The timeout of a request to another instance.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const NOT_FOUND: u16 = 404;
-/// More than any process answers: the largest record as hexadecimal digits.
-const MAX_ANSWER_BYTES: u64 = 256 * 1024 * 1024;
-/// A path has no empty parts.
+/// The response size limit, which fits the largest record in hexadecimal.
+const MAX_RESPONSE_BYTES: u64 = 256 * 1024 * 1024;
+/// Represents the empty key, because a URL path segment cannot be empty.
 pub(super) const EMPTY_KEY: &str = "-";
 
-/// Why the state of a key cannot be read.
+/// The error of a distributed interactive query.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
-    /// The store cannot be read here.
+    /// The local store cannot be read.
     #[error(transparent)]
     State(#[from] StateError),
-    /// Nobody is known to have the partition: tasks are being moved, or the process has no `application.server`.
-    #[error("partition {partition} of store {store} is not here, and no process is known to have it")]
+    /// The owner of the partition is unknown: a rebalance is in progress, or the owner has no
+    /// `application.server`.
+    #[error(
+        "partition {partition} of store {store} is not local, and its owner is unknown: retry, and check \
+         that every instance sets application.server"
+    )]
     NoHost {
         /// The store.
         store: String,
         /// The partition.
         partition: i32,
     },
-    /// The process that has the partition did not answer.
-    #[error("{host} does not answer for store {store}: {reason}")]
+    /// The request to the owner of the partition failed.
+    #[error("cannot query store {store} on {host}: {reason}")]
     Remote {
-        /// The process.
+        /// The owner's `application.server`.
         host: String,
         /// The store.
         store: String,
-        /// What it said, or what went wrong.
+        /// The error response or the connection error.
         reason: String,
     },
 }
@@ -62,7 +66,7 @@ impl Recoverable for QueryError {
     }
 }
 
-/// What a store has of a key, and in which partition.
+/// The result of a lookup: the partition and the key's entries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Found {
     pub(super) partition: i32,
@@ -70,7 +74,7 @@ pub(super) struct Found {
     pub(super) entries: Vec<FoundEntry>,
 }
 
-/// A value as it is serialised.
+/// A serialized value with its window and timestamp.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct FoundEntry {
     pub(super) window: Option<Window>,
@@ -85,7 +89,7 @@ impl FoundEntry {
     }
 }
 
-/// See the module.
+/// Routes key lookups to the local stores or to other instances.
 pub(crate) struct Finder {
     published: Arc<PublishedState>,
     locations: Locations,
@@ -93,17 +97,15 @@ pub(crate) struct Finder {
 }
 
 impl Finder {
-    /// Makes a finder of the state that is published in this process and of what other processes have.
     pub(crate) fn new(published: Arc<PublishedState>, locations: Locations) -> Self {
         Self { published, locations, client: Client::with_timeout(TIMEOUT) }
     }
 
-    /// Returns where keys are.
     pub(crate) fn locations(&self) -> &Locations {
         &self.locations
     }
 
-    /// Returns what `store` has of a serialised key, whose `partitioning_part` says where it is.
+    /// Looks up a serialized key in `store`; `partitioning_part` determines its partition.
     pub(super) fn find(
         &self,
         store: &str,
@@ -120,7 +122,7 @@ impl Finder {
         }
     }
 
-    /// Returns what a partition that is here has of a serialised key.
+    /// Looks up a serialized key in a local partition.
     pub(super) fn find_here(
         &self,
         store: &str,
@@ -158,18 +160,18 @@ impl Finder {
         );
         let mut answer =
             self.client.request(Method::GET, &url).send().map_err(|error| failed(error.to_string()))?;
-        let text = answer.text_up_to(MAX_ANSWER_BYTES);
+        let text = answer.text_up_to(MAX_RESPONSE_BYTES);
         let text = text.map_err(|error| failed(error.to_string()))?;
         match answer.status.as_u16() {
-            200 => read_answer(&text).ok_or_else(|| failed(format!("answered {text}"))),
+            200 => read_response(&text).ok_or_else(|| failed(format!("malformed response: {text}"))),
             NOT_FOUND => Ok(Found { partition, entries: Vec::new() }),
             status => Err(failed(format!("{status} {}", text.trim_end()))),
         }
     }
 }
 
-/// The JSON of an answer.
-pub(super) fn write_answer(found: &Found) -> String {
+/// Encodes the JSON response body.
+pub(super) fn write_response(found: &Found) -> String {
     let entry = |entry: &FoundEntry| {
         let mut json =
             serde_json::json!({ "timestamp": entry.timestamp, "value": hex::encode(&entry.value) });
@@ -182,7 +184,7 @@ pub(super) fn write_answer(found: &Found) -> String {
     serde_json::json!({ "partition": found.partition, "entries": entries }).to_string()
 }
 
-fn read_answer(text: &str) -> Option<Found> {
+fn read_response(text: &str) -> Option<Found> {
     let answer: Value = serde_json::from_str(text).ok()?;
     let entry = |entry: &Value| {
         let window = entry["start"].as_i64().zip(entry["end"].as_i64());
@@ -203,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_reads_back_as_written_and_anything_else_is_none() {
+    fn response_round_trips_and_malformed_json_is_rejected() {
         let value = FoundEntry { window: None, timestamp: -1, value: vec![0, 255, 16] };
         let window = FoundEntry { window: Some(Window { start_ms: 0, end_ms: 9 }), ..value.clone() };
         let found = Found { partition: 1, entries: vec![value, window] };
@@ -211,11 +213,11 @@ mod tests {
             r#"{"entries":[{"timestamp":-1,"value":"00ff10"},"#,
             r#"{"end":9,"start":0,"timestamp":-1,"value":"00ff10"}],"partition":1}"#
         );
-        assert_eq!(write_answer(&found), expected);
-        assert_eq!(read_answer(&write_answer(&found)), Some(found));
-        assert_eq!(read_answer("{}"), None);
+        assert_eq!(write_response(&found), expected);
+        assert_eq!(read_response(&write_response(&found)), Some(found));
+        assert_eq!(read_response("{}"), None);
         for digits in ["0", "0g", "é"] {
-            assert_eq!(read_answer(&expected.replace("00ff10", digits)), None);
+            assert_eq!(read_response(&expected.replace("00ff10", digits)), None);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Which process has the state of a key.
+//! Maps a key or partition of a store to the instances that host it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,14 +10,15 @@ use crate::state::{StateError, StoreKind};
 use crate::task_id::TaskId;
 use crate::topology::Topology;
 
-/// Where the state of a key, or of a whole partition, is.
+/// The instances that host a key or partition, like Kafka Streams' `KeyQueryMetadata`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyLocation {
-    /// The partition, which is that of the key.
+    /// The partition.
     pub partition: i32,
-    /// The `application.server` of the process that runs the task; nothing if it has none or is not known yet.
+    /// The `application.server` of the instance with the active task; `None` if it has none or is not known
+    /// yet.
     pub host: Option<String>,
-    /// The same of those that follow the task.
+    /// The `application.server` of each instance with a standby.
     pub standby_hosts: Vec<String>,
 }
 
@@ -47,7 +48,7 @@ impl StorePlace {
 }
 
 impl Locations {
-    /// Makes the locations of the stores of `topology`.
+    /// Creates the locations of the stores of `topology`.
     pub(crate) fn new(topology: &Topology, plan: &TopicPlan, group: Arc<GroupView>) -> Self {
         let sub_topologies = topology.sub_topologies().iter().enumerate();
         let stores = sub_topologies.flat_map(|(number, sub_topology)| {
@@ -62,7 +63,7 @@ impl Locations {
         Self { stores: stores.collect(), group }
     }
 
-    /// Returns the processes of the application that answer queries.
+    /// Returns the instances that serve interactive queries.
     pub(crate) fn hosts(&self) -> Vec<StateHost> {
         self.group.hosts()
     }
@@ -77,13 +78,13 @@ impl Locations {
         self.place(store).map(|place| (place.kind, place.window_size_ms))
     }
 
-    /// Finds the process that has a key; `key` is the part that chooses the partition.
+    /// Finds the instances that host a key, given the key's partitioning part.
     pub(crate) fn of_key(&self, store: &str, key: &[u8]) -> Result<KeyLocation, StateError> {
         let place = self.place(store)?;
         Ok(place.location(murmur2_partition(key, place.partitions), &self.group.hosts()))
     }
 
-    /// Finds the processes that have each partition, in the order of partitions.
+    /// Finds the instances that host each partition, in partition order.
     pub(crate) fn of_partitions(&self, store: &str) -> Result<Vec<KeyLocation>, StateError> {
         let (place, hosts) = (self.place(store)?, self.group.hosts());
         Ok((0..place.partitions).map(|partition| place.location(partition, &hosts)).collect())

@@ -1,8 +1,8 @@
-//! Reading the state of an application from anywhere in it: which process has a key (`location`), asking it (`shared_store`),
-//! and answering others (`server`); `application` has the handles.
+//! Distributed interactive queries: read any key of a store from any instance of the application.
 //!
-//! A store is spread over the processes of an application. Each tells the group its `application.server`; who has which
-//! task comes with every assignment. `finder` puts that together: a key is looked up here, or there over HTTP.
+//! Each instance advertises its `application.server` to the group, and every assignment lists the tasks of
+//! all instances. `location` maps keys to instances, `finder` looks up a key locally or over HTTP, and
+//! `server` serves those requests. `shared_store` defines the typed handles, which `application` creates.
 
 mod application;
 mod finder;

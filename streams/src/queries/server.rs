@@ -1,4 +1,4 @@
-//! A small HTTP service that answers for the state of an application.
+//! The HTTP server for interactive queries and metrics.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -12,41 +12,42 @@ use axum::routing::get;
 use tidemill_recovery::{Recoverable, Recovery};
 use tokio::sync::oneshot;
 
-use super::finder::{EMPTY_KEY, Finder, QueryError, write_answer};
+use super::finder::{EMPTY_KEY, Finder, QueryError, write_response};
 use crate::async_runtime::async_runtime;
-use crate::runtime::{Application, Figures};
+use crate::runtime::{Application, MetricsCollector};
 use crate::state::{KeySpan, StateError};
 
-/// OpenMetrics 1.0 (Prometheus asks for it by this name).
+/// The content type of OpenMetrics 1.0, which Prometheus requests.
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// The most windows or sessions in one answer.
+/// The maximum number of windows or sessions in one response.
 pub(super) const MAX_ENTRIES: usize = 1_000;
 
-/// Answers queries over HTTP until it is dropped. Its address is the `application.server` of the application.
+/// Serves interactive queries over HTTP until it is dropped. Set `application.server` to its address.
 ///
 /// ```text
-/// GET /stores/counts/text/tide                   the value of a text key, wherever it is
-/// GET /stores/counts/hex/74696465                the same, of any key as it is serialised
+/// GET /stores/counts/text/tide                   the value of a string key, from any instance
+/// GET /stores/counts/hex/74696465                the same for any serialized key
 /// GET /stores/by-hour/text/tide?from=0&to=99     its windows that start, or sessions that end, within these milliseconds
-/// GET /hosts                                     the processes of the application and their tasks
-/// GET /metrics                                   the figures of this process, for Prometheus
+/// GET /hosts                                     the instances of the application and their tasks
+/// GET /metrics                                   the Prometheus metrics of this instance
 /// ```
 ///
-/// An answer is JSON: `{"partition":1,"entries":[{"timestamp":17,"value":"<hexadecimal>"}]}`; windows and sessions have `start`
-/// and `end` as well, and there are `limit=1000` at most. It rejects foreign web origins (see `access.control.allow.origin`)
-/// but has no authentication: listen on loopback, or behind a proxy.
+/// A response is JSON: `{"partition":1,"entries":[{"timestamp":17,"value":"<hexadecimal>"}]}`. Windows and
+/// sessions also have `start` and `end`; `limit` caps their number, at most 1000. The server rejects foreign
+/// web origins (see `access.control.allow.origin`) but has no authentication: listen on loopback, or behind a
+/// proxy.
 pub struct QueryServer {
     address: SocketAddr,
-    /// Dropped, it ends the service.
+    /// Dropping it stops the server.
     _stop: oneshot::Sender<()>,
 }
 
 impl QueryServer {
-    /// Starts to answer for `application` at `listen`, `host:port`; port 0 takes a free one.
+    /// Starts serving `application` on `listen`, a `host:port`. Port 0 picks a free port.
     ///
     /// # Errors
-    /// If nobody can listen there.
+    /// If the address cannot be bound.
     pub fn start(application: &Application, listen: &str) -> io::Result<Self> {
         let runtime = async_runtime()?;
         let listener = TcpListener::bind(listen)?;
@@ -59,26 +60,26 @@ impl QueryServer {
             .route("/stores/{store}/{form}/{key}", get(value))
             .route("/hosts", get(hosts))
             .with_state(application.finder())
-            .merge(Router::new().route("/metrics", get(metrics)).with_state(application.figures()));
+            .merge(Router::new().route("/metrics", get(metrics)).with_state(application.metrics_collector()));
         let router = application.guard().allowing_host(listen).protect(router, address);
         let (stop, stopped) = oneshot::channel::<()>();
         let stopped = async move { drop(stopped.await) };
         runtime.spawn(async move {
             if let Err(error) = axum::serve(listener, router).with_graceful_shutdown(stopped).await {
-                tracing::error!(%error, "queries are not answered any more");
+                tracing::error!(%error, "query server failed");
             }
         });
         Ok(Self { address, _stop: stop })
     }
 
-    /// Returns where it listens.
+    /// Returns the bound address.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 }
 
-/// What may follow the key.
+/// The query string parameters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Parameters {
     partition: Option<i32>,
@@ -88,7 +89,7 @@ struct Parameters {
 }
 
 impl Parameters {
-    /// Reads `name=number&name=number`; the error is the part that cannot be read.
+    /// Parses `name=number&name=number`; the error is the invalid parameter.
     fn read(query: &str) -> Result<Self, &str> {
         let mut read = Self { partition: None, min_ms: 0, last_ms: i64::MAX, limit: MAX_ENTRIES };
         for part in query.split('&').filter(|part| !part.is_empty()) {
@@ -118,28 +119,28 @@ async fn value(
         _ => None,
     };
     let Some(key) = key else {
-        return (StatusCode::BAD_REQUEST, "a key is text/KEY or hex/KEY in hexadecimal digits\n".to_owned());
+        return (StatusCode::BAD_REQUEST, "invalid key: use text/KEY, or hex/KEY in hexadecimal\n".to_owned());
     };
     let parameters = match Parameters::read(query.as_deref().unwrap_or_default()) {
         Ok(parameters) => parameters,
         Err(parameter) => {
-            let known = "partition=, from=, to= and limit= take a number";
-            return (StatusCode::BAD_REQUEST, format!("cannot read {parameter}: {known}\n"));
+            let known = "expected partition, from, to or limit with an integer value";
+            return (StatusCode::BAD_REQUEST, format!("invalid parameter {parameter}: {known}\n"));
         }
     };
     let find = move || {
         let Parameters { partition, min_ms, last_ms, limit } = parameters;
         let span = KeySpan { key: &key, min_ms, last_ms, limit };
         match partition {
-            // Another process knows already who has the key.
+            // A forwarded request names the partition and is not forwarded again.
             Some(partition) => finder.find_here(&store, &span, partition),
             None => finder.find(&store, &span, &key),
         }
     };
-    // Databases and other processes are waited for.
+    // The lookup blocks on RocksDB or on another instance.
     match tokio::task::spawn_blocking(find).await {
         Ok(Ok(found)) if found.entries.is_empty() => (StatusCode::NOT_FOUND, "no such key\n".to_owned()),
-        Ok(Ok(found)) => (StatusCode::OK, write_answer(&found)),
+        Ok(Ok(found)) => (StatusCode::OK, write_response(&found)),
         Ok(Err(error)) => (status_of(&error), format!("{error}\n")),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),
     }
@@ -153,9 +154,9 @@ fn status_of(error: &QueryError) -> StatusCode {
     }
 }
 
-async fn metrics(State(figures): State<Arc<Figures>>) -> impl IntoResponse {
-    // Databases are asked.
-    match tokio::task::spawn_blocking(move || figures.render()).await {
+async fn metrics(State(collector): State<Arc<MetricsCollector>>) -> impl IntoResponse {
+    // Reading RocksDB properties blocks.
+    match tokio::task::spawn_blocking(move || collector.render()).await {
         Ok(Ok(text)) => Ok(([(header::CONTENT_TYPE, OPEN_METRICS)], text)),
         _ => Err((StatusCode::INTERNAL_SERVER_ERROR, "cannot write metrics\n")),
     }
@@ -178,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parameters_are_numbers_and_anything_else_is_named() {
+    fn invalid_parameter_is_reported() {
         let all = Parameters { partition: None, min_ms: 0, last_ms: i64::MAX, limit: MAX_ENTRIES };
         assert_eq!(Parameters::read(""), Ok(all));
         let some = Parameters { partition: Some(2), min_ms: 5, last_ms: 9, limit: 3 };

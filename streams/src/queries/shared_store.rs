@@ -1,4 +1,4 @@
-//! Stores of the whole application, as one of its processes sees them: what another process has is asked for over HTTP.
+//! Typed handles on stores across all instances. Keys of remote partitions are fetched over HTTP.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::serde::{Presence, SerdeError};
 use crate::state::{KeySpan, StateError, StoreEntry, StoreSerdes};
 use crate::windows::{Window, Windowed};
 
-/// What all kinds have in common.
+/// The common part of the key-value, window and session handles.
 pub(super) struct SharedStore<K, V> {
     name: String,
     serdes: StoreSerdes<K, V>,
@@ -18,7 +18,7 @@ pub(super) struct SharedStore<K, V> {
 }
 
 impl<K: Data, V: Data> SharedStore<K, V> {
-    /// Makes a handle on the store `name`.
+    /// Creates a handle on the store `name`.
     pub(super) fn new(name: &str, serdes: StoreSerdes<K, V>, finder: Arc<Finder>) -> Self {
         Self { name: name.to_owned(), serdes, finder }
     }
@@ -40,7 +40,7 @@ impl<K: Data, V: Data> SharedStore<K, V> {
         Ok(self.finder.locations().of_key(&self.name, self.serdes.key.partitioning_part(&bytes))?)
     }
 
-    /// Returns what is committed of a key: windows and sessions within a span of time, or its only value.
+    /// Returns the committed entries of a key: its windows or sessions in a time range, or its single value.
     fn entries(
         &self,
         key: &K,
@@ -71,14 +71,15 @@ impl<K: Data, V: Data> SharedStore<K, V> {
     }
 }
 
-/// A key-value store wherever its partitions are; other processes answer by their [`QueryServer`](crate::QueryServer).
+/// A key-value store across all instances. Remote keys are fetched from the owner's
+/// [`QueryServer`](crate::QueryServer).
 pub struct SharedKeyValueStore<K, V>(pub(super) SharedStore<K, V>);
 
 impl<K: Data, V: Data> SharedKeyValueStore<K, V> {
-    /// Returns which process has a key.
+    /// Returns the partition and the instances that host a key.
     ///
     /// # Errors
-    /// [`QueryError::State`] if the key cannot be serialised.
+    /// [`QueryError::State`] if the key cannot be serialized.
     pub fn locate(&self, key: &K) -> Result<KeyLocation, QueryError> {
         self.0.locate(key)
     }
@@ -86,27 +87,28 @@ impl<K: Data, V: Data> SharedKeyValueStore<K, V> {
     /// Returns the committed value of a key.
     ///
     /// # Errors
-    /// [`QueryError`] if it cannot be read here and the process that has it is not known or does not answer.
+    /// [`QueryError`] if the local read fails, or the owner of a remote key is unknown or does not respond.
     pub fn get(&self, key: &K) -> Result<Option<StoreEntry<K, V>>, QueryError> {
         let found = self.0.entries(key, (0, i64::MAX), 1)?.pop();
         Ok(found.map(|(_, value, timestamp)| StoreEntry { key: key.clone(), value, timestamp }))
     }
 }
 
-/// A window store wherever its partitions are; other processes answer by their [`QueryServer`](crate::QueryServer).
+/// A window store across all instances. Remote keys are fetched from the owner's
+/// [`QueryServer`](crate::QueryServer).
 pub struct SharedWindowStore<K, V>(pub(super) SharedStore<K, V>);
 
 impl<K: Data, V: Data> SharedWindowStore<K, V> {
-    /// Returns which process has a key.
+    /// Returns the partition and the instances that host a key.
     ///
     /// # Errors
-    /// [`QueryError::State`] if the key cannot be serialised.
+    /// [`QueryError::State`] if the key cannot be serialized.
     pub fn locate(&self, key: &K) -> Result<KeyLocation, QueryError> {
         self.0.locate(key)
     }
 
-    /// Returns the committed windows of `key` that start within `min_start_ms..=last_start_ms`, earliest first: at most
-    /// `limit`, and 1,000; fewer if they are large.
+    /// Returns the committed windows of `key` that start within `min_start_ms..=last_start_ms`, earliest
+    /// first. `limit` is capped at 1,000, and large values can shorten the result further.
     ///
     /// # Errors
     /// As [`SharedKeyValueStore::get`].
@@ -121,20 +123,21 @@ impl<K: Data, V: Data> SharedWindowStore<K, V> {
     }
 }
 
-/// A session store wherever its partitions are; other processes answer by their [`QueryServer`](crate::QueryServer).
+/// A session store across all instances. Remote keys are fetched from the owner's
+/// [`QueryServer`](crate::QueryServer).
 pub struct SharedSessionStore<K, V>(pub(super) SharedStore<K, V>);
 
 impl<K: Data, V: Data> SharedSessionStore<K, V> {
-    /// Returns which process has a key.
+    /// Returns the partition and the instances that host a key.
     ///
     /// # Errors
-    /// [`QueryError::State`] if the key cannot be serialised.
+    /// [`QueryError::State`] if the key cannot be serialized.
     pub fn locate(&self, key: &K) -> Result<KeyLocation, QueryError> {
         self.0.locate(key)
     }
 
-    /// Returns the committed sessions of `key` that end within `min_end_ms..=last_end_ms`, earliest first: at most `limit`, and
-    /// 1,000.
+    /// Returns the committed sessions of `key` that end within `min_end_ms..=last_end_ms`, earliest first.
+    /// `limit` is capped at 1,000.
     ///
     /// # Errors
     /// As [`SharedKeyValueStore::get`].

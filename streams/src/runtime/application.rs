@@ -1,4 +1,4 @@
-//! A topology that runs: its threads, its state directory, its topics.
+//! [`Application`], the counterpart of `KafkaStreams`: starts, monitors and stops a topology.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,14 +19,14 @@ use super::assignor::{GroupView, StandbyRules};
 use super::config::StreamsConfig;
 use super::errors::kinds::{StartError, ThreadError};
 use super::errors::undecodable::Undecodable;
-use super::metrics::collector::Figures;
+use super::metrics::collector::MetricsCollector;
 use super::metrics::node_counts::AllNodeCounts;
 use super::restore::progress::RestoreProgress;
 use super::status::{ApplicationState, Status};
 use super::task::global_tables::GlobalTables;
 use super::thread::global_thread::GlobalThread;
 use super::thread::pool::{RunningThread, StreamThreads};
-use super::thread::shared_context::TaskSurroundings;
+use super::thread::shared_context::SharedTaskContext;
 use super::topics::internal;
 use super::topics::sources::SourceTopics;
 use super::topics::validation;
@@ -40,8 +40,9 @@ use crate::topology::Topology;
 
 /// A running topology. Dropping it closes it.
 ///
-/// Its threads form a consumer group named like the application, together with those of other processes. How often a record
-/// counts when one of them crashes is a choice: see [`ProcessingGuarantee`](crate::ProcessingGuarantee).
+/// Its threads join the consumer group named by `application.id`, together with the threads of other
+/// instances. [`ProcessingGuarantee`](crate::ProcessingGuarantee) determines whether a crash can duplicate
+/// results.
 ///
 /// ```no_run
 /// use std::time::Duration;
@@ -64,14 +65,14 @@ pub struct Application {
     status: Arc<Status>,
     published: Arc<PublishedState>,
     finder: Arc<Finder>,
-    figures: Arc<Figures>,
+    collector: Arc<MetricsCollector>,
     guard: RequestGuard,
-    /// Nothing after the end: then the state directory is free.
+    /// `None` after `close`, which releases the lock on the state directory.
     threads: Mutex<Option<Arc<StreamThreads>>>,
     running: Mutex<Vec<RunningThread>>,
 }
 
-/// The longest a drop waits for threads to commit and close.
+/// How long a drop waits for threads to commit and close.
 const DROP_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Application {
@@ -80,7 +81,8 @@ impl Application {
     /// Returns before the tasks run; see [`wait_until_running`](Self::wait_until_running).
     ///
     /// # Errors
-    /// [`StartError`] if the configuration, the topics or the state directory do not allow it.
+    /// [`StartError`] if the configuration is invalid, topics are missing or incompatible, or the state
+    /// directory cannot be used.
     pub fn start(topology: &Topology, config: &StreamsConfig) -> Result<Self, StartError> {
         check_names(topology, config)?;
         config.warnings().map_err(StartError::Config)?.iter().for_each(|warning| warn(warning));
@@ -95,7 +97,7 @@ impl Application {
         globals.publish(&published);
         let status = Arc::new(Status::new());
         let alignment = AlignmentPlan::new(topology, &plan, config, &settings);
-        let surroundings = Arc::new(TaskSurroundings {
+        let context = Arc::new(SharedTaskContext {
             topology: topology.clone(),
             application_id: config.application_id.clone(),
             emission: config.emission,
@@ -122,8 +124,8 @@ impl Application {
         let finder = Arc::new(Finder::new(Arc::clone(&published), locations));
         let task_timeout = settings.millis("task.timeout.ms");
         let threads =
-            StreamThreads { config: config.clone(), surroundings, admin: admin.clone(), group, task_timeout };
-        let figures = Figures {
+            StreamThreads { config: config.clone(), context, admin: admin.clone(), group, task_timeout };
+        let collector = MetricsCollector {
             application_id: config.application_id.clone(),
             topology: topology.clone(),
             node_counts,
@@ -135,7 +137,7 @@ impl Application {
             status,
             published,
             finder,
-            figures: Arc::new(figures),
+            collector: Arc::new(collector),
             guard: request_guard(config),
             threads: Mutex::new(Some(Arc::new(threads))),
             running: Mutex::default(),
@@ -154,7 +156,7 @@ impl Application {
     /// Starts one more thread, which takes over its share of the tasks (KIP-663).
     ///
     /// # Errors
-    /// [`StartError`] if there can be no further thread.
+    /// [`StartError`] if the application has stopped or the thread cannot be started.
     pub fn add_stream_thread(&self) -> Result<(), StartError> {
         let threads = self.threads.lock().clone().ok_or(StartError::Stopped)?;
         let number = self.status.add_thread();
@@ -164,12 +166,13 @@ impl Application {
         Ok(())
     }
 
-    /// Has one thread commit, hand its tasks over and end; returns false if it is the only one.
+    /// Stops one thread, which commits and hands over its tasks. Returns false, and stops nothing, if only
+    /// one thread is left.
     pub fn remove_stream_thread(&self) -> bool {
         self.status.remove_thread().is_some()
     }
 
-    /// Reads the global tables to their ends, and starts the thread that goes on with it.
+    /// Reads the global tables to their end offsets, then starts the thread that keeps them up to date.
     fn start_global_thread(
         &self,
         config: &StreamsConfig,
@@ -185,7 +188,7 @@ impl Application {
         let status = Arc::clone(&self.status);
         let run = move || {
             if let Err(error) = thread.run(&status) {
-                tracing::error!(%error, "global tables cannot be kept up to date");
+                tracing::error!(%error, "global table thread failed");
                 status.fail(error);
             }
         };
@@ -196,19 +199,20 @@ impl Application {
         Ok(())
     }
 
-    /// Returns what the application is doing.
+    /// Returns the lifecycle state.
     #[must_use]
     pub fn state(&self) -> ApplicationState {
         self.status.state()
     }
 
-    /// Returns what ended the application, if something did.
+    /// Returns the error that stopped the application, if any.
     #[must_use]
     pub fn failure(&self) -> Option<Arc<ThreadError>> {
         self.status.failure()
     }
 
-    /// Says whether a thread failed and the one in its place has committed nothing yet, or the cluster is unreachable.
+    /// Returns whether a thread failed and its replacement has not committed yet, or the cluster is
+    /// unreachable.
     #[must_use]
     pub fn is_failing(&self) -> bool {
         self.status.is_failing()
@@ -244,26 +248,29 @@ impl Application {
         self.close(Duration::ZERO)
     }
 
-    /// Stops processing until [`resume`](Self::resume). Tasks stay where they are, and restore their state (KIP-834).
+    /// Pauses processing until [`resume`](Self::resume). Tasks stay assigned and continue to restore their
+    /// state (KIP-834).
     pub fn pause(&self) {
         self.status.pause(true);
     }
 
-    /// Goes on after [`pause`](Self::pause).
+    /// Resumes processing after [`pause`](Self::pause).
     pub fn resume(&self) {
         self.status.pause(false);
     }
 
-    /// Says whether processing is paused.
+    /// Returns whether processing is paused.
     #[must_use]
     pub fn is_paused(&self) -> bool {
         self.status.is_paused()
     }
 
-    /// Deletes the local state of the application that `config` names, which must not run; the next start restores it.
+    /// Deletes the local state of the stopped application that `config` names. The next start restores it
+    /// from the changelogs.
     ///
     /// # Errors
-    /// [`StateError::Locked`] if it runs, [`StateError::Directory`] if something cannot be deleted.
+    /// [`StateError::Locked`] if the application is running, [`StateError::Directory`] if a file cannot be
+    /// deleted.
     pub fn clean_up(config: &StreamsConfig) -> Result<(), StateError> {
         StateDirectory::open(&config.state_dir, &config.application_id)?.delete_state()
     }
@@ -278,20 +285,21 @@ impl Application {
         self.state()
     }
 
-    /// Returns the counts of all tasks together since the start.
+    /// Returns the counters summed over all tasks since the start.
     #[must_use]
     pub fn metrics(&self) -> TaskMetrics {
         self.status.metrics()
     }
 
-    /// Returns how many records the operator with [this label](crate::KStream::counted_as) was given by the tasks that run in this
-    /// process, and how many it forwarded to the next one. Nothing if there is no such operator.
+    /// Returns the input and output record counts of the operator with [this
+    /// label](crate::KStream::counted_as), summed over the tasks of this process. The output count is the
+    /// input count of its first child. Returns `None` for an unknown label.
     #[must_use]
     pub fn node_records(&self, label: &str) -> Option<[u64; 2]> {
         let nodes = self.topology.nodes();
         let node = nodes.iter().position(|node| node.label == Some(label))?;
         let next = nodes[node].children.first().copied();
-        let counts = self.figures.node_counts.all();
+        let counts = self.collector.node_counts.all();
         let given = |wanted: Option<usize>| -> u64 {
             let own = counts.iter().filter(|(_, node, _)| Some(*node) == wanted);
             own.map(|(_, _, count)| count).sum()
@@ -299,33 +307,33 @@ impl Application {
         Some([given(Some(node)), given(next)])
     }
 
-    /// Returns how many records of its changelogs the state of each task lacks that is in this process, be it in use, followed
-    /// or left over (Kafka Streams: `allLocalStorePartitionLags`). Markers of transactions count as records.
+    /// Returns the changelog lag, in records, of each task with state in this process: active, standby or no
+    /// longer assigned (Kafka Streams: `allLocalStorePartitionLags`). Transaction markers count as records.
     ///
     /// # Errors
-    /// [`StartError::Stopped`] after the end, [`StartError::Admin`] if the cluster does not answer.
+    /// [`StartError::Stopped`] after `close`, [`StartError::Admin`] if the cluster does not respond.
     pub fn changelog_lags(&self) -> Result<BTreeMap<TaskId, i64>, StartError> {
         let threads = self.threads.lock().clone().ok_or(StartError::Stopped)?;
-        threads.changelog_lags().map_err(StartError::admin("find the ends of changelogs"))
+        threads.changelog_lags().map_err(StartError::admin("list changelog end offsets"))
     }
 
-    /// Returns how far state is restored that tasks need to run.
+    /// Returns the progress of state restoration for active tasks.
     #[must_use]
     pub fn restore_progress(&self) -> RestoreProgress {
         self.status.restore_progress()
     }
 
-    /// Returns the figures of the application in Prometheus' text form; a [`QueryServer`](crate::QueryServer) serves them.
+    /// Returns the metrics in the Prometheus text format. A [`QueryServer`](crate::QueryServer) serves the
+    /// same text.
     ///
     /// # Errors
-    /// None: a string takes all that is written.
+    /// Never fails, because writing to a string cannot fail.
     pub fn prometheus_metrics(&self) -> Result<String, fmt::Error> {
-        self.figures.render()
+        self.collector.render()
     }
 
-    /// Returns what renders the figures of the application.
-    pub(crate) fn figures(&self) -> Arc<Figures> {
-        Arc::clone(&self.figures)
+    pub(crate) fn metrics_collector(&self) -> Arc<MetricsCollector> {
+        Arc::clone(&self.collector)
     }
 
     /// Returns the allow-lists for its HTTP endpoints.
@@ -333,17 +341,16 @@ impl Application {
         self.guard.clone()
     }
 
-    /// Returns what finds the state of the application.
+    /// Returns the store lookup for interactive queries.
     pub(crate) fn finder(&self) -> Arc<Finder> {
         Arc::clone(&self.finder)
     }
 
-    /// Returns what it runs.
     pub(crate) fn topology(&self) -> &Topology {
         &self.topology
     }
 
-    /// Returns the state that is open here.
+    /// Returns the stores of this process that queries can read.
     pub(crate) fn published(&self) -> Arc<PublishedState> {
         Arc::clone(&self.published)
     }
@@ -373,7 +380,7 @@ fn prepare_topics(
     Ok((Arc::new(sources), plan))
 }
 
-/// Opens the state directory, unless the topology would take what is in it for something else.
+/// Opens the state directory and checks that the existing stores have the kinds that the topology expects.
 fn open_directory(topology: &Topology, config: &StreamsConfig) -> Result<Arc<StateDirectory>, StateError> {
     let directory = StateDirectory::open(&config.state_dir, &config.application_id)?;
     let own = topology.stores().iter().filter(|store| !store.is_global);

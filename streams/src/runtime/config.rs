@@ -1,4 +1,4 @@
-//! How an application runs: Kafka Streams' keys, parsed once.
+//! [`StreamsConfig`]: parses the Kafka Streams configuration keys and derives the client configurations.
 //!
 //! The keys are declared in `config/keys.txt`. A client key without a prefix applies to every client that knows it; `producer.`,
 //! `admin.`, `consumer.`, `main.consumer.`, `restore.consumer.` and `global.consumer.` address single clients.
@@ -34,46 +34,50 @@ pub static KEYS: LazyLock<Catalog> = LazyLock::new(|| {
 
 const MIB: usize = 1024 * 1024;
 const STATE_MEMORY: &str = "tidemill.state.memory.bytes";
-/// Block cache and write buffers of the databases, unless the whole is given.
+/// Default memory for the RocksDB block cache and write buffers.
 const DATABASE_BYTES: usize = 160 * MIB;
-/// The part of the memory for state that nobody is given.
+/// One part in this many of the state memory is kept in reserve.
 const RESERVE: usize = 4;
 /// With less, a database writes a file every few thousand records.
 const MIN_DATABASE_BYTES: usize = 8 * MIB;
-/// `commit.interval.ms` with exactly-once processing: nobody sees output before it is committed.
+/// Default `commit.interval.ms` with exactly-once processing, where output is invisible until it is
+/// committed.
 const EXACTLY_ONCE_COMMIT_INTERVAL: Duration = Duration::from_millis(100);
 const TRANSACTION_TIMEOUT: &str = "transaction.timeout.ms";
-/// How much longer than from one commit to the next a transaction of an application may last: others wait so long for a process that is
-/// gone.
+/// The margin that the default `transaction.timeout.ms` adds to the commit interval. After a crash, other
+/// instances wait for that timeout.
 const TIME_TO_COMMIT: Duration = Duration::from_secs(10);
 /// `max.poll.records`.
 const POLL_RECORDS: &str = "10000";
-/// The same with shared threads: others have their turn sooner, and fewer decoded records stay in the processor's caches.
+/// `max.poll.records` with shared threads: turns are shorter, and the decoded records fit the CPU caches
+/// better.
 const SHARED_POLL_RECORDS: &str = "1000";
-/// `batch.size`: a partition's batches are sent in a request each, which takes as long as it takes to process some ten records.
+/// `batch.size`: each batch of a partition needs its own request, which costs as much as processing tens of
+/// records.
 const BATCH_BYTES: &str = "65536";
 const DESERIALIZATION_HANDLER: &str = "deserialization.exception.handler";
 const PROCESSING_HANDLER: &str = "processing.exception.handler";
 const PRODUCTION_HANDLER: &str = "production.exception.handler";
 const DEAD_LETTER_TOPIC: &str = "errors.dead.letter.queue.topic.name";
 
-/// What happens when a record of a source topic cannot be read by its serdes (`deserialization.exception.handler`).
+/// The response to a source record that cannot be deserialized (`deserialization.exception.handler`).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum DeserializationExceptionHandler {
-    /// The application ends with an error that names the record (`LogAndFailExceptionHandler`).
+    /// The application fails with an error that identifies the record (`LogAndFailExceptionHandler`).
     #[default]
     LogAndFail,
-    /// The record is logged, counted as dropped and left out (`LogAndContinueExceptionHandler`).
+    /// The record is logged, counted as dropped and skipped (`LogAndContinueExceptionHandler`).
     LogAndContinue {
-        /// `errors.dead.letter.queue.topic.name`: where such records are written as they came (KIP-1034).
+        /// `errors.dead.letter.queue.topic.name`: the topic that receives skipped records unchanged
+        /// (KIP-1034).
         dead_letter_topic: Option<String>,
     },
 }
 
-/// How often each input record has an effect.
+/// The processing semantics of an application (`processing.guarantee`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ProcessingGuarantee {
-    /// After a crash, what was not committed is processed again, on state that may already reflect some of it.
+    /// After a crash, uncommitted input is reprocessed, on state that may already reflect some of it.
     #[default]
     AtLeastOnce,
     /// Output, state and input offsets are committed together, in transactions (KIP-447). Consumers of the output must read
@@ -84,69 +88,79 @@ pub enum ProcessingGuarantee {
 /// Configuration of an application.
 #[derive(Debug, Clone)]
 pub struct StreamsConfig {
-    /// `application.id`: the name of the consumer group, and the beginning of the names of internal topics.
+    /// `application.id`: the name of the consumer group, and the prefix of internal topics.
     pub application_id: String,
-    /// `state.dir`: where state is kept. Default: `tidemill-streams` in the folder for temporary files.
+    /// `state.dir`: the directory of local state. Default: `tidemill-streams` in the temporary directory.
     pub state_dir: PathBuf,
     /// `num.stream.threads`: at least 1. Default 1.
     pub threads: usize,
     /// `processing.guarantee`: `at_least_once` or `exactly_once_v2`. Default at least once.
     pub guarantee: ProcessingGuarantee,
-    /// `commit.interval.ms`. Default 30 s, and 100 ms with exactly-once processing, whose `transaction.timeout.ms` must be longer: by
-    /// default 10 s longer.
+    /// `commit.interval.ms`. Default 30 s, or 100 ms with exactly-once processing. `transaction.timeout.ms`
+    /// must be longer, and defaults to this interval plus 10 s.
     pub commit_interval: Duration,
-    /// `tidemill.commit.interval.behind.ms`: how long a thread may put a commit off while it is behind and commits take more than a tenth
-    /// of its time: it then writes keys once that change again and again. Default 0, which is never.
+    /// `tidemill.commit.interval.behind.ms`: the maximum time between commits of a lagging thread whose
+    /// commits take more than a tenth of its time. Fewer commits coalesce more updates of a key. Default 0,
+    /// which never postpones a commit.
     pub behind_commit_interval: Duration,
-    /// `max.task.idle.ms`: how long a task that reads several partitions waits for one that has no records, so that records
-    /// are joined in the order of their time (KIP-695). Records that are known to be there are waited for in any case; without
-    /// a value, nothing is. Default 0.
+    /// `max.task.idle.ms`: how long a task with several input partitions waits for an empty one, so that
+    /// joins see records in timestamp order (KIP-695). A partition with consumer lag is always waited for,
+    /// except with `None`, which disables all waiting. Default 0.
     pub max_task_idle: Option<Duration>,
-    /// `buffered.records.per.partition`: a partition of which more records wait is not fetched for a while. Default 1,000.
+    /// `buffered.records.per.partition`: fetching a partition pauses above this many queued records. Default
+    /// 1,000.
     pub buffered_records: usize,
     /// `repartition.purge.interval.ms`: how often committed records of repartition topics are deleted. Default 30 s.
     pub purge_interval: Duration,
     /// `deserialization.exception.handler`. Default: fail.
     pub deserialization_exceptions: DeserializationExceptionHandler,
-    /// `processing.exception.handler`: what happens when user code fails or panics while it processes a record (KIP-1033). Unless
-    /// it fails in any case, at-least-once processing takes records one by one, which is slower. Default: fail.
+    /// `processing.exception.handler`: the response when user code fails or panics on a record (KIP-1033).
+    /// With at-least-once processing, a handler that may continue forces slower record-by-record processing.
+    /// Default: fail.
     pub processing_exceptions: RecordFailureHandler,
-    /// `production.exception.handler`: what happens when a record of a sink cannot be serialised, is too large or is refused for
-    /// good (KIP-210). What is only not possible for the moment is tried again in any case. Default: fail.
+    /// `production.exception.handler`: the response when a sink record cannot be serialized, is too large or
+    /// is permanently rejected (KIP-210). Retriable errors are always retried. Default: fail.
     pub production_exceptions: RecordFailureHandler,
-    /// What happens when a thread fails (KIP-671). Default: the application stops.
+    /// The response to a failed stream thread (KIP-671). Default: this instance stops.
     pub thread_failures: ThreadFailureHandler,
-    /// `num.standby.replicas`: how many other processes follow the state of each task, ready to take it over. Default 0.
+    /// `num.standby.replicas`: the number of standby replicas of each task, kept in other instances. Default
+    /// 0.
     pub standby_replicas: usize,
-    /// `max.warmup.replicas`: how many tasks at most are restored elsewhere in order to move there. Default 2.
+    /// `max.warmup.replicas`: the maximum number of warm-up replicas, which restore a task before it moves.
+    /// Default 2.
     pub max_warm_ups: usize,
-    /// `acceptable.recovery.lag`: with so many changelog records missing, state counts as complete. Default 10,000.
+    /// `acceptable.recovery.lag`: the changelog lag, in records, up to which state counts as caught up.
+    /// Default 10,000.
     pub acceptable_recovery_lag: i64,
-    /// `application.server`: the `host:port` that other processes of the application are told for queries. Default none.
+    /// `application.server`: the `host:port` advertised to other instances for interactive queries. Default
+    /// none.
     pub application_server: Option<String>,
     /// `poll.ms`: how long a thread without work waits for records. Default 100 ms.
     pub poll: Duration,
-    /// `tidemill.run.max.records`: the most records that go through the operators together. Default 1,000.
+    /// `tidemill.run.max.records`: the maximum size of a run, a batch of consecutive records that passes
+    /// through the operators together. Default 1,000.
     pub max_run_records: usize,
     /// `tidemill.emission` (`coalesced` or `every-update`); a `statestore.cache.max.bytes` of 0 means every update, as it
     /// does in Kafka Streams. Default coalesced.
     pub emission: Emission,
-    /// `tidemill.state.memory.bytes`: what the state of the whole process may take: values, block cache and write buffers; a
-    /// quarter is for what comes on top, such as compactions and what the allocator holds. Bytes; default 384 MiB.
+    /// `tidemill.state.memory.bytes`: the memory budget for all state of the process: cached values, block
+    /// cache and write buffers. A quarter is reserved for overhead such as compactions and the allocator.
+    /// Bytes; default 384 MiB.
     pub state_memory_bytes: usize,
-    /// `statestore.cache.max.bytes`: the part of it for deserialised values above the databases, half of it at most; exceeding
-    /// a thread's share forces a commit. Bytes; default 128 MiB.
+    /// `statestore.cache.max.bytes`: the part of that budget for caching deserialized values, capped at half
+    /// of the unreserved budget. A thread that exceeds its share commits early. Bytes; default 128 MiB.
     pub overlay_bytes: usize,
-    /// `ensure.explicit.internal.resource.naming`: whether a topology is refused whose stores or internal topics have
-    /// generated names (KIP-1111). Default false.
+    /// `ensure.explicit.internal.resource.naming`: whether to reject a topology whose stores or internal
+    /// topics have generated names (KIP-1111). Default false.
     pub explicit_names: bool,
     /// `replication.factor` of internal topics; -1 takes the broker's default. Default -1.
     pub replication_factor: i16,
-    /// `tidemill.static.membership`: whether threads are static members, so that a restart within `session.timeout.ms`
-    /// moves no task; without it, a thread that closes hands its tasks over at once. Default true.
+    /// `tidemill.static.membership`: whether threads are static members, so that a restart within
+    /// `session.timeout.ms` moves no task. Otherwise a closing thread hands over its tasks immediately.
+    /// Default true.
     pub static_membership: bool,
-    /// What it shares with other applications of the process; the memory for state is that of all of them then. No key; default
-    /// nothing.
+    /// A runtime shared with other applications of the process, whose memory budget then applies to all of
+    /// them. There is no configuration key; default none.
     pub runtime: Option<SharedRuntime>,
     /// Every key without a field here: those of the clients, `topic.*`, `task.timeout.ms` and the HTTP allow-lists.
     pub client_properties: Properties,
@@ -156,13 +170,14 @@ fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
     ConfigError::Invalid { key: key.to_owned(), value: value.to_owned(), expected: expected.to_owned() }
 }
 
-/// Returns the memory for state of which so much can be given away.
+/// Returns the state memory budget that leaves `bytes` after the reserve.
 fn with_reserve(bytes: usize) -> usize {
     bytes.saturating_add(bytes / (RESERVE - 1))
 }
 
 impl StreamsConfig {
-    /// Makes the default configuration of `application_id` on the cluster at `bootstrap`, a list of `host:port`.
+    /// Creates the default configuration of `application_id` for the cluster at `bootstrap`, a list of
+    /// `host:port`.
     #[must_use]
     pub fn new(application_id: &str, bootstrap: &str) -> Self {
         Self {
@@ -211,7 +226,7 @@ impl StreamsConfig {
         Self::from_properties(&load_properties(path)?)
     }
 
-    /// Reads Kafka Streams' keys; `application.id` and `bootstrap.servers` must be there.
+    /// Parses Kafka Streams properties; `application.id` and `bootstrap.servers` are required.
     ///
     /// # Errors
     /// [`ConfigError`] names the first key that is missing, malformed or unsupported.
@@ -260,12 +275,12 @@ impl StreamsConfig {
         Ok(KEYS.read(&self.client_properties)?)
     }
 
-    /// Returns what values above the databases may take, of all threads together.
+    /// Returns the limit for the overlays (store caches) of all threads together.
     pub(super) fn overlay_limit_bytes(&self) -> usize {
         self.overlay_bytes.min(self.divided_bytes() / 2)
     }
 
-    /// Returns what is left of the state's memory for the databases.
+    /// Returns the part of the state memory that is left for RocksDB.
     pub(super) fn database_bytes(&self) -> usize {
         (self.divided_bytes() - self.overlay_limit_bytes()).max(MIN_DATABASE_BYTES)
     }
@@ -276,7 +291,7 @@ impl StreamsConfig {
         self.runtime.as_ref().map_or_else(own, SharedRuntime::databases)
     }
 
-    /// Returns the memory for values above them.
+    /// Returns the memory for the overlays.
     pub(super) fn overlays(&self) -> Arc<OverlayMemory> {
         let own = || Arc::new(OverlayMemory::new(self.overlay_limit_bytes()));
         self.runtime.as_ref().map_or_else(own, SharedRuntime::overlays)
@@ -293,7 +308,7 @@ impl StreamsConfig {
             exception_handler(settings.text(DESERIALIZATION_HANDLER), dead_letter_topic)?;
         let names = ["LogAndFailProcessingExceptionHandler", "LogAndContinueProcessingExceptionHandler"];
         self.processing_exceptions = failure_handler(settings, PROCESSING_HANDLER, names)?;
-        // The second one is of Kafka's own tests: applications bring one along.
+        // The second class exists only in Kafka's tests; Java applications supply their own.
         let names = ["DefaultProductionExceptionHandler", "AlwaysContinueProductionExceptionHandler"];
         self.production_exceptions = failure_handler(settings, PRODUCTION_HANDLER, names)?;
         Ok(())
@@ -329,18 +344,18 @@ impl StreamsConfig {
             let is_coalesced = settings.text("tidemill.emission") == "coalesced";
             self.emission = if is_coalesced { Emission::Coalesced } else { Emission::EveryUpdate };
         }
-        // A cache of Kafka Streams' was chosen without the databases in mind: they get as much, at least.
+        // A Kafka Streams cache size does not include RocksDB, so add at least the same amount for it.
         let derived = with_reserve(self.overlay_bytes.saturating_add(self.overlay_bytes.max(DATABASE_BYTES)));
         self.state_memory_bytes = settings.optional_integer(STATE_MEMORY).unwrap_or(derived);
     }
 
-    /// Returns what happens with records that cannot be processed or sent.
+    /// Returns the processing and production exception handlers.
     pub(super) fn failure_handlers(&self) -> FailureHandlers {
         let (processing, production) = (&self.processing_exceptions, &self.production_exceptions);
         FailureHandlers { processing: processing.clone(), production: production.clone() }
     }
 
-    /// Says whether everything is committed in transactions.
+    /// Returns whether everything is committed in transactions.
     pub(super) fn is_exactly_once(&self) -> bool {
         self.guarantee == ProcessingGuarantee::ExactlyOnce
     }
@@ -348,14 +363,14 @@ impl StreamsConfig {
     /// Returns the configuration of the producer of thread `number` of a process.
     pub(super) fn producer(&self, process_id: &str, number: usize) -> Result<ProducerConfig, ConfigError> {
         let mut properties = self.properties_of(&keys::PRODUCER, &["", "producer."]);
-        // As Kafka Streams has it: a commit waits for nothing.
+        // The Kafka Streams default. A commit flushes without lingering.
         properties.entry("linger.ms".to_owned()).or_insert_with(|| "100".to_owned());
         properties.entry("batch.size".to_owned()).or_insert_with(|| BATCH_BYTES.to_owned());
         let between_commits = self.commit_interval.max(self.behind_commit_interval);
         if self.is_exactly_once() {
             let timeout = || between_commits.saturating_add(TIME_TO_COMMIT).as_millis().to_string();
             properties.entry(TRANSACTION_TIMEOUT.to_owned()).or_insert_with(timeout);
-            // The same after a restart, which so ends what the process left open.
+            // Stable across restarts, so that a restart aborts the transaction that the process left open.
             let id = format!("{}-{process_id}-{}", self.application_id, number + 1);
             properties.insert("transactional.id".to_owned(), id);
         }
@@ -379,7 +394,7 @@ impl StreamsConfig {
         self.runtime.as_ref().map(SharedRuntime::connections)
     }
 
-    /// Returns the configuration of the member of the application's group that is thread `number` of a process.
+    /// Returns the configuration of the main consumer of thread `number` of a process.
     pub(super) fn group_consumer(
         &self,
         process_id: &str,
@@ -395,8 +410,8 @@ impl StreamsConfig {
         Ok(config)
     }
 
-    /// Returns the configuration of a consumer that begins at the beginning and commits only when told to. It takes `poll_records` at a
-    /// time, unless something else is said.
+    /// Returns the configuration of a consumer without auto-commit. `auto.offset.reset` defaults to
+    /// `earliest` and `max.poll.records` to `poll_records`.
     fn consumer(&self, prefix: &str, poll_records: &str) -> Result<ConsumerConfig, ConfigError> {
         let mut properties = self.properties_of(&keys::CONSUMER, &["", "consumer.", prefix]);
         properties.entry("auto.offset.reset".to_owned()).or_insert_with(|| "earliest".to_owned());
@@ -438,7 +453,7 @@ fn has_field(key: &str) -> bool {
     KEYS.find(key).is_some_and(|key| key.has_flag("field"))
 }
 
-/// Reads the name of one of Kafka Streams' handlers, with or without its package.
+/// Parses the class name of a deserialization exception handler, with or without its package.
 fn exception_handler(
     name: &str,
     dead_letter_topic: Option<String>,
@@ -455,7 +470,7 @@ fn exception_handler(
     }
 }
 
-/// Reads which of two handlers `key` names, with or without its package: one that fails or one that goes on.
+/// Parses the handler class under `key`, with or without its package. It must be `fails` or `continues`.
 fn failure_handler(
     settings: &Settings<'_>,
     key: &str,

@@ -32,7 +32,7 @@ pub use thread::stack::THREAD_STACK_BYTES;
 
 pub(crate) use assignor::GroupView;
 pub(crate) use errors::undecodable::Undecodable;
-pub(crate) use metrics::collector::Figures;
+pub(crate) use metrics::collector::MetricsCollector;
 pub(crate) use task::global_tables::GlobalTables;
 pub(crate) use task::state::{StateLocation, TaskState};
 pub(crate) use task::stream_task::{Task, TaskOptions};

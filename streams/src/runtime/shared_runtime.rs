@@ -1,4 +1,4 @@
-//! What the applications of a process share if they are told to.
+//! [`SharedRuntime`]: threads, connections and state memory shared by the applications of one process.
 
 use std::fmt;
 use std::future::Future;
@@ -13,12 +13,13 @@ use super::thread::overlay_memory::OverlayMemory;
 use super::thread::shared_threads::SharedThreads;
 use crate::state::StateMemory;
 
-/// How long a thread may be kept by one application before another thread is there for the others.
+/// How long one application may occupy a thread before an extra thread is started for the others.
 const MAX_TURN: Duration = Duration::from_secs(1);
 
-/// Has many applications share threads, connections, what they fetch, and the memory for their state.
+/// Lets many applications share threads, connections, fetched records and state memory.
 ///
-/// Each stays what it is: group, offsets, transactions and failures are its own. One that has nothing to do costs hardly anything.
+/// Each application keeps its own consumer group, offsets, transactions and failures. An idle one uses almost
+/// no resources.
 ///
 /// ```
 /// use tidemill_streams::{SharedRuntime, StreamsConfig};
@@ -36,11 +37,12 @@ pub struct SharedRuntime {
 }
 
 impl SharedRuntime {
-    /// Makes a runtime whose applications have at most `max_threads` stream threads and `state_memory_bytes` for their state, all
-    /// together.
+    /// Creates a runtime with `max_threads` stream threads and a state memory budget of `state_memory_bytes`,
+    /// both for all its applications together. A thread that is blocked for more than a second does not count
+    /// towards the limit.
     #[must_use]
     pub fn new(max_threads: usize, state_memory_bytes: usize) -> Self {
-        // Divided as it is for one application.
+        // Split the budget as for a single application.
         let one = StreamsConfig { state_memory_bytes, ..StreamsConfig::new("", "") };
         Self {
             threads: Arc::new(SharedThreads::new(max_threads, MAX_TURN)),

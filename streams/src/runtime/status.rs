@@ -1,4 +1,5 @@
-//! What an application's threads tell the outside, and it them.
+//! The lifecycle state shared by an application and its threads: threads report progress and receive stop and
+//! pause requests.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -16,7 +17,7 @@ use crate::operator::task_metrics::TaskMetrics;
 /// How long the cluster may be unreachable before an application no longer counts as running.
 const MIN_OUTAGE: Duration = Duration::from_secs(10);
 
-/// What an application is doing.
+/// The lifecycle state of an application.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ApplicationState {
     /// Tasks are being assigned or restored, or the cluster has been unreachable for ten seconds.
@@ -46,8 +47,8 @@ pub(crate) struct Status {
     paused: AtomicBool,
     threads: Mutex<Threads>,
     changed: Condvar,
-    /// Tells threads that wait for records.
-    news: Notify,
+    /// Wakes threads that are waiting in a poll.
+    wake_up: Notify,
     /// The counterpart of `changed` for async waiters.
     changed_async: Notify,
 }
@@ -60,39 +61,39 @@ struct Threads {
     failure: Option<Arc<ThreadError>>,
 }
 
-/// What is known of a thread.
+/// The last reported status of a thread.
 struct Thread {
     phase: ThreadPhase,
-    /// Whether this one is to stop while others go on.
+    /// Whether this thread is being removed while the others continue.
     is_leaving: bool,
-    /// Whether it takes the place of one that failed, and has committed nothing yet.
+    /// Whether it replaces a failed thread and has not committed yet.
     is_recovering: bool,
     metrics: TaskMetrics,
     restoring: RestoreProgress,
-    /// Asked directly, because a thread that is blocked by an outage reports nothing.
+    /// Queried directly, because a thread that is blocked by an outage reports nothing.
     consumer: Option<Consumer>,
 }
 
 impl Thread {
-    fn is_cut_off(&self) -> bool {
+    fn is_disconnected(&self) -> bool {
         self.consumer.as_ref().is_some_and(|consumer| consumer.cluster_unreachable_for() > MIN_OUTAGE)
     }
 }
 
 impl Status {
-    /// Makes the status of an application without threads.
+    /// Creates the status of an application without threads.
     pub(super) fn new() -> Self {
         Self {
             stopping: AtomicBool::new(false),
             paused: AtomicBool::new(false),
             threads: Mutex::new(Threads::default()),
             changed: Condvar::new(),
-            news: Notify::new(),
+            wake_up: Notify::new(),
             changed_async: Notify::new(),
         }
     }
 
-    /// Takes note of a thread that is about to start, and returns its number: the least that no running thread has.
+    /// Registers a thread that is about to start, and returns the lowest free thread number.
     pub(super) fn add_thread(&self) -> usize {
         let thread = Thread {
             phase: ThreadPhase::Starting,
@@ -113,7 +114,7 @@ impl Status {
         threads.all.len() - 1
     }
 
-    /// Asks the last thread to stop while the others go on, and returns its number; nothing if it is the only one.
+    /// Requests the last thread to stop and returns its number; `None` if it is the only thread.
     pub(super) fn remove_thread(&self) -> Option<usize> {
         let mut threads = self.threads.lock();
         let stays = |thread: &Thread| thread.phase != ThreadPhase::Stopped && !thread.is_leaving;
@@ -123,7 +124,7 @@ impl Status {
         let last = threads.all.iter().rposition(stays)?;
         threads.all[last].is_leaving = true;
         drop(threads);
-        self.tell();
+        self.wake_threads();
         Some(last)
     }
 
@@ -134,7 +135,7 @@ impl Status {
         self.stopping.store(true, Ordering::Release);
         drop(threads);
         self.notify_changed();
-        self.tell();
+        self.wake_threads();
     }
 
     fn notify_changed(&self) {
@@ -153,30 +154,30 @@ impl Status {
         }
     }
 
-    /// Registers the consumer of a thread, which tells whether the cluster is reachable.
+    /// Registers the consumer of a thread, which shows whether the cluster is reachable.
     pub(super) fn watch(&self, thread: usize, consumer: Consumer) {
         self.threads.lock().all[thread].consumer = Some(consumer);
     }
 
-    /// Has threads that wait for records look at what else there is.
-    pub(super) fn tell(&self) {
-        self.news.notify_waiters();
+    /// Interrupts the polls of all threads, so that they check for other work.
+    pub(super) fn wake_threads(&self) {
+        self.wake_up.notify_waiters();
     }
 
-    /// Returns what ends when threads are told something from now on.
-    pub(super) fn told(&self) -> impl Future<Output = ()> {
-        self.news.notified()
+    /// Returns a future that completes at the next `wake_threads`.
+    pub(super) fn woken(&self) -> impl Future<Output = ()> {
+        self.wake_up.notified()
     }
 
-    /// Waits for `timeout`, or until all threads are to stop. Whatever else they are told is no reason to try again sooner.
-    pub(super) async fn rest(&self, timeout: Duration) {
+    /// Sleeps for `timeout`, or until all threads must stop. Other wake-ups do not shorten the backoff.
+    pub(super) async fn back_off(&self, timeout: Duration) {
         let stops = async {
             loop {
-                let told = self.told();
+                let woken = self.woken();
                 if self.are_all_stopping() {
                     return;
                 }
-                told.await;
+                woken.await;
             }
         };
         tokio::select! {
@@ -186,33 +187,32 @@ impl Status {
         }
     }
 
-    /// Says whether all threads are to stop.
+    /// Returns whether all threads must stop.
     pub(super) fn are_all_stopping(&self) -> bool {
         self.stopping.load(Ordering::Acquire)
     }
 
-    /// Says whether a thread is to stop.
+    /// Returns whether a thread must stop.
     pub(super) fn is_stopping(&self, thread: usize) -> bool {
         self.are_all_stopping() || self.is_leaving(thread)
     }
 
-    /// Says whether a thread is to stop while others go on.
+    /// Returns whether a thread is being removed while the others continue.
     pub(super) fn is_leaving(&self, thread: usize) -> bool {
         self.threads.lock().all[thread].is_leaving
     }
 
-    /// Lets threads process records, or not.
+    /// Pauses or resumes processing.
     pub(super) fn pause(&self, paused: bool) {
         self.paused.store(paused, Ordering::Release);
-        self.tell();
+        self.wake_threads();
     }
 
-    /// Says whether threads are to process nothing for the moment.
     pub(super) fn is_paused(&self) -> bool {
         self.paused.load(Ordering::Acquire)
     }
 
-    /// Takes note of what a thread does.
+    /// Records the phase and counters of a thread.
     pub(super) fn report(
         &self,
         thread: usize,
@@ -231,13 +231,13 @@ impl Status {
         }
     }
 
-    /// Takes note of the end of a thread.
+    /// Records that a thread has stopped.
     pub(super) fn note_stopped(&self, thread: usize, metrics: TaskMetrics) {
         self.threads.lock().all[thread].consumer = None;
         self.report(thread, ThreadPhase::Stopped, metrics, RestoreProgress::default());
     }
 
-    /// Takes note of a thread that failed and whose place another takes.
+    /// Records that a failed thread is being replaced.
     pub(super) fn note_replaced(&self, thread: usize, metrics: TaskMetrics) {
         let mut threads = self.threads.lock();
         threads.replaced.add(&metrics);
@@ -246,17 +246,18 @@ impl Status {
         self.report(thread, ThreadPhase::Starting, TaskMetrics::default(), RestoreProgress::default());
     }
 
-    /// Says whether a thread failed, and the one in its place has not come further yet. One that is idle has nothing to do.
+    /// Returns whether a replacement thread has work but has not committed yet, or the cluster is
+    /// unreachable.
     pub(super) fn is_failing(&self) -> bool {
         let is_stuck = |phase| matches!(phase, ThreadPhase::Starting | ThreadPhase::Running);
         self.threads
             .lock()
             .all
             .iter()
-            .any(|thread| (thread.is_recovering && is_stuck(thread.phase)) || thread.is_cut_off())
+            .any(|thread| (thread.is_recovering && is_stuck(thread.phase)) || thread.is_disconnected())
     }
 
-    /// Takes note of what ended a thread, and asks the others to stop.
+    /// Records the error of a failed thread and requests all threads to stop.
     pub(super) fn fail(&self, failure: ThreadError) {
         self.threads.lock().failure.get_or_insert_with(|| Arc::new(failure));
         self.stop();
@@ -267,7 +268,7 @@ impl Status {
         self.threads.lock().failure.clone()
     }
 
-    /// Returns the counts of all threads together.
+    /// Returns the counters of all threads together.
     pub(super) fn metrics(&self) -> TaskMetrics {
         let threads = self.threads.lock();
         let mut metrics = threads.replaced;
@@ -275,19 +276,18 @@ impl Status {
         metrics
     }
 
-    /// Returns the counts and the restore of each thread.
-    pub(super) fn figures(&self) -> Vec<(TaskMetrics, RestoreProgress)> {
+    /// Returns the counters and restore progress of each thread.
+    pub(super) fn thread_metrics(&self) -> Vec<(TaskMetrics, RestoreProgress)> {
         self.threads.lock().all.iter().map(|thread| (thread.metrics, thread.restoring)).collect()
     }
 
-    /// Returns how far state is restored, of all threads together.
+    /// Returns the restore progress of all threads together.
     pub(super) fn restore_progress(&self) -> RestoreProgress {
         let mut progress = RestoreProgress::default();
         self.threads.lock().all.iter().for_each(|thread| progress.add(&thread.restoring));
         progress
     }
 
-    /// Returns what the application is doing.
     pub(super) fn state(&self) -> ApplicationState {
         self.state_of(&self.threads.lock())
     }
@@ -304,7 +304,7 @@ impl Status {
         self.state_of(&threads)
     }
 
-    /// Waits until all threads are gone, at most for `timeout`; returns whether they are.
+    /// Waits at most `timeout` for all threads to stop, and returns whether they have.
     pub(super) fn wait_for_threads(&self, timeout: Duration) -> bool {
         let running =
             |threads: &mut Threads| threads.all.iter().any(|thread| thread.phase != ThreadPhase::Stopped);
@@ -315,9 +315,9 @@ impl Status {
 
     fn state_of(&self, threads: &Threads) -> ApplicationState {
         let stopped = threads.all.iter().all(|thread| thread.phase == ThreadPhase::Stopped);
-        // Threads that were removed say nothing of the others.
+        // Removed threads do not affect the state.
         let run =
-            threads.all.iter().all(|thread| thread.phase != ThreadPhase::Starting && !thread.is_cut_off());
+            threads.all.iter().all(|thread| thread.phase != ThreadPhase::Starting && !thread.is_disconnected());
         match &threads.failure {
             Some(_) => ApplicationState::Failed,
             None if stopped => ApplicationState::Stopped,
@@ -357,13 +357,13 @@ mod tests {
     }
 
     #[test]
-    fn an_application_fails_until_the_thread_in_the_place_of_a_failed_one_has_committed() {
+    fn application_is_failing_until_replacement_thread_commits() {
         let status = Status::new();
         status.add_thread();
         assert!(!status.is_failing());
         status.note_replaced(0, TaskMetrics { processed_records: 3, commits: 1, ..TaskMetrics::default() });
         assert!(status.is_failing());
-        // It may lose what it has processed to another one, and have nothing to commit any more.
+        // Its tasks may move to another thread, leaving it nothing to commit.
         for (phase, commits, is_failing) in [
             (ThreadPhase::Running, 0, true),
             (ThreadPhase::Idle, 0, false),
@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_leaves_alone_and_another_takes_its_number_while_its_counts_stay() {
+    fn removed_thread_frees_its_number_and_keeps_its_metrics() {
         let status = Status::new();
         assert_eq!([status.add_thread(), status.add_thread()], [0, 1]);
         assert_eq!(status.remove_thread(), Some(1));
@@ -389,28 +389,28 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_that_rests_hears_that_it_is_to_stop() {
+    fn stop_interrupts_backoff() {
         let status = Status::new();
         std::thread::scope(|scope| {
-            scope.spawn(|| park_until(status.rest(Duration::from_secs(3_600))));
+            scope.spawn(|| park_until(status.back_off(Duration::from_secs(3_600))));
             status.stop();
         });
     }
 
     #[test]
-    fn a_thread_that_rests_goes_on_so_whatever_else_is_told() {
+    fn other_wake_ups_do_not_interrupt_backoff() {
         let status = Status::new();
-        let mut resting = pin!(status.rest(Duration::from_secs(3_600)));
+        let mut backoff = pin!(status.back_off(Duration::from_secs(3_600)));
         let mut context = Context::from_waker(Waker::noop());
-        assert!(resting.as_mut().poll(&mut context).is_pending());
-        status.tell();
-        assert!(resting.as_mut().poll(&mut context).is_pending());
+        assert!(backoff.as_mut().poll(&mut context).is_pending());
+        status.wake_threads();
+        assert!(backoff.as_mut().poll(&mut context).is_pending());
         status.stop();
-        assert!(resting.as_mut().poll(&mut context).is_ready());
+        assert!(backoff.as_mut().poll(&mut context).is_ready());
     }
 
     #[test]
-    fn waiting_ends_with_the_time_that_was_given() {
+    fn wait_for_times_out() {
         let status = Status::new();
         status.add_thread();
         let state = status.wait_for(Duration::from_millis(1), |state| state == ApplicationState::Running);

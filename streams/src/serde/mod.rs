@@ -1,7 +1,8 @@
-//! How keys and values become bytes: the trait, and serdes for the types that most topics hold.
+//! The [`Serde`] trait, and serdes for common key and value types.
 //!
-//! In reading order: `numbers` and `text_and_bytes` have Kafka's own formats (big-endian numbers, UTF-8), `nullable` admits
-//! null, `json` serves any serde type, `parsed` turns any type that prints and parses into a serde, `windowed` is the key of a windowed table.
+//! `numbers` and `text_and_bytes` implement Kafka's own formats (big-endian numbers, UTF-8). `nullable` maps
+//! null to `None`, `json` handles any serde type, `parsed` any type with `Display` and `FromStr`, and
+//! `windowed` the keys of windowed tables.
 
 mod json;
 mod nullable;
@@ -20,7 +21,7 @@ pub use parsed::{Parsed, parsed};
 pub use text_and_bytes::{RawBytes, Text, bytes, string};
 pub use windowed::{SessionWindowed, TimeWindowed, session_windowed, time_windowed};
 
-/// What a serialiser wrote.
+/// Whether a serializer wrote a value or null.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Presence {
     /// The appended bytes, possibly none, are the value.
@@ -29,13 +30,13 @@ pub enum Presence {
     Null,
 }
 
-/// Turns values of one type into bytes and back.
+/// Serializes and deserializes values of one type.
 ///
-/// Equal keys must serialise to equal bytes, because Kafka partitions and compacts by them. Values need not.
+/// Equal keys must serialize to equal bytes, because Kafka partitions and compacts by them. Values need not.
 ///
-/// Deserialisation borrows the bytes of the fetched batch: nothing is copied before the serde decides what to own.
+/// Deserialization borrows the bytes of the fetched batch: nothing is copied before the serde decides what to own.
 pub trait Serde<T>: Send + Sync + 'static {
-    /// Appends the bytes of `value` to `output`, or says that it is null.
+    /// Appends the bytes of `value` to `output`, or reports that it is null.
     ///
     /// # Errors
     /// [`SerdeError::Invalid`] if the value has no representation.
@@ -44,22 +45,23 @@ pub trait Serde<T>: Send + Sync + 'static {
     /// Reads a value; `None` is Kafka's null.
     ///
     /// # Errors
-    /// [`SerdeError::Null`] if the type has no null, [`SerdeError::Invalid`] if the bytes are not of this format.
+    /// [`SerdeError::Null`] for a null if the type is not nullable, [`SerdeError::Invalid`] if the bytes are
+    /// malformed.
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError>;
 
-    /// Says whether `value` is Kafka's null. Never, unless the type has one.
+    /// Returns whether `value` represents Kafka's null. The default is false.
     fn is_null(&self, _value: &T) -> bool {
         false
     }
 
-    /// Estimates how many bytes of memory `value` takes beside its own place, if it is written with `serialized_bytes`. What is kept
-    /// of state in memory is limited by this.
+    /// Estimates the heap bytes that `value` owns, given its serialized size. The estimate counts towards the
+    /// store cache limit.
     fn owned_bytes(&self, _value: &T, serialized_bytes: usize) -> usize {
         serialized_bytes
     }
 
-    /// Returns the part of a serialised key that chooses the partition: all of it, except for windowed keys, whose
-    /// window must not separate the records of one key.
+    /// Returns the part of a serialized key that determines the partition. This is the whole key, except for
+    /// windowed keys, which omit the window so that all windows of a key share a partition.
     fn partitioning_part<'a>(&self, serialized: &'a [u8]) -> &'a [u8] {
         serialized
     }
@@ -87,26 +89,27 @@ impl<T: 'static> Serde<T> for Arc<dyn Serde<T>> {
     }
 }
 
-/// Why bytes are not a value, or a value has no bytes.
+/// A serialization or deserialization error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SerdeError {
-    /// A null where the type has none. At a source this drops the record, as Kafka's operators drop nulls.
+    /// The input is null, but the type is not nullable. A source drops such a record, as Kafka's operators
+    /// drop nulls.
     #[error("null where {type_name} was expected")]
     Null {
-        /// What was expected.
+        /// The expected type.
         type_name: &'static str,
     },
-    /// The bytes are not of the format, or the value cannot be written in it.
+    /// The bytes are malformed, or the value cannot be represented in the format.
     #[error("not {type_name}: {reason}")]
     Invalid {
-        /// What was expected.
+        /// The expected type.
         type_name: &'static str,
-        /// What was found instead.
+        /// A description of the problem.
         reason: String,
     },
 }
 
-/// Returns the bytes, or the error of a type without null.
+/// Returns the bytes, or the error for a null in a non-nullable type.
 fn present<'a>(bytes: Option<&'a [u8]>, type_name: &'static str) -> Result<&'a [u8], SerdeError> {
     bytes.ok_or(SerdeError::Null { type_name })
 }

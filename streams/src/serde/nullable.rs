@@ -1,4 +1,4 @@
-//! Null as a value: `None` is Kafka's null.
+//! Serdes for Kafka's null: `Option<T>` maps it to `None`, and the keyless serde ignores keys.
 
 use super::{Presence, Serde, SerdeError};
 
@@ -6,7 +6,7 @@ use super::{Presence, Serde, SerdeError};
 #[derive(Debug, Clone, Copy)]
 pub struct Nullable<S>(S);
 
-/// Lets null through as `None` and leaves everything else to `serde`.
+/// Maps null to `None` and delegates all other values to `serde`.
 ///
 /// ```
 /// use tidemill_streams::serde::{Serde, nullable, string};

@@ -1,4 +1,4 @@
-//! Numbers as Kafka's own serialisers write them: fixed width, big-endian.
+//! Number serdes that match Kafka's serializers: fixed width, big-endian.
 //!
 //! ```text
 //! Integer: 4 bytes, two's complement    Long: 8 bytes, two's complement    Double: 8 bytes, IEEE 754

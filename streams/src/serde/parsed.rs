@@ -1,4 +1,4 @@
-//! Any type that prints itself and parses what it printed, as UTF-8 text.
+//! A UTF-8 serde for any type that implements `Display` and `FromStr`.
 
 use std::fmt::{self, Display};
 use std::io::Write;
@@ -12,7 +12,7 @@ pub struct Parsed<T> {
     value: PhantomData<fn() -> T>,
 }
 
-/// Writes a value by its `Display` and reads it by its `FromStr`, which must accept what `Display` prints.
+/// Serializes with `Display` and deserializes with `FromStr`, which must accept the `Display` output.
 ///
 /// ```
 /// use std::net::Ipv4Addr;

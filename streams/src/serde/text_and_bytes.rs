@@ -1,4 +1,4 @@
-//! Text as UTF-8, and bytes as they are.
+//! Serdes for UTF-8 strings and raw bytes.
 
 use bytes::Bytes;
 
@@ -8,7 +8,7 @@ use super::{Presence, Serde, SerdeError, present};
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Text;
 
-/// UTF-8 text, Kafka's `StringSerializer`.
+/// UTF-8 strings, like Kafka's `StringSerializer`.
 #[must_use]
 pub fn string() -> Text {
     Text
@@ -32,7 +32,7 @@ impl Serde<String> for Text {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct RawBytes;
 
-/// Bytes as they are, Kafka's `ByteArraySerializer`.
+/// Raw bytes, like Kafka's `ByteArraySerializer`.
 #[must_use]
 pub fn bytes() -> RawBytes {
     RawBytes

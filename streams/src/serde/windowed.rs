@@ -1,4 +1,4 @@
-//! The key of a windowed table as a record key.
+//! Serdes for the keys of time-windowed and session-windowed tables.
 //!
 //! ```text
 //! key bytes | i64 start of the window, ms                                 Kafka's TimeWindowedSerializer
@@ -21,7 +21,7 @@ pub struct TimeWindowed<S> {
     size_ms: i64,
 }
 
-/// Reads and writes the keys of tables over time windows of `size`, whose own key `serde` handles.
+/// Returns the serde for keys in time windows of `size`; `serde` handles the inner key.
 ///
 /// ```
 /// use std::time::Duration;
@@ -74,7 +74,7 @@ pub struct SessionWindowed<S> {
     key: S,
 }
 
-/// Reads and writes the keys of tables over sessions, whose own key `serde` handles.
+/// Returns the serde for keys in session windows; `serde` handles the inner key.
 ///
 /// ```
 /// use tidemill_streams::serde::{Serde, session_windowed, string};
@@ -98,13 +98,13 @@ impl<K, S: Serde<K>> Serde<Windowed<K>> for SessionWindowed<S> {
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Windowed<K>, SerdeError> {
-        const TYPE_NAME: &str = "the key of a session";
+        const TYPE_NAME: &str = "a session key";
         let bytes = present(bytes, TYPE_NAME)?;
         let parts = bytes
             .split_last_chunk::<START_BYTES>()
             .and_then(|(rest, start)| Some((rest.split_last_chunk::<START_BYTES>()?, start)));
         let Some(((key, end), start)) = parts else {
-            let reason = format!("{} bytes, too short for the times of a session", bytes.len());
+            let reason = format!("{} bytes, too short for the session's start and end", bytes.len());
             return Err(SerdeError::Invalid { type_name: TYPE_NAME, reason });
         };
         let window = Window { start_ms: i64::from_be_bytes(*start), end_ms: i64::from_be_bytes(*end) };

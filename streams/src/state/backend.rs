@@ -1,16 +1,16 @@
-//! Where committed state lives: ordered bytes per store, written only by whole commits.
+//! The storage interface for committed state: an ordered byte map per store, written only by whole commits.
 //!
-//! A backend holds exactly the fold of the changelog up to the offset stored with it. Value layout, as Kafka's
-//! timestamped stores have it:
+//! A backend holds exactly the result of replaying the changelog up to the offset stored with it. Values have
+//! the layout of Kafka's timestamped stores:
 //!
 //! ```text
 //! i64 big-endian timestamp, ms | value bytes
 //! ```
 //!
-//! Layout of a [`StoreCheckpoint`], our own:
+//! The layout of a [`StoreCheckpoint`] is specific to this library:
 //!
 //! ```text
-//! u8 version = 1 | u8 oldest version whose readers understand it = 1
+//! u8 version = 1 | u8 oldest compatible reader version = 1
 //! i64 changelog offset | i64 stream time, ms | i64 time of the last row, ms
 //! ```
 
@@ -25,12 +25,12 @@ use super::store::StoreTimes;
 
 const CHECKPOINT_VERSION: u8 = 1;
 const CHECKPOINT_BYTES: usize = 2 + 3 * size_of::<i64>();
-/// Of a checkpoint from before there was the time of the last row.
+/// The size of an older checkpoint, which lacks the time of the last row.
 const LEAST_CHECKPOINT_BYTES: usize = 2 + 2 * size_of::<i64>();
 /// Bytes of the timestamp in front of every stored value.
 pub(crate) const TIMESTAMP_BYTES: usize = size_of::<i64>();
 
-/// What a backend must know of a store before it opens.
+/// The description of a store that a backend needs when it opens.
 #[derive(Debug, Clone)]
 pub(crate) struct StoreLayout {
     /// The position in the topology's list of stores.
@@ -41,7 +41,7 @@ pub(crate) struct StoreLayout {
     pub(crate) expiry: Option<Arc<Expiry>>,
 }
 
-/// The time before which the rows of a store are expired; moved by commits, read by compactions.
+/// The expiry boundary of a store's rows. Commits advance it and compactions read it.
 #[derive(Debug)]
 pub(crate) struct Expiry {
     format: RowFormat,
@@ -50,33 +50,33 @@ pub(crate) struct Expiry {
 }
 
 impl Expiry {
-    /// Makes an expiry that keeps rows for `retention_ms` after the last one's time.
+    /// Creates an expiry that keeps rows for `retention_ms` after the last one's time.
     pub(crate) fn new(format: RowFormat, retention_ms: i64) -> Self {
         Self { format, retention_ms, min_live_ms: AtomicI64::new(i64::MIN) }
     }
 
-    /// Moves the boundary to where it is when the last committed row is of `last_row_ms`.
+    /// Advances the boundary, given the time of the latest committed row.
     pub(crate) fn advance(&self, last_row_ms: i64) {
         let min_live_ms = last_row_ms.saturating_sub(self.retention_ms).saturating_add(1);
         self.min_live_ms.fetch_max(min_live_ms, Ordering::Relaxed);
     }
 
-    /// Says whether the row with this stored key is expired by what was committed.
+    /// Returns whether the row with this stored key had expired at the last commit.
     pub(crate) fn is_expired(&self, stored_key: &[u8]) -> bool {
         let min_live_ms = self.min_live_ms.load(Ordering::Relaxed);
         self.format.time_of(stored_key).is_some_and(|time| time < min_live_ms)
     }
 }
 
-/// Figures of a store, each with the name that the backend gives it.
+/// The backend's metrics of a store, by property name.
 pub(crate) type Properties = Vec<(&'static str, u64)>;
 
-/// How far a store has come.
+/// The changelog offset and event times that a store has reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct StoreCheckpoint {
     /// The changelog offset up to which (exclusive) the store equals the changelog; -1 without a changelog.
     pub(crate) changelog_offset: i64,
-    /// How far event time had come.
+    /// The event times at the checkpoint.
     pub(crate) times: StoreTimes,
 }
 
@@ -105,17 +105,17 @@ impl StoreCheckpoint {
         };
         match bytes {
             [_, oldest_reader, ..] if *oldest_reader > CHECKPOINT_VERSION => Err(corrupt(format!(
-                "needs a reader of version {oldest_reader}, this is {CHECKPOINT_VERSION}"
+                "requires format version {oldest_reader}, but this release reads version {CHECKPOINT_VERSION}"
             ))),
             [_, _, fields @ ..] if bytes.len() >= LEAST_CHECKPOINT_BYTES => {
-                let stream_time_ms = big_endian(fields, 1).expect("the length was looked at");
+                let stream_time_ms = big_endian(fields, 1).expect("the length was checked");
                 let last_row_ms = big_endian(fields, 2).unwrap_or(stream_time_ms);
                 Ok(Self {
-                    changelog_offset: big_endian(fields, 0).expect("the length was looked at"),
+                    changelog_offset: big_endian(fields, 0).expect("the length was checked"),
                     times: StoreTimes { stream_time_ms, last_row_ms },
                 })
             }
-            _ => Err(corrupt(format!("of {} bytes", bytes.len()))),
+            _ => Err(corrupt(format!("is truncated to {} bytes", bytes.len()))),
         }
     }
 }
@@ -126,13 +126,13 @@ fn big_endian(numbers: &[u8], position: usize) -> Option<i64> {
     Some(i64::from_be_bytes(*number))
 }
 
-/// What a scan calls for each entry: key and value as stored, in order of the key's bytes.
+/// The callback of a scan, which receives each stored key and value in key order.
 pub(crate) type Visit<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> ControlFlow<()>;
 
-/// What is called for each value that was found: its position among the keys, and the value as stored.
+/// The callback of a multi-get, which receives the index of each found key and its stored value.
 pub(crate) type Found<'a> = &'a mut dyn FnMut(usize, &[u8]) -> Result<(), StateError>;
 
-/// What a store had at a moment, whatever is committed later.
+/// A snapshot of a store, unaffected by later commits.
 pub(crate) trait StateView: Send + Sync {
     /// Visits entries as [`StateBackend::scan`] does.
     fn scan(&self, min: &[u8], end: Option<&[u8]>, visit: Visit<'_>) -> Result<(), StateError>;
@@ -156,24 +156,25 @@ pub(crate) trait StateBackend: Send + Sync {
     /// Visits the entries with `min <= key < end` (no `end`: to the last) of one consistent view.
     fn scan(&self, store: usize, min: &[u8], end: Option<&[u8]>, visit: Visit<'_>) -> Result<(), StateError>;
 
-    /// Returns what a store has now of a range, as for [`scan`](Self::scan). A database stays open as long as there is a view of it.
+    /// Returns a snapshot of a range, bounded as for [`scan`](Self::scan). A snapshot keeps its database
+    /// open.
     fn view(&self, store: usize, min: &[u8], end: Option<&[u8]>) -> Arc<dyn StateView>;
 
-    /// Returns how far the store had come at the last commit; `None` if it never had one.
+    /// Returns the checkpoint of the store's last commit; `None` if it was never committed.
     fn checkpoint(&self, store: usize) -> Result<Option<StoreCheckpoint>, StateError>;
 
-    /// Returns what the backend knows of a store.
+    /// Returns the backend's metrics of a store.
     fn properties(&self, _store: usize) -> Properties {
         Vec::new()
     }
 
-    /// Applies a commit: all of it becomes visible and, in time, durable together.
+    /// Applies a commit atomically. It is visible immediately and durable after the next flush.
     fn apply(&self, changes: &Changes, checkpoints: &[(usize, StoreCheckpoint)]) -> Result<(), StateError>;
 
     /// Makes everything applied so far durable.
     fn flush(&self) -> Result<(), StateError>;
 
-    /// Says whether a long restore goes on: nothing but that matters until it is over.
+    /// Signals the start or end of a long restore, during which the backend may favour write throughput.
     fn note_restore(&self, _is_going_on: bool) {}
 }
 
@@ -201,14 +202,14 @@ mod tests {
     }
 
     #[test]
-    fn a_checkpoint_of_a_future_format_or_cut_short_is_refused() {
+    fn newer_or_truncated_checkpoint_is_rejected() {
         let mut bytes = StoreCheckpoint::default().encode();
         assert!(StoreCheckpoint::decode(&bytes[..17], "counts").is_err());
         bytes[1] = 2;
         let error = StoreCheckpoint::decode(&bytes, "counts").unwrap_err();
         assert_eq!(
             error.to_string(),
-            "store counts holds bytes that cannot be read: checkpoint needs a reader of version 2, this is 1"
+            "store counts contains unreadable data: checkpoint requires format version 2, but this release reads version 1"
         );
     }
 

@@ -1,4 +1,5 @@
-//! Iterates over a range of a backend in portions, so that nobody holds the backend while user code runs.
+//! Iterates over a key range of a backend in chunks, so that no backend lock or iterator is held while user
+//! code runs.
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
@@ -15,7 +16,7 @@ const LARGEST_PORTION: usize = 1_024;
 pub(super) struct BackendRange<'a> {
     backend: &'a dyn StateBackend,
     store: usize,
-    /// Where the next portion begins; `None` at the end.
+    /// The first key of the next chunk; `None` at the end.
     next_min: Option<Vec<u8>>,
     end: Option<Vec<u8>>,
     portion: usize,
@@ -42,7 +43,7 @@ impl<'a> BackendRange<'a> {
             if read.len() < portion { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
         if read.len() == portion {
-            // The least key after the last.
+            // The smallest key after the last one.
             self.next_min = read.back().map(|(key, _)| [key, [0].as_slice()].concat());
             self.portion = (portion * 4).min(LARGEST_PORTION);
         }

@@ -1,13 +1,14 @@
-//! The changelog of a store as a topic, in Kafka Streams' layout, so that either can restore from the other's.
+//! Converts between store changes and changelog records, in the Kafka Streams format, so that each library
+//! can restore the other's changelogs.
 //!
 //! ```text
-//! record key: the stored key          record value: the serialised value, null for a deletion
+//! record key: the stored key          record value: the serialized value, null for a deletion
 //! record timestamp: the timestamp of the value
 //! ```
 //!
-//! The stored form has the timestamp in front of the value instead; see `backend`. Versions of a table have the key alone
-//! as record key: which version it is, the timestamp says. Records of a buffer have the header `v`, which says how their
-//! values are laid out.
+//! The stored form has the timestamp in front of the value instead; see `backend`. For a versioned store, the
+//! record key is the plain key and the record timestamp identifies the version. Buffer records have the
+//! header `v`, which gives the format version of their values.
 
 use tidemill_client::{HeaderRef, RunRecord};
 
@@ -16,16 +17,16 @@ use super::row::RowFormat;
 use super::store::StoreKind;
 use super::versioned_store::{DELETED, PRESENT};
 
-/// Says which layout of buffered values we write, as Kafka Streams numbers them.
+/// The format version of buffered values, as numbered by Kafka Streams.
 const BUFFER_HEADERS: &[HeaderRef<'static>] = &[HeaderRef { key: b"v", value: Some(&[3]) }];
 
-/// Returns what the changelog must be told of a change; nothing if it needs not know.
+/// Returns the changelog record for a change, or `None` if the change is not logged.
 pub(crate) fn logged_change(kind: StoreKind, change: StoredChange<'_>) -> Option<RunRecord<'_>> {
     let (key, value, timestamp) = (change.key, change.value(), Some(change.timestamp));
     let record = RunRecord { key: Some(key), value, headers: &[], timestamp };
     match kind {
         StoreKind::Versioned { .. } => {
-            // A version without value is a deletion that is part of the history; a row that goes is history that ended.
+            // A tombstone version is logged. The removal of an expired version is not.
             let (marker, value) = value?.split_first()?;
             let value = (*marker == PRESENT).then_some(value);
             Some(RunRecord { key: Some(RowFormat::Version.read(key)?.0), value, ..record })
@@ -35,7 +36,7 @@ pub(crate) fn logged_change(kind: StoreKind, change: StoredChange<'_>) -> Option
     }
 }
 
-/// Adds the change that a changelog record of `store` stands for: its key, value and timestamp.
+/// Adds the change that a changelog record of `store` represents.
 pub(crate) fn restore_change(
     changes: &mut Changes,
     (store, kind): (usize, StoreKind),

@@ -1,4 +1,5 @@
-//! Changes of stores, as a commit or a changelog has them: written once into one buffer, then read by all who need them.
+//! A batch of store changes from a commit or a restore, serialized once into a buffer that the changelog and
+//! the backend both read.
 //!
 //! ```text
 //! key as stored | i64 big-endian timestamp, ms | value bytes        a deletion ends with its timestamp
@@ -8,7 +9,7 @@
 use super::backend::TIMESTAMP_BYTES;
 use crate::serde::Presence;
 
-/// See the module.
+/// Store changes in insertion order.
 #[derive(Debug, Default)]
 pub(crate) struct Changes {
     bytes: Vec<u8>,
@@ -44,16 +45,16 @@ impl<'a> StoredChange<'a> {
 }
 
 impl Changes {
-    /// Makes room for as many changes, whose keys and values take about `size_bytes` each.
+    /// Reserves space for `count` changes of about `size_bytes` each.
     pub(crate) fn reserve(&mut self, count: usize, size_bytes: usize) {
         self.places.reserve(count);
         self.bytes.reserve(count * size_bytes);
     }
 
-    /// Adds a value that `write` appends, and returns the bytes it takes with its timestamp; for a null nothing is added.
+    /// Adds a value that `write` appends, and returns its size including the timestamp. A null adds nothing.
     ///
     /// # Errors
-    /// That of `write`; then nothing is added.
+    /// The error of `write`, in which case nothing is added.
     pub(crate) fn put<E>(
         &mut self,
         store: usize,
@@ -85,7 +86,7 @@ impl Changes {
         (start, start + key.len())
     }
 
-    /// Returns a copy of those of the stores for which `is_wanted` holds.
+    /// Returns a copy of the changes of the stores that `is_wanted` selects.
     pub(crate) fn of_stores(&self, is_wanted: impl Fn(usize) -> bool) -> Self {
         let mut wanted = Self::default();
         for change in self.iter().filter(|change| is_wanted(change.store)) {
@@ -94,7 +95,6 @@ impl Changes {
         wanted
     }
 
-    /// Returns how many there are.
     pub(crate) fn len(&self) -> usize {
         self.places.len()
     }
@@ -104,7 +104,7 @@ impl Changes {
         self.bytes.len()
     }
 
-    /// Returns all, in the order in which they were added.
+    /// Returns all changes in insertion order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = StoredChange<'_>> {
         (0..self.len()).map(|index| self.at(index))
     }
@@ -120,7 +120,7 @@ impl Changes {
 
     /// Returns the last change of each key, in the order of stores and keys.
     pub(crate) fn latest_in_order(&self) -> impl Iterator<Item = StoredChange<'_>> {
-        // Most keys differ in their first bytes: those are compared without a look at the key.
+        // Sort by an inlined 8-byte prefix, which decides most comparisons without reading the key.
         let mut order: Vec<(usize, u64, usize)> = (0..self.len())
             .map(|index| {
                 let Place { store, start, key_end, .. } = self.places[index];
@@ -158,14 +158,14 @@ pub(crate) mod tests {
     use super::*;
 
     impl Changes {
-        /// Makes changes of a store: key and value as stored, with a timestamp in front; none deletes.
+        /// Creates changes of one store from keys and values; `None` deletes.
         pub(crate) fn of<const N: usize>(store: usize, changes: [(&[u8], Option<&[u8]>); N]) -> Self {
             let mut all = Self::default();
             changes.into_iter().for_each(|(key, value)| all.set(store, key, value));
             all
         }
 
-        /// Adds a value, without a timestamp in front, or a deletion; of time 0.
+        /// Adds a value or a deletion with timestamp 0.
         pub(crate) fn set(&mut self, store: usize, key: &[u8], value: Option<&[u8]>) {
             self.add(store, key, 0, value);
         }

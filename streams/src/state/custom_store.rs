@@ -1,4 +1,5 @@
-//! Stores of the user's own kind: a structure in memory whose entries are kept like those of every other store.
+//! User-defined state stores: in-memory structures whose entries are persisted and logged like those of any
+//! other store.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -9,46 +10,47 @@ use super::changes::Changes;
 use super::store::{StateStore, StoreSetup};
 use crate::serde::SerdeError;
 
-/// A change of an entry: its key, and its value unless it is removed.
+/// A changed entry: its key, and its value or `None` if it was removed.
 pub type CustomChange = (Vec<u8>, Option<Vec<u8>>);
 
-/// State of any form that can be written down as entries of a key and a value.
+/// An in-memory data structure that can be persisted as key-value entries.
 ///
-/// Processors change it in memory, by methods of its own. With each commit its changes go into changelog and database, and when
-/// its task opens again, here or elsewhere, it is given all entries. The memory it takes is its own affair; see [`StoreBuilder::custom`](crate::StoreBuilder::custom).
+/// Processors modify it through its own methods. Each commit writes its changes to the changelog and the
+/// database. When its task is reopened, on any instance, all entries are loaded back. Its memory does not
+/// count towards the state memory budget. See [`StoreBuilder::custom`](crate::StoreBuilder::custom).
 pub trait CustomStore: Send + 'static {
-    /// Takes an entry that was committed: called for each before the first use, in the order of the keys.
+    /// Loads a committed entry. Called for each entry, in key order, before the first use.
     ///
     /// # Errors
-    /// [`SerdeError`] if the entry cannot be read; it ends the task.
+    /// [`SerdeError`] if the entry cannot be deserialized, which fails the task.
     fn load(&mut self, key: &[u8], value: &[u8]) -> Result<(), SerdeError>;
 
     /// Returns the entries that changed since the last call.
     fn take_changes(&mut self) -> Vec<CustomChange>;
 }
 
-/// A user's store as its task sees it.
+/// Adapts a [`CustomStore`] to the task's store interface.
 pub(crate) struct CustomStateStore<S> {
     store: S,
     name: Arc<str>,
     index: usize,
     backend: Arc<dyn StateBackend>,
     is_loaded: bool,
-    /// The time of the last use, which its changes are given.
+    /// The time of the last use, which becomes the timestamp of its changes.
     time_ms: i64,
 }
 
 impl<S: CustomStore> CustomStateStore<S> {
-    /// Makes the store that `setup` describes; `store` is empty.
+    /// Creates the store that `setup` describes; `store` is empty.
     pub(crate) fn new(setup: StoreSetup, store: S) -> Self {
         let StoreSetup { name, index, backend, .. } = setup;
         Self { store, name, index, backend, is_loaded: false, time_ms: 0 }
     }
 
-    /// Returns the user's store, with all that was committed, for use at a time in milliseconds.
+    /// Returns the user's store, loading it on first use. `time_ms` is the time of this use.
     ///
     /// # Errors
-    /// [`StateError`] if what was committed cannot be read.
+    /// [`StateError`] if the committed entries cannot be read.
     pub(crate) fn open(&mut self, time_ms: i64) -> Result<&mut S, StateError> {
         if !self.is_loaded {
             self.load()?;
@@ -87,7 +89,7 @@ impl<S: CustomStore> StateStore for CustomStateStore<S> {
         0
     }
 
-    fn shed(&mut self, _limit_bytes: usize) {}
+    fn evict(&mut self, _limit_bytes: usize) {}
 }
 
 #[cfg(test)]
@@ -119,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_committed_is_loaded_before_the_first_use() {
+    fn committed_entries_are_loaded_before_first_use() {
         let backend = Arc::new(MemoryBackend::new(Vec::new()));
         let open = || {
             let setup = StoreSetup {

@@ -1,13 +1,13 @@
-//! The folders that hold state on disk, and who may use them.
+//! The layout and locking of the state directory and its task directories.
 //!
 //! ```text
-//! <state.dir>/<application.id>/.lock            locked by the process that uses the folder
+//! <state.dir>/<application.id>/.lock            locked by the process that uses the directory
 //! <state.dir>/<application.id>/format           "tidemill-streams-state 1\n": the version of this layout
-//! <state.dir>/<application.id>/process-id       32 hexadecimal digits: who this process is, across restarts
-//! <state.dir>/<application.id>/stores           "<store> <kind>\n" for each store that the state is of
+//! <state.dir>/<application.id>/process-id       32 hexadecimal digits that identify the process across restarts
+//! <state.dir>/<application.id>/stores           "<store> <kind>\n" for each store
 //! <state.dir>/<application.id>/<task>/rocksdb   the database of a task
-//! <state.dir>/<application.id>/<task>/position  a number: up to where it has its changelogs, at least; written while it is in use
-//! <state.dir>/<application.id>/global/rocksdb   that of the global tables
+//! <state.dir>/<application.id>/<task>/position  a lower bound of its changelog offset sum; rewritten while in use
+//! <state.dir>/<application.id>/global/rocksdb   the database of the global tables
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -34,13 +34,13 @@ pub(crate) struct StateDirectory {
     open_tasks: Mutex<HashSet<TaskId>>,
     /// The sum of the changelog offsets of each task that has state here.
     positions: Mutex<BTreeMap<TaskId, i64>>,
-    /// The tasks whose state is up to date for as long as they are open: they run, or are followed closely.
+    /// The open tasks whose state is up to date: active tasks and caught-up standbys.
     current: Mutex<BTreeSet<TaskId>>,
     /// The lock lives as long as the open file.
     _lock: File,
 }
 
-/// The folder of one task; until dropped no other thread of the process can open it.
+/// The directory of one task, locked against the other threads of the process until dropped.
 #[derive(Debug)]
 pub(crate) struct TaskDirectory {
     directory: Arc<StateDirectory>,
@@ -70,7 +70,7 @@ impl StateDirectory {
         let directory = Self { path, process_id, open_tasks, positions, current, _lock: lock };
         for task in directory.tasks_with_state()? {
             let written = read_if_present(&directory.position_path(task))?;
-            // Only a preference depends on it: without a number the state counts as old.
+            // The position only affects assignment, so an unreadable one safely counts as 0.
             let position = written.and_then(|text| text.trim_end().parse().ok()).unwrap_or(0);
             directory.positions.lock().insert(task, position);
         }
@@ -81,8 +81,8 @@ impl StateDirectory {
         self.path.join(task.to_string()).join("position")
     }
 
-    /// Returns the tasks that have state here, and the sum of the changelog offsets that it reflects; the greatest number for
-    /// what is up to date, whatever is written meanwhile.
+    /// Returns the changelog offset sum of each task with local state, or `i64::MAX` for a task that is kept
+    /// up to date.
     pub(crate) fn positions(&self) -> BTreeMap<TaskId, i64> {
         let mut positions = self.positions.lock().clone();
         positions.extend(self.current.lock().iter().map(|task| (*task, i64::MAX)));
@@ -99,10 +99,10 @@ impl StateDirectory {
         self.positions.lock().clone()
     }
 
-    /// Checks that stores are still of the kinds that the state here is of, and takes note of new ones.
+    /// Checks that each store has the same kind as its existing state, and records new stores.
     ///
     /// # Errors
-    /// [`StateError::ChangedStore`] names the first that is not: its rows would be read as something else.
+    /// [`StateError::ChangedStore`] for the first store whose kind changed, since its rows would be misread.
     pub(crate) fn check_stores<'a>(
         &self,
         stores: impl IntoIterator<Item = (&'a str, &'static str)>,
@@ -116,7 +116,7 @@ impl StateDirectory {
             unused.remove(store);
             let found = kinds.insert(store, wanted).unwrap_or(wanted);
             if found != wanted {
-                let difference = format!("{store} (a {found} store, not a {wanted} store)");
+                let difference = format!("{store} (a {found} store on disk, a {wanted} store in the topology)");
                 return Err(StateError::ChangedStore { path: self.path.clone(), difference });
             }
         }
@@ -130,13 +130,13 @@ impl StateDirectory {
         if lines == written { Ok(()) } else { write_atomically(&path, &lines) }
     }
 
-    /// Claims the folder of `task`; nothing while another thread has it.
+    /// Locks the directory of `task`; `None` while another thread holds it.
     pub(crate) fn claim(self: &Arc<Self>, task: TaskId) -> Option<TaskDirectory> {
         let claimed = self.open_tasks.lock().insert(task);
         claimed.then(|| TaskDirectory { directory: Arc::clone(self), task })
     }
 
-    /// Returns an empty place for the global tables, which are read anew with every start.
+    /// Wipes and returns the database path of the global tables, which are reloaded at every start.
     pub(crate) fn new_global_path(&self) -> Result<PathBuf, StateError> {
         let path = self.path.join("global");
         remove_folder(&path)?;
@@ -144,7 +144,7 @@ impl StateDirectory {
         Ok(path.join("rocksdb"))
     }
 
-    /// Deletes the state of every task. The process stays who it is.
+    /// Deletes the state of every task, but keeps the process id.
     pub(crate) fn delete_state(&self) -> Result<(), StateError> {
         for task in self.tasks()? {
             remove_folder(&self.path.join(task.to_string()))?;
@@ -157,7 +157,8 @@ impl StateDirectory {
         }
     }
 
-    /// Deletes the state of tasks that nobody has open and that was not in use for `max_age`: nobody would use it any more.
+    /// Deletes the state of closed tasks that has been unused for `max_age` and is therefore too old to
+    /// reuse.
     pub(crate) fn delete_unused(self: &Arc<Self>, max_age: Duration) -> Result<(), StateError> {
         for task in self.tasks_with_state()? {
             if let Some(unused) = self.claim(task) {
@@ -174,7 +175,7 @@ impl StateDirectory {
         Ok(tasks)
     }
 
-    /// Returns the tasks that have a folder in this directory, in order.
+    /// Returns the tasks that have a subdirectory here, in order.
     fn tasks(&self) -> Result<Vec<TaskId>, StateError> {
         let mut tasks = Vec::new();
         for entry in fs::read_dir(&self.path).map_err(failed("list", &self.path))? {
@@ -187,34 +188,35 @@ impl StateDirectory {
 }
 
 impl TaskDirectory {
-    /// Returns the folder of the task's database; its parent exists.
+    /// Returns the path of the task's database; its parent exists.
     pub(crate) fn database_path(&self) -> Result<PathBuf, StateError> {
         let folder = self.directory.path.join(self.task.to_string());
         fs::create_dir_all(&folder).map_err(failed("create", &folder))?;
         Ok(folder.join("rocksdb"))
     }
 
-    /// Takes note of how far the task's state has come.
+    /// Records the changelog offset sum of the task's state.
     pub(crate) fn note_position(&self, position: i64) {
         self.directory.positions.lock().insert(self.task, position);
     }
 
-    /// Takes note that the task's state is up to date from now on.
+    /// Marks the task's state as up to date until it is closed.
     pub(crate) fn note_current(&self) {
         self.directory.current.lock().insert(self.task);
     }
 
-    /// Removes the task's database, which nobody has open, if it was not in use for too long: changelogs forget deletions.
+    /// Deletes the task's closed database if it was unused for `max_age`, since the changelog may have lost
+    /// tombstones.
     pub(crate) fn wipe_if_old(&self, max_age: Duration) -> Result<(), StateError> {
         let position = self.directory.position_path(self.task);
-        // Who crashed before the first position was written has left a database all the same.
+        // A crash before the first position was written still leaves a database.
         let last_used = fs::metadata(&position).or_else(|_| fs::metadata(position.with_file_name("rocksdb")));
         let written = last_used.and_then(|file| file.modified());
         let is_old = written.is_ok_and(|written| written.elapsed().is_ok_and(|age| age > max_age));
         if is_old { self.wipe() } else { Ok(()) }
     }
 
-    /// Writes down how far the task's state has come, for the next start.
+    /// Saves the task's changelog position for the next start.
     pub(crate) fn save_position(&self) -> Result<(), StateError> {
         let position = self.directory.positions.lock().get(&self.task).copied();
         let path = self.directory.position_path(self.task);
@@ -224,7 +226,7 @@ impl TaskDirectory {
         }
     }
 
-    /// Removes the task's database, which nobody has open.
+    /// Deletes the task's database, which must be closed.
     pub(crate) fn wipe(&self) -> Result<(), StateError> {
         self.directory.positions.lock().remove(&self.task);
         remove_folder(&self.database_path()?)
@@ -241,7 +243,7 @@ fn remove_folder(path: &Path) -> Result<(), StateError> {
 impl Drop for TaskDirectory {
     fn drop(&mut self) {
         self.directory.current.lock().remove(&self.task);
-        // What was in memory only is gone.
+        // State that was only in memory is lost on close.
         if !self.directory.position_path(self.task).with_file_name("rocksdb").exists() {
             self.directory.positions.lock().remove(&self.task);
         }
@@ -362,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn state_of_a_store_that_is_something_else_now_is_refused_until_it_is_deleted() {
+    fn changed_store_kind_is_rejected_until_state_is_deleted() {
         let folder = tempfile::tempdir().unwrap();
         let directory = StateDirectory::open(folder.path(), "flights").unwrap();
         directory.check_stores([("by-hour", "window"), ("counts", "key-value")]).unwrap();
@@ -374,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn how_far_state_has_come_is_known_after_a_restart_unless_it_was_in_memory() {
+    fn position_survives_restart_unless_state_was_in_memory() {
         let folder = tempfile::tempdir().unwrap();
         let [on_disk, in_memory] = [0, 1].map(|partition| TaskId { sub_topology: 0, partition });
         let directory = Arc::new(StateDirectory::open(folder.path(), "flights").unwrap());

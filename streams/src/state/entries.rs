@@ -1,12 +1,12 @@
-//! The values of one store that are in memory: those that changed since the last commit, and those that were read.
+//! The cached entries of one store: values that changed since the last commit, and values that were read.
 //!
 //! ```text
 //! stored key -> (found by `overlay` or `series`) -> position -> entry { value, timestamp, dirty?, held back? }
 //! ```
 //!
-//! Values are kept deserialised: a change is a call of user code, bytes are made once per key and commit. An entry that
-//! changed since the last commit is *dirty*. Apart from that its update can be *held back*: not forwarded yet, because
-//! emission is coalesced. The two are independent.
+//! Values stay deserialized, so an update only calls user code, and each key is serialized once per commit.
+//! An entry that changed since the last commit is *dirty*. Independently, its update can be *held back*: not
+//! forwarded downstream yet, because emission is coalesced.
 
 use std::sync::Arc;
 
@@ -20,25 +20,25 @@ use crate::serde::Serde;
 
 /// Estimated bytes of an entry's share of the index.
 const INDEX_BYTES: usize = 16;
-/// Estimated bytes that a commit takes for each change beside key and value: their places, and what the backend makes of it.
+/// The estimated commit overhead per change besides key and value: its index entry and the backend's copy.
 const CHANGE_BYTES: usize = 80;
 
-/// A key as stored. Most are numbers, with the time of a window or not: they need no memory of their own.
+/// A stored key. Typical keys (a number, possibly with a window time) fit inline.
 type StoredKey = SmallVec<[u8; 24]>;
 
-/// How a change is to be treated.
+/// The options for applying a change.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ChangeRule {
     /// Keep the update for [`Entries::take_held_back`].
     pub(crate) hold_back: bool,
-    /// Give the value before with the update.
+    /// Include the previous value in the update.
     pub(crate) old_values: bool,
-    /// Keep the value if the code panics that changes it.
+    /// Preserve the value if the code that updates it panics.
     pub(crate) is_guarded: bool,
 }
 
 impl ChangeRule {
-    /// Nobody follows the store.
+    /// For changes that are not forwarded.
     pub(crate) const SILENT: Self = Self { hold_back: false, old_values: false, is_guarded: false };
 }
 
@@ -49,15 +49,15 @@ pub(super) struct Entries<V> {
     values: Arc<dyn Serde<V>>,
     entries: Vec<Entry<V>>,
     free: Vec<usize>,
-    /// Places that become free with the next commit: until then the list of changes names them.
+    /// Slots that become reusable at the next commit; until then `dirty` still refers to them.
     freed: Vec<usize>,
     dirty: Vec<usize>,
     held_back: Vec<HeldBack<V>>,
     next_sequence: u64,
     size_bytes: usize,
-    /// What a new value is taken to weigh until it is written: as much as the last one that was.
+    /// The estimated size of a value that has not been serialized yet: that of the last serialized one.
     typical_stored_bytes: usize,
-    /// Where [`Entries::shed`] goes on.
+    /// The clock hand of [`Entries::evict`].
     hand: usize,
 }
 
@@ -66,20 +66,20 @@ struct Entry<V> {
     value: Option<V>,
     timestamp: i64,
     size_bytes: usize,
-    /// Whether the backend has a value for the key; a deletion of nothing is not written.
+    /// Whether the backend has a value for the key. If not, a deletion is not written.
     is_stored: bool,
     dirty: bool,
-    /// Whether the entry was asked for again since [`Entries::shed`] passed it.
+    /// Whether the entry was accessed since [`Entries::evict`] last passed it.
     used: bool,
     /// The position in the list of updates that are held back.
     held_back: Option<usize>,
 }
 
 impl<V: 'static> Entry<V> {
-    /// Estimates what the entry takes, with a value that is written with `stored_bytes`, and corrects the sum of all entries.
+    /// Re-estimates the entry's size, given its value's serialized size, and updates the total in `sum`.
     fn weigh(&mut self, sum: &mut usize, values: &dyn Serde<V>, stored_bytes: usize) {
         let key_bytes = if self.key.spilled() { self.key.len() } else { 0 };
-        // A value that owns nothing lies in the entry.
+        // A value without heap data is already counted in the entry.
         let owner = self.value.as_ref().filter(|_| std::mem::needs_drop::<V>());
         let value_bytes = owner.map_or(0, |value| values.owned_bytes(value, stored_bytes));
         *sum -= self.size_bytes;
@@ -98,12 +98,12 @@ struct HeldBack<V> {
     origin: Origin,
 }
 
-/// What a change made of an entry.
+/// The result of a change.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Changed<'a, V> {
     /// The value now; `None` if it was deleted.
     pub(crate) new: Option<&'a V>,
-    /// The value before, if the rule asked for it.
+    /// The previous value, if the rule requested it.
     pub(crate) old: Option<V>,
     /// The timestamp of the new value, milliseconds.
     pub(crate) timestamp: i64,
@@ -116,16 +116,16 @@ pub(crate) struct HeldBackUpdate<'a, V> {
     pub(crate) key: &'a [u8],
     /// The latest value; `None` if the key was deleted.
     pub(crate) new: Option<V>,
-    /// The value that was forwarded last, if the rule asked for it.
+    /// The last forwarded value, if the rule requested it.
     pub(crate) old: Option<V>,
     /// The timestamp of the latest value, milliseconds.
     pub(crate) timestamp: i64,
-    /// What caused the last change.
+    /// The input record of the last change.
     pub(crate) origin: Origin,
 }
 
 impl<V: Clone + 'static> Entries<V> {
-    /// Makes an empty list for the store at position `store` of the topology.
+    /// Creates an empty list for the store at position `store` of the topology.
     pub(super) fn new(name: Arc<str>, store: usize, values: Arc<dyn Serde<V>>) -> Self {
         Self {
             name,
@@ -153,7 +153,7 @@ impl<V: Clone + 'static> Entries<V> {
         self.store
     }
 
-    /// Adds an entry without a value; [`fill`](Self::fill) gives it what the backend has.
+    /// Adds an entry without a value; [`fill`](Self::fill) loads the stored one.
     pub(super) fn add(&mut self, key: &[u8]) -> usize {
         let mut entry = Entry {
             size_bytes: 0,
@@ -178,7 +178,7 @@ impl<V: Clone + 'static> Entries<V> {
         }
     }
 
-    /// Gives a new entry what the backend has: timestamp and value.
+    /// Fills a new entry with its stored timestamp and value.
     ///
     /// # Errors
     /// [`StateError`] if the bytes cannot be read.
@@ -203,7 +203,7 @@ impl<V: Clone + 'static> Entries<V> {
         &self.entries[position].key
     }
 
-    /// Has [`Entries::shed`] spare an entry once.
+    /// Marks an entry as recently used, so that [`Entries::evict`] skips it once.
     pub(super) fn note_use(&mut self, position: usize) {
         self.entries[position].used = true;
     }
@@ -214,7 +214,7 @@ impl<V: Clone + 'static> Entries<V> {
         entry.value.as_ref().map(|value| (value, entry.timestamp))
     }
 
-    /// Says whether an entry changed since the last commit.
+    /// Returns whether an entry changed since the last commit.
     pub(super) fn is_dirty(&self, position: usize) -> bool {
         self.entries[position].dirty
     }
@@ -224,7 +224,8 @@ impl<V: Clone + 'static> Entries<V> {
         &self.dirty
     }
 
-    /// Replaces value and timestamp by what `change` makes of the old ones (no value and -1 for a new key).
+    /// Replaces value and timestamp with the result of `change`, which receives the old ones (`None` and -1
+    /// for a new key).
     pub(super) fn change<F>(
         &mut self,
         position: usize,
@@ -239,11 +240,11 @@ impl<V: Clone + 'static> Entries<V> {
         let existed = entry.value.is_some();
         let needs_old = rule.old_values && (!rule.hold_back || entry.held_back.is_none());
         let mut old = if needs_old { entry.value.clone() } else { None };
-        // A deleted value has no time any more.
+        // A deleted value has no timestamp.
         let old_timestamp = if existed { entry.timestamp } else { -1 };
         let value = if rule.is_guarded { entry.value.clone() } else { entry.value.take() };
         let (value, timestamp) = change(value, old_timestamp);
-        // For a type that has a null, that is a deletion.
+        // A null value is a deletion.
         (entry.value, entry.timestamp) = (value.filter(|value| !self.values.is_null(value)), timestamp);
         if !entry.dirty {
             entry.dirty = true;
@@ -273,11 +274,11 @@ impl<V: Clone + 'static> Entries<V> {
         self.held_back.len()
     }
 
-    /// Gives `take` the current state of the keys whose updates were held back, in the order of their last update. A key that
-    /// came and went meanwhile has none.
+    /// Passes the held-back updates to `take`, in the order of each key's last update. A key that was both
+    /// created and deleted in the meantime is omitted.
     ///
     /// # Errors
-    /// The first of `take`.
+    /// The first error of `take`.
     pub(super) fn take_held_back<E>(
         &mut self,
         mut take: impl FnMut(HeldBackUpdate<'_, V>) -> Result<(), E>,
@@ -297,11 +298,11 @@ impl<V: Clone + 'static> Entries<V> {
         Ok(())
     }
 
-    /// Adds every change since the last commit to `changes`, in the order of the first change of each key, and forgets that
-    /// they are changes: if the commit fails the store must be dropped. What is not kept, by its key, is not written.
+    /// Adds the dirty entries to `changes`, in the order of each key's first change, and marks them clean. If
+    /// the commit then fails, the store must be dropped. Keys that `is_kept` rejects are not written.
     ///
     /// # Errors
-    /// [`StateError::Serde`] if a value cannot be serialised.
+    /// [`StateError::Serde`] if a value cannot be serialized.
     pub(super) fn stage(
         &mut self,
         changes: &mut Changes,
@@ -311,7 +312,7 @@ impl<V: Clone + 'static> Entries<V> {
         changes.reserve(self.dirty.len(), key_bytes + self.typical_stored_bytes);
         for position in self.dirty.drain(..) {
             let entry = &mut self.entries[position];
-            // Forgotten meanwhile.
+            // Skip entries that were evicted in the meantime.
             if !std::mem::take(&mut entry.dirty) || !is_kept(&entry.key) {
                 continue;
             }
@@ -332,27 +333,27 @@ impl<V: Clone + 'static> Entries<V> {
         Ok(())
     }
 
-    /// Returns the estimated bytes of all entries, and of the commit of those that changed.
+    /// Returns the estimated size of all entries, plus the memory needed to commit the dirty ones.
     pub(super) fn size_bytes(&self) -> usize {
         // Changes are written for the changelog, and once more for the backend.
         let change_bytes = CHANGE_BYTES + 2 * (size_of::<StoredKey>() + self.typical_stored_bytes);
-        // An update that was held back becomes a record, and then a record for a topic.
+        // A held-back update becomes a record, and then an outgoing record.
         let update_bytes = 4 * size_of::<HeldBack<V>>();
         self.size_bytes + self.dirty.len() * change_bytes + self.held_back.len() * update_bytes
     }
 
-    /// Says whether an entry has no value, here or in the backend.
+    /// Returns whether an entry has a value neither in the cache nor in the backend.
     pub(super) fn is_gone(&self, position: usize) -> bool {
         let entry = &self.entries[position];
         entry.value.is_none() && !entry.is_stored
     }
 
-    /// Says whether an update of an entry is held back.
+    /// Returns whether an update of an entry is held back.
     pub(super) fn is_held_back(&self, position: usize) -> bool {
         self.entries[position].held_back.is_some()
     }
 
-    /// Forgets an entry, whose update must not be held back. A change since the last commit is not written then.
+    /// Evicts an entry, whose update must not be held back. An uncommitted change is discarded.
     pub(super) fn forget(&mut self, position: usize) {
         let entry = &mut self.entries[position];
         debug_assert!(entry.held_back.is_none(), "an update would be lost");
@@ -363,10 +364,9 @@ impl<V: Clone + 'static> Entries<V> {
         if is_listed { self.freed.push(position) } else { self.free.push(position) }
     }
 
-    /// Forgets entries until the rest weighs `limit_bytes`, those that were not used for longest first, nearly: the hand of
-    /// a clock goes around and spares once what was used since it came by. Only right when nothing is dirty or held back.
-    /// `forgotten` is given key and position of each.
-    pub(super) fn shed(&mut self, limit_bytes: usize, mut forgotten: impl FnMut(&[u8], usize)) {
+    /// Evicts entries down to `limit_bytes` with the CLOCK approximation of LRU. No entry may be dirty or
+    /// held back. `forgotten` receives the key and position of each evicted entry.
+    pub(super) fn evict(&mut self, limit_bytes: usize, mut forgotten: impl FnMut(&[u8], usize)) {
         debug_assert!(self.dirty.is_empty() && self.held_back.is_empty(), "changes would be lost");
         for _ in 0..2 * self.entries.len() {
             if self.size_bytes <= limit_bytes {
@@ -405,8 +405,8 @@ mod tests {
     use super::*;
     use crate::serde::i64;
 
-    const HOLD_BACK: ChangeRule = ChangeRule { hold_back: true, ..AT_ONCE };
-    const AT_ONCE: ChangeRule = ChangeRule { old_values: true, ..ChangeRule::SILENT };
+    const HOLD_BACK: ChangeRule = ChangeRule { hold_back: true, ..IMMEDIATE };
+    const IMMEDIATE: ChangeRule = ChangeRule { old_values: true, ..ChangeRule::SILENT };
 
     fn entries() -> Entries<i64> {
         Entries::new("counts".into(), 3, Arc::new(i64()))
@@ -443,7 +443,7 @@ mod tests {
         let mut entries = entries();
         let key = entries.add(b"a");
         for (value, timestamp) in [(1, 5), (2, 9)] {
-            set(&mut entries, key, AT_ONCE, Some(value), timestamp);
+            set(&mut entries, key, IMMEDIATE, Some(value), timestamp);
         }
         let stored = vec![0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 2];
         assert_eq!(staged(&mut entries), [(Some(stored), 9)]);
@@ -451,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn held_back_updates_come_once_in_the_order_of_the_last_with_the_value_forwarded_before() {
+    fn held_back_updates_are_coalesced_in_last_update_order_with_old_values() {
         let mut entries = entries();
         let [a, b] = [b"a", b"b"].map(|key| entries.add(key));
         for (key, value) in [(a, 1), (b, 2), (a, 3)] {
@@ -465,7 +465,7 @@ mod tests {
     }
 
     #[test]
-    fn what_came_and_went_between_two_commits_leaves_no_trace() {
+    fn key_created_and_deleted_between_commits_is_not_emitted() {
         let mut entries = entries();
         let key = entries.add(b"a");
         set(&mut entries, key, HOLD_BACK, Some(1), 1);
@@ -475,13 +475,13 @@ mod tests {
     }
 
     #[test]
-    fn a_large_value_counts_once_it_was_written_and_the_next_new_one_at_once() {
+    fn size_estimate_uses_the_last_serialized_value() {
         let mut entries =
             Entries::new("texts".into(), 3, Arc::new(crate::serde::string()) as Arc<dyn Serde<String>>);
         let add = |entries: &mut Entries<String>, key: &[u8]| {
             let position = entries.add(key);
             let text = "x".repeat(1_000_000);
-            entries.change(position, AT_ONCE, &Origin::default(), |_, _| (Some(text), 1));
+            entries.change(position, IMMEDIATE, &Origin::default(), |_, _| (Some(text), 1));
         };
         add(&mut entries, b"a");
         entries.stage(&mut Changes::default(), |_| true).unwrap();
@@ -491,20 +491,20 @@ mod tests {
     }
 
     #[test]
-    fn changes_are_written_in_their_order_even_where_a_place_became_free() {
+    fn slot_reuse_preserves_change_order() {
         let mut entries = entries();
         let [a, b] = [b"a", b"b"].map(|key| entries.add(key));
-        set(&mut entries, a, AT_ONCE, Some(1), 10);
-        set(&mut entries, b, AT_ONCE, Some(2), 20);
+        set(&mut entries, a, IMMEDIATE, Some(1), 10);
+        set(&mut entries, b, IMMEDIATE, Some(2), 20);
         entries.forget(a);
         let c = entries.add(b"c");
-        set(&mut entries, c, AT_ONCE, Some(3), 30);
+        set(&mut entries, c, IMMEDIATE, Some(3), 30);
         let timestamps: Vec<i64> = staged(&mut entries).into_iter().map(|(_, timestamp)| timestamp).collect();
         assert_eq!(timestamps, [20, 30]);
     }
 
     #[test]
-    fn a_forgotten_entry_gives_back_its_memory_and_its_place() {
+    fn eviction_frees_memory_and_slot() {
         let mut entries = entries();
         let first = entries.add(b"a");
         entries.forget(first);

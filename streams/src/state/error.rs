@@ -1,4 +1,4 @@
-//! What can go wrong with state.
+//! The errors of state stores and the state directory.
 
 use std::io;
 use std::path::PathBuf;
@@ -16,14 +16,14 @@ pub enum StateError {
         /// The directory.
         path: PathBuf,
     },
-    /// A file or folder of the state directory cannot be used.
+    /// A file or subdirectory of the state directory cannot be accessed.
     #[error("cannot {action} {path}: {source}")]
     Directory {
-        /// What was attempted.
+        /// The attempted operation.
         action: &'static str,
-        /// On what.
+        /// The affected path.
         path: PathBuf,
-        /// Why it failed.
+        /// The cause.
         source: io::Error,
     },
     /// The state directory was written by a release whose format this one cannot read.
@@ -36,9 +36,9 @@ pub enum StateError {
         /// The format this release reads.
         readable: u32,
     },
-    /// The state directory was written by another topology, in which a store of the same name was something else.
+    /// A store has a different kind than the store of the same name in the existing state.
     #[error(
-        "state directory {path} has another store under a name of this topology, {difference}: give it another name or reset \
+        "state directory {path} holds incompatible state for store {difference}: rename the store or reset \
          the application"
     )]
     ChangedStore {
@@ -47,46 +47,46 @@ pub enum StateError {
         /// The store, and its kind there and in the topology.
         difference: String,
     },
-    /// Nothing more fits on the disk.
-    #[error("the disk is full, cannot {action}: make room for the state directory, then start again")]
+    /// The disk of the state directory is full.
+    #[error("the disk is full, cannot {action}: free up space for the state directory, then restart")]
     DiskFull {
-        /// What was attempted, on what.
+        /// The attempted operation and its target.
         action: String,
     },
-    /// RocksDB refused.
+    /// A RocksDB operation failed.
     #[error("cannot {action} store {store}: {source}")]
     RocksDb {
-        /// What was attempted.
+        /// The attempted operation.
         action: &'static str,
         /// The store, or the path of the database.
         store: String,
-        /// What RocksDB said.
+        /// The RocksDB error.
         source: rocksdb::Error,
     },
-    /// Stored bytes are not what was written.
-    #[error("store {store} holds bytes that cannot be read: {reason}")]
+    /// Stored data is corrupt or has an unsupported format.
+    #[error("store {store} contains unreadable data: {reason}")]
     Corrupt {
         /// The store.
         store: String,
-        /// What is wrong with them.
+        /// A description of the problem.
         reason: String,
     },
-    /// A key or value of a store does not fit its serde.
+    /// A key or value of a store cannot be serialized or deserialized.
     #[error("store {store}: {source}")]
     Serde {
         /// The store.
         store: String,
-        /// What the serde said.
+        /// The serde's error.
         source: SerdeError,
     },
-    /// A null key was asked for or to be stored.
-    #[error("store {store} has no null keys: choose a key, or leave the record out before")]
+    /// A null key was read or written.
+    #[error("store {store} does not accept null keys: select a key, or filter out such records first")]
     NullKey {
         /// The store.
         store: String,
     },
-    /// A processor is to change a global store, which is kept by the processor of its topic alone.
-    #[error("store {store} is global: write to its topic instead")]
+    /// A task tried to write a global store, which only the processor of its topic may update.
+    #[error("store {store} is global and read-only here: write to its topic instead")]
     ReadOnly {
         /// The store.
         store: String,
@@ -94,20 +94,20 @@ pub enum StateError {
     /// No store of this name and kind in the topology.
     #[error("no {kind} store named {store} in this topology")]
     UnknownStore {
-        /// The name that was asked for.
+        /// The requested name.
         store: String,
-        /// The kind that was asked for.
+        /// The requested kind.
         kind: &'static str,
     },
-    /// The store exists, with other types.
-    #[error("store {store} does not hold {asked}: ask for the types that the topology gives it")]
+    /// The store exists, but with different key or value types.
+    #[error("store {store} does not hold {asked}: use the key and value types declared in the topology")]
     WrongType {
-        /// The name that was asked for.
+        /// The store.
         store: String,
-        /// The types that were asked for.
+        /// The requested key and value types.
         asked: &'static str,
     },
-    /// The store's partition is not here: it moved to another instance, or is being restored.
+    /// The store's partition is not active in this instance: it is assigned elsewhere or being restored.
     #[error("store {store} is not open here: its task is being restored or runs on another instance")]
     NotOpen {
         /// The store.
@@ -116,16 +116,16 @@ pub enum StateError {
 }
 
 impl StateError {
-    /// Makes the error of what RocksDB refused.
+    /// Wraps a RocksDB error.
     pub(super) fn rocksdb(action: &'static str, store: String, source: rocksdb::Error) -> Self {
-        // A full disk is no kind of error of its own there, but always has this text.
+        // RocksDB has no error kind for a full disk, but the message always contains this text.
         if source.to_string().contains("No space left on device") {
             return Self::DiskFull { action: format!("{action} store {store}") };
         }
         Self::RocksDb { action, store, source }
     }
 
-    /// Says whether the files of a database are corrupt or incomplete, so that only a restore can repair it.
+    /// Returns whether the files of a database are corrupt or incomplete, so that only a restore can repair it.
     pub(crate) fn is_corrupt_database(&self) -> bool {
         match self {
             Self::Corrupt { .. } => true,

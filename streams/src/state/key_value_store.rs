@@ -1,7 +1,7 @@
-//! One value per key.
+//! The key-value store that operators and processors read and write.
 //!
 //! ```text
-//! key: the serialised key            value: i64 big-endian timestamp | serialised value
+//! key: the serialized key            value: i64 big-endian timestamp | serialized value
 //! ```
 
 use std::sync::Arc;
@@ -27,11 +27,11 @@ pub struct KeyValueStore<K, V> {
     is_shared: bool,
 }
 
-/// Where a key of a store is in memory, until the next commit.
+/// The position of a key in the store's cache, valid until the next commit.
 pub(crate) type Place = usize;
 
 impl<K: Data, V: Data> KeyValueStore<K, V> {
-    /// Makes the store that `setup` describes.
+    /// Creates the store that `setup` describes.
     pub(crate) fn new(setup: StoreSetup, serdes: StoreSerdes<K, V>) -> Self {
         Self {
             keys: serdes.key,
@@ -48,10 +48,10 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         &self.name
     }
 
-    /// Returns the place of each key, none for null; what is not in memory is read at once.
+    /// Returns the cache position of each key, or `None` for a null key. Cache misses are read in one batch.
     ///
     /// # Errors
-    /// [`StateError`] if a key cannot be serialised or the backend cannot be read.
+    /// [`StateError`] if a key cannot be serialized or the backend cannot be read.
     pub(crate) fn places<'k>(
         &mut self,
         keys: impl Iterator<Item = &'k K>,
@@ -70,7 +70,7 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         places
     }
 
-    /// Returns the place of a key, none for null.
+    /// Returns the cache position of a key, or `None` if it is null.
     ///
     /// # Errors
     /// As [`places`](Self::places).
@@ -81,7 +81,8 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         self.overlay.locate(&self.key_bytes).map(Some)
     }
 
-    /// Replaces value and timestamp at a place by what `change` makes of the old ones (no value and -1 for a new key).
+    /// Replaces the value and timestamp at `place` with the result of `change`, which receives the old ones
+    /// (`None` and -1 for a new key).
     pub(crate) fn update<F>(&mut self, place: Place, origin: &Origin, change: F) -> Update<V>
     where
         F: FnOnce(Option<V>, i64) -> (Option<V>, i64),
@@ -117,7 +118,7 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         Ok(presence == Presence::Present)
     }
 
-    /// Returns value and timestamp of a key, if it has a value; nothing for a null key.
+    /// Returns value and timestamp of a key, if it has a value; `None` for a null key.
     ///
     /// # Errors
     /// As [`places`](Self::places).
@@ -125,7 +126,7 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         if self.serialize(key)? { self.read() } else { Ok(None) }
     }
 
-    /// Reads the key in the buffer. Nothing is kept of a store that somebody else changes.
+    /// Reads the key in the buffer. A global store bypasses the cache, because another thread writes it.
     fn read(&mut self) -> Result<Option<(V, i64)>, StateError> {
         if self.is_shared {
             return self.overlay.read_stored(&self.key_bytes);
@@ -134,7 +135,7 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         Ok(self.overlay.value(place).map(|(value, timestamp)| (value.clone(), timestamp)))
     }
 
-    /// Returns the place of a key that is to be changed.
+    /// Returns the cache position of a key that is about to be written.
     fn changeable(&mut self, key: &K) -> Result<Place, StateError> {
         if self.is_shared {
             return Err(StateError::ReadOnly { store: self.name.to_string() });
@@ -149,7 +150,7 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
     /// Returns the value of `key`.
     ///
     /// # Errors
-    /// [`StateError`] if the key is null or cannot be serialised, or the store cannot be read.
+    /// [`StateError`] if the key is null or cannot be serialized, or the store cannot be read.
     pub fn get(&mut self, key: &K) -> Result<Option<V>, StateError> {
         Ok(self.get_with_timestamp(key)?.map(|(value, _)| value))
     }
@@ -186,15 +187,15 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         Ok(removed)
     }
 
-    /// Iterates over all entries in the order of their serialised keys.
+    /// Iterates over all entries in the order of their serialized keys.
     pub fn all(&mut self) -> impl Iterator<Item = Result<StoreEntry<K, V>, StateError>> {
         self.between(&[], None)
     }
 
-    /// Iterates over the entries with `min <= key <= last` in the order of their serialised keys.
+    /// Iterates over the entries with `min <= key <= last` in the order of their serialized keys.
     ///
     /// # Errors
-    /// [`StateError::Serde`] if a bound cannot be serialised.
+    /// [`StateError::Serde`] if a bound cannot be serialized.
     pub fn range(
         &mut self,
         min: &K,
@@ -203,13 +204,13 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
         self.serialize(min)?;
         let min = self.key_bytes.clone();
         self.serialize(last)?;
-        // The least key after the last one.
+        // The smallest key after the last one.
         self.key_bytes.push(0);
         let end = self.key_bytes.clone();
         Ok(self.between(&min, Some(&end)))
     }
 
-    /// Iterates over the entries whose serialised keys begin with `prefix`, in their order.
+    /// Iterates over the entries whose serialized keys begin with `prefix`, in their order.
     pub fn prefix_scan(
         &mut self,
         prefix: &[u8],
@@ -234,7 +235,7 @@ impl<K: Data, V: Data> KeyValueStore<K, V> {
     }
 }
 
-/// Returns the least bytes after all that begin with `prefix`; nothing if there are none.
+/// Returns the smallest byte string after all that start with `prefix`; `None` if there is none.
 pub(super) fn end_of_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
     let last = prefix.iter().rposition(|byte| *byte < u8::MAX)?;
     let mut end = prefix[..=last].to_vec();
@@ -251,8 +252,8 @@ impl<K: Data, V: Data> StateStore for KeyValueStore<K, V> {
         self.overlay.size_bytes()
     }
 
-    fn shed(&mut self, limit_bytes: usize) {
-        self.overlay.shed(limit_bytes);
+    fn evict(&mut self, limit_bytes: usize) {
+        self.overlay.evict(limit_bytes);
     }
 }
 

@@ -1,4 +1,5 @@
-//! The database of a task, made with its first commit: tasks whose tables are empty have none.
+//! Defers creating a task's RocksDB database until its first commit, so that tasks with empty stores have
+//! none.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,21 +10,21 @@ use super::changes::Changes;
 use super::memory_store::MemoryView;
 use super::{RocksDbBackend, StateError, StateMemory};
 
-/// See the module.
+/// A backend that reads as empty until its first write creates the database.
 pub(crate) struct LazyDatabase {
     path: PathBuf,
     layouts: Vec<StoreLayout>,
     memory: StateMemory,
     database: OnceLock<RocksDbBackend>,
-    /// Whether a long restore goes on: most begin before there is a database.
+    /// Whether a long restore is in progress. Most start before the database exists.
     is_restoring: AtomicBool,
 }
 
 impl LazyDatabase {
-    /// Opens what is at `path`, if there is anything.
+    /// Opens the database at `path` if it exists.
     ///
     /// # Errors
-    /// [`StateError`] if that cannot be opened.
+    /// [`StateError`] if an existing database cannot be opened.
     pub(crate) fn open(
         path: PathBuf,
         layouts: Vec<StoreLayout>,
@@ -38,7 +39,7 @@ impl LazyDatabase {
         Ok(database)
     }
 
-    /// Returns the database, made if it is missing. Only the owner of the task calls this: nobody else writes.
+    /// Returns the database, creating it if necessary. Only the task's owner writes, so there is no race.
     fn for_writing(&self) -> Result<&RocksDbBackend, StateError> {
         if let Some(database) = self.database.get() {
             return Ok(database);
@@ -86,9 +87,9 @@ impl StateBackend for LazyDatabase {
         self.database.get().map_or(Ok(()), RocksDbBackend::flush)
     }
 
-    fn note_restore(&self, is_going_on: bool) {
-        self.is_restoring.store(is_going_on, Ordering::Relaxed);
-        self.database.get().into_iter().for_each(|database| database.note_restore(is_going_on));
+    fn note_restore(&self, is_restoring: bool) {
+        self.is_restoring.store(is_restoring, Ordering::Relaxed);
+        self.database.get().into_iter().for_each(|database| database.note_restore(is_restoring));
     }
 }
 
@@ -104,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn a_database_that_a_long_restore_makes_merges_no_files_meanwhile() {
+    fn database_created_during_long_restore_defers_compaction() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("rocksdb");
         let database = open(&path);

@@ -1,6 +1,6 @@
 //! A backend in memory: for in-memory stores and for the test driver.
 //!
-//! It survives nothing: after a restart its stores are the fold of their whole changelog.
+//! Nothing is persisted: after a restart its stores are rebuilt from their whole changelogs.
 
 use std::collections::{BTreeMap, HashMap, btree_map};
 use std::ops::Bound;
@@ -33,7 +33,7 @@ pub(super) struct MemoryView(Entries);
 
 /// Returns the entries with `min <= key < end`.
 fn range<'a>(entries: &'a Entries, min: &[u8], end: Option<&[u8]>) -> btree_map::Range<'a, Bytes, Bytes> {
-    // One that ends before it begins is empty.
+    // An inverted range is empty.
     let end = end.map_or(Bound::Unbounded, |end| Bound::Excluded(end.max(min)));
     entries.range::<[u8], _>((Bound::Included(min), end))
 }
@@ -54,7 +54,7 @@ impl StateView for MemoryView {
 }
 
 impl MemoryBackend {
-    /// Makes an empty backend for `layouts`.
+    /// Creates an empty backend for `layouts`.
     pub(crate) fn new(layouts: Vec<StoreLayout>) -> Self {
         Self { layouts, state: RwLock::default() }
     }
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_view_has_its_range_alone() {
+    fn snapshot_contains_only_its_range() {
         let backend = MemoryBackend::new(Vec::new());
         let mut changes = Changes::default();
         ["a", "b", "c"].iter().for_each(|key| changes.add(0, key.as_bytes(), 7, Some(b"1")));

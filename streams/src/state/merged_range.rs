@@ -1,4 +1,4 @@
-//! The entries of a range: what changed since the last commit, over what the backend has.
+//! Iterates over a key range by merging the uncommitted changes with the backend's entries.
 
 use std::iter::Peekable;
 
@@ -49,7 +49,7 @@ impl<V: Clone + 'static, C: Iterator<Item = (Bytes, usize)>> Iterator for Merged
                 return Some(value.map(|(value, timestamp)| (key, value, timestamp)));
             }
             let (key, position) = self.changed.next()?;
-            // What was deleted hides what the backend still has.
+            // A cached deletion hides the stored entry.
             if let Some((value, timestamp)) = self.entries.value(position) {
                 return Some(Ok((key, value.clone(), timestamp)));
             }

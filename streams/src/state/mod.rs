@@ -1,13 +1,15 @@
-//! State of a task.
+//! State stores: write-back caches over a RocksDB or in-memory backend, logged to changelog topics.
 //!
-//! Typed stores (`key_value_store`, `series_store`) sit on write-back overlays of deserialised values: `overlay` finds them
-//! by key, `series` by key and time, `entries` holds them, `merged_range` merges them with what is stored. `versioned_store`
-//! keeps a history, `table_store` is either of the two that a table may have. Processors see them as `window_store`,
-//! `session_store` and `versioned_key_value_store`, or bring a `custom_store`.
+//! The typed stores (`key_value_store`, `series_store`, `versioned_store`; `table_store` wraps the two that a
+//! table can use) implement the trait in `store`. Each has an *overlay*, a write-back cache of deserialized
+//! values: `overlay` indexes it by key, `series` by key and time (`row`), and `entries` holds the values.
+//! `merged_range` merges it with a `backend_range`. Processors use `window_store`, `session_store` and
+//! `versioned_key_value_store`, or implement a `custom_store`.
 //!
-//! Below is one backend per task (`backend`: `rocksdb_store`, made by `lazy_database`, or `memory_store`). A commit writes the `changes` once, moves them
-//! into the changelog first and into the backend, together with the changelog's offsets, last (`changelog`). `directory` owns the folders on
-//! disk; `query` reads what was committed from other threads.
+//! Each task has a `backend`: `rocksdb_store`, created by `lazy_database`, or `memory_store`. A commit
+//! serializes the `changes` once, sends them to the `changelog`, and then writes them to the backend together
+//! with the changelog offsets. `directory` manages the state directory, and `query` reads committed state
+//! from other threads.
 
 mod backend;
 mod backend_range;
@@ -54,7 +56,7 @@ pub(crate) use custom_store::CustomStateStore;
 pub(crate) use directory::{StateDirectory, TaskDirectory};
 pub(crate) use lazy_database::LazyDatabase;
 pub(crate) use memory_store::MemoryBackend;
-pub(crate) use query::{KeySpan, PublishedCopies, PublishedState, PublishedStore, StoreReader, Views};
+pub(crate) use query::{KeySpan, PublishedStaleStores, PublishedState, PublishedStore, StoreReader, Views};
 pub(crate) use rocksdb_store::RocksDbBackend;
 pub(crate) use row::{RowFormat, RowTime};
 pub(crate) use series_store::{DueRow, SeriesStore, WindowUpdates};

@@ -1,7 +1,7 @@
-//! The write-back overlay of a store whose values are found by their key.
+//! The overlay (write-back cache) of a key-value store.
 //!
-//! Reads of many keys go to the backend together. Ranges merge what changed, kept in order from the first range read on,
-//! with what the backend has.
+//! Cache misses of several keys are read from the backend in one batch. A range read merges the backend's
+//! entries with the uncommitted changes, which are kept sorted from the first range read on.
 
 use std::collections::BTreeMap;
 use std::hash::BuildHasher;
@@ -20,7 +20,7 @@ use super::merged_range::MergedRange;
 use crate::record::Origin;
 use crate::serde::Serde;
 
-/// See the module.
+/// The cached entries of a store, indexed by key.
 pub(super) struct Overlay<V> {
     backend: Arc<dyn StateBackend>,
     entries: Entries<V>,
@@ -30,7 +30,7 @@ pub(super) struct Overlay<V> {
     ordered: Option<BTreeMap<Bytes, usize>>,
 }
 
-/// Where an entry is, with the hash of its key: so nobody looks at other entries to find it, or when the table grows.
+/// An entry's position and key hash. Storing the hash lets lookups and resizing avoid reading other entries.
 #[derive(Clone, Copy)]
 struct Slot {
     hash: u32,
@@ -38,7 +38,7 @@ struct Slot {
 }
 
 impl Slot {
-    /// Begins a slot for a key; its position is not known yet.
+    /// Creates a slot for a key whose position is not known yet.
     fn of(key: &[u8], hasher: &DefaultHashBuilder) -> Self {
         Self { hash: hasher.hash_one(key) as u32, position: 0 }
     }
@@ -47,13 +47,13 @@ impl Slot {
         self.position as usize
     }
 
-    /// Returns the hash as the table takes it, which looks at the first bits and at the last ones.
+    /// Widens the hash for the table, which uses both its highest and its lowest bits.
     fn table_hash(self) -> u64 {
         u64::from(self.hash) << 32 | u64::from(self.hash)
     }
 }
 
-/// The serialised keys of a run, one after the other.
+/// The serialized keys of a run, concatenated.
 #[derive(Debug, Default)]
 pub(super) struct KeyBatch {
     /// The bytes of all keys.
@@ -74,7 +74,7 @@ impl KeyBatch {
 }
 
 impl<V: Clone + 'static> Overlay<V> {
-    /// Makes an empty overlay over `store` of `backend`.
+    /// Creates an empty overlay over `store` of `backend`.
     pub(super) fn new(
         name: Arc<str>,
         store: usize,
@@ -128,7 +128,7 @@ impl<V: Clone + 'static> Overlay<V> {
         Ok(positions)
     }
 
-    /// Reads value and timestamp from the backend alone and keeps nothing.
+    /// Reads value and timestamp directly from the backend, without caching them.
     ///
     /// # Errors
     /// [`StateError`] if the backend cannot be read.
@@ -146,7 +146,7 @@ impl<V: Clone + 'static> Overlay<V> {
             return (slot.position(), false);
         }
         let position = entries.add(key);
-        let slot = Slot { position: position.try_into().expect("memory ends before"), ..sought };
+        let slot = Slot { position: position.try_into().expect("fewer than 2^32 entries fit in memory"), ..sought };
         self.positions.insert_unique(slot.table_hash(), slot, |slot| slot.table_hash());
         (position, true)
     }
@@ -183,7 +183,7 @@ impl<V: Clone + 'static> Overlay<V> {
     /// See [`Entries::take_held_back`].
     ///
     /// # Errors
-    /// As there.
+    /// The first error of `take`.
     pub(super) fn take_held_back<E>(
         &mut self,
         take: impl FnMut(HeldBackUpdate<'_, V>) -> Result<(), E>,
@@ -194,7 +194,7 @@ impl<V: Clone + 'static> Overlay<V> {
     /// See [`Entries::stage`].
     ///
     /// # Errors
-    /// [`StateError::Serde`] if a value cannot be serialised.
+    /// [`StateError::Serde`] if a value cannot be serialized.
     pub(super) fn stage(&mut self, changes: &mut Changes) -> Result<(), StateError> {
         if let Some(ordered) = &mut self.ordered {
             ordered.clear();
@@ -226,10 +226,10 @@ impl<V: Clone + 'static> Overlay<V> {
         self.entries.size_bytes()
     }
 
-    /// Forgets what was not used for longest until the rest weighs `limit_bytes`; only right after a commit.
-    pub(super) fn shed(&mut self, limit_bytes: usize) {
+    /// Evicts the least recently used entries down to `limit_bytes`. Call it only right after a commit.
+    pub(super) fn evict(&mut self, limit_bytes: usize) {
         let (positions, hasher) = (&mut self.positions, &self.hasher);
-        self.entries.shed(limit_bytes, |key, position| {
+        self.entries.evict(limit_bytes, |key, position| {
             let is_sought = |slot: &Slot| slot.position() == position;
             if let Ok(found) = positions.find_entry(Slot::of(key, hasher).table_hash(), is_sought) {
                 found.remove();
@@ -244,7 +244,7 @@ mod tests {
     use crate::serde::i64;
     use crate::state::MemoryBackend;
 
-    const AT_ONCE: ChangeRule = ChangeRule::SILENT;
+    const IMMEDIATE: ChangeRule = ChangeRule::SILENT;
 
     fn overlay(backend: &Arc<MemoryBackend>) -> Overlay<i64> {
         Overlay::new("counts".into(), 0, Arc::clone(backend) as Arc<dyn StateBackend>, Arc::new(i64()))
@@ -252,7 +252,7 @@ mod tests {
 
     fn set(overlay: &mut Overlay<i64>, key: &[u8], value: Option<i64>) {
         let position = overlay.locate(key).unwrap();
-        overlay.change(position, AT_ONCE, &Origin::default(), |_, _| (value, 1));
+        overlay.change(position, IMMEDIATE, &Origin::default(), |_, _| (value, 1));
     }
 
     fn commit(overlay: &mut Overlay<i64>, backend: &MemoryBackend) {
@@ -269,17 +269,17 @@ mod tests {
     }
 
     #[test]
-    fn an_overlay_reads_again_what_it_forgot_and_a_deletion_stays_one() {
+    fn evicted_values_are_reloaded_and_deletions_persist() {
         let backend = Arc::new(MemoryBackend::new(Vec::new()));
         let mut overlay = overlay(&backend);
         set(&mut overlay, b"a", Some(7));
         commit(&mut overlay, &backend);
-        overlay.shed(0);
+        overlay.evict(0);
         let position = overlay.locate(b"a").unwrap();
         assert_eq!(overlay.value(position), Some((&7, 1)));
         set(&mut overlay, b"a", None);
         commit(&mut overlay, &backend);
-        overlay.shed(0);
+        overlay.evict(0);
         let position = overlay.locate(b"a").unwrap();
         assert_eq!(overlay.value(position), None);
     }
@@ -290,7 +290,7 @@ mod tests {
         let mut overlay = overlay(&backend);
         set(&mut overlay, b"b", Some(2));
         commit(&mut overlay, &backend);
-        overlay.shed(0);
+        overlay.evict(0);
         let keys = KeyBatch { bytes: b"abb".to_vec(), ends: vec![Some(1), None, Some(2), Some(3)] };
         let positions = overlay.locate_all(&keys).unwrap();
         assert_eq!((positions[1], positions[2]), (None, positions[3]));
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_used_again_stays_longer_in_memory() {
+    fn recently_used_entries_are_evicted_last() {
         let backend = Arc::new(MemoryBackend::new(Vec::new()));
         let mut overlay = overlay(&backend);
         for key in [b"a", b"b", b"c", b"d"] {
@@ -330,7 +330,7 @@ mod tests {
         commit(&mut overlay, &backend);
         overlay.locate(b"a").unwrap();
         let half = overlay.size_bytes() / 2;
-        overlay.shed(half);
+        overlay.evict(half);
         assert_eq!(overlay.size_bytes(), half);
         let is_in_memory = |overlay: &Overlay<i64>, key: &[u8]| {
             overlay.positions.iter().any(|slot| overlay.entries.key(slot.position()) == key)

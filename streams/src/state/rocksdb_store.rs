@@ -1,13 +1,14 @@
-//! A backend in RocksDB: one database per task.
+//! The RocksDB backend, with one database per task.
 //!
-//! One column family per store, named like the store, and the default one for checkpoints (key: the store's name). No
-//! write-ahead log: the changelog is that log. `atomic_flush` writes all families together, so after a crash the database
-//! is the state of some earlier commit, with the changelog offset of that same commit.
+//! Each store has a column family of the same name, and the default family holds the checkpoints, keyed by
+//! store name. The write-ahead log is disabled, because the changelog serves that purpose. `atomic_flush`
+//! flushes all families together, so after a crash the database holds the state and changelog offsets of one
+//! earlier commit.
 //!
 //! RocksDB finds most corruption only when it reads the block. The task then fails and leaves a marker file, so that the
 //! next open reports the corruption and the state is restored.
 //!
-//! Expired windows are removed by compaction, which reads the boundary that commits move.
+//! A compaction filter removes expired windows, using the boundary that commits advance.
 
 use std::collections::HashMap;
 use std::path::Path;
@@ -32,20 +33,23 @@ use view::{RocksDbView, range_options, visit_entries};
 
 /// Unflushed changes after which a commit also begins a flush, so that a replay after a crash stays short.
 const FLUSH_AFTER_RECORDS: u64 = 500_000;
-/// Less than a write buffer (64 MiB) has room for: RocksDB flushes a full one by itself, and the rest would become a file too.
+/// Less than a memtable (64 MiB). RocksDB flushes a full one itself, and the remainder would become a
+/// separate small file.
 const FLUSH_AFTER_BYTES: u64 = 48 * 1024 * 1024;
-/// From how many flushed files on they are merged, usually and while a long restore goes on: fewer merges write each row less often.
-const FILES_TO_MERGE: &str = "4";
-const FILES_TO_MERGE_WHILE_RESTORING: &str = "30";
-/// From how many files on writes are slowed down, and stopped, until some are merged: what a restore leaves must not hold up commits.
-const FILES_THAT_SLOW: i32 = 60;
-const FILES_THAT_STOP: i32 = 80;
+/// The level-0 compaction trigger, normally and during a long restore, when fewer compactions reduce write
+/// amplification.
+const L0_COMPACTION_TRIGGER: &str = "4";
+const L0_COMPACTION_TRIGGER_WHILE_RESTORING: &str = "30";
+/// The level-0 slowdown and stop triggers. They are high so that the files left by a restore do not stall
+/// commits.
+const L0_SLOWDOWN_TRIGGER: i32 = 60;
+const L0_STOP_TRIGGER: i32 = 80;
 const BLOOM_BITS_PER_KEY: f64 = 10.0;
 const BLOCK_BYTES: usize = 16 * 1024;
-/// Index and filter of a file take a megabyte or two. They are read in pieces of this size, so that a cache that has no room for those of
-/// all files has what is in use.
-const INDEX_PIECE_BYTES: usize = 64 * 1024;
-/// From level 0 on; the last one is that of all further levels.
+/// The size of index and filter partitions. A file's index and filter take one or two megabytes; partitioning
+/// lets a small cache hold just the parts in use.
+const INDEX_PARTITION_BYTES: usize = 64 * 1024;
+/// Compression by level, from level 0; the last entry applies to all further levels.
 const LEVEL_COMPRESSION: [DBCompressionType; 2] = [DBCompressionType::None, DBCompressionType::Lz4];
 const MAX_OPEN_FILES: i32 = 256;
 /// The file that marks a database as corrupt; it holds the error message.
@@ -77,36 +81,38 @@ const PROPERTIES: &[&str] = &[
     "total-sst-files-size",
 ];
 
-/// Returns the column family of a store: that of checkpoints has a name that stores may have too.
+/// Returns the column family of a store. A store named `default` must not share the family of the
+/// checkpoints.
 fn family_name(store: &str) -> &str {
     if store == "default" { "store:default" } else { store }
 }
 
-/// A write buffer takes its memory in pieces of this size where many databases share it, most of which have few rows.
-const SMALL_PIECE_BYTES: usize = 64 * 1024;
+/// The memtable arena block size when many databases, most of them small, share the budget.
+const SMALL_ARENA_BLOCK_BYTES: usize = 64 * 1024;
 
 /// The memory that the databases of a process share: block cache and write buffers.
 #[derive(Clone)]
 pub struct StateMemory {
     cache: Cache,
     write_buffers: WriteBufferManager,
-    /// In what pieces a write buffer takes it; 0 leaves that to RocksDB, which takes 1 MiB.
-    piece_bytes: usize,
+    /// The memtable arena block size; 0 uses the RocksDB default of 1 MiB.
+    arena_block_bytes: usize,
 }
 
 impl StateMemory {
-    /// Makes a budget of `limit_bytes` for blocks and write buffers together; buffers take up to half of it.
+    /// Creates a budget of `limit_bytes` for the block cache and write buffers together. Write buffers use up
+    /// to half of it.
     #[must_use]
     pub fn new(limit_bytes: usize) -> Self {
         let cache = Cache::new_hyper_clock_cache(limit_bytes, 0);
         let write_buffers =
             WriteBufferManager::new_write_buffer_manager_with_cache(limit_bytes / 2, false, cache.clone());
-        Self { cache, write_buffers, piece_bytes: 0 }
+        Self { cache, write_buffers, arena_block_bytes: 0 }
     }
 
-    /// Makes such a budget for the databases of many applications.
+    /// Creates a budget for the databases of many applications.
     pub(crate) fn for_many(limit_bytes: usize) -> Self {
-        Self { piece_bytes: SMALL_PIECE_BYTES, ..Self::new(limit_bytes) }
+        Self { arena_block_bytes: SMALL_ARENA_BLOCK_BYTES, ..Self::new(limit_bytes) }
     }
 }
 
@@ -120,7 +126,7 @@ pub(crate) struct RocksDbBackend {
 }
 
 impl RocksDbBackend {
-    /// Opens the database at `path`, creating it and what it lacks of `layouts`.
+    /// Opens the database at `path`, creating it and any missing column families.
     pub(crate) fn open(
         path: &Path,
         layouts: &[StoreLayout],
@@ -148,7 +154,7 @@ impl RocksDbBackend {
             let options = family_options(memory, layout.expiry.clone());
             families.push(ColumnFamilyDescriptor::new(family_name(&layout.name), options));
         }
-        // RocksDB opens only with all its families: those of stores that left the topology stay as they are.
+        // RocksDB must open all existing families, including those of stores removed from the topology.
         for name in known {
             if name != "default" && !layouts.iter().any(|layout| family_name(&layout.name) == name) {
                 families.push(ColumnFamilyDescriptor::new(name, family_options(memory, None)));
@@ -180,7 +186,8 @@ impl RocksDbBackend {
         noted(&self.database, StateError::rocksdb("commit to", "of the task".to_owned(), source))
     }
 
-    /// Flushes all families together. If that is not waited for, only the flush before it is: memory holds two at most.
+    /// Flushes all families atomically. Without `is_awaited` it waits only for the previous flush, so at most
+    /// two memtables are in memory.
     fn flush_together(&self, is_awaited: bool) -> Result<(), StateError> {
         let _one_at_a_time = self.flushing.lock();
         let default = self.database.cf_handle("default").expect("every database has the default family");
@@ -189,7 +196,7 @@ impl RocksDbBackend {
         let mut options = FlushOptions::default();
         options.set_wait(is_awaited);
         match self.database.flush_cfs_opt(&families, &options) {
-            // Merges are far behind, and the next commit waits for them. It tries again.
+            // Compaction is far behind. The next commit stalls for it and retries the flush.
             Err(error) if !is_awaited && error.kind() == ErrorKind::TryAgain => return Ok(()),
             flushed => flushed.map_err(|source| self.failed_commit(source))?,
         }
@@ -239,9 +246,9 @@ impl StateBackend for RocksDbBackend {
     }
 
     fn apply(&self, changes: &Changes, checkpoints: &[(usize, StoreCheckpoint)]) -> Result<(), StateError> {
-        // Each has a few bytes in front of key and value.
+        // Each batch entry has a few bytes of overhead.
         let mut batch = WriteBatch::with_capacity_bytes(changes.size_bytes() + 8 * changes.len());
-        // In the order of keys: what is inserted next to the last one finds its way in the processor's caches.
+        // Inserting in key order keeps the memtable's search path in the CPU caches.
         let mut family: Option<(usize, &ColumnFamily)> = None;
         for change in changes.latest_in_order() {
             let (_, family) = match family {
@@ -272,12 +279,12 @@ impl StateBackend for RocksDbBackend {
         self.flush_together(true)
     }
 
-    fn note_restore(&self, is_going_on: bool) {
-        let files = if is_going_on { FILES_TO_MERGE_WHILE_RESTORING } else { FILES_TO_MERGE };
+    fn note_restore(&self, is_restoring: bool) {
+        let files = if is_restoring { L0_COMPACTION_TRIGGER_WHILE_RESTORING } else { L0_COMPACTION_TRIGGER };
         for store in self.stores.keys() {
             let options = [("level0_file_num_compaction_trigger", files)];
             if let Err(error) = self.database.set_options_cf(self.family(*store), &options) {
-                tracing::warn!(%error, store = %self.name(*store), "the files of a store are merged as before");
+                tracing::warn!(%error, store = %self.name(*store), "cannot change the compaction trigger");
             }
         }
     }
@@ -301,16 +308,16 @@ fn family_options(memory: &StateMemory, expiry: Option<Arc<Expiry>>) -> Options 
     blocks.set_bloom_filter(BLOOM_BITS_PER_KEY, false);
     blocks.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     blocks.set_partition_filters(true);
-    blocks.set_metadata_block_size(INDEX_PIECE_BYTES);
+    blocks.set_metadata_block_size(INDEX_PARTITION_BYTES);
     blocks.set_cache_index_and_filter_blocks(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
     let mut options = Options::default();
     options.set_block_based_table_factory(&blocks);
-    options.set_arena_block_size(memory.piece_bytes);
-    // What a flush writes is soon written again.
+    options.set_arena_block_size(memory.arena_block_bytes);
+    // Level 0 is uncompressed, because its files are soon rewritten.
     options.set_compression_per_level(&LEVEL_COMPRESSION);
-    options.set_level_zero_slowdown_writes_trigger(FILES_THAT_SLOW);
-    options.set_level_zero_stop_writes_trigger(FILES_THAT_STOP);
+    options.set_level_zero_slowdown_writes_trigger(L0_SLOWDOWN_TRIGGER);
+    options.set_level_zero_stop_writes_trigger(L0_STOP_TRIGGER);
     if let Some(expiry) = expiry {
         options.set_compaction_filter("expired rows", move |_level, key, _value| {
             if expiry.is_expired(key) { CompactionDecision::Remove } else { CompactionDecision::Keep }

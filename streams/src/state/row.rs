@@ -1,4 +1,5 @@
-//! The keys of rows that belong to a time: windows, sessions, versions. Bytes are those of Kafka's stores and changelogs.
+//! The key formats of window, session and versioned stores. Window and session keys match Kafka's stores and
+//! changelogs.
 //!
 //! ```text
 //! window     key | i64 start of the window, ms | i32 sequence number, 0 unless duplicates are kept
@@ -10,7 +11,7 @@
 
 use crate::windows::Window;
 
-/// When a row is: its time in milliseconds, and a number that tells rows of one time apart.
+/// The time of a row in milliseconds, and a number that distinguishes rows with the same time.
 pub(crate) type RowTime = (i64, i64);
 
 /// How key and time become a stored key.
@@ -25,8 +26,8 @@ pub(crate) enum RowFormat {
 }
 
 const TIME_BYTES: usize = size_of::<i64>();
-/// The last time that is asked for, two million years from now: up to there the first byte is 0, so that the rows of longer keys
-/// that begin alike lie outside of a span without end.
+/// The upper bound of time ranges, about two million years from now. Up to it the first byte is 0, which
+/// keeps longer keys with the same prefix out of an unbounded range.
 const LAST_TIME_MS: i64 = (1 << 56) - 2;
 
 impl RowFormat {
@@ -49,7 +50,7 @@ impl RowFormat {
         }
     }
 
-    /// Returns the key within a stored key, and when the row is; nothing if it is too short.
+    /// Splits a stored key into key and row time; `None` if it is too short.
     pub(super) fn read(self, stored: &[u8]) -> Option<(&[u8], RowTime)> {
         let (key, suffix) = stored.split_at_checked(stored.len().checked_sub(self.suffix_bytes())?)?;
         let (time, rest) = suffix.split_first_chunk::<TIME_BYTES>()?;
@@ -61,7 +62,8 @@ impl RowFormat {
         Some((key, (i64::from_be_bytes(*time), number)))
     }
 
-    /// Returns the first stored key and the end of those that the rows of `key` with `min_ms <= time <= last_ms` have.
+    /// Returns the stored key range, with exclusive end, of the rows of `key` with `min_ms <= time <=
+    /// last_ms`.
     pub(super) fn span(self, key: &[u8], min_ms: i64, last_ms: i64) -> (Vec<u8>, Vec<u8>) {
         let bound = |row: RowTime| {
             let mut bytes = Vec::with_capacity(key.len() + self.suffix_bytes());
@@ -72,7 +74,7 @@ impl RowFormat {
         (bound((min_ms.max(0), 0)), bound(((last_ms.min(LAST_TIME_MS) + 1).max(0), 0)))
     }
 
-    /// Returns the window that a row is, where windows have `size_ms`.
+    /// Returns the window of a row, given the window size.
     pub(crate) fn window(self, (time, number): RowTime, size_ms: i64) -> Window {
         match self {
             Self::Session => Window { start_ms: number, end_ms: time },

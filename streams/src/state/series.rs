@@ -1,12 +1,13 @@
-//! The write-back overlay of a store whose rows belong to a key and a time.
+//! The overlay (write-back cache) of a store whose rows are keyed by key and time.
 //!
 //! ```text
 //! key -> rows by time -> position in `entries`
 //!        [ on disk only | complete_from_ms ... all rows in memory ... ]
 //! ```
 //!
-//! Recent rows, those that windows and joins ask for again and again, are found without the backend: for each key, all
-//! rows from some time on are in memory, and no key that has nothing in memory has rows on disk from `disk_end_ms` on.
+//! Recent rows, which windows and joins read repeatedly, are found without the backend. For each cached key,
+//! all rows from `complete_from_ms` on are in memory. A key that is not cached has no rows on disk from
+//! `disk_end_ms` on.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -28,7 +29,7 @@ use crate::serde::Serde;
 /// Estimated bytes of a key that is in memory, with or without rows.
 const SERIES_BYTES: usize = 128;
 
-/// See the module.
+/// The cached rows of a store, indexed by key and ordered by time.
 pub(super) struct SeriesOverlay<V> {
     backend: Arc<dyn StateBackend>,
     entries: Entries<V>,
@@ -41,13 +42,13 @@ pub(super) struct SeriesOverlay<V> {
 struct Series {
     /// In the order of time; positions in the entries.
     rows: VecDeque<(RowTime, usize)>,
-    /// From this time on no row is missing.
+    /// All rows from this time on are cached.
     complete_from_ms: i64,
 }
 
 impl Series {
     fn find(&self, row: RowTime) -> Result<usize, usize> {
-        // New rows come last, nearly always.
+        // New rows are almost always the latest.
         match self.rows.back() {
             Some((last, _)) if *last < row => Err(self.rows.len()),
             _ => self.rows.binary_search_by_key(&row, |(row, _)| *row),
@@ -62,7 +63,7 @@ impl Series {
 }
 
 impl<V: Clone + 'static> SeriesOverlay<V> {
-    /// Makes an overlay over `store` of `backend`, which has no row after `last_time_ms`.
+    /// Creates an overlay over `store` of `backend`, which has no row after `last_time_ms`.
     pub(super) fn new(
         entries: Entries<V>,
         backend: Arc<dyn StateBackend>,
@@ -73,12 +74,12 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
         Self { backend, entries, format, series: HashMap::new(), disk_end_ms }
     }
 
-    /// Makes an overlay's entries.
+    /// Creates an overlay's entries.
     pub(super) fn entries(name: Arc<str>, store: usize, values: Arc<dyn Serde<V>>) -> Entries<V> {
         Entries::new(name, store, values)
     }
 
-    /// Returns the rows of `key` that are in memory, and what else is needed to read others.
+    /// Returns the cached rows of `key`, and a loader for the others.
     fn series(&mut self, key: &[u8]) -> (&mut Series, Rows<'_, V>) {
         let complete_from_ms = self.disk_end_ms;
         let new = || Series { rows: VecDeque::new(), complete_from_ms };
@@ -98,7 +99,7 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
         }
     }
 
-    /// Adds a row behind those of the same key and time, and returns its position.
+    /// Appends a row after any with the same key and time, and returns its row time and position.
     ///
     /// # Errors
     /// [`StateError`] if the backend cannot be read.
@@ -111,8 +112,8 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
         Ok((row, rows.add(series, key, row, place)?))
     }
 
-    /// Returns the rows of `key` with `min_ms <= time <= last_ms`, in the order of time: when, value, timestamp. Those before
-    /// `min_live_ms` are forgotten, whether they were written or not.
+    /// Returns row time, value and timestamp of the rows of `key` with `min_ms <= time <= last_ms`, in time
+    /// order. Rows before `min_live_ms` are evicted, even if they were never written.
     ///
     /// # Errors
     /// [`StateError`] if the backend cannot be read.
@@ -170,7 +171,7 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
     /// See [`Entries::take_held_back`].
     ///
     /// # Errors
-    /// As there.
+    /// The first error of `take`.
     pub(super) fn take_held_back<E>(
         &mut self,
         take: impl FnMut(HeldBackUpdate<'_, V>) -> Result<(), E>,
@@ -181,7 +182,7 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
     /// See [`Entries::stage`]; rows before `min_live_ms` are not written.
     ///
     /// # Errors
-    /// [`StateError::Serde`] if a value cannot be serialised.
+    /// [`StateError::Serde`] if a value cannot be serialized.
     pub(super) fn stage(&mut self, changes: &mut Changes, min_live_ms: i64) -> Result<(), StateError> {
         let format = self.format;
         self.entries.stage(changes, |key| format.time_of(key).is_none_or(|time| time >= min_live_ms))
@@ -192,8 +193,8 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
         self.entries.size_bytes() + self.series.len() * SERIES_BYTES
     }
 
-    /// Forgets the rows before `min_ms`; only right after a commit.
-    pub(super) fn shed(&mut self, min_ms: i64) {
+    /// Evicts the rows before `min_ms`. Call it only right after a commit.
+    pub(super) fn evict(&mut self, min_ms: i64) {
         let entries = &mut self.entries;
         self.series.retain(|_, series| {
             while let Some((_, position)) = series.rows.pop_front_if(|((time, _), _)| *time < min_ms) {
@@ -206,7 +207,7 @@ impl<V: Clone + 'static> SeriesOverlay<V> {
     }
 }
 
-/// Where rows are, beside the series of a key.
+/// Loads rows from the backend into the series of a key.
 struct Rows<'a, V> {
     backend: &'a dyn StateBackend,
     entries: &'a mut Entries<V>,
@@ -214,7 +215,7 @@ struct Rows<'a, V> {
 }
 
 impl<V: Clone + 'static> Rows<'_, V> {
-    /// Adds a row at its place, with what the backend has of it.
+    /// Inserts a row at `place`, loading its stored value if there is one.
     fn add(
         &mut self,
         series: &mut Series,
@@ -235,7 +236,7 @@ impl<V: Clone + 'static> Rows<'_, V> {
         Ok(position)
     }
 
-    /// Has all rows of `key` from `min_ms` on in memory.
+    /// Loads all rows of `key` from `min_ms` on.
     fn load(&mut self, series: &mut Series, key: &[u8], min_ms: i64) -> Result<(), StateError> {
         if min_ms >= series.complete_from_ms {
             return Ok(());
@@ -248,7 +249,8 @@ impl<V: Clone + 'static> Rows<'_, V> {
         let (min, end) = (bound(min_ms), bound(series.complete_from_ms));
         for entry in BackendRange::new(self.backend, self.entries.store(), &min, Some(&end)) {
             let (stored_key, stored) = entry?;
-            // Longer keys that begin with this one lie between its rows; what is in memory is newer.
+            // Longer keys with this key as prefix can sort between its rows. Cached rows are newer than
+            // stored ones.
             if let Some((found_key, row)) = self.format.read(&stored_key)
                 && found_key == key
                 && let Err(place) = series.find(row)
@@ -262,7 +264,7 @@ impl<V: Clone + 'static> Rows<'_, V> {
         Ok(())
     }
 
-    /// Forgets the first rows if nobody sees them any more, unless their updates are still to be forwarded.
+    /// Evicts leading rows that are expired or deleted, unless their updates are still held back.
     fn expire(&mut self, series: &mut Series, min_live_ms: i64) {
         let entries = &mut *self.entries;
         let is_expired = |((time, _), position): &mut (RowTime, usize)| {
@@ -286,7 +288,7 @@ mod tests {
     use crate::serde::i64;
     use crate::state::MemoryBackend;
 
-    const AT_ONCE: ChangeRule = ChangeRule::SILENT;
+    const IMMEDIATE: ChangeRule = ChangeRule::SILENT;
 
     #[derive(Debug, Clone)]
     enum Step {
@@ -298,7 +300,7 @@ mod tests {
     }
 
     fn step() -> impl Strategy<Value = Step> {
-        // One key begins with the other and continues like a time.
+        // One key is a prefix of the other, whose next byte looks like the start of a timestamp.
         let key = || {
             prop_oneof![
                 proptest::strategy::Just(b"a".as_slice()),
@@ -342,7 +344,7 @@ mod tests {
                         let position = overlay.locate(key, (time, 0)).unwrap();
                         let found = overlay.entries.value(position).map(|(value, _)| *value);
                         prop_assert_eq!(found, model.get(&(key, time)).copied());
-                        overlay.change(position, AT_ONCE, &Origin::default(), |_, _| (value, time));
+                        overlay.change(position, IMMEDIATE, &Origin::default(), |_, _| (value, time));
                         match value {
                             Some(value) => model.insert((key, time), value),
                             None => model.remove(&(key, time)),
@@ -361,7 +363,7 @@ mod tests {
                     Step::Commit => commit(&mut overlay, &backend),
                     Step::Shed(min) => {
                         commit(&mut overlay, &backend);
-                        overlay.shed(min);
+                        overlay.evict(min);
                     }
                     Step::Reopen => {
                         commit(&mut overlay, &backend);

@@ -1,11 +1,12 @@
-//! Values of a key and a time: windows, sessions, the records of a join.
+//! The store for values keyed by key and time: windows, sessions and the records of stream-stream joins.
 //!
 //! ```text
-//! key: see `row`                     value: i64 big-endian timestamp | serialised value
+//! key: see `row`                     value: i64 big-endian timestamp | serialized value
 //! ```
 //!
-//! A key is selected first; what follows is about its rows. Rows older than the store keeps are invisible, and are not
-//! stored: how far time has come is what the store has seen in its rows, as in Kafka's stores.
+//! The caller first selects a key, and later calls apply to that key's rows. Rows past the retention are
+//! neither visible nor stored. As in Kafka's stores, retention is measured from the latest row that the store
+//! has seen.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -27,7 +28,7 @@ use crate::windows::{Window, Windowed};
 /// Updates of the rows of a windowed table.
 pub(crate) type WindowUpdates<K, V> = Vec<Record<Windowed<K>, Change<V>>>;
 
-/// See the module.
+/// A window, session or join store of one task.
 pub(crate) struct SeriesStore<K, V> {
     keys: Arc<dyn Serde<K>>,
     rows: SeriesOverlay<V>,
@@ -35,22 +36,23 @@ pub(crate) struct SeriesStore<K, V> {
     rule: ChangeRule,
     retention_ms: i64,
     times: StoreTimes,
-    /// The serialised key that was selected.
+    /// The serialized key that was selected.
     selected: Vec<u8>,
-    /// Rows in the order of their times, if somebody asks for those whose time has come.
+    /// The rows in time order, if an operator uses `take_due`.
     waiting: Option<BTreeSet<WaitingRow>>,
     backend: Arc<dyn StateBackend>,
     index: usize,
 }
 
-/// A row that waits, in the order of Kafka Streams' stores: time, start of the session, key, sequence number.
+/// The sort key of a waiting row, in the order of Kafka Streams' stores: time, session start, key, sequence
+/// number.
 type WaitingRow = (i64, i64, Bytes, i64);
 
-/// A row whose time has come.
+/// A row returned by `take_due`.
 pub(crate) struct DueRow<K, V> {
     /// The key.
     pub(crate) key: K,
-    /// When it is.
+    /// The row time.
     pub(crate) row: RowTime,
     /// The value.
     pub(crate) value: V,
@@ -59,9 +61,9 @@ pub(crate) struct DueRow<K, V> {
 }
 
 impl<K: Data, V: Data> SeriesStore<K, V> {
-    /// Makes the store that `setup` describes.
+    /// Creates the store that `setup` describes.
     pub(crate) fn new(setup: StoreSetup, serdes: StoreSerdes<K, V>) -> Self {
-        let format = setup.kind.row_format().expect("only kinds whose rows have a time are made here");
+        let format = setup.kind.row_format().expect("a series store has a kind with timed rows");
         let rule = setup.rule();
         let entries = SeriesOverlay::entries(setup.name, setup.index, serdes.value);
         let times = setup.checkpoint.times;
@@ -79,12 +81,12 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         }
     }
 
-    /// Returns how far event time has come.
+    /// Returns the greatest record timestamp seen so far.
     pub(crate) fn stream_time_ms(&self) -> i64 {
         self.times.stream_time_ms
     }
 
-    /// Has the rows from `min_ms` on wait for [`take_due`](Self::take_due).
+    /// Starts tracking rows for [`take_due`](Self::take_due), including the stored ones from `min_ms` on.
     ///
     /// # Errors
     /// [`StateError`] if the backend cannot be read.
@@ -101,7 +103,7 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         Ok(())
     }
 
-    /// Returns the waiting rows up to `last_ms`, in the order of their times and then of their serialised keys.
+    /// Returns the waiting rows up to `last_ms`, in the order of their times and then of their serialized keys.
     ///
     /// # Errors
     /// [`StateError`] if a row cannot be read.
@@ -123,16 +125,16 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         Ok(due)
     }
 
-    /// Takes note of a record's timestamp and returns the stream time: the greatest timestamp so far, milliseconds.
+    /// Advances the stream time to a record's timestamp if that is greater, and returns the stream time.
     pub(crate) fn observe(&mut self, timestamp: i64) -> i64 {
         self.times.stream_time_ms = self.times.stream_time_ms.max(timestamp);
         self.times.stream_time_ms
     }
 
-    /// Selects the key that the following calls are about; returns false, and selects nothing, if it is null.
+    /// Selects the key for the following calls; returns false if it is null.
     ///
     /// # Errors
-    /// [`StateError::Serde`] if the key cannot be serialised.
+    /// [`StateError::Serde`] if the key cannot be serialized.
     pub(crate) fn select(&mut self, key: &K) -> Result<bool, StateError> {
         self.selected.clear();
         let presence = self.keys.serialize(key, &mut self.selected).map_err(self.serde_error())?;
@@ -142,7 +144,7 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
     /// Selects a key that must not be null.
     ///
     /// # Errors
-    /// [`StateError`] if it is, or cannot be serialised.
+    /// [`StateError`] if the key is null or cannot be serialized.
     pub(super) fn select_present(&mut self, key: &K) -> Result<(), StateError> {
         if self.select(key)? {
             return Ok(());
@@ -155,17 +157,18 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         move |source| StateError::Serde { store: name.to_string(), source }
     }
 
-    /// Returns the earliest time of a row that is kept, milliseconds.
+    /// Returns the earliest row time within the retention, in milliseconds.
     pub(crate) fn min_live_ms(&self) -> i64 {
         self.times.last_row_ms.saturating_sub(self.retention_ms).saturating_add(1)
     }
 
-    /// Returns the time of the first row that may not be forgotten: one that waits is needed until its time has come.
+    /// Returns the earliest row time that must be kept. Waiting rows are needed until they are due, even past
+    /// the retention.
     fn min_needed_ms(&self) -> i64 {
         if self.waiting.is_some() { i64::MIN } else { self.min_live_ms() }
     }
 
-    /// Returns the rows with `min_ms <= time <= last_ms`, in the order of time: when, value, timestamp.
+    /// Returns row time, value and timestamp of the rows with `min_ms <= time <= last_ms`, in time order.
     ///
     /// # Errors
     /// [`StateError`] if the backend cannot be read.
@@ -178,8 +181,8 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         self.rows.fetch(&self.selected, (min_ms, last_ms), self.min_needed_ms())
     }
 
-    /// Returns the rows of all keys with `min_ms <= time <= last_ms`, in the order of their serialised keys and times: key,
-    /// when, value, timestamp.
+    /// Returns key, row time, value and timestamp of all rows with `min_ms <= time <= last_ms`, ordered by
+    /// serialized key and time.
     pub(super) fn fetch_all(
         &self,
         min_ms: i64,
@@ -198,8 +201,8 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         })
     }
 
-    /// Replaces value and timestamp of a row by what `change` makes of the old ones (no value and -1 for a new row).
-    /// Returns nothing for a row that is older than the store keeps.
+    /// Replaces the value and timestamp of a row with the result of `change`, which receives the old ones
+    /// (`None` and -1 for a new row). Returns `None` for a row past the retention.
     ///
     /// # Errors
     /// [`StateError`] if the backend cannot be read.
@@ -216,7 +219,7 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         Ok(self.change(row, rule, origin, change)?.map(|changed| Update::new(rule, changed)))
     }
 
-    /// Stores a row, or removes it, without an update. Returns false for one that is older than the store keeps.
+    /// Stores or removes a row without forwarding an update. Returns false for a row past the retention.
     ///
     /// # Errors
     /// [`StateError`] if the backend cannot be read.
@@ -252,7 +255,7 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         Ok(Some(changed))
     }
 
-    /// Adds a row beside those of the same key and time.
+    /// Appends a row, keeping any others with the same key and time.
     ///
     /// # Errors
     /// [`StateError`] if the backend cannot be read.
@@ -268,8 +271,8 @@ impl<K: Data, V: Data> SeriesStore<K, V> {
         Ok(())
     }
 
-    /// Returns the updates that were held back, in the order of each row's last update. `window` says which window a row
-    /// is.
+    /// Returns the held-back updates, in the order of each row's last update. `window` maps a row to its
+    /// window.
     ///
     /// # Errors
     /// [`StateError`] if a stored key cannot be read back.
@@ -312,11 +315,11 @@ impl<K: Data, V: Data> StateStore for SeriesStore<K, V> {
         self.rows.size_bytes()
     }
 
-    fn shed(&mut self, limit_bytes: usize) {
-        // The older rows go first: the recent ones are asked for soonest.
+    fn evict(&mut self, limit_bytes: usize) {
+        // Evict the oldest rows first, since recent ones are read most often.
         for kept_ms in [self.retention_ms, self.retention_ms / 4, self.retention_ms / 16, 0] {
             if self.rows.size_bytes() > limit_bytes {
-                self.rows.shed(self.times.last_row_ms.saturating_sub(kept_ms).saturating_add(1));
+                self.rows.evict(self.times.last_row_ms.saturating_sub(kept_ms).saturating_add(1));
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Session stores as processors see them.
+//! The session store handle of the Processor API.
 
 use super::series_store::SeriesStore;
 use super::{StateError, StoreEntry};
@@ -11,7 +11,7 @@ use crate::windows::{Window, Windowed};
 pub struct SessionStore<'a, K, V>(&'a mut SeriesStore<K, V>);
 
 impl<'a, K: Data, V: Data> SessionStore<'a, K, V> {
-    /// Makes a handle on a store.
+    /// Creates a handle on a store.
     pub(crate) fn new(rows: &'a mut SeriesStore<K, V>) -> Self {
         Self(rows)
     }
@@ -19,7 +19,7 @@ impl<'a, K: Data, V: Data> SessionStore<'a, K, V> {
     /// Returns the value of a session.
     ///
     /// # Errors
-    /// [`StateError`] if the key is null or cannot be serialised, or the store cannot be read.
+    /// [`StateError`] if the key is null or cannot be serialized, or the store cannot be read.
     pub fn get(&mut self, session: &Windowed<K>) -> Result<Option<V>, StateError> {
         let Window { start_ms, end_ms } = session.window;
         let mut found = self.find_sessions(&session.key, end_ms, start_ms)?;
@@ -27,8 +27,8 @@ impl<'a, K: Data, V: Data> SessionStore<'a, K, V> {
         Ok(found.map(|entry| entry.value))
     }
 
-    /// Returns the sessions of `key` that end at `min_end_ms` or later and start at `last_start_ms` or earlier, the one that
-    /// ends first first.
+    /// Returns the sessions of `key` that end at `min_end_ms` or later and start at `last_start_ms` or
+    /// earlier, ordered by end time.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -48,7 +48,7 @@ impl<'a, K: Data, V: Data> SessionStore<'a, K, V> {
         ))
     }
 
-    /// Iterates over the sessions of all keys in the order of their serialised keys.
+    /// Iterates over the sessions of all keys in the order of their serialized keys.
     pub fn all(&mut self) -> impl Iterator<Item = Result<StoreEntry<Windowed<K>, V>, StateError>> {
         self.0.fetch_all(0, i64::MAX).map(|row| {
             let (key, (end_ms, start_ms), value, timestamp) = row?;
@@ -56,8 +56,8 @@ impl<'a, K: Data, V: Data> SessionStore<'a, K, V> {
         })
     }
 
-    /// Stores the value of a session; `timestamp`, in milliseconds, is the value's. Returns false, and stores nothing, if
-    /// the session is older than the store keeps.
+    /// Stores the value of a session with `timestamp`, in milliseconds. Returns false, and stores nothing, if
+    /// the session is past the retention.
     ///
     /// # Errors
     /// As [`get`](Self::get).

@@ -1,4 +1,4 @@
-//! What every store of a task has in common: how a task makes it, commits it and lets go of its memory.
+//! The kinds, settings and common interface of state stores: creation, commit and cache eviction.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -12,17 +12,17 @@ use super::row::RowFormat;
 use crate::record::Change;
 use crate::serde::Serde;
 
-/// When the updates of a table reach what follows it.
+/// When a table forwards its updates downstream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Emission {
-    /// Once per key and commit, with the latest value: what Kafka Streams does with its record cache.
+    /// Once per key and commit, with the latest value, like Kafka Streams with its record cache.
     #[default]
     Coalesced,
-    /// Every update at once: what Kafka Streams does with `statestore.cache.max.bytes=0`.
+    /// Every update immediately, like Kafka Streams with `statestore.cache.max.bytes=0`.
     EveryUpdate,
 }
 
-/// What kind of store it is; times are in milliseconds.
+/// The kind of a store; times are in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum StoreKind {
     /// One value per key.
@@ -44,15 +44,15 @@ pub(crate) enum StoreKind {
     },
     /// The values a key has had, each valid from its timestamp on.
     Versioned {
-        /// How far back a value can be asked for.
+        /// The history retention.
         history_ms: i64,
     },
-    /// Records that wait for their time.
+    /// Buffered records that are released by time.
     Buffer,
 }
 
 impl StoreKind {
-    /// Returns what it is called.
+    /// Returns the name used in messages and in the state directory.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::KeyValue => "key-value",
@@ -64,17 +64,17 @@ impl StoreKind {
         }
     }
 
-    /// Says whether it has one value per key and window.
+    /// Returns whether it has one value per key and window.
     pub(crate) fn is_window(self) -> bool {
         matches!(self, Self::Window { .. })
     }
 
-    /// Says whether it has one value per key and session.
+    /// Returns whether it has one value per key and session.
     pub(crate) fn is_session(self) -> bool {
         matches!(self, Self::Session { .. })
     }
 
-    /// Returns how rows are stored, where rows have a time.
+    /// Returns the key format, if rows are keyed by time.
     pub(crate) fn row_format(self) -> Option<RowFormat> {
         match self {
             Self::KeyValue | Self::Buffer => None,
@@ -84,10 +84,11 @@ impl StoreKind {
         }
     }
 
-    /// Returns after how much time rows may be removed.
+    /// Returns the retention, if compaction may remove old rows.
     pub(crate) fn retention_ms(self) -> Option<i64> {
         match self {
-            // Of each key, the last version before the history is still the current one: who writes removes.
+            // A key's last version before the history retention is still valid, so versions are only removed
+            // on write.
             Self::KeyValue | Self::Buffer | Self::Versioned { .. } => None,
             Self::Window { retention_ms }
             | Self::JoinWindow { retention_ms }
@@ -98,9 +99,7 @@ impl StoreKind {
 
 /// The serdes of a store, as the topology keeps them for queries.
 pub(crate) struct StoreSerdes<K, V> {
-    /// Of the keys.
     pub(crate) key: Arc<dyn Serde<K>>,
-    /// Of the values.
     pub(crate) value: Arc<dyn Serde<V>>,
 }
 
@@ -110,25 +109,26 @@ impl<K, V> Clone for StoreSerdes<K, V> {
     }
 }
 
-/// Whether a table sends the value before with each update: decided while the topology is built, by those who need it.
+/// Whether a table includes the previous value in its updates. Downstream operators request it while the
+/// topology is built.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct OldValues {
     wanted: Arc<AtomicBool>,
 }
 
 impl OldValues {
-    /// Has old values sent.
+    /// Requests previous values.
     pub(crate) fn request(&self) {
         self.wanted.store(true, Ordering::Relaxed);
     }
 
-    /// Says whether somebody needs them.
+    /// Returns whether any operator requested them.
     pub(crate) fn are_wanted(&self) -> bool {
         self.wanted.load(Ordering::Relaxed)
     }
 }
 
-/// What a task gives a store that it makes.
+/// The arguments with which a task creates a store.
 #[derive(Clone)]
 pub(crate) struct StoreSetup {
     /// The name.
@@ -141,13 +141,13 @@ pub(crate) struct StoreSetup {
     pub(crate) backend: Arc<dyn StateBackend>,
     /// Whether updates are held back until the commit.
     pub(crate) emission: Emission,
-    /// Whether updates have the value before.
+    /// Whether updates include the previous value.
     pub(crate) old_values: bool,
-    /// Where the store stood at the last commit, after a restore.
+    /// The checkpoint after the restore.
     pub(crate) checkpoint: StoreCheckpoint,
-    /// Whether somebody else writes it: then nothing is kept of what was read.
+    /// Whether another thread writes the store, so that reads must not be cached.
     pub(crate) is_shared: bool,
-    /// Whether values outlive a panic of the code that changes them.
+    /// Whether a value survives a panic in the code that updates it.
     pub(crate) is_guarded: bool,
 }
 
@@ -162,12 +162,12 @@ impl StoreSetup {
     }
 }
 
-/// What an update of a store means for what follows it.
+/// Whether and how a store update is forwarded downstream.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Update<V> {
     /// It will be forwarded with the commit.
     HeldBack,
-    /// It is to be forwarded now.
+    /// It must be forwarded now.
     Forward {
         /// The values before and after.
         change: Change<V>,
@@ -177,7 +177,7 @@ pub(crate) enum Update<V> {
 }
 
 impl<V: Clone> Update<V> {
-    /// Makes the update of a change that was made by `rule`.
+    /// Creates the update of a change that was made by `rule`.
     pub(super) fn new(rule: ChangeRule, changed: Changed<'_, V>) -> Self {
         if rule.hold_back {
             return Self::HeldBack;
@@ -187,29 +187,30 @@ impl<V: Clone> Update<V> {
     }
 }
 
-/// A store as its task sees it.
+/// The type-erased interface through which a task commits a store and limits its cache.
 pub(crate) trait StateStore: Any + Send {
     /// Adds the changes since the last commit; they count as committed from then on.
     fn stage(&mut self, changes: &mut Changes) -> Result<(), StateError>;
 
-    /// Returns how far event time has come.
+    /// Returns the event times that the store has reached.
     fn times(&self) -> StoreTimes {
         StoreTimes::default()
     }
 
-    /// Returns the estimated bytes held in memory above the backend.
+    /// Returns the estimated size of the cache, in bytes.
     fn size_bytes(&self) -> usize;
 
-    /// Lets go of memory until about `limit_bytes` are left, if it can; called only right after a commit.
-    fn shed(&mut self, limit_bytes: usize);
+    /// Evicts cached entries down to about `limit_bytes`, if possible. Called only right after a commit.
+    fn evict(&mut self, limit_bytes: usize);
 }
 
-/// How far event time has come for a store; -1 before the first record.
+/// The event times that a store has reached; -1 before the first record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct StoreTimes {
-    /// The greatest timestamp its operator has seen, milliseconds: what makes records late.
+    /// The greatest timestamp that its operator has seen, in milliseconds. It determines which records are
+    /// late.
     pub(crate) stream_time_ms: i64,
-    /// The greatest time of a row that was stored, milliseconds: what makes rows expire.
+    /// The greatest time of a stored row, in milliseconds. It determines which rows expire.
     pub(crate) last_row_ms: i64,
 }
 
@@ -220,7 +221,7 @@ impl Default for StoreTimes {
 }
 
 impl StoreTimes {
-    /// Moves both times to those of `other` that are later.
+    /// Advances each time to that of `other`, if it is later.
     pub(crate) fn advance(&mut self, other: Self) {
         self.stream_time_ms = self.stream_time_ms.max(other.stream_time_ms);
         self.last_row_ms = self.last_row_ms.max(other.last_row_ms);

@@ -1,4 +1,4 @@
-//! The store of a table: the latest value of each key, or all it had for a while.
+//! The store that materializes a table: key-value or versioned.
 
 use super::StateError;
 use super::changes::Changes;
@@ -8,15 +8,15 @@ use super::versioned_store::{Put, VersionedStore};
 use crate::drop_reason::DropReason;
 use crate::record::{Change, Data, Record};
 
-/// See the module.
+/// Gives operators one interface for both kinds.
 pub(crate) enum TableStore<K, V> {
-    /// The latest value.
+    /// Only the latest value of each key.
     Latest(KeyValueStore<K, V>),
-    /// The history too.
+    /// The latest value and its history.
     Versioned(VersionedStore<K, V>),
 }
 
-/// What a run did to a table.
+/// The result of applying a run to a table.
 pub(crate) struct UpdatedRun<K, V> {
     /// The updates to forward now.
     pub(crate) updates: Vec<Record<K, Change<V>>>,
@@ -33,7 +33,7 @@ pub(crate) struct Row<V> {
 }
 
 impl<K: Data, V: Data> TableStore<K, V> {
-    /// Makes the store that `setup` describes.
+    /// Creates the store that `setup` describes.
     pub(crate) fn new(setup: StoreSetup, serdes: StoreSerdes<K, V>) -> Self {
         match setup.kind {
             StoreKind::Versioned { history_ms } => {
@@ -43,11 +43,11 @@ impl<K: Data, V: Data> TableStore<K, V> {
         }
     }
 
-    /// Changes the row of each record's key, one after the other. `change` is given the record's key, value and timestamp
-    /// and the row, and returns value and timestamp of the new row.
+    /// Updates the row of each record's key, in order. `change` receives the record's key, value and
+    /// timestamp and the current row, and returns the new value and timestamp.
     ///
     /// # Errors
-    /// [`StateError`] if a key cannot be serialised or the store cannot be read.
+    /// [`StateError`] if a key cannot be serialized or the store cannot be read.
     pub(crate) fn update_run<I, F>(
         &mut self,
         run: Vec<Record<K, I>>,
@@ -79,7 +79,7 @@ impl<K: Data, V: Data> TableStore<K, V> {
                 return Ok(updated);
             }
         };
-        // The whole run is read from the database at once.
+        // Read all cache misses of the run in one batch.
         let places = store.places(run.iter().map(|record| &record.key))?;
         for (record, place) in run.into_iter().zip(places) {
             let Some(place) = place else {
@@ -108,10 +108,10 @@ impl<K: Data, V: Data> TableStore<K, V> {
         }
     }
 
-    /// Has the values of `keys` in memory, which are asked for next.
+    /// Loads the values of `keys` into the cache ahead of their lookups.
     ///
     /// # Errors
-    /// [`StateError`] if a key cannot be serialised or the store cannot be read.
+    /// [`StateError`] if a key cannot be serialized or the store cannot be read.
     pub(crate) fn prefetch<'k>(&mut self, keys: impl Iterator<Item = &'k K>) -> Result<(), StateError> {
         match self {
             Self::Latest(store) => store.places(keys).map(drop),
@@ -119,7 +119,7 @@ impl<K: Data, V: Data> TableStore<K, V> {
         }
     }
 
-    /// Returns the latest value of `key` and its timestamp; nothing for a null key.
+    /// Returns the latest value of `key` and its timestamp; `None` for a null key.
     ///
     /// # Errors
     /// As [`prefetch`](Self::prefetch).
@@ -169,7 +169,7 @@ impl<K: Data, V: Data> StateStore for TableStore<K, V> {
         self.inner().size_bytes()
     }
 
-    fn shed(&mut self, limit_bytes: usize) {
-        self.inner_mut().shed(limit_bytes);
+    fn evict(&mut self, limit_bytes: usize) {
+        self.inner_mut().evict(limit_bytes);
     }
 }

@@ -1,4 +1,4 @@
-//! Versioned stores as processors see them.
+//! The versioned store handle of the Processor API.
 
 use super::StateError;
 use super::versioned_store::{Put, VersionedStore};
@@ -10,20 +10,21 @@ use crate::record::Data;
 pub struct VersionedKeyValueStore<'a, K, V>(&'a mut VersionedStore<K, V>);
 
 impl<'a, K: Data, V: Data> VersionedKeyValueStore<'a, K, V> {
-    /// Makes a handle on a store.
+    /// Creates a handle on a store.
     pub(crate) fn new(store: &'a mut VersionedStore<K, V>) -> Self {
         Self(store)
     }
 
-    /// Returns the latest value of `key` and since when it has it, in milliseconds.
+    /// Returns the latest value of `key` and its timestamp in milliseconds.
     ///
     /// # Errors
-    /// [`StateError`] if the key cannot be serialised or the store cannot be read.
+    /// [`StateError`] if the key cannot be serialized or the store cannot be read.
     pub fn get(&mut self, key: &K) -> Result<Option<(V, i64)>, StateError> {
         self.0.get(key)
     }
 
-    /// Returns what `key` was at a time, and since when; nothing of what is older than the history but the latest value.
+    /// Returns the value of `key` at `as_of_ms` and its timestamp. Before the history retention, only the
+    /// latest value can be found.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -31,8 +32,8 @@ impl<'a, K: Data, V: Data> VersionedKeyValueStore<'a, K, V> {
         self.0.get_as_of(key, as_of_ms)
     }
 
-    /// Stores what `key` is from `timestamp` on, in milliseconds. Returns false, and stores nothing, if that is older than
-    /// the history.
+    /// Stores a version of `key` that is valid from `timestamp`, in milliseconds. Returns false, and stores
+    /// nothing, if that is before the history retention.
     ///
     /// # Errors
     /// As [`get`](Self::get); [`StateError::NullKey`] if the key is null.
@@ -40,7 +41,8 @@ impl<'a, K: Data, V: Data> VersionedKeyValueStore<'a, K, V> {
         self.set(key, Some(value), timestamp)
     }
 
-    /// Says that `key` has no value from `timestamp` on; the values before stay. Returns as [`put`](Self::put).
+    /// Stores a tombstone that is valid from `timestamp`; earlier versions remain. Returns the same as
+    /// [`put`](Self::put).
     ///
     /// # Errors
     /// As [`put`](Self::put).

@@ -1,11 +1,11 @@
-//! The values that each key has had: a table that can be asked for its past.
+//! The versioned key-value store, which keeps the history of each key for timestamped lookups.
 //!
 //! ```text
-//! key: the serialised key | i64 timestamp, ms     value: i64 timestamp | u8 1, serialised value; or u8 0, deleted
+//! key: the serialized key | i64 timestamp, ms     value: i64 timestamp | u8 1, serialized value; or u8 0, deleted
 //! ```
 //!
-//! A version is valid from its timestamp until that of the next one. Versions that ended before the history began are
-//! removed when their key is written again.
+//! A version is valid from its timestamp until that of the next one. Versions that ended before the history
+//! retention are removed when their key is next written.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub(super) const PRESENT: u8 = 1;
 /// The only byte of a version that is a deletion.
 pub(super) const DELETED: u8 = 0;
 
-/// What a key was from some time on; nothing if it was deleted.
+/// The value of one version; `None` is a tombstone.
 #[derive(Debug, Clone)]
 struct Version<V>(Option<V>);
 
@@ -49,13 +49,14 @@ impl<V: 'static> Serde<Version<V>> for VersionSerde<V> {
             Some([DELETED]) => Ok(Version(None)),
             Some([PRESENT, value @ ..]) => self.0.deserialize(Some(value)).map(|value| Version(Some(value))),
             _ => {
-                Err(SerdeError::Invalid { type_name: "a version", reason: "no known first byte".to_owned() })
+                Err(SerdeError::Invalid { type_name: "a version", reason: "unknown marker byte".to_owned() })
             }
         }
     }
 }
 
-/// Reads a version as stored: its value, nothing for a deletion, and its timestamp; `name` is the store's, for the error.
+/// Decodes a stored version into its value (`None` for a tombstone) and timestamp. `name` is the store, for
+/// errors.
 pub(super) fn read_version<V: Clone + 'static>(
     name: &str,
     values: &Arc<dyn Serde<V>>,
@@ -65,23 +66,23 @@ pub(super) fn read_version<V: Clone + 'static>(
     Ok((value, timestamp))
 }
 
-/// What became of a version that was put.
+/// The outcome of a put.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Put<V> {
-    /// It has no key: nothing changed.
+    /// The key is null; nothing changed.
     NoKey,
-    /// It is older than the history: nothing changed.
+    /// The version is before the history retention; nothing changed.
     TooOld,
     /// It is stored.
     Stored {
-        /// The latest value before.
+        /// The previous latest value.
         old: Option<V>,
         /// Whether the version is the latest of its key.
         is_latest: bool,
     },
 }
 
-/// See the module.
+/// A versioned store of one task.
 pub(crate) struct VersionedStore<K, V> {
     keys: Arc<dyn Serde<K>>,
     rows: SeriesOverlay<Version<V>>,
@@ -91,7 +92,7 @@ pub(crate) struct VersionedStore<K, V> {
 }
 
 impl<K: Data, V: Data> VersionedStore<K, V> {
-    /// Makes the store that `setup` describes, which keeps `history_ms`.
+    /// Creates the store that `setup` describes, which keeps `history_ms`.
     pub(crate) fn new(setup: StoreSetup, serdes: StoreSerdes<K, V>, history_ms: i64) -> Self {
         let values = Arc::new(VersionSerde(serdes.value));
         let entries = SeriesOverlay::entries(setup.name, setup.index, values);
@@ -128,7 +129,7 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
     /// Returns the latest value of `key` and its timestamp.
     ///
     /// # Errors
-    /// [`StateError`] if the key cannot be serialised or the store cannot be read.
+    /// [`StateError`] if the key cannot be serialized or the store cannot be read.
     pub(crate) fn get(&mut self, key: &K) -> Result<Option<(V, i64)>, StateError> {
         if !self.select(key)? {
             return Ok(None);
@@ -137,7 +138,8 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
         Ok(latest.and_then(|(_, version, timestamp)| Some((version.0.clone()?, timestamp))))
     }
 
-    /// Returns what `key` was at `as_of_ms`, and since when; nothing of what is older than the history but the latest.
+    /// Returns the value of `key` at `as_of_ms` and its timestamp. Before the history retention, only the
+    /// latest value can be found.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -152,7 +154,7 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
         Ok(valid.and_then(|(_, version, timestamp)| Some((version.0.clone()?, timestamp))))
     }
 
-    /// Stores what `key` is from `timestamp` on; `None` deletes it.
+    /// Stores a version of `key` that is valid from `timestamp`; `None` is a tombstone.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -178,7 +180,7 @@ impl<K: Data, V: Data> VersionedStore<K, V> {
         Ok(())
     }
 
-    /// Removes the versions of the selected key that ended before the history began.
+    /// Removes the versions of the selected key that ended before the history retention.
     fn forget_history(&mut self) -> Result<(), StateError> {
         let start_ms = self.history_start_ms();
         if start_ms <= 0 {
@@ -205,9 +207,9 @@ impl<K: Data, V: Data> StateStore for VersionedStore<K, V> {
         self.rows.size_bytes()
     }
 
-    fn shed(&mut self, limit_bytes: usize) {
+    fn evict(&mut self, limit_bytes: usize) {
         if self.rows.size_bytes() > limit_bytes {
-            self.rows.shed(i64::MAX);
+            self.rows.evict(i64::MAX);
         }
     }
 }
@@ -250,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn what_ended_before_the_history_is_gone_and_the_latest_stays() {
+    fn versions_past_history_retention_expire_except_the_latest() {
         let (mut store, key) = (store(10), "tea".to_owned());
         for (value, time) in [(1, 10), (2, 20), (3, 40)] {
             store.put(&key, Some(value), time).unwrap();

@@ -1,4 +1,4 @@
-//! Window stores as processors see them.
+//! The window store handle of the Processor API.
 
 use super::series_store::SeriesStore;
 use super::{StateError, StoreEntry};
@@ -14,7 +14,7 @@ pub struct WindowStore<'a, K, V> {
 }
 
 impl<'a, K: Data, V: Data> WindowStore<'a, K, V> {
-    /// Makes a handle on a store whose windows have `size_ms`.
+    /// Creates a handle on a store whose windows have `size_ms`.
     pub(crate) fn new(rows: &'a mut SeriesStore<K, V>, size_ms: i64) -> Self {
         Self { rows, size_ms }
     }
@@ -22,7 +22,7 @@ impl<'a, K: Data, V: Data> WindowStore<'a, K, V> {
     /// Returns the value of `key` in the window that starts at `start_ms`.
     ///
     /// # Errors
-    /// [`StateError`] if the key is null or cannot be serialised, or the store cannot be read.
+    /// [`StateError`] if the key is null or cannot be serialized, or the store cannot be read.
     pub fn get(&mut self, key: &K, start_ms: i64) -> Result<Option<V>, StateError> {
         let found = self.fetch(key, start_ms, start_ms)?.next();
         Ok(found.map(|entry| entry.value))
@@ -47,7 +47,7 @@ impl<'a, K: Data, V: Data> WindowStore<'a, K, V> {
     }
 
     /// Iterates over the windows of all keys that start within `min_start_ms..=last_start_ms`, in the order of their
-    /// serialised keys.
+    /// serialized keys.
     pub fn fetch_all(
         &mut self,
         min_start_ms: i64,
@@ -60,8 +60,8 @@ impl<'a, K: Data, V: Data> WindowStore<'a, K, V> {
         })
     }
 
-    /// Stores a value for `key` and the window that starts at `start_ms`; `timestamp`, in milliseconds, is the value's.
-    /// Returns false, and stores nothing, if the window is older than the store keeps.
+    /// Stores a value for `key` in the window that starts at `start_ms`, with `timestamp` in milliseconds.
+    /// Returns false, and stores nothing, if the window is past the retention.
     ///
     /// # Errors
     /// As [`get`](Self::get).

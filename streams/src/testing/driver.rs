@@ -1,7 +1,7 @@
-//! A topology in one thread, without broker and without waiting.
+//! [`TopologyTestDriver`]: runs a topology synchronously on one thread, without a broker.
 //!
-//! Every sub-topology is one task, the same code that production runs, on state in memory. Records for repartition topics go
-//! round by themselves; all topics have one partition.
+//! Each sub-topology is one task that runs the production code on in-memory state. Every topic has one
+//! partition, and records for repartition topics are fed back automatically.
 
 use std::cell::RefCell;
 use std::collections::{HashMap, VecDeque};
@@ -28,34 +28,35 @@ use crate::state::{
 use crate::task_id::TaskId;
 use crate::topology::{Topology, TopologyError};
 
-/// The largest run that is taken unless the options say otherwise.
+/// The default maximum run size.
 const MAX_RUN_RECORDS: usize = 1_000;
-/// How often tasks and repartition topics may feed each other within one call, far beyond any real topology.
+/// The limit on feedback rounds between tasks within one call, which only a cycle reaches.
 const MAX_ROUNDS: usize = 1_000_000;
 
 /// When the driver commits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum CommitRule {
-    /// After every record that is piped, so that every update is seen, whatever the emission: as Kafka's driver does.
+    /// After every piped record, like Kafka's test driver, so that every update is visible even with
+    /// coalesced emission.
     #[default]
     EveryPipe,
     /// When the wall clock was advanced by this much since the last commit.
     Interval(Duration),
 }
 
-/// How many records go through the operators together.
+/// The size of runs, the batches of consecutive records that pass through the operators together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RunSize {
-    /// At most so many.
+    /// At most this many records.
     AtMost(usize),
-    /// A number that changes with every run, from this seed.
+    /// A random size for each run, from this seed.
     Random(u64),
 }
 
-/// How a topology is driven.
+/// The options of a [`TopologyTestDriver`].
 #[derive(Debug, Clone)]
 pub struct TestDriverOptions {
-    /// The `application.id`, which begins the names of internal topics.
+    /// The `application.id`, the prefix of internal topics.
     pub application_id: String,
     /// When updates of tables are forwarded.
     pub emission: Emission,
@@ -63,11 +64,11 @@ pub struct TestDriverOptions {
     pub run_size: RunSize,
     /// When to commit.
     pub commit: CommitRule,
-    /// The wall clock's first reading, milliseconds since the Unix epoch.
+    /// The initial wall-clock time, in milliseconds since the Unix epoch.
     pub wall_clock_ms: i64,
-    /// What happens with records that cannot be processed, as in [`StreamsConfig`](crate::StreamsConfig).
+    /// The processing exception handler, as in [`StreamsConfig`](crate::StreamsConfig).
     pub processing_exceptions: RecordFailureHandler,
-    /// What happens with records that cannot be written.
+    /// The production exception handler.
     pub production_exceptions: RecordFailureHandler,
 }
 
@@ -85,10 +86,10 @@ impl Default for TestDriverOptions {
     }
 }
 
-/// What went wrong in a driven topology.
+/// An error of the test driver.
 #[derive(Debug, thiserror::Error)]
 pub enum TestDriverError {
-    /// A task failed; the driver is of no further use.
+    /// A task failed; the driver is unusable afterwards.
     #[error(transparent)]
     Task(#[from] TaskError),
     /// A store could not be opened or read.
@@ -97,12 +98,12 @@ pub enum TestDriverError {
     /// The patterns of two sources match a topic.
     #[error(transparent)]
     Topology(#[from] TopologyError),
-    /// A piped or read record does not fit the serde that was given.
+    /// A piped or read record cannot be serialized or deserialized.
     #[error("topic {topic}: {source}")]
     Serde {
         /// The topic.
         topic: String,
-        /// What the serde said.
+        /// The serde's error.
         source: SerdeError,
     },
     /// The topology does not read the topic.
@@ -111,12 +112,13 @@ pub enum TestDriverError {
         /// The topic.
         topic: String,
     },
-    /// Tasks feed each other without end.
-    #[error("the topology did not come to rest after {MAX_ROUNDS} rounds: it feeds itself")]
+    /// The topology has a cycle that produces records indefinitely.
+    #[error("the topology was still producing records after {MAX_ROUNDS} rounds: check it for a cycle")]
     Endless,
 }
 
-/// Drives a topology; see the module. Clones drive the same.
+/// Runs a topology synchronously, without a broker, on in-memory state with one partition per topic. Clones
+/// share the same state.
 #[derive(Clone)]
 pub struct TopologyTestDriver {
     driven: Rc<RefCell<Driven>>,
@@ -139,7 +141,7 @@ pub(super) struct Driven {
 }
 
 impl TopologyTestDriver {
-    /// Drives `topology` as Kafka's driver would: every piped record is processed and committed at once.
+    /// Creates a driver that, like Kafka's, processes and commits every piped record immediately.
     ///
     /// # Errors
     /// [`TestDriverError::State`] if a store cannot be opened.
@@ -147,7 +149,7 @@ impl TopologyTestDriver {
         Self::with_options(topology, TestDriverOptions::default())
     }
 
-    /// Drives `topology` as `options` say.
+    /// Creates a driver with `options`.
     ///
     /// # Errors
     /// [`TestDriverError::State`] if a store cannot be opened.
@@ -203,7 +205,7 @@ impl TopologyTestDriver {
         Ok(Self { driven: Rc::new(RefCell::new(driven)) })
     }
 
-    /// Returns the typed end at which records enter `topic`.
+    /// Returns a typed handle for piping records into `topic`.
     pub fn input_topic<K: Data, V: Data>(
         &self,
         topic: &str,
@@ -213,7 +215,7 @@ impl TopologyTestDriver {
         TestInputTopic::new(Rc::clone(&self.driven), topic, Arc::new(key), Arc::new(value))
     }
 
-    /// Returns the typed end at which the records of `topic` leave. Internal topics can be read too.
+    /// Returns a typed handle for reading the records written to `topic`, which may be an internal topic.
     pub fn output_topic<K: Data, V: Data>(
         &self,
         topic: &str,
@@ -223,7 +225,7 @@ impl TopologyTestDriver {
         TestOutputTopic::new(Rc::clone(&self.driven), topic, Arc::new(key), Arc::new(value))
     }
 
-    /// Moves the wall clock and does what is due by then.
+    /// Advances the wall clock, then fires the punctuations and the commit that are due.
     ///
     /// # Errors
     /// [`TestDriverError::Task`] if a task fails.
@@ -240,7 +242,7 @@ impl TopologyTestDriver {
         if due { driven.commit_until_quiet() } else { Ok(()) }
     }
 
-    /// Commits now, and again until nothing is left to do.
+    /// Processes and commits repeatedly until no task has work left.
     ///
     /// # Errors
     /// [`TestDriverError::Task`] if a task fails.
@@ -248,7 +250,7 @@ impl TopologyTestDriver {
         self.driven.borrow_mut().commit_until_quiet()
     }
 
-    /// Returns a handle on a key-value store; it sees what is committed.
+    /// Returns a read-only handle on the committed state of a key-value store.
     ///
     /// # Errors
     /// [`TestDriverError::State`] if there is no such store of these types.
@@ -260,7 +262,7 @@ impl TopologyTestDriver {
         Ok(driven.topology.key_value_store(name, Arc::clone(&driven.published))?)
     }
 
-    /// Returns a handle on a window store; it sees what is committed.
+    /// Returns a read-only handle on the committed state of a window store.
     ///
     /// # Errors
     /// [`TestDriverError::State`] if there is no such store of these types.
@@ -272,7 +274,7 @@ impl TopologyTestDriver {
         Ok(driven.topology.window_store(name, Arc::clone(&driven.published))?)
     }
 
-    /// Returns a handle on a session store; it sees what is committed.
+    /// Returns a read-only handle on the committed state of a session store.
     ///
     /// # Errors
     /// [`TestDriverError::State`] if there is no such store of these types.
@@ -284,7 +286,7 @@ impl TopologyTestDriver {
         Ok(driven.topology.session_store(name, Arc::clone(&driven.published))?)
     }
 
-    /// Returns a handle on a versioned store; it sees what is committed.
+    /// Returns a read-only handle on the committed state of a versioned store.
     ///
     /// # Errors
     /// [`TestDriverError::State`] if there is no such store of these types.
@@ -296,7 +298,7 @@ impl TopologyTestDriver {
         Ok(driven.topology.versioned_store(name, Arc::clone(&driven.published))?)
     }
 
-    /// Returns the counts of all tasks together.
+    /// Returns the counters of all tasks together.
     #[must_use]
     pub fn metrics(&self) -> TaskMetrics {
         let mut metrics = TaskMetrics::default();
@@ -348,7 +350,7 @@ impl Driven {
         Ok(self.globals.apply(&partition, &fetched, end_offset, wall_ms)?)
     }
 
-    /// Returns the task that reads a topic; one that matches a pattern is read from now on.
+    /// Returns the task that reads a topic, first adding the topic to a task whose pattern matches it.
     fn reader_of(&mut self, topic: &str) -> Result<Option<usize>, TestDriverError> {
         if let Some(reader) = self.readers.get(topic) {
             return Ok(Some(*reader));
@@ -443,7 +445,7 @@ impl Driven {
             });
         }
         let end_offsets: Vec<(usize, i64)> = end_offsets.into_iter().collect();
-        // Shedding everything makes every test read back what it wrote.
+        // Evict the whole cache, so that every test deserializes the state that it wrote.
         Ok(self.tasks[task].finish_commit(&prepared, &end_offsets, 0)?)
     }
 

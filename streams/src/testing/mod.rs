@@ -1,5 +1,5 @@
-//! Running a topology without a broker, for tests: `driver` feeds the tasks that production runs, `topics` are its typed
-//! ends.
+//! Runs a topology without a broker, for tests: `driver` runs the production tasks, and `topics` provides the
+//! typed input and output topics.
 
 mod driver;
 mod topics;

@@ -1,4 +1,4 @@
-//! The typed ends of a driven topology.
+//! The typed input and output topics of the test driver.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -11,7 +11,7 @@ use crate::operator::{OutgoingRecord, Placement};
 use crate::record::{Data, Record};
 use crate::serde::{Presence, Serde, SerdeError};
 
-/// Where a test puts records into a topic.
+/// Pipes records into a topic of the test driver.
 pub struct TestInputTopic<K, V> {
     driven: Rc<RefCell<Driven>>,
     topic: Arc<str>,
@@ -19,7 +19,7 @@ pub struct TestInputTopic<K, V> {
     value: Arc<dyn Serde<V>>,
 }
 
-/// Where a test takes records out of a topic.
+/// Reads the records written to a topic of the test driver.
 pub struct TestOutputTopic<K, V> {
     driven: Rc<RefCell<Driven>>,
     topic: String,
@@ -28,7 +28,6 @@ pub struct TestOutputTopic<K, V> {
 }
 
 impl<K: Data, V: Data> TestInputTopic<K, V> {
-    /// Makes the input end of `topic`.
     pub(super) fn new(
         driven: Rc<RefCell<Driven>>,
         topic: &str,
@@ -41,15 +40,15 @@ impl<K: Data, V: Data> TestInputTopic<K, V> {
     /// Puts one record into the topic and lets the topology process it; `timestamp` is in milliseconds.
     ///
     /// # Errors
-    /// [`TestDriverError`] if the record does not fit the serdes or a task fails.
+    /// [`TestDriverError`] if the record cannot be serialized or a task fails.
     pub fn pipe(&self, key: K, value: V, timestamp: i64) -> Result<(), TestDriverError> {
         self.pipe_queued(vec![Record::new(key, value, timestamp)])
     }
 
-    /// Puts records into the topic and only then lets the topology process them, in runs as large as the options allow.
+    /// Queues all records before the topology processes them, in runs as large as the options allow.
     ///
     /// # Errors
-    /// [`TestDriverError`] if a record does not fit the serdes or a task fails.
+    /// [`TestDriverError`] if a record cannot be serialized or a task fails.
     pub fn pipe_queued(&self, records: Vec<Record<K, V>>) -> Result<(), TestDriverError> {
         let encoded: Result<Vec<OutgoingRecord>, SerdeError> =
             records.into_iter().map(|record| self.encode(record)).collect();
@@ -71,7 +70,6 @@ impl<K: Data, V: Data> TestInputTopic<K, V> {
 }
 
 impl<K: Data, V: Data> TestOutputTopic<K, V> {
-    /// Makes the output end of `topic`.
     pub(super) fn new(
         driven: Rc<RefCell<Driven>>,
         topic: &str,
@@ -84,7 +82,7 @@ impl<K: Data, V: Data> TestOutputTopic<K, V> {
     /// Takes the records that were written since the last call, in order.
     ///
     /// # Errors
-    /// [`TestDriverError::Serde`] if a record does not fit the serdes.
+    /// [`TestDriverError::Serde`] if a record cannot be deserialized.
     pub fn read_records(&self) -> Result<Vec<Record<K, V>>, TestDriverError> {
         let written = self.driven.borrow_mut().take_written(&self.topic);
         let decode = |record: OutgoingRecord| {

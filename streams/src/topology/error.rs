@@ -1,4 +1,4 @@
-//! What can be wrong with a topology.
+//! The errors of building a topology.
 
 use tidemill_recovery::{Recoverable, Recovery};
 
@@ -6,15 +6,15 @@ use tidemill_recovery::{Recoverable, Recovery};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TopologyError {
     /// Two nodes, or two stores, have the same name.
-    #[error("two {kind}s are named {name}: give one of them another name")]
+    #[error("two {kind}s are named {name}: rename one of them")]
     DuplicateName {
         /// `node` or `store`.
         kind: &'static str,
         /// The name.
         name: String,
     },
-    /// A name that Kafka does not allow in a topic's name.
-    #[error("{name:?} is not a legal name: 1 to 249 of a-z A-Z 0-9 . _ -")]
+    /// A name is not valid as part of a Kafka topic name.
+    #[error("invalid name {name:?}: use 1 to 249 letters, digits, '.', '_' or '-'")]
     InvalidName {
         /// The name.
         name: String,
@@ -25,12 +25,12 @@ pub enum TopologyError {
         /// The topic.
         topic: String,
     },
-    /// A pattern for topics is no regular expression.
-    #[error("{pattern} is no regular expression: {reason}")]
+    /// A topic pattern is not a valid regular expression.
+    #[error("{pattern} is not a valid regular expression: {reason}")]
     InvalidPattern {
         /// The pattern.
         pattern: String,
-        /// What is wrong with it.
+        /// The regex parser's message.
         reason: String,
     },
     /// A serde is needed and none is known.
@@ -44,33 +44,33 @@ pub enum TopologyError {
         /// `keys` or `values`.
         part: &'static str,
     },
-    /// A join is to wait for a table that cannot tell what it was.
-    #[error("join {node} has a grace period: the table must keep versions, see `Materialized::versioned`")]
+    /// A stream-table join has a grace period, but its table is not versioned.
+    #[error("join {node} has a grace period, which requires a versioned table: use `Materialized::versioned`")]
     GraceWithoutVersions {
         /// The join.
         node: String,
     },
-    /// Final results are asked of a table without windows.
-    #[error("node {node} waits until windows close: the table before it has none")]
+    /// Suppression until window close was requested for a table without windows.
+    #[error("node {node} suppresses updates until windows close, but its input table is not windowed")]
     NoWindows {
         /// The node.
         node: String,
     },
-    /// A processor is to be connected with a store that is not there.
-    #[error("node {node} is connected with store {store}, which is not there: add it before")]
+    /// A processor names a store that was not added to the topology.
+    #[error("node {node} uses unknown store {store}: add it first with `StreamsBuilder::add_state_store`")]
     UnknownStore {
         /// The processor.
         node: String,
         /// The store.
         store: String,
     },
-    /// A global store is of a kind that others cannot read while it is written.
-    #[error("store {store} cannot be global: it must have one value for each key")]
+    /// A global store is not a key-value store, the only kind that tasks can read while it is written.
+    #[error("store {store} cannot be global: only key-value stores are supported")]
     NotGlobal {
         /// The store.
         store: String,
     },
-    /// Nothing to run.
+    /// The topology has no nodes.
     #[error("the topology reads no topic")]
     Empty,
 }

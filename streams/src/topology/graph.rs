@@ -1,6 +1,6 @@
-//! The graph while the DSL adds to it.
+//! The mutable topology graph that the DSL builds.
 //!
-//! The first mistake is kept and reported when the topology is built, so that operators can be chained.
+//! The first error is stored and returned by `build`, so that DSL calls can be chained.
 
 use std::any::TypeId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,19 +23,19 @@ pub(crate) struct TopologyGraph {
     nodes: Vec<Node>,
     stores: Vec<StoreSpec>,
     copartitioned: Vec<BTreeSet<usize>>,
-    /// Nodes in front of repartition topics, and whether they let null keys through.
+    /// The filter nodes before repartition topics, and whether each passes null keys.
     null_key_filters: Vec<(usize, Arc<AtomicBool>)>,
-    /// Nodes that make something of records without key.
+    /// Nodes that process records with null keys instead of dropping them.
     null_key_users: BTreeSet<usize>,
     optimization: Optimization,
-    /// The sources of the repartition topics behind nodes, if they are shared.
+    /// The source node of the repartition topic after each node, if repartition topics are merged.
     shared_repartitions: Option<BTreeMap<usize, usize>>,
-    /// Nodes that make new keys.
+    /// Key-changing nodes.
     key_changers: BTreeSet<usize>,
     next_number: u32,
-    /// Names that nobody chose.
+    /// The generated node and store names.
     generated: BTreeSet<String>,
-    mistake: Option<TopologyError>,
+    error: Option<TopologyError>,
 }
 
 impl TopologyGraph {
@@ -47,20 +47,20 @@ impl TopologyGraph {
         name
     }
 
-    /// Returns the names of stores and repartition topics that nobody chose. Their numbers change when operators come or go,
-    /// and with them the state is lost (KIP-1111).
+    /// Returns the generated names of stores and repartition topics. They change when operators are added or
+    /// removed, which loses the state (KIP-1111).
     fn generated_names(&self) -> Vec<String> {
         let topic = |node: &Node| match &node.role {
             NodeRole::Sink { topic: Some(TopicName::Repartition { name, .. }), .. } => Some(name.clone()),
             _ => None,
         };
         let stores = self.stores.iter().map(|store| store.name.to_string());
-        // What belongs to a node has the node's name in front.
+        // The names of a node's stores and topics start with the node's name.
         let is_generated = |name: &String| self.generated.iter().any(|generated| name.starts_with(generated));
         stores.chain(self.nodes.iter().filter_map(topic)).filter(is_generated).collect()
     }
 
-    /// Returns `name`, or a generated one. A number is used up either way, as Kafka Streams does.
+    /// Returns `name`, or a generated one. A number is consumed either way, as in Kafka Streams.
     pub(crate) fn name_or_generate(&mut self, name: Option<&str>, prefix: &str) -> String {
         let generated = self.generate_name(prefix);
         name.map_or(generated, str::to_owned)
@@ -90,22 +90,23 @@ impl TopologyGraph {
         })
     }
 
-    /// Says that the topics of these sources must have as many partitions as each other: their records are joined.
+    /// Requires the topics of these sources to be co-partitioned, because their records are joined.
     pub(crate) fn copartition(&mut self, sources: BTreeSet<usize>) {
         self.copartitioned.push(sources);
     }
 
-    /// Tells `passes` when the topology is built whether a node that follows `node` makes something of null keys.
+    /// Registers a null-key filter. `build` sets `passes` if a node downstream of `node` processes null keys.
     pub(crate) fn filter_null_keys(&mut self, node: usize, passes: Arc<AtomicBool>) {
         self.null_key_filters.push((node, passes));
     }
 
-    /// Says that a node makes something of records without key.
+    /// Marks a node as processing records with null keys.
     pub(crate) fn use_null_keys(&mut self, node: usize) {
         self.null_key_users.insert(node);
     }
 
-    /// Says whether a node that follows `node`, be it behind a topic, makes something of null keys.
+    /// Returns whether any node downstream of `node`, including across repartition topics, processes null
+    /// keys.
     fn leads_to_null_key_user(&self, node: usize) -> bool {
         let (mut next, mut seen) = (vec![node], BTreeSet::new());
         while let Some(node) = next.pop() {
@@ -125,43 +126,43 @@ impl TopologyGraph {
         false
     }
 
-    /// Does without the internal topics and stores that `optimization` names.
+    /// Enables the topology optimizations.
     pub(crate) fn optimize(&mut self, optimization: Optimization) {
         self.optimization = optimization;
         self.shared_repartitions = optimization.merge_repartition_topics.then(BTreeMap::new);
     }
 
-    /// Returns what was chosen with [`optimize`](Self::optimize).
+    /// Returns the optimizations set with [`optimize`](Self::optimize).
     pub(crate) fn optimization(&self) -> Optimization {
         self.optimization
     }
 
-    /// Takes note of a node that makes new keys.
+    /// Marks a node as key-changing.
     pub(crate) fn note_new_keys(&mut self, node: usize) {
         self.key_changers.insert(node);
     }
 
-    /// Says whether Kafka Streams, when it optimises, puts a repartition topic of its own making behind `node`.
-    pub(crate) fn is_optimized_behind(&self, node: usize) -> bool {
+    /// Returns whether the Kafka Streams optimizer would insert its own repartition topic after `node`.
+    pub(crate) fn is_optimized_after(&self, node: usize) -> bool {
         self.optimization.merge_repartition_topics && self.key_changers.contains(&node)
     }
 
-    /// Says that `node` is added together with an earlier one.
+    /// Gives `node` the rank of an earlier node, for numbering sub-topologies.
     pub(crate) fn rank_with(&mut self, node: usize, earlier: usize) {
         self.nodes[node].rank = self.nodes[earlier].rank;
     }
 
-    /// Has descriptions name a store with a node that does not use it.
+    /// Lists a store in the description of a node that does not use it, to match Kafka Streams.
     pub(crate) fn lend_store(&mut self, node: usize, store: usize) {
         self.nodes[node].lent_store = Some(store);
     }
 
-    /// Returns the source of the repartition topic behind `node`, if there is one to share.
+    /// Returns the source of the shared repartition topic after `node`, if any.
     pub(crate) fn shared_repartition(&self, node: usize) -> Option<usize> {
         self.shared_repartitions.as_ref()?.get(&node).copied()
     }
 
-    /// Takes note of the source of a repartition topic behind `node`.
+    /// Registers the source of the repartition topic after `node`, for sharing.
     pub(crate) fn note_repartition(&mut self, node: usize, source: usize) {
         if let Some(shared) = &mut self.shared_repartitions {
             shared.insert(node, source);
@@ -173,9 +174,9 @@ impl TopologyGraph {
         &mut self.stores
     }
 
-    /// Keeps `mistake` for [`build`](Self::build) unless there was one before.
-    pub(crate) fn report(&mut self, mistake: TopologyError) {
-        self.mistake.get_or_insert(mistake);
+    /// Stores an error for [`build`](Self::build), unless there is an earlier one.
+    pub(crate) fn report(&mut self, error: TopologyError) {
+        self.error.get_or_insert(error);
     }
 
     /// Adds a node after `parents` and returns its position.
@@ -205,7 +206,7 @@ impl TopologyGraph {
         position
     }
 
-    /// Says that a source, and what is added after it, keeps a global store.
+    /// Marks a source, and the nodes later added below it, as updating a global store.
     pub(crate) fn make_global(&mut self, source: usize) {
         self.nodes[source].is_global = true;
     }
@@ -219,7 +220,7 @@ impl TopologyGraph {
         }
     }
 
-    /// Says what a node is called by whoever asks how many records went through it.
+    /// Labels a node for `Application::node_records`.
     pub(crate) fn label_node(&mut self, node: usize, label: &'static str) {
         self.nodes[node].label = Some(label);
     }
@@ -252,10 +253,10 @@ impl TopologyGraph {
     /// Returns the finished topology.
     ///
     /// # Errors
-    /// The first mistake that was made while building.
+    /// The first error that was reported while building.
     pub(crate) fn build(&self) -> Result<Topology, TopologyError> {
-        if let Some(mistake) = &self.mistake {
-            return Err(mistake.clone());
+        if let Some(error) = &self.error {
+            return Err(error.clone());
         }
         if self.nodes.is_empty() {
             return Err(TopologyError::Empty);

@@ -1,16 +1,16 @@
-//! The order in which Kafka Streams prints what it keeps in sets.
+//! Reproduces the order in which Kafka Streams' `describe` prints nodes and stores.
 //!
-//! Names come out of a Java `HashSet` by the buckets their hashes fall in. Neighbours of a node come by the size of
-//! the tree below them, largest first, then by name; but Java compares them while it still counts, so that the order
-//! depends on when each neighbour was met. Both are followed here so that `describe` prints the same text.
+//! A Java `HashSet` iterates over names by hash bucket. The neighbours of a node are sorted by subtree size,
+//! largest first, then by name; but Java sorts them while the sizes are still growing, so the order depends
+//! on the insertion order. Both are emulated here so that `describe` prints identical text.
 
 use super::node::Node;
 
-/// What a new `HashMap` of Java has room for, and the share of it that may be used before it doubles.
+/// The initial capacity and load factor of a Java `HashMap`.
 const FIRST_CAPACITY: usize = 16;
 const MAX_LOAD: (usize, usize) = (3, 4);
 
-/// Sorts `items`, which are in the order they were added in, as a `HashSet` of their names hands them out.
+/// Sorts `items`, given in insertion order, into the iteration order of a `HashSet` of their names.
 pub(super) fn sort_by_bucket<'a, T>(items: &mut [T], name: impl Fn(&T) -> &'a str) {
     let mut capacity = FIRST_CAPACITY;
     while items.len() * MAX_LOAD.1 > capacity * MAX_LOAD.0 {
@@ -27,13 +27,11 @@ fn string_hash(text: &str) -> u32 {
     text.encode_utf16().fold(0_u32, |hash, unit| hash.wrapping_mul(31).wrapping_add(u32::from(unit)))
 }
 
-/// The neighbours of each node, in the order of their printing.
+/// The neighbours of each node, in printing order.
 pub(super) struct Neighbours {
-    /// To whom a node forwards.
     pub(super) children: Vec<Vec<usize>>,
-    /// Who forwards to it.
     pub(super) parents: Vec<Vec<usize>>,
-    /// How many nodes are in the tree below a node, itself included, once for every path to them.
+    /// The subtree size of each node, including itself and counting a node once per path.
     sizes: Vec<u32>,
 }
 
@@ -78,7 +76,7 @@ impl Neighbours {
         present.iter().take_while(|other| self.compare(nodes, **other, added).is_lt()).count()
     }
 
-    /// Adds to the size of a node and, for every path, of those that are known to lead to it.
+    /// Adds to the size of a node and, once per path, to the sizes of its ancestors connected so far.
     fn grow(&mut self, node: usize, by: u32) {
         // Parents have smaller positions than their children, so that each node is complete when it is reached.
         let mut growth = vec![0_u32; node + 1];
@@ -101,7 +99,7 @@ mod tests {
 
     #[test]
     fn names_come_in_the_order_of_a_java_hash_set() {
-        // Two of them have the same hash and stay in the order of adding.
+        // Two of them have the same hash and keep their insertion order.
         let mut names = ["b", "BB", "a", "Aa"];
         sort_by_bucket(&mut names, |name| *name);
         assert_eq!(names, ["BB", "Aa", "a", "b"]);

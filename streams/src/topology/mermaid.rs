@@ -9,7 +9,7 @@ use super::node::NodeRole;
 /// Writes the flowchart of `topology`.
 pub(super) fn mermaid(topology: &Topology) -> String {
     let mut text = String::from("flowchart TD\n");
-    write(&mut text, topology).expect("a string takes all that is written");
+    write(&mut text, topology).expect("writing to a string cannot fail");
     text
 }
 

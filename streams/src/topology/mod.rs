@@ -1,9 +1,9 @@
-//! What is to be run: a graph of nodes, cut into sub-topologies that share nothing but topics.
+//! The topology: a graph of processor nodes, split into sub-topologies that are connected only by topics.
 //!
-//! `graph` is what the DSL adds to, `node` what it adds, `sub_topology` the cut, `plan` the finished, immutable plan
-//! and `describe` its text form, in `java_order`; `mermaid` draws it. `optimization` says which topics and stores it does
-//! without; `topic_pattern` is for topics that are not known by name yet. Building a topology runs nothing; running changes no
-//! topology.
+//! The DSL adds `node`s to the mutable `graph`. Building it yields the immutable `plan`, split by
+//! `sub_topology`, or an `error`. `describe` prints it like Kafka Streams (with `java_order`), and `mermaid`
+//! draws it. `optimization` selects the topology optimizations, and `topic_pattern` resolves pattern
+//! subscriptions.
 
 mod describe;
 mod error;

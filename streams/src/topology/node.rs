@@ -8,16 +8,16 @@ use super::TopicPattern;
 use crate::operator::{PartitionQueue, QueueError, RunProcessor, SourceRecord};
 use crate::state::{Emission, OldValues, StateStore, StoreKind, StoreSerdes, StoreSetup};
 
-/// A topic, by the name it has before the application's id is known.
+/// A topic name, before the `application.id` prefix is applied.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum TopicName {
-    /// A topic of the user.
+    /// A user topic.
     External(String),
     /// A topic between two sub-topologies: `<application.id>-<name>`, created by the application.
     Repartition {
         /// The name.
         name: String,
-        /// How many partitions the user wants; otherwise as many as the topics that are read before it.
+        /// The requested partition count. The default is that of the upstream source topics.
         partitions: Option<i32>,
     },
 }
@@ -40,20 +40,20 @@ impl fmt::Display for TopicName {
     }
 }
 
-/// What a node's processor may know when a task makes it.
+/// The settings that a task passes to a processor factory.
 pub(crate) struct NodeSetup<'a> {
-    /// The `application.id`, which begins the names of internal topics.
+    /// The `application.id`, the prefix of internal topics.
     pub(crate) application_id: &'a str,
 }
 
-/// Makes the queue of one source partition.
+/// Creates the queue of one source partition.
 pub(crate) type QueueFactory = Arc<dyn Fn() -> Box<dyn PartitionQueue> + Send + Sync>;
-/// Makes the processor of one task's node.
+/// Creates the processor of one task's node.
 pub(crate) type ProcessorFactory = Arc<dyn Fn(&NodeSetup<'_>) -> Box<dyn RunProcessor> + Send + Sync>;
 /// Makes one task's store.
 pub(crate) type StoreFactory = Arc<dyn Fn(StoreSetup) -> Box<dyn StateStore> + Send + Sync>;
 
-/// What a node does.
+/// The kind of a node: source, processor or sink.
 #[derive(Clone)]
 pub(crate) enum NodeRole {
     /// Reads topics.
@@ -62,23 +62,23 @@ pub(crate) enum NodeRole {
         topics: Vec<TopicName>,
         /// The pattern.
         pattern: Option<TopicPattern>,
-        /// Decodes and queues the records of one.
+        /// Creates the input queue for one topic.
         queue: QueueFactory,
         /// The types of its records.
         types: TypeId,
     },
-    /// Turns runs of records into others.
+    /// Transforms runs of records.
     Processor {
-        /// Makes the processor.
+        /// Creates the processor.
         processor: ProcessorFactory,
         /// The stores it uses, as positions in the topology's list.
         stores: Vec<usize>,
     },
     /// Writes a topic.
     Sink {
-        /// The topic; nothing if each record chooses its own.
+        /// The topic; `None` if it is chosen per record.
         topic: Option<TopicName>,
-        /// Makes the processor that encodes and sends.
+        /// Creates the processor that encodes and sends.
         processor: ProcessorFactory,
     },
 }
@@ -106,19 +106,19 @@ impl NodeRole {
 pub(crate) struct Node {
     /// Unique in the topology.
     pub(crate) name: String,
-    /// What it does.
     pub(crate) role: NodeRole,
-    /// Who forwards to it.
+    /// The upstream nodes.
     pub(crate) parents: Vec<usize>,
-    /// To whom it forwards, in the order in which they were added.
+    /// The downstream nodes, in the order in which they were added.
     pub(crate) children: Vec<usize>,
-    /// Whether it keeps a global store: then it belongs to no task.
+    /// Whether it updates a global store, in which case it belongs to no task.
     pub(crate) is_global: bool,
-    /// When Kafka Streams adds it, as the position of another node: its own, unless it is optimised.
+    /// The position at which Kafka Streams would add the node. It is the node's own position unless it is
+    /// optimized.
     pub(crate) rank: usize,
-    /// A store that belongs to it in Kafka Streams' eyes, and is used by the next node here.
+    /// A store that Kafka Streams lists under this node, although here the next node uses it.
     pub(crate) lent_store: Option<usize>,
-    /// What it is called by whoever asks how many records went through it.
+    /// The label for `Application::node_records`.
     pub(crate) label: Option<&'static str>,
 }
 
@@ -132,31 +132,31 @@ impl Node {
     }
 }
 
-/// A topic of the user's from which a table is restored (`reuse.ktable.source.topics`).
+/// A source topic that serves as the changelog of its table (`reuse.ktable.source.topics`).
 #[derive(Clone)]
 pub(crate) struct SourceChangelog {
     /// Its name.
     pub(crate) topic: Arc<str>,
-    /// Makes a row of one of its records, as when that was processed.
+    /// Converts a record into a row, in the same way as during processing.
     pub(crate) read: ReadRow,
 }
 
-/// Makes a row of a record, given the greatest event time before it; nothing of one that is dropped.
+/// Converts a record into a row, given the partition time before it; `None` if the record is dropped.
 pub(crate) type ReadRow =
     Arc<dyn Fn(&SourceRecord<'_>, i64) -> Result<Option<SourceRow>, QueueError> + Send + Sync>;
 
-/// A row as a changelog would have it.
+/// A row in changelog form.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct SourceRow {
-    /// The serialised key.
+    /// The serialized key.
     pub(crate) key: Vec<u8>,
-    /// The serialised value; nothing deletes.
+    /// The serialized value; `None` is a tombstone.
     pub(crate) value: Option<Vec<u8>>,
     /// The event time, milliseconds.
     pub(crate) timestamp: i64,
 }
 
-/// A store.
+/// The definition of a state store.
 #[derive(Clone)]
 pub(crate) struct StoreSpec {
     /// Unique in the topology.
@@ -169,17 +169,17 @@ pub(crate) struct StoreSpec {
     pub(crate) logged: bool,
     /// Topic settings of that changelog.
     pub(crate) changelog_configs: tidemill_client::Properties,
-    /// What it is restored from instead.
+    /// The source topic that replaces the changelog, if any.
     pub(crate) source: Option<SourceChangelog>,
-    /// When its updates are forwarded, unless the application's setting stands.
+    /// When its updates are forwarded; `None` uses the application's setting.
     pub(crate) emission: Option<Emission>,
-    /// Whether its updates have the value before.
+    /// Whether its updates include the previous value.
     pub(crate) old_values: OldValues,
-    /// Whether every instance has all of it; then no task writes it.
+    /// Whether it is a global store, which ordinary tasks only read.
     pub(crate) is_global: bool,
-    /// Whether a global store is kept by a processor of the user's own; otherwise it is a copy of its topic.
+    /// Whether a user processor updates the global store; otherwise it is a copy of its topic.
     pub(crate) is_processed: bool,
-    /// Makes it.
+    /// Creates the store for a task.
     pub(crate) factory: StoreFactory,
     /// Its [`StoreSerdes`](crate::state::StoreSerdes), for typed queries.
     pub(crate) serdes: Arc<dyn Any + Send + Sync>,
@@ -188,7 +188,7 @@ pub(crate) struct StoreSpec {
 }
 
 impl StoreSpec {
-    /// Describes a store that `make` makes: logged, on disk, and forwarding every update unless something else is said.
+    /// Defines a store that `make` creates. By default it is logged, persistent and forwards every update.
     pub(crate) fn new<K: 'static, V: 'static, S: StateStore>(
         name: impl Into<Arc<str>>,
         kind: StoreKind,
@@ -213,7 +213,8 @@ impl StoreSpec {
         }
     }
 
-    /// Returns what it is called in the state directory: an offset of a source topic must not be taken for one of a changelog.
+    /// Returns the kind as recorded in the state directory. Source-topic stores have their own kinds, so that
+    /// their offsets are never mistaken for changelog offsets.
     pub(crate) fn kind_name(&self) -> &'static str {
         match (&self.source, self.kind) {
             (None, kind) => kind.name(),
@@ -222,7 +223,7 @@ impl StoreSpec {
         }
     }
 
-    /// Says whether there is a topic to restore it from.
+    /// Returns whether there is a topic to restore it from.
     pub(crate) fn has_changelog(&self) -> bool {
         self.logged || self.source.is_some()
     }

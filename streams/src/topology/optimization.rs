@@ -1,4 +1,4 @@
-//! Which internal topics and stores a topology does without (`topology.optimization`, KIP-295).
+//! The topology optimizations, which remove internal topics and stores (`topology.optimization`, KIP-295).
 
 use std::str::FromStr;
 
@@ -9,7 +9,8 @@ const REUSE_SOURCE_TOPICS: &str = "reuse.ktable.source.topics";
 const MERGE_REPARTITION_TOPICS: &str = "merge.repartition.topics";
 const SINGLE_STORE_SELF_JOIN: &str = "single.store.self.join";
 
-/// What is optimised of a topology; by default nothing. It is read from the text that `topology.optimization` has in Kafka Streams.
+/// The enabled topology optimizations; none by default. Parses from the values of Kafka Streams'
+/// `topology.optimization`.
 ///
 /// ```
 /// use tidemill_streams::Optimization;
@@ -21,17 +22,19 @@ const SINGLE_STORE_SELF_JOIN: &str = "single.store.self.join";
 /// ```
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Optimization {
-    /// `reuse.ktable.source.topics`: a table that is read from a topic has no changelog of its own, but is restored from the
-    /// topic, which should be compacted. That takes longer, because its records are read as when they were processed.
+    /// `reuse.ktable.source.topics`: a source table has no changelog and is restored from its source topic,
+    /// which should be compacted. Restoring is slower, because the records are deserialized as during
+    /// processing.
     pub reuse_source_topics: bool,
-    /// `merge.repartition.topics`: what groups or joins the records of one stream with new keys shares a repartition topic.
+    /// `merge.repartition.topics`: groupings and joins of the same re-keyed stream share one repartition
+    /// topic.
     pub merge_repartition_topics: bool,
     /// `single.store.self.join`: a stream that is joined with itself has one store.
     pub single_store_self_join: bool,
 }
 
 impl Optimization {
-    /// Everything there is.
+    /// All optimizations.
     pub const ALL: Self =
         Self { reuse_source_topics: true, merge_repartition_topics: true, single_store_self_join: true };
 }

@@ -15,14 +15,14 @@ use crate::state::{
     StateError, StoreKind, StoreReader, StoreSerdes,
 };
 
-/// A plan of processing. Cheap to clone; running it changes nothing in it.
+/// An immutable processor topology. It is cheap to clone.
 #[derive(Clone)]
 pub struct Topology {
     plan: Arc<Plan>,
     drop_listener: Option<DropListener>,
 }
 
-/// The parts of a topology, which fit together.
+/// The validated parts of a topology.
 #[derive(Clone)]
 pub(super) struct Plan {
     pub(super) nodes: Vec<Node>,
@@ -43,13 +43,13 @@ impl NodeGraph for Topology {
 }
 
 impl Topology {
-    /// Makes a topology of its parts.
+    /// Creates a topology of its parts.
     pub(super) fn new(plan: Plan) -> Self {
         Self { plan: Arc::new(plan), drop_listener: None }
     }
 
-    /// Returns this topology with a listener that its tasks call for every record they drop, such as a late one. The log has a
-    /// rate-limited warning in any case.
+    /// Returns this topology with a listener that its tasks call for every record they drop, such as a late
+    /// one. A rate-limited warning is logged regardless.
     #[must_use]
     pub fn on_dropped_record(self, listener: impl Fn(&DroppedRecord) + Send + Sync + 'static) -> Self {
         Self { drop_listener: Some(Arc::new(listener)), ..self }
@@ -91,7 +91,7 @@ impl Topology {
         &self.plan.copartitioned
     }
 
-    /// Returns the names of stores and repartition topics that nobody chose.
+    /// Returns the generated names of stores and repartition topics.
     pub(crate) fn generated_names(&self) -> &[String] {
         &self.plan.generated_names
     }
@@ -109,7 +109,7 @@ impl fmt::Debug for Topology {
 }
 
 impl Topology {
-    /// Returns a typed handle on what is committed of a key-value store.
+    /// Returns a read-only handle on the committed state of a key-value store.
     ///
     /// # Errors
     /// [`StateError`] if there is no such store or it has other types.
@@ -133,7 +133,7 @@ impl Topology {
         self.store_serdes(name, "key-value", |kind| kind == StoreKind::KeyValue).map(|(serdes, _)| serdes)
     }
 
-    /// Returns a typed handle on what is committed of a window store.
+    /// Returns a read-only handle on the committed state of a window store.
     ///
     /// # Errors
     /// [`StateError`] if there is no such store or it has other types.
@@ -147,7 +147,7 @@ impl Topology {
         Ok(ReadOnlyWindowStore::new(reader, spec.window_size_ms.unwrap_or_default()))
     }
 
-    /// Returns a typed handle on what is committed of a session store.
+    /// Returns a read-only handle on the committed state of a session store.
     ///
     /// # Errors
     /// [`StateError`] if there is no such store or it has other types.
@@ -182,7 +182,7 @@ impl Topology {
         self.store_serdes(name, "session", StoreKind::is_session).map(|(serdes, _)| serdes)
     }
 
-    /// Returns a typed handle on what is committed of a versioned store.
+    /// Returns a read-only handle on the committed state of a versioned store.
     ///
     /// # Errors
     /// [`StateError`] if there is no such store or it has other types.

@@ -1,7 +1,7 @@
-//! The cut of a topology into parts that exchange records through topics only.
+//! Splits a topology into sub-topologies, which exchange records only through topics.
 //!
-//! Nodes belong together when one forwards to the other or both use a store. Parts are numbered in the order of their
-//! first nodes, as Kafka Streams numbers them.
+//! Two nodes belong together if one forwards to the other or they share a store. As in Kafka Streams,
+//! sub-topologies are numbered in the order of their first nodes.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -16,17 +16,17 @@ pub(crate) struct SubTopology {
     pub(crate) sources: Vec<usize>,
     /// The stores its nodes use, in order.
     pub(crate) stores: Vec<usize>,
-    /// Whether it keeps a global store and has no tasks.
+    /// Whether it updates a global store and has no tasks.
     pub(crate) is_global: bool,
-    /// The nodes below which one record reaches a store or a topic twice: runs are taken apart in front of them, so
-    /// that the outcome equals depth-first processing record by record.
+    /// The nodes below which one record can reach a store or topic twice. Runs are split into single records
+    /// at these nodes, so that the result equals depth-first processing of each record.
     pub(crate) one_by_one: BTreeSet<usize>,
 }
 
-/// Cuts `nodes` into sub-topologies.
+/// Splits `nodes` into sub-topologies.
 pub(super) fn cut(nodes: &[Node]) -> Vec<SubTopology> {
     let groups = groups(nodes);
-    // A group is known by its first node.
+    // A group is identified by its first node.
     let mut order: Vec<usize> = (0..nodes.len()).filter(|node| groups[*node] == *node).collect();
     let rank = |group: usize| {
         (0..nodes.len()).filter(|node| groups[*node] == group).map(|node| nodes[node].rank).min()
@@ -72,12 +72,12 @@ fn groups(nodes: &[Node]) -> Vec<usize> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Resource<'a> {
     Store(usize),
-    /// Nothing stands for all topics that records choose.
+    /// `None` represents all dynamically chosen topics.
     Topic(Option<&'a super::TopicName>),
 }
 
 fn one_by_one(nodes: &[Node], members: &[usize]) -> BTreeSet<usize> {
-    // How often a record that enters a node reaches each resource below it; 2 stands for "more than once".
+    // How often a record that enters a node reaches each resource below it; 2 means more than once.
     let mut reached: HashMap<usize, HashMap<Resource<'_>, u8>> = HashMap::new();
     let mut flagged = BTreeSet::new();
     for position in members.iter().rev() {

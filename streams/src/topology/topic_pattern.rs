@@ -1,7 +1,7 @@
-//! Topics that are read because of their names: those that match a pattern, now or later.
+//! Sources that subscribe to topics by regular expression.
 //!
-//! A running application looks for them again and again. What it finds is written into a copy of the topology, in which every
-//! topic has a name.
+//! A running application resolves the patterns repeatedly. Each resolution yields a copy of the topology
+//! whose sources list the matching topics by name.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use regex::Regex;
 use super::node::{Node, NodeRole, TopicName};
 use super::{Topology, TopologyError};
 
-/// A regular expression for whole names of topics.
+/// A regular expression that must match the whole topic name.
 #[derive(Debug, Clone)]
 pub(crate) struct TopicPattern {
     text: String,
@@ -18,10 +18,10 @@ pub(crate) struct TopicPattern {
 }
 
 impl TopicPattern {
-    /// Reads a pattern.
+    /// Compiles a pattern.
     ///
     /// # Errors
-    /// [`TopologyError::InvalidPattern`] if it is no regular expression.
+    /// [`TopologyError::InvalidPattern`] if it is not a valid regular expression.
     pub(crate) fn new(pattern: &str) -> Result<Self, TopologyError> {
         let whole = Regex::new(&format!("^(?:{pattern})$"));
         let invalid = |reason: regex::Error| TopologyError::InvalidPattern {
@@ -31,13 +31,13 @@ impl TopicPattern {
         Ok(Self { text: pattern.to_owned(), whole: whole.map_err(invalid)? })
     }
 
-    /// Says whether a topic of this name is meant.
+    /// Returns whether the pattern matches the whole name.
     pub(crate) fn matches(&self, topic: &str) -> bool {
         self.whole.is_match(topic)
     }
 }
 
-/// Patterns are the same if they are written alike, as in Kafka Streams.
+/// Patterns are compared by their text, as in Kafka Streams.
 impl PartialEq for TopicPattern {
     fn eq(&self, other: &Self) -> bool {
         self.text == other.text
@@ -50,8 +50,8 @@ impl fmt::Display for TopicPattern {
     }
 }
 
-/// Returns a topic that two sources read, or their common pattern. What two different patterns match shows when the topics
-/// exist.
+/// Returns a topic that two sources read, or their common pattern. An overlap of two different patterns is
+/// only detected once a matching topic exists.
 pub(super) fn read_by_both(one: &NodeRole, other: &NodeRole) -> Option<String> {
     let reads = |role: &NodeRole, topic: &TopicName| {
         let is_matched = |name: &str| role.pattern().is_some_and(|pattern| pattern.matches(name));
@@ -98,10 +98,10 @@ impl Topology {
         }
     }
 
-    /// Returns a topology in which the sources with patterns name those of the `existing` topics that match.
+    /// Returns a copy in which each pattern source lists the `existing` topics that it matches.
     ///
     /// # Errors
-    /// [`TopologyError::TopicReadTwice`] if the patterns of two sources match the same.
+    /// [`TopologyError::TopicReadTwice`] if the patterns of two sources match the same topic.
     pub(crate) fn with_topics<'a>(
         &self,
         application_id: &str,
@@ -128,7 +128,7 @@ mod tests {
     use crate::{Consumed, Grouped, Materialized, StreamsBuilder};
 
     #[test]
-    fn a_pattern_means_whole_names_and_none_of_the_application_itself() {
+    fn pattern_matches_whole_names_and_excludes_internal_topics() {
         let builder = StreamsBuilder::new();
         builder
             .stream_pattern("app-.*|b", Consumed::with(string(), string()))
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn what_two_patterns_match_is_refused() {
+    fn topic_matched_by_two_patterns_is_rejected() {
         let builder = StreamsBuilder::new();
         for pattern in ["a.*", ".*b"] {
             builder.stream_pattern(pattern, Consumed::with(string(), string())).for_each(|_, _| {});

@@ -1,13 +1,13 @@
-//! Which records of two streams are joined: those that are close in time.
+//! The window specification of stream-stream joins.
 
 use std::time::Duration;
 
 use super::window::saturating_ms;
 
-/// How far apart two records may be to be joined.
+/// The maximum time difference between two records of a stream-stream join.
 ///
-/// A record at *t* meets the other side's records of `[t - before, t + after]`, both ends included. A record that met none
-/// is joined with nothing, where the join allows it, once the stream time passed its window and the grace period.
+/// A record at *t* joins the other side's records in `[t - before, t + after]`, both ends inclusive. A left
+/// or outer join emits an unmatched record once stream time has passed its window and the grace period.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct JoinWindows {
     before_ms: i64,
@@ -36,13 +36,13 @@ impl JoinWindows {
         Self { after_ms: saturating_ms(difference), ..self }
     }
 
-    /// Lets the other side's record be no earlier, but later by at least `difference` (Java: a negative `before`).
+    /// Requires the other side's record to be later by at least `difference` (Java: a negative `before`).
     #[must_use]
     pub fn later_by_at_least(self, difference: Duration) -> Self {
         Self { before_ms: -saturating_ms(difference), ..self }
     }
 
-    /// Lets the other side's record be no later, but earlier by at least `difference` (Java: a negative `after`).
+    /// Requires the other side's record to be earlier by at least `difference` (Java: a negative `after`).
     #[must_use]
     pub fn earlier_by_at_least(self, difference: Duration) -> Self {
         Self { after_ms: -saturating_ms(difference), ..self }
@@ -54,7 +54,7 @@ impl JoinWindows {
         Self { grace_ms: saturating_ms(grace), ..self }
     }
 
-    /// Lets a record that meets none go on alone at once, and again with each that it meets later (Java: the deprecated
+    /// Emits an unmatched record immediately, and again for each later match (Java: the deprecated
     /// `JoinWindows.of`).
     ///
     /// ```
@@ -81,7 +81,7 @@ impl JoinWindows {
         Self { is_eager: true, ..self }
     }
 
-    /// Says whether records that meet none go on at once.
+    /// Returns whether unmatched records are emitted immediately.
     #[must_use]
     pub fn is_eager(&self) -> bool {
         self.is_eager

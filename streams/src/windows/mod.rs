@@ -1,5 +1,5 @@
-//! Windows over event time: a window and a windowed key (`window`), and how time is cut into them (`time_windows`,
-//! `sliding_windows`, `session_windows`) or brings records together (`join_windows`).
+//! Event-time windows: `window` defines a window and a windowed key; `time_windows`, `sliding_windows` and
+//! `session_windows` specify aggregations, and `join_windows` stream-stream joins.
 
 mod join_windows;
 mod session_windows;

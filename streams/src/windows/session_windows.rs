@@ -1,13 +1,13 @@
-//! Sessions: periods of activity of a key, ended by a gap.
+//! Session windows: periods of activity of a key, separated by an inactivity gap.
 
 use std::time::Duration;
 
 use super::window::saturating_ms;
 
-/// How the records of a key form sessions.
+/// The specification of session windows.
 ///
-/// Two records belong to one session if they are at most the inactivity gap apart. A session's window goes from its first
-/// record to its last, both included, so that one of a single record has no length.
+/// Two records of a key belong to one session if they are at most the inactivity gap apart. A session spans
+/// its first to its last record, both inclusive, so a session of one record has length zero.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SessionWindows {
     gap_ms: i64,
@@ -15,7 +15,8 @@ pub struct SessionWindows {
 }
 
 impl SessionWindows {
-    /// Ends a session when nothing came for more than `gap`, without grace (Java: `ofInactivityGapWithNoGrace`).
+    /// Ends a session after more than `gap` of inactivity, without a grace period (Java:
+    /// `ofInactivityGapWithNoGrace`).
     #[must_use]
     pub fn with_gap(gap: Duration) -> Self {
         Self { gap_ms: saturating_ms(gap), grace_ms: 0 }
@@ -46,7 +47,7 @@ impl SessionWindows {
 
     /// Returns how long a store must keep a session after its end, in milliseconds.
     ///
-    /// A late record may bring one back that is a gap earlier than what still accepts records.
+    /// This includes a second gap, because a late record can merge with a session that has already closed.
     #[must_use]
     pub fn retention_ms(&self) -> i64 {
         self.closes_after_ms().saturating_add(self.gap_ms).saturating_add(1)

@@ -1,13 +1,13 @@
-//! Sliding windows: one for every set of records that are close to each other.
+//! Sliding windows: one window for each distinct set of records within a time difference.
 
 use std::time::Duration;
 
 use super::window::saturating_ms;
 
-/// How event time is cut into windows that begin or end with a record.
+/// The specification of sliding windows, whose bounds are aligned to record timestamps.
 ///
-/// A window of time difference *d* holds the records of `[start, start + d]`, both ends included. There is one that ends
-/// with each record, and one that begins right after each record if others follow within it.
+/// A window with time difference *d* covers `[start, start + d]`, both ends inclusive. One window ends at
+/// each record, and another starts right after it if that window contains further records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SlidingWindows {
     difference_ms: i64,

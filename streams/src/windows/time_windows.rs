@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::window::{Window, saturating_ms};
 
-/// How event time is cut into windows of one size.
+/// The specification of tumbling or hopping windows.
 ///
 /// Windows start at multiples of the advance, which equals the size (tumbling) unless
 /// [`advance_by`](TimeWindows::advance_by) makes them overlap (hopping). A window accepts records until the stream
@@ -17,7 +17,7 @@ pub struct TimeWindows {
 }
 
 impl TimeWindows {
-    /// Cuts time into adjacent windows of `size`, without grace (Java: `ofSizeWithNoGrace`).
+    /// Creates tumbling windows of `size`, without a grace period (Java: `ofSizeWithNoGrace`).
     ///
     /// Sizes below a millisecond count as one millisecond.
     #[must_use]
@@ -26,7 +26,7 @@ impl TimeWindows {
         Self { size_ms, advance_ms: size_ms, grace_ms: 0 }
     }
 
-    /// Puts all time into one window that never ends (Java: `UnlimitedWindows`).
+    /// Creates a single window that starts at zero and never ends (Java: `UnlimitedWindows`).
     #[must_use]
     pub fn unlimited() -> Self {
         Self { size_ms: i64::MAX, advance_ms: i64::MAX, grace_ms: 0 }
@@ -38,7 +38,7 @@ impl TimeWindows {
         Self { grace_ms: saturating_ms(grace), ..self }
     }
 
-    /// Starts a window every `advance`; kept within a millisecond and the size.
+    /// Starts a window every `advance`, which is clamped to between one millisecond and the size.
     #[must_use]
     pub fn advance_by(self, advance: Duration) -> Self {
         Self { advance_ms: saturating_ms(advance).clamp(1, self.size_ms), ..self }

@@ -1,4 +1,4 @@
-//! A window of event time and a key within one.
+//! An event-time window and a windowed key.
 
 use std::fmt;
 use std::time::Duration;
@@ -6,16 +6,16 @@ use std::time::Duration;
 /// An interval of event time, in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Window {
-    /// The first millisecond inside.
+    /// The start, inclusive.
     pub start_ms: i64,
-    /// The first millisecond after a time window.
+    /// The end: exclusive for time windows, inclusive for sliding and session windows.
     pub end_ms: i64,
 }
 
 /// A key and the window it was aggregated in: the key of a windowed table.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Windowed<K> {
-    /// The key that was grouped by.
+    /// The grouping key.
     pub key: K,
     /// The window.
     pub window: Window,
@@ -28,7 +28,7 @@ impl<K: fmt::Display> fmt::Display for Windowed<K> {
     }
 }
 
-/// Returns a duration in whole milliseconds; one that does not fit is for ever.
+/// Returns a duration in whole milliseconds, saturating at `i64::MAX`.
 pub(crate) fn saturating_ms(duration: Duration) -> i64 {
     i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }

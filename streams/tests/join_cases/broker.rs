@@ -1,4 +1,4 @@
-//! Cases on a broker: an input is sent when what the one before it led to is committed.
+//! Runs the join cases on a broker, sending each input only after the previous one is fully committed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,12 +8,12 @@ use tidemill_client::{BlockingAdmin, OffsetSpec, Producer, ProducerConfig, Produ
 use tidemill_streams::{Emission, StreamsConfig, Topology};
 
 use super::case::{Case, Row};
-use super::cluster::{Cluster, PATIENCE, eventually};
+use super::cluster::{Cluster, TIMEOUT, eventually};
 
 const APPLICATION: &str = "joins";
 const INPUTS: [&str; 2] = ["left", "right"];
 
-/// Returns all that is emitted.
+/// Returns all output records.
 pub(crate) fn one_by_one(topology: &Topology, case: &Case, emission: Emission) -> Vec<Row> {
     let cluster = Cluster::start();
     INPUTS.iter().chain(&["output"]).for_each(|topic| cluster.create_topic(topic, 1));
@@ -34,16 +34,16 @@ pub(crate) fn one_by_one(topology: &Topology, case: &Case, emission: Emission) -
         sent.unwrap().wait().unwrap();
         eventually("a commit of all inputs", || is_committed(&admin), |is_committed| *is_committed);
     }
-    application.close(PATIENCE);
+    application.close(TIMEOUT);
     let key = |key: Vec<u8>| i64::from_be_bytes(key.try_into().unwrap());
     let value = |value: Vec<u8>| String::from_utf8(value).unwrap();
     let rows = cluster.read_all("output").into_iter();
     rows.map(|row| (row.0.map(key), row.1.map(value), row.2)).collect()
 }
 
-/// Says whether the application has committed everything that is in the topics it reads.
+/// Returns whether the application has committed everything that is in the topics it reads.
 fn is_committed(admin: &BlockingAdmin) -> bool {
-    // In this order: what a commit led to was written before it.
+    // Read the committed offsets first: the output of a commit is written before its offsets.
     let committed = admin.list_group_offsets(APPLICATION, None).unwrap();
     let topics = admin.list_topics().unwrap();
     let is_read = |topic: &str| INPUTS.contains(&topic) || topic.ends_with("-repartition");

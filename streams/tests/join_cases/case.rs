@@ -1,4 +1,4 @@
-//! The file of cases.
+//! Parses the JSON file of join cases.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,11 +18,11 @@ pub(crate) struct Input {
     pub(crate) row: Row,
 }
 
-/// See the package's `main`.
+/// One of Kafka's join tests: its inputs and expected outputs.
 pub(crate) struct Case {
     pub(crate) name: String,
     pub(crate) input: Vec<Input>,
-    /// What is emitted after each input.
+    /// The expected output after each input.
     pub(crate) expected: Vec<Vec<Row>>,
 }
 
@@ -32,13 +32,13 @@ pub(crate) fn read(path: &str) -> Result<Vec<Case>, Error> {
     let file: Value = serde_json::from_str(&text)?;
     let mut inputs = BTreeMap::new();
     for (name, records) in file["inputs"].as_object().ok_or("no inputs")? {
-        let records = records.as_array().ok_or("an input is no list")?;
+        let records = records.as_array().ok_or("an input is not a list")?;
         inputs.insert(name.as_str(), records.iter().map(input).collect::<Result<Vec<Input>, Error>>()?);
     }
     let case = |case: &Value| -> Result<Case, Error> {
         let name = case["case"].as_str().ok_or("a case has no name")?.to_owned();
         let input = case["input"].as_str().and_then(|name| inputs.get(name)).ok_or("a case has no input")?;
-        let expected = case["expected_per_input"].as_array().ok_or("a case expects nothing")?;
+        let expected = case["expected_per_input"].as_array().ok_or("a case has no expected output")?;
         let expected = expected.iter().map(rows).collect::<Result<Vec<Vec<Row>>, Error>>()?;
         if input.len() != expected.len() {
             return Err(format!("{name}: {} inputs, {} expectations", input.len(), expected.len()).into());
@@ -78,7 +78,7 @@ fn input(record: &Value) -> Result<Input, Error> {
     Ok(Input { topic, row: row(record)? })
 }
 
-/// Nothing stands for no record.
+/// Null means no records.
 fn rows(records: &Value) -> Result<Vec<Row>, Error> {
     records.as_array().into_iter().flatten().map(row).collect()
 }

@@ -1,4 +1,4 @@
-//! Cases on the test driver.
+//! Runs the join cases on the test driver.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ fn emitted(output: &TestOutputTopic<Key, Text>) -> Result<Vec<Row>, Error> {
     Ok(records.map(|record| (record.key, record.value, record.timestamp)).collect())
 }
 
-/// Returns what is emitted after each input.
+/// Returns the output after each input.
 pub(crate) fn one_by_one(
     topology: &Topology,
     case: &Case,
@@ -34,7 +34,7 @@ pub(crate) fn one_by_one(
     case.input.iter().map(after).collect()
 }
 
-/// Queues all inputs of one topic, then those of the other, and returns all that is emitted.
+/// Queues all inputs of one topic, then those of the other, and returns all output records.
 pub(crate) fn queued(
     topology: &Topology,
     case: &Case,

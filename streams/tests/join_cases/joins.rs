@@ -1,4 +1,4 @@
-//! The topology of each of Kafka's join tests, by its name.
+//! Builds the topology of each of Kafka's join integration tests from the test's name.
 
 use std::time::Duration;
 
@@ -7,15 +7,15 @@ use tidemill_streams::{
     Consumed, JoinWindows, Joined, KStream, KTable, Materialized, Produced, StreamJoined, StreamsBuilder,
 };
 
-/// Keys are numbers or missing.
+/// A nullable integer key.
 pub(crate) type Key = Option<i64>;
-/// Values are text or missing.
+/// A nullable string value.
 pub(crate) type Text = Option<String>;
 
 type Stream = KStream<Key, Text>;
 type Table = KTable<Key, String>;
 
-/// What a versioned store remembers.
+/// The history retention of versioned stores.
 const HISTORY: Duration = Duration::from_secs(5 * 60);
 /// How long Kafka's stream-table joins with a grace period buffer the stream.
 const GRACE: Duration = Duration::from_millis(2);

@@ -1,11 +1,12 @@
-//! What Apache Kafka's own integration tests expect of joins, record by record: `make conformance-cases`.
+//! Checks joins record by record against the expectations of Apache Kafka's integration tests: `make
+//! conformance-cases`.
 //!
-//! The file that `TIDEMILL_JOIN_CASES` names has named inputs, and for each case what must be emitted after each input (`case`).
-//! A case is called like Kafka's test, whose name says what is joined and how (`joins`). It runs on the test driver and on a
-//! broker, with every update emitted and with those of a commit made one; and once more with its inputs queued, where the
-//! size of runs must change nothing.
+//! The file in `TIDEMILL_JOIN_CASES` contains named inputs and, for each case, the expected output after each
+//! input (`case`). A case is named after Kafka's test, which determines its topology (`joins`). Each case
+//! runs on the test `driver` and on a `broker`, with both emission modes. It also runs with all inputs
+//! queued, where the run size (records processed together) must not affect the output.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot make its world must stop")]
+#![expect(clippy::unwrap_used, reason = "a test must fail if its setup fails")]
 
 mod broker;
 mod case;
@@ -22,7 +23,7 @@ use tidemill_streams::{Emission, RunSize, StreamsBuilder, Topology};
 use case::{Case, Row};
 
 const FILE_VARIABLE: &str = "TIDEMILL_JOIN_CASES";
-/// Beside the repository, where there is no variable.
+/// The default, next to the repository.
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/conformance/streams-joins/joins.json");
 const RUN_SIZES: [RunSize; 4] =
     [RunSize::AtMost(usize::MAX), RunSize::Random(1), RunSize::Random(2), RunSize::Random(3)];
@@ -69,14 +70,14 @@ fn on_broker(case: &Case, emission: Emission) -> Result<(), Error> {
     compare(case, emission, &[emitted], &[case.expected.concat()])
 }
 
-/// Compares what was emitted after each input, or after all of them.
+/// Compares the output after each input, or after all of them.
 fn compare(
     case: &Case,
     emission: Emission,
     emitted: &[Vec<Row>],
     expected: &[Vec<Row>],
 ) -> Result<(), Error> {
-    // Kafka's tests look at the last update of a table alone where a cache may hold others back.
+    // With caching, Kafka's tests check only the last update of a table.
     let is_cached = emission == Emission::Coalesced && case.name.starts_with("TableTable");
     if is_cached {
         let (emitted, expected) = (emitted.concat(), expected.concat());
@@ -89,7 +90,7 @@ fn compare(
         .try_for_each(|(number, (emitted, expected))| equal(&format!("output {number}"), emitted, expected))
 }
 
-/// Queues the inputs of each topic and compares what is emitted in runs of any size with what single records give.
+/// Queues the inputs of each topic and checks that every run size gives the same output as single records.
 fn queued(case: &Case, emission: Emission) -> Result<(), Error> {
     let topology = topology(case)?;
     let expected = driver::queued(&topology, case, emission, RunSize::AtMost(1))?;

@@ -1,10 +1,10 @@
-//! Kafka's own smoke tests drive applications of Tidemill Streams: they send for a minute or more and verify every result,
-//! while processes of the application are killed.
+//! Runs Kafka's smoke test drivers against Tidemill Streams applications. A driver produces for a minute or
+//! more and verifies every result, while instances of the application are killed.
 //!
-//! Needs the tests of Kafka Streams and a Java runtime: `make test-kafka`, which names the class path in
+//! Requires the Kafka Streams test jars and a Java runtime: `make test-kafka` sets
 //! `TIDEMILL_KAFKA_CLASSPATH`.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![expect(clippy::unwrap_used, reason = "a test must fail if its setup fails")]
 
 #[expect(dead_code, reason = "other tests use the rest")]
 #[path = "../streams/cluster.rs"]
@@ -31,7 +31,7 @@ const INSTANCE: &str = "TIDEMILL_SMOKE_INSTANCE";
 const TIME_BETWEEN_KILLS: Duration = Duration::from_secs(10);
 const KILLS: usize = 8;
 
-/// A test of Kafka's: its name, its driver, the topics between driver and application, the application.
+/// A Kafka smoke test: its name, driver class, topics and topology.
 struct Test(&'static str, &'static str, &'static [&'static str], fn() -> Topology);
 
 const TESTS: [Test; 2] = [
@@ -69,9 +69,9 @@ fn main() {
         return run_instance(&instance);
     }
     let classpath =
-        std::env::var("TIDEMILL_KAFKA_CLASSPATH").expect("make test-kafka says where Kafka's jars are");
+        std::env::var("TIDEMILL_KAFKA_CLASSPATH").expect("make test-kafka sets TIDEMILL_KAFKA_CLASSPATH");
     for test in TESTS {
-        // Its driver wants exact counts, which a kill may raise if records are only processed at least once.
+        // The relational driver expects exact counts, which at-least-once processing can exceed after a kill.
         if test.0 != "relations" {
             smoke(&test, &classpath, "at_least_once");
         }
@@ -88,7 +88,8 @@ fn start_instance(cluster: &Cluster, application: &str, guarantee: &str, number:
     Command::new(program).env(INSTANCE, instance).stdout(Stdio::null()).spawn().unwrap()
 }
 
-/// Kills one instance after the other and starts it again, until `is_over`, which is told how many it were; returns that.
+/// Kills and restarts the instances in turn until `is_over`, given the number of kills, returns true. Returns
+/// that number.
 fn kill_in_turns(
     instances: &mut [Child],
     start: impl Fn(usize) -> Child,

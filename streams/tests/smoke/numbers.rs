@@ -1,4 +1,4 @@
-//! Minimum, maximum, sum, count and average of numbers: what Kafka's `StreamsSmokeTest` expects.
+//! The topology for Kafka's `StreamsSmokeTest`: minimum, maximum, sum, count and average per key.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use tidemill_streams::{
 };
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// A driver that runs until it is stopped ends its data with it.
+/// The end marker of a driver that runs until it is stopped.
 const END: i32 = i32::MAX;
 
-/// Writes a windowed table under the text of its keys.
+/// Writes a windowed table with its keys formatted as strings.
 fn write_windows(table: &KTable<Windowed<String>, i32>, topic: &str) {
     table
         .to_stream()

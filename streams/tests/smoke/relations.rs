@@ -1,5 +1,5 @@
-//! Articles with the number of their comments, comments with the beginning of their article: what Kafka's
-//! `RelationalSmokeTest` expects.
+//! The topology for Kafka's `RelationalSmokeTest`: articles with their comment counts, and comments with a
+//! prefix of their article.
 //!
 //! ```text
 //! article   i32 key | i64 timestamp | i32 length | text                     result: the article | i64 comments
@@ -11,7 +11,7 @@ use tidemill_streams::serde::{bytes, i32, nullable};
 use tidemill_streams::{Consumed, Grouped, Materialized, Produced, StreamsBuilder, Topology};
 
 const TEXT_AT: usize = 16;
-/// How much of its article a comment has; letters have one byte.
+/// The length of the article prefix in a comment; characters are one byte each.
 const PREFIX: usize = 10;
 
 fn article_of(comment: &Bytes) -> i32 {

@@ -1,4 +1,5 @@
-//! Least, greatest, sum and count of numbers, every update once and in order: what Kafka's `StreamsEosTest` expects.
+//! Runs Kafka's `StreamsEosTest`, which expects every update of a minimum, maximum, sum and count exactly
+//! once and in order.
 
 use std::fs;
 use std::process::{Child, Command, Stdio};
@@ -9,7 +10,7 @@ use tidemill_streams::{Consumed, Data, Emission, Grouped, Materialized, Produced
 use super::cluster::Cluster;
 use super::{INSTANCES, KILLS, PARTITIONS, kill, kill_in_turns, start_instance};
 
-/// The group that the driver asks for its positions.
+/// The consumer group whose offsets the driver checks.
 const APPLICATION: &str = "EosTest";
 const TOPICS: [&str; 7] = ["data", "echo", "min", "sum", "repartition", "max", "cnt"];
 
@@ -37,7 +38,7 @@ pub(crate) fn topology() -> Topology {
     builder.build().unwrap()
 }
 
-/// Has the driver send while instances are killed, and then compare all that was written with what it sent.
+/// Lets the driver produce while instances are killed, and then verify all output against its input.
 pub(crate) fn smoke(classpath: &str) {
     let cluster = Cluster::start();
     TOPICS.iter().for_each(|topic| cluster.create_topic(topic, PARTITIONS));
@@ -53,7 +54,7 @@ pub(crate) fn smoke(classpath: &str) {
     };
     let mut sender = driver("run").stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     let kills = kill_in_turns(&mut instances, start, |kills| kills == KILLS);
-    // It sends until it is asked to end.
+    // The driver produces until it is terminated.
     assert!(Command::new("kill").arg(sender.id().to_string()).status().unwrap().success());
     sender.wait().unwrap();
     instances.iter_mut().for_each(kill);

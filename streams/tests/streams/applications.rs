@@ -1,4 +1,4 @@
-//! What an application promises, from the first record to a restart.
+//! Tests the application lifecycle on a broker: processing, restart, restore, pause, failure and rebalancing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,11 +11,11 @@ use tidemill_streams::{
     StreamsBuilder, ThreadError, TimeWindows, Topology,
 };
 
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, TIMEOUT, eventually};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Counts words per minute; keys must be found, so there is a repartition topic.
+/// Counts words per minute. The input has no keys, so there is a repartition topic.
 fn counting() -> Topology {
     let builder = StreamsBuilder::new();
     builder
@@ -66,7 +66,7 @@ fn records_go_through_repartition_topic_store_and_output_topic() {
         cluster.start_application(&counting(), &cluster.config("counting", &cluster.state_dir("one")));
     produce_words(&cluster);
     wait_for_counts(&application, 1);
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     let mut latest = BTreeMap::new();
     for (key, value, _) in cluster.read_all("word-counts") {
         latest.insert(key.unwrap(), i64::from_be_bytes(value.unwrap().try_into().unwrap()));
@@ -83,7 +83,7 @@ fn records_go_through_repartition_topic_store_and_output_topic() {
 }
 
 #[test]
-fn a_restart_goes_on_where_the_last_commit_was() {
+fn restart_resumes_from_the_last_commit() {
     let cluster = Cluster::start();
     cluster.create_topic("words", 2);
     cluster.create_topic("word-counts", 2);
@@ -92,7 +92,7 @@ fn a_restart_goes_on_where_the_last_commit_was() {
         let application = cluster.start_application(&counting(), &config);
         produce_words(&cluster);
         wait_for_counts(&application, round);
-        assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+        assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
         assert_eq!(application.metrics().dropped_records, 0);
     }
     assert_eq!(cluster.read_all("counting-by-word-repartition").len(), 120);
@@ -105,14 +105,14 @@ fn state_that_is_gone_is_restored_from_the_changelog() {
     cluster.create_topic("word-counts", 2);
     let config = |instance: &str| {
         let mut config = cluster.config("counting", &cluster.state_dir(instance));
-        // Another machine: it must not wait until the session of the first one ends.
+        // Simulates another machine, which must not wait for the first one's session to expire.
         config.static_membership = false;
         config
     };
     let application = cluster.start_application(&counting(), &config("one"));
     produce_words(&cluster);
     wait_for_counts(&application, 1);
-    application.close(PATIENCE);
+    application.close(TIMEOUT);
     let application = cluster.start_application(&counting(), &config("two"));
     assert_eq!(counts(&application), expected_counts(1), "restored before anything was processed");
     produce_words(&cluster);
@@ -128,7 +128,7 @@ fn state_that_is_ahead_of_a_replaced_changelog_is_not_believed() {
     let application = cluster.start_application(&counting(), &config);
     produce_words(&cluster);
     wait_for_counts(&application, 1);
-    application.close(PATIENCE);
+    application.close(TIMEOUT);
     for (_, deleted) in cluster.admin().delete_topics(&["counting-counts-changelog"]).unwrap() {
         deleted.unwrap();
     }
@@ -139,7 +139,7 @@ fn state_that_is_ahead_of_a_replaced_changelog_is_not_believed() {
 }
 
 #[test]
-fn a_paused_application_processes_nothing_and_goes_on_where_it_was() {
+fn paused_application_processes_nothing_until_resumed() {
     let cluster = Cluster::start();
     cluster.create_topic("words", 2);
     cluster.create_topic("word-counts", 2);
@@ -185,7 +185,7 @@ fn two_threads_share_the_tasks() {
     let application = cluster.start_application(&counting(), &config);
     produce_words(&cluster);
     wait_for_counts(&application, 1);
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
 }
 
 #[test]
@@ -210,7 +210,7 @@ fn a_panic_ends_the_application_and_not_the_process_and_its_work_is_done_again()
     };
     let application = cluster.start_application(&topology, &config);
     produce_words(&cluster);
-    assert_eq!(application.wait_until_stopped(PATIENCE), ApplicationState::Failed);
+    assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
     let failure = application.failure().unwrap();
     assert!(matches!(*failure, ThreadError::Task(_)));
     assert!(failure.to_string().ends_with("node poison: user code panicked: word-7 is poison"), "{failure}");
@@ -225,7 +225,7 @@ fn a_panic_ends_the_application_and_not_the_process_and_its_work_is_done_again()
 }
 
 #[test]
-fn a_missing_source_topic_and_an_unfit_internal_topic_are_named() {
+fn errors_name_missing_source_and_mismatched_internal_topics() {
     let cluster = Cluster::start();
     let config = cluster.config("counting", &cluster.state_dir("one"));
     let error = Application::start(&counting(), &config).err().unwrap();
@@ -241,7 +241,7 @@ fn a_missing_source_topic_and_an_unfit_internal_topic_are_named() {
     cluster.create_topic("counting-counts-changelog", 1);
     let error = Application::start(&counting(), &config).err().unwrap().to_string();
     assert!(
-        error.contains("counting-counts-changelog") && error.contains("1 partitions, 2 are needed"),
+        error.contains("counting-counts-changelog") && error.contains("1 partitions, expected 2"),
         "{error}"
     );
 }
@@ -284,15 +284,15 @@ fn a_second_instance_takes_over_half_of_the_tasks_and_all_when_the_first_leaves(
     );
     produce_words(&cluster);
     eventually("the counts of both", together, |counts| *counts == expected_counts(2));
-    assert_eq!(first.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(first.close(TIMEOUT), ApplicationState::Stopped);
     wait_for_counts(&second, 2);
     produce_words(&cluster);
     wait_for_counts(&second, 3);
-    assert_eq!(second.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(second.close(TIMEOUT), ApplicationState::Stopped);
 }
 
 #[test]
-fn how_far_time_had_come_is_known_after_a_restart() {
+fn partition_time_survives_a_restart() {
     let builder = StreamsBuilder::new();
     let timeless = |word: &str| word == "timeless";
     let consumed =
@@ -310,13 +310,13 @@ fn how_far_time_had_come_is_known_after_a_restart() {
         let application = cluster.start_application(&topology, &config);
         cluster.produce("words", [(word, 7)]);
         eventually("the word", || application.metrics().processed_records, |count| *count == 1);
-        assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+        assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
         assert_eq!(times(), expected);
     }
 }
 
 #[test]
-fn what_is_held_back_outlives_its_process_and_comes_once() {
+fn suppressed_results_survive_restarts_and_are_emitted_once() {
     let builder = StreamsBuilder::new();
     builder
         .stream("words", Consumed::with(string(), string()))
@@ -335,7 +335,7 @@ fn what_is_held_back_outlives_its_process_and_comes_once() {
         let rows = cluster.read_all("word-counts").into_iter();
         rows.map(|(_, value, _)| i64::from_be_bytes(value.unwrap().try_into().unwrap())).collect::<Vec<_>>()
     };
-    // Each process finds an empty folder, and so what the changelog has of the one before it.
+    // Each instance starts with an empty state directory and restores the previous one's changelog.
     let rounds = [
         ("one", vec![("low", 0), ("high", 0), ("low", 1)], vec![]),
         ("two", vec![("low", 120_000)], vec![1, 2]),
@@ -348,7 +348,7 @@ fn what_is_held_back_outlives_its_process_and_comes_once() {
         cluster.produce_keyed("words", words.iter().map(|(word, time)| (Some(*word), *word, *time)));
         let processed = u64::try_from(words.len()).unwrap();
         eventually("all words", || application.metrics().processed_records, |count| *count == processed);
-        assert_eq!(application.close(PATIENCE), ApplicationState::Stopped, "{:?}", application.failure());
+        assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped, "{:?}", application.failure());
         assert_eq!(final_counts(), expected);
     }
 }

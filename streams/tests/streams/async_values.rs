@@ -1,4 +1,4 @@
-//! `map_values_async`: many calls at a time, and yet the order of a stream.
+//! Tests the concurrency, ordering and failure handling of `map_values_async`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,13 +11,13 @@ use tidemill_streams::{
     Topology,
 };
 
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, TIMEOUT, eventually};
 
 const RECORDS: usize = 200;
 const KEYS: usize = 20;
 const CALL: Duration = Duration::from_millis(20);
 
-/// What ran at the same time.
+/// Tracks concurrent calls.
 #[derive(Default)]
 struct Calls {
     running: BTreeMap<String, usize>,
@@ -39,7 +39,7 @@ fn asking(calls: &Arc<Mutex<Calls>>) -> Topology {
                     calls.most = calls.most.max(calls.running.values().sum());
                     calls.most_of_a_key = calls.most_of_a_key.max(calls.running[&key]);
                 }
-                // Some calls are slow, so that results are there out of order.
+                // Some calls are slow, so that they finish out of order.
                 let is_slow = question.ends_with(['0', '3', '7']);
                 tokio::time::sleep(if is_slow { CALL } else { CALL / 10 }).await;
                 *calls.lock().running.get_mut(&key).unwrap() -= 1;
@@ -87,16 +87,16 @@ fn calls_overlap_but_those_of_a_key_do_not_and_results_keep_their_order() {
     let calls = calls.lock();
     assert!(calls.most > 5 && calls.most <= 10, "{} calls at a time", calls.most);
     assert_eq!(calls.most_of_a_key, 1);
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
 }
 
 #[test]
-fn a_call_that_fails_ends_the_task_and_what_was_not_committed_is_asked_again() {
+fn failed_call_fails_the_task_and_uncommitted_calls_are_repeated() {
     let (cluster, calls) = (cluster(), Arc::new(Mutex::new(Calls::default())));
     let application = start(&cluster, &asking(&calls));
     let mut expected = ask(&cluster);
     cluster.produce_keyed("questions", [(Some("key-1"), "why", 1)]);
-    assert_eq!(application.wait_until_stopped(PATIENCE), ApplicationState::Failed);
+    assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
     let failure = application.failure().unwrap();
     assert!(matches!(&*failure, ThreadError::Task(TaskError::Process { .. })), "{failure}");
     assert!(failure.to_string().contains("nobody knows"), "{failure}");
@@ -110,7 +110,7 @@ fn a_call_that_fails_ends_the_task_and_what_was_not_committed_is_asked_again() {
     let application = start(&cluster, &builder.build().unwrap());
     expected.push("why!".to_owned());
     eventually("all answers", || answers(&cluster), |answers| *answers == expected);
-    application.close(PATIENCE);
+    application.close(TIMEOUT);
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
-//! What cannot work ends with an error that names it and says what to do.
+//! Tests that invalid input and configuration produce errors that name the cause and the fix.
 //!
-//! `applications` has the same for missing topics, internal topics that do not fit and closures that panic.
+//! `applications` covers missing topics, mismatched internal topics and panicking closures.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -15,7 +15,7 @@ use tidemill_streams::{
     TaskError, TestDriverError, TimeWindows, Topology, TopologyTestDriver,
 };
 
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, TIMEOUT, eventually};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -65,14 +65,14 @@ fn topics_that_are_joined_must_have_as_many_partitions_as_each_other() {
 }
 
 #[test]
-fn state_of_an_earlier_topology_is_not_taken_for_something_else() {
+fn state_of_a_different_store_kind_is_rejected() {
     let cluster = Cluster::start();
     cluster.create_topic("visits", 1);
     let config = cluster.config("visits", &cluster.state_dir("one"));
-    cluster.start_application(&visits(false), &config).close(PATIENCE);
+    cluster.start_application(&visits(false), &config).close(TIMEOUT);
     let refused = Application::start(&visits(true), &config).err().unwrap();
     assert!(matches!(refused, StartError::State(StateError::ChangedStore { .. })), "{refused}");
-    assert!(refused.to_string().ends_with("give it another name or reset the application"), "{refused}");
+    assert!(refused.to_string().ends_with("rename the store or reset the application"), "{refused}");
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn a_changelog_must_keep_windows_as_long_as_their_store() {
 }
 
 #[test]
-fn a_record_that_is_something_else_ends_its_task() {
+fn undecodable_record_fails_its_task() {
     let texts = sums().input_topic("numbers", string(), string());
     let refused = texts.pipe("a".to_owned(), "four".to_owned(), 0).unwrap_err();
     assert!(matches!(refused, TestDriverError::Task(TaskError::Deserialize { offset: 0, .. })), "{refused}");
@@ -103,7 +103,7 @@ fn a_record_that_is_something_else_ends_its_task() {
 }
 
 #[test]
-fn a_record_without_time_ends_its_task() {
+fn negative_timestamp_fails_its_task() {
     let numbers = sums().input_topic("numbers", string(), i64());
     let refused = numbers.pipe("a".to_owned(), 4, -1).unwrap_err();
     assert!(matches!(refused, TestDriverError::Task(TaskError::InvalidTimestamp { .. })), "{refused}");
@@ -136,20 +136,20 @@ fn nothing_is_stored_under_a_null_key() {
     let refused = numbers.pipe(None, 4, 0).unwrap_err();
     let TestDriverError::Task(TaskError::Process { source, .. }) = &refused else { panic!("{refused}") };
     assert!(matches!(source, ProcessError::State(StateError::NullKey { .. })), "{refused}");
-    assert!(refused.to_string().contains("choose a key, or leave the record out"), "{refused}");
+    assert!(refused.to_string().contains("select a key, or filter out such records"), "{refused}");
 }
 
 #[test]
-fn a_store_is_not_read_as_something_else() {
+fn store_lookup_rejects_wrong_types_and_kind() {
     let driver = sums();
     let refused = driver.key_value_store::<String, String>("sums").err().unwrap();
     assert!(matches!(refused, TestDriverError::State(StateError::WrongType { .. })), "{refused}");
-    assert!(refused.to_string().ends_with("ask for the types that the topology gives it"), "{refused}");
+    assert!(refused.to_string().ends_with("use the key and value types declared in the topology"), "{refused}");
     let refused = driver.window_store::<String, i64>("sums").err().unwrap();
     assert_eq!(refused.to_string(), "no window store named sums in this topology");
 }
 
-/// Leaves no room for new files of a database: nothing fits into `/dev/full`.
+/// Simulates a full disk by linking the database's future SST files to `/dev/full`.
 fn fill_disk(database: &Path) {
     for number in 0..500 {
         let file = database.join(format!("{number:06}.sst"));
@@ -169,7 +169,7 @@ fn make_room(database: &Path) {
 }
 
 #[test]
-fn a_full_disk_ends_the_application_which_goes_on_when_there_is_room() {
+fn full_disk_fails_the_application_and_restart_recovers() {
     let cluster = Cluster::start();
     cluster.create_topic("visits", 1);
     let config = cluster.config("visits", &cluster.state_dir("one"));
@@ -185,10 +185,10 @@ fn a_full_disk_ends_the_application_which_goes_on_when_there_is_room() {
     fill_disk(&database);
     cluster.produce_keyed("visits", [(Some("ann"), "/", 2)]);
     eventually("another visit", || counts(&application), |counts| *counts == [2]);
-    // What is committed is in memory until now, and in the changelog.
-    assert_eq!(application.close(PATIENCE), ApplicationState::Failed);
+    // Committed state is only in the memtable and the changelog until the close flushes it.
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Failed);
     let failure = application.failure().unwrap().to_string();
-    assert!(failure.contains("the disk is full") && failure.contains("make room"), "{failure}");
+    assert!(failure.contains("the disk is full") && failure.contains("free up space"), "{failure}");
     drop(application);
 
     make_room(&database);

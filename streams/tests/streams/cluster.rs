@@ -1,6 +1,7 @@
-//! One broker and the clients a test needs.
+//! A single-broker test cluster with helpers to produce, consume and start applications.
 //!
-//! The broker is the embedded one, or Apache Kafka where `TIDEMILL_TEST_KAFKA` names the script that runs it: `make test-kafka`.
+//! The broker is embedded, or Apache Kafka if `TIDEMILL_TEST_KAFKA` names its start script (`make
+//! test-kafka`).
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -17,8 +18,8 @@ use tidemill_client::{
 use tidemill_environment::{Clock, SystemClock};
 use tidemill_streams::{Application, ApplicationState, StreamsConfig, Topology};
 
-/// How long anything may take before a test gives up.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+/// The timeout of every wait in a test.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A record as a test sees it: key, value, timestamp.
 pub(crate) type Row = (Option<Vec<u8>>, Option<Vec<u8>>, i64);
@@ -43,7 +44,7 @@ impl Drop for Node {
 }
 
 impl Node {
-    /// Starts Apache Kafka in `folder` and waits until it answers.
+    /// Starts Apache Kafka in `folder` and waits until it responds.
     fn kafka(script: &str, folder: &Path) -> Self {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let quick = ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1"];
@@ -126,7 +127,7 @@ impl Cluster {
         self.node.bootstrap_servers()
     }
 
-    /// Reads all that is committed in a topic now.
+    /// Reads all currently committed records of a topic.
     pub(crate) fn read_all(&self, topic: &str) -> Vec<Row> {
         let admin = self.admin();
         let described = admin.describe_topics(&[topic]).unwrap().remove(0).1.unwrap();
@@ -148,7 +149,7 @@ impl Cluster {
         consumer.assign(left.keys().cloned().collect()).unwrap();
         let mut rows = Vec::new();
         let clock = SystemClock::new();
-        let deadline = clock.now().monotonic + PATIENCE;
+        let deadline = clock.now().monotonic + TIMEOUT;
         while !left.is_empty() {
             assert!(clock.now().monotonic < deadline, "{topic} is not read to its end: {left:?}");
             let polled = consumer.poll(Duration::from_millis(10)).unwrap();
@@ -169,7 +170,7 @@ impl Cluster {
     /// Starts an application and waits until all its tasks run.
     pub(crate) fn start_application(&self, topology: &Topology, config: &StreamsConfig) -> Application {
         let application = Application::start(topology, config).unwrap();
-        let state = application.wait_until_running(PATIENCE);
+        let state = application.wait_until_running(TIMEOUT);
         assert_eq!(state, ApplicationState::Running, "{:?}", application.failure());
         application
     }
@@ -179,27 +180,27 @@ impl Cluster {
         config.state_dir = state_dir.to_path_buf();
         config.commit_interval = Duration::from_millis(50);
         config.poll = Duration::from_millis(20);
-        // Members hear of a rebalance with their next heartbeat.
+        // Members learn of a rebalance at their next heartbeat.
         let key = "consumer.heartbeat.interval.ms".to_owned();
         config.client_properties.insert(key, "100".to_owned());
         config
     }
 }
 
-/// Reads a condition again and again until it holds.
+/// Polls `read` until its result satisfies `holds`.
 pub(crate) fn eventually<T: std::fmt::Debug>(
     what: &str,
     mut read: impl FnMut() -> T,
     holds: impl Fn(&T) -> bool,
 ) -> T {
     let clock = SystemClock::new();
-    let deadline = clock.now().monotonic + PATIENCE;
+    let deadline = clock.now().monotonic + TIMEOUT;
     loop {
         let value = read();
         if holds(&value) {
             return value;
         }
-        assert!(clock.now().monotonic < deadline, "{what} did not come true; last: {value:?}");
+        assert!(clock.now().monotonic < deadline, "timed out waiting for {what}; last: {value:?}");
         std::thread::yield_now();
     }
 }

@@ -1,4 +1,4 @@
-//! State that is only followed in a process answers when it is asked to: `num.standby.replicas`, `enableStaleStores`.
+//! Tests interactive queries on standby replicas: `num.standby.replicas` and `with_stale_stores`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,26 +23,27 @@ fn counting() -> Topology {
     builder.build().unwrap()
 }
 
-/// How many keys a process finds: by itself, with copies, and with copies of windows.
+/// Counts the keys that an instance finds: in active stores, with stale stores, and in the window store with
+/// stale stores.
 fn found(application: &Application) -> [usize; 3] {
     let counts = || application.key_value_store::<String, i64>("counts").unwrap();
-    let windows = application.window_store::<String, i64>("by-minute").unwrap().with_copies();
+    let windows = application.window_store::<String, i64>("by-minute").unwrap().with_stale_stores();
     [
         counts().all(usize::MAX).unwrap_or_default().len(),
-        counts().with_copies().all(usize::MAX).unwrap_or_default().len(),
+        counts().with_stale_stores().all(usize::MAX).unwrap_or_default().len(),
         windows.all(usize::MAX).unwrap_or_default().len(),
     ]
 }
 
 #[test]
-fn a_process_answers_for_the_state_it_follows_if_it_is_asked_to() {
+fn standbys_are_queryable_with_stale_stores() {
     let cluster = Cluster::start();
     cluster.create_topic("visits", i32::try_from(PARTITIONS).unwrap());
     let applications = ["one", "two"].map(|instance| {
         let config = StreamsConfig {
             standby_replicas: 1,
             static_membership: false,
-            // Nobody waits so long for records who follows the state of others.
+            // A thread with standby tasks must not block this long in a poll.
             poll: Duration::from_secs(3_600),
             ..cluster.config("visits", &cluster.state_dir(instance))
         };
@@ -58,11 +59,11 @@ fn a_process_answers_for_the_state_it_follows_if_it_is_asked_to() {
             && [one, two].iter().all(|all| all[1..] == [KEYS; 2])
     };
     eventually("all keys in both", || applications.each_ref().map(found), are_shared);
-    let lags = || applications.each_ref().map(|application| application.copy_lags("counts"));
+    let lags = || applications.each_ref().map(|application| application.standby_lags("counts"));
     let are_followed = |lags: &[BTreeMap<i32, i64>; 2]| {
         let lags: Vec<i64> = lags.iter().flat_map(BTreeMap::values).copied().collect();
         lags == [0; PARTITIONS]
     };
     eventually("a copy of each partition without lag", lags, are_followed);
-    assert_eq!(applications[0].copy_lags("nothing"), BTreeMap::new());
+    assert_eq!(applications[0].standby_lags("nothing"), BTreeMap::new());
 }

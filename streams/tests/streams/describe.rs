@@ -1,4 +1,4 @@
-//! The text form of topologies, that of Kafka Streams.
+//! Tests topology descriptions, Mermaid flowcharts and build errors.
 
 use std::time::Duration;
 
@@ -82,7 +82,7 @@ fn generated_names_of_stores_do_not_name_the_nodes_of_their_repartition_topic() 
 }
 
 #[test]
-fn mistakes_in_a_topology_are_named_when_it_is_built() {
+fn build_reports_topology_errors() {
     let built = |write: &dyn Fn(&StreamsBuilder)| {
         let builder = StreamsBuilder::new();
         write(&builder);
@@ -102,7 +102,7 @@ fn mistakes_in_a_topology_are_named_when_it_is_built() {
     let unread = built(&|builder| {
         builder.stream_pattern("w(", Consumed::with(string(), string())).to("one", Produced::inherited());
     });
-    assert!(unread.to_string().starts_with("w( is no regular expression: "), "{unread}");
+    assert!(unread.to_string().starts_with("w( is not a valid regular expression: "), "{unread}");
     let no_serde = built(&|builder| {
         let words = builder.stream("words", Consumed::with(string(), string()));
         words.map_values(|word| word.len() as i64).to("lengths", Produced::inherited());
@@ -116,7 +116,7 @@ fn mistakes_in_a_topology_are_named_when_it_is_built() {
         grouped.count(Materialized::named("counts"));
         grouped.count(Materialized::named("counts"));
     });
-    assert_eq!(same_store.to_string(), "two stores are named counts: give one of them another name");
+    assert_eq!(same_store.to_string(), "two stores are named counts: rename one of them");
     let illegal = built(&|builder| {
         let words = builder.stream("words", Consumed::with(string(), string()));
         words.group_by_key(Grouped::inherited()).count(Materialized::named("all counts"));

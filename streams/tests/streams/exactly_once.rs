@@ -1,5 +1,5 @@
-//! With transactions, every record counts once: in state, in repartition topics and in what consumers of committed data see,
-//! whatever happens to the application.
+//! Tests that exactly-once processing applies each record once to state, repartition topics and committed
+//! output, across restarts, crashes, rebalances and fencing.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,11 +15,11 @@ use tidemill_streams::{
     Produced, StreamsBuilder, StreamsConfig, Topology,
 };
 
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, TIMEOUT, eventually};
 
 const WORDS: usize = 10;
 
-/// Counts words behind a repartition topic; `meets` is told of each word before and may panic.
+/// Counts words after a repartition topic. `meets` is called for each input word and may panic.
 fn counting(meets: impl Fn(&str) + Send + Sync + 'static) -> Topology {
     let builder = StreamsBuilder::new();
     let words = builder.stream("words", Consumed::with(nullable(string()), string()));
@@ -59,7 +59,7 @@ fn expected(times: usize) -> BTreeMap<String, i64> {
     (0..WORDS).map(|word| (format!("word-{word}"), i64::try_from(times).unwrap())).collect()
 }
 
-/// Waits until every word was counted so many times; more would never become less.
+/// Waits until the total is reached, then checks that every word has exactly this count.
 fn wait_for_counts(application: &Application, times: usize) {
     let total = |counts: &BTreeMap<String, i64>| counts.values().sum::<i64>();
     let counts = |application: &Application| {
@@ -78,13 +78,14 @@ fn committed_records(cluster: &Cluster, topic: &str) -> usize {
 #[test]
 fn records_count_once_through_restarts() {
     let cluster = cluster();
-    // Without its folder a process is another one, which would wait for the session of the first.
+    // Deleting the state directory changes the process id, and a static member would then wait for the old
+    // session.
     let config = StreamsConfig { static_membership: false, ..config(&cluster) };
     for round in 1..=3 {
         let application = cluster.start_application(&counting(|_| {}), &config);
         produce(&cluster, 4);
         wait_for_counts(&application, 4 * round);
-        assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+        assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     }
     assert_eq!(committed_records(&cluster, "counting-by-word-repartition"), 12 * WORDS);
     std::fs::remove_dir_all(cluster.state_dir("one")).unwrap();
@@ -99,18 +100,18 @@ fn what_a_crash_interrupts_counts_once() {
     for crash in 1..=4 {
         let counter = Arc::clone(&met);
         let topology = counting(move |_| {
-            // Somewhere among the records, most of which were sent on already.
+            // Crash mid-stream, after most records have already been forwarded.
             assert!(counter.fetch_add(1, Ordering::Relaxed) != crash * 37, "crash");
         });
         // Records left from the previous round may crash the application before it is seen running.
         let application = Application::start(&topology, &config(&cluster)).unwrap();
         produce(&cluster, 10);
-        assert_eq!(application.wait_until_stopped(PATIENCE), ApplicationState::Failed);
+        assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
         met.store(0, Ordering::Relaxed);
     }
     let application = cluster.start_application(&counting(|_| {}), &config(&cluster));
     wait_for_counts(&application, 40);
-    application.close(PATIENCE);
+    application.close(TIMEOUT);
     assert_eq!(committed_records(&cluster, "counting-by-word-repartition"), 40 * WORDS);
 }
 
@@ -124,10 +125,10 @@ fn records_count_once_while_instances_come_and_go() {
     };
     let mut running = vec![cluster.start_application(&counting(|_| {}), &config("0"))];
     for round in 1..=ROUNDS {
-        // Not waited for: tasks move while there is work.
+        // Do not wait, so that tasks move while records are in flight.
         produce(&cluster, 20);
         if round % 4 == 0 {
-            running.remove(0).close(PATIENCE);
+            running.remove(0).close(TIMEOUT);
         } else if round % 2 == 0 {
             let next = Application::start(&counting(|_| {}), &config(&round.to_string()));
             running.push(next.unwrap());
@@ -157,12 +158,12 @@ fn a_fenced_producer_is_replaced_and_its_work_done_again() {
         produce(&cluster, 50);
         wait_for_counts(&application, 100 * round);
     }
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     assert_eq!(committed_records(&cluster, "counting-by-word-repartition"), 300 * WORDS);
 }
 
 #[test]
-fn a_thread_that_was_taken_for_gone_writes_nothing_beside_its_successor() {
+fn zombie_thread_is_fenced() {
     let cluster = cluster();
     let config = |instance: &str| {
         let config = config(&cluster);
@@ -176,7 +177,7 @@ fn a_thread_that_was_taken_for_gone_writes_nothing_beside_its_successor() {
     let waits = Mutex::new(Some(waits));
     let asleep = counting(move |_| {
         if let Some(signal) = waits.lock().unwrap().take() {
-            // That it sleeps, and that it is to go on.
+            // The first signal confirms that the thread is blocked; the second releases it.
             signal.recv().and_then(|()| signal.recv()).unwrap();
         }
     });
@@ -203,17 +204,17 @@ fn a_thread_that_was_taken_for_gone_writes_nothing_beside_its_successor() {
 }
 
 #[test]
-fn slow_records_cost_a_thread_neither_its_transaction_nor_its_place_in_the_group() {
+fn slow_records_cause_no_transaction_or_poll_timeout() {
     let cluster = cluster();
-    // A static member would be taken for gone only after its session.
+    // A static member would be evicted only after its session timeout.
     let mut config = StreamsConfig { static_membership: false, ..config(&cluster) };
-    let patience = [("producer.transaction.timeout.ms", "1500"), ("consumer.max.poll.interval.ms", "3000")];
-    let patience = patience.map(|(key, value)| (key.to_owned(), value.to_owned()));
-    config.client_properties.extend(patience);
-    // Those behind the repartition topic take hardly any time.
+    let timeouts = [("producer.transaction.timeout.ms", "1500"), ("consumer.max.poll.interval.ms", "3000")];
+    let timeouts = timeouts.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    config.client_properties.extend(timeouts);
+    // The tasks after the repartition topic are fast.
     let slow = counting(|_| std::thread::sleep(Duration::from_millis(4)));
     let application = cluster.start_application(&slow, &config);
-    // Each of two tasks takes as long as the group waits for a poll.
+    // Each of the two tasks needs as long as `max.poll.interval.ms`.
     produce(&cluster, 150);
     wait_for_counts(&application, 150);
     assert_eq!(application.metrics().processed_records, 2 * 150 * WORDS as u64, "nothing was undone");
@@ -239,15 +240,15 @@ fn a_record_that_cannot_be_read_has_one_dead_letter() {
     };
     let values: Vec<String> = (0..300).map(|number| number.to_string()).chain(["none".to_owned()]).collect();
     cluster.produce_keyed("words", values.iter().map(|value| (Some("a"), value.as_str(), 1)));
-    // Some is committed by then, and what cannot be read is fetched already.
+    // By the crash, some records are committed and the undecodable one is already fetched.
     let application = Application::start(&topology(150), &config).unwrap();
-    assert_eq!(application.wait_until_stopped(PATIENCE), ApplicationState::Failed);
+    assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
     drop(application);
     assert_ne!(committed_records(&cluster, "word-counts"), 0);
     let application = cluster.start_application(&topology(-1), &config);
     eventually("the rest", || committed_records(&cluster, "word-counts"), |count| *count == 300);
     eventually("the letter", || committed_records(&cluster, "dead-letters"), |count| *count > 0);
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     assert_eq!(committed_records(&cluster, "dead-letters"), 1);
 }
 

@@ -1,4 +1,5 @@
-//! Records that cannot be processed or sent are left out if the application wants that, and nothing else with them.
+//! Tests the processing and production exception handlers: only the failing record is skipped and
+//! dead-lettered.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,10 +12,10 @@ use tidemill_streams::{
     TopologyTestDriver,
 };
 
-use crate::cluster::{Cluster, PATIENCE, Row, eventually};
+use crate::cluster::{Cluster, TIMEOUT, Row, eventually};
 
 const WORDS: usize = 10;
-/// Fits into a request, but not into a topic for small records.
+/// Fits into a request, but exceeds the topic's `max.message.bytes`.
 const LONG: usize = 50_000;
 
 fn with_dead_letters() -> RecordFailureResponse {
@@ -33,7 +34,7 @@ fn config(cluster: &Cluster, is_exactly_once: bool) -> StreamsConfig {
     StreamsConfig { commit_interval: config.commit_interval, ..config.exactly_once() }
 }
 
-/// Counts words behind a repartition topic, unless they are poison.
+/// Counts words after a repartition topic, and panics on the word `poison`.
 fn counting() -> Topology {
     let builder = StreamsBuilder::new();
     builder
@@ -72,7 +73,7 @@ fn poison_among_words(is_exactly_once: bool) {
     let reached = eventually("all counts", counts, |counts| counts.values().sum::<i64>() >= total);
     let expected: BTreeMap<String, i64> = (0..WORDS).map(|word| (format!("word-{word}"), 200)).collect();
     assert_eq!(reached, expected);
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     assert_eq!(application.metrics().dropped_records, 1);
     assert_eq!(cluster.read_all("leaving-out-by-word-repartition").len(), 200 * WORDS);
     assert_eq!(cluster.read_all("dead-letters"), [(None, Some(b"poison".to_vec()), 1)]);
@@ -156,7 +157,7 @@ impl Processor<String, i64, String, i64> for Sum {
 }
 
 #[test]
-fn what_a_run_comes_to_is_forwarded_at_its_end_and_a_record_that_fails_is_a_run_of_its_own() {
+fn end_run_forwards_results_and_a_failing_record_is_isolated() {
     let builder = StreamsBuilder::new();
     let numbers = builder.stream("numbers", Consumed::with(string(), i64()));
     numbers.process(Sum::default, &[]).to("sums", Produced::with(string(), i64()));
@@ -171,7 +172,7 @@ fn what_a_run_comes_to_is_forwarded_at_its_end_and_a_record_that_fails_is_a_run_
     assert_eq!(sums(&driver(&topology), [1, -2, 4]), [(1, 0), (4, 2)]);
 }
 
-/// Holds numbers back until a commit, and forwards them as they came, or in records of its own.
+/// Buffers numbers until a commit, then forwards either the original records or new ones.
 struct UntilCommit {
     makes_new: bool,
     held: Vec<Record<String, i64>>,
@@ -195,7 +196,7 @@ impl Processor<String, i64, String, i64> for UntilCommit {
 }
 
 #[test]
-fn what_was_held_back_until_a_commit_fails_alone_and_only_its_own_record_is_its_dead_letter() {
+fn flushed_record_fails_alone_and_dead_letters_only_its_own_source() {
     let builder = StreamsBuilder::new();
     let numbers = builder.stream("numbers", Consumed::with(string(), i64()));
     let held = |makes_new| numbers.process(move || UntilCommit { makes_new, held: Vec::new() }, &[]);
@@ -228,7 +229,7 @@ impl Serde<String> for Short {
 }
 
 #[test]
-fn what_a_sink_cannot_write_is_a_dead_letter_as_it_came_although_it_was_not_alone() {
+fn unserializable_record_within_a_run_is_dead_lettered_unchanged() {
     let builder = StreamsBuilder::new();
     let words = builder.stream("words", Consumed::with(string(), string()));
     words.map_values(|word| word + "!").to("short", Produced::with(string(), Short));
@@ -246,7 +247,7 @@ fn what_a_sink_cannot_write_is_a_dead_letter_as_it_came_although_it_was_not_alon
 }
 
 #[test]
-fn asynchronous_calls_that_fail_are_left_out_and_the_others_keep_their_order() {
+fn failed_async_calls_are_skipped_and_order_is_kept() {
     let builder = StreamsBuilder::new();
     builder
         .stream("questions", Consumed::with(string(), string()))
@@ -309,25 +310,25 @@ fn refused_among_words(is_exactly_once: bool) {
     let topology = write_long_word(&cluster);
     let application = cluster.start_application(&topology, &config(&cluster, is_exactly_once));
     eventually("the letter", || cluster.read_all("dead-letters").len(), |count| *count > 0);
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped, "{:?}", application.failure());
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped, "{:?}", application.failure());
     assert_eq!(cluster.read_all("copies"), [row("ebb", Some("ebb")), row("flow", Some("flow"))]);
-    // What is too large for one topic may be so for the other.
+    // The dead-letter record omits the oversized value.
     assert_eq!(cluster.read_all("dead-letters"), [row("long", None)]);
     assert_eq!(application.metrics().dropped_records, 1);
 }
 
 #[test]
-fn what_a_topic_refuses_is_left_out_with_transactions() {
+fn rejected_record_is_skipped_with_transactions() {
     refused_among_words(true);
 }
 
 #[test]
-fn what_a_topic_refuses_is_left_out_without_transactions() {
+fn rejected_record_is_skipped_without_transactions() {
     refused_among_words(false);
 }
 
 #[test]
-fn a_handler_that_waits_for_a_refusal_leaves_out_what_was_refused() {
+fn deferred_handler_skips_the_rejected_record() {
     for is_exactly_once in [false, true] {
         let cluster = Cluster::start();
         let topology = write_long_word(&cluster);
@@ -338,8 +339,8 @@ fn a_handler_that_waits_for_a_refusal_leaves_out_what_was_refused() {
         };
         let application = cluster.start_application(&topology, &config);
         eventually("the letter", || cluster.read_all("dead-letters").len(), |count| *count > 0);
-        assert_eq!(application.close(PATIENCE), ApplicationState::Stopped, "{:?}", application.failure());
-        // Without transactions, what the failed thread has sent is there twice.
+        assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped, "{:?}", application.failure());
+        // Without transactions, the failed thread's output is duplicated.
         let copies: BTreeSet<Row> = cluster.read_all("copies").into_iter().collect();
         assert_eq!(copies, BTreeSet::from([row("ebb", Some("ebb")), row("flow", Some("flow"))]));
         assert_eq!(application.metrics().dropped_records, 1);
@@ -347,20 +348,20 @@ fn a_handler_that_waits_for_a_refusal_leaves_out_what_was_refused() {
 }
 
 #[test]
-fn what_is_too_large_to_be_sent_ends_the_application_unless_it_is_left_out() {
+fn oversized_record_fails_the_application_unless_skipped() {
     let cluster = Cluster::start();
     let topology = write_long_word(&cluster);
     let mut config = config(&cluster, false);
     config.client_properties.insert("producer.max.request.size".to_owned(), (LONG / 2).to_string());
     let strict = StreamsConfig { production_exceptions: RecordFailureHandler::default(), ..config.clone() };
     let application = Application::start(&topology, &strict).unwrap();
-    assert_eq!(application.wait_until_stopped(PATIENCE), ApplicationState::Failed);
+    assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
     let failure = application.failure().unwrap().to_string();
     assert!(failure.contains("cannot send a record") && failure.contains("max.request.size"), "{failure}");
     drop(application);
 
     let application = cluster.start_application(&topology, &config);
     eventually("the letter", || cluster.read_all("dead-letters").len(), |count| *count > 0);
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped, "{:?}", application.failure());
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped, "{:?}", application.failure());
     assert_eq!(cluster.read_all("dead-letters"), [row("long", None)]);
 }

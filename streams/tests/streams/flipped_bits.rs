@@ -1,6 +1,6 @@
-//! Bits that flip in the state directory: state is as it was, is restored or is refused, but never wrong.
+//! Tests corruption of the state directory: state is intact, restored or rejected, but never wrong.
 //!
-//! `TIDEMILL_STATE_FLIPS` says how many bits are tried, each in a copy of its own: `make faults`.
+//! `TIDEMILL_STATE_FLIPS` sets the number of bit flips, each in its own copy of the state: `make faults`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,7 +11,7 @@ use tidemill_streams::{
     Application, ApplicationState, Consumed, Grouped, Materialized, StartError, StreamsBuilder, Topology,
 };
 
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, TIMEOUT, eventually};
 
 const FLIPS: u64 = 8;
 const WORDS: usize = 2_000;
@@ -45,9 +45,9 @@ fn copy_with_flip(from: &Path, to: &Path, share: f64) -> PathBuf {
     flipped.unwrap()
 }
 
-/// Returns all counts, unless the application refuses to run or its store to be read.
+/// Returns all counts, or `None` if the application fails to start or the store cannot be read.
 fn counts(application: &Application) -> Option<BTreeMap<String, i64>> {
-    if application.wait_until_running(PATIENCE) != ApplicationState::Running {
+    if application.wait_until_running(TIMEOUT) != ApplicationState::Running {
         return None;
     }
     let entries = application.key_value_store::<String, i64>("counts").unwrap().all(usize::MAX).ok()?;
@@ -78,7 +78,7 @@ impl Counted {
             || counts(&application),
             |counts| counts.as_ref() == Some(&counted.expected),
         );
-        assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+        assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
         counted
     }
 
@@ -106,7 +106,7 @@ impl Counted {
     fn counts_after_a_start(&self) -> Option<BTreeMap<String, i64>> {
         let application = self.start(&self.good()).unwrap();
         let counts = counts(&application);
-        application.close(PATIENCE);
+        application.close(TIMEOUT);
         counts
     }
 }
@@ -148,7 +148,7 @@ fn corrupt_state_without_a_changelog_is_kept_and_named() {
     let counted = Counted::new(Materialized::named("counts").logging_disabled());
     counted.damage(".sst", truncated);
     let application = counted.start(&counted.good()).unwrap();
-    assert_eq!(application.wait_until_running(PATIENCE), ApplicationState::Failed);
+    assert_eq!(application.wait_until_running(TIMEOUT), ApplicationState::Failed);
     let failure = format!("{:?}", application.failure().unwrap());
     assert!(failure.contains("no changelog") && failure.contains("0_0/rocksdb"), "{failure}");
     assert!(files(&counted.good()).iter().any(|file| file.extension().is_some_and(|ending| ending == "sst")));

@@ -1,4 +1,4 @@
-//! Tables and stores that every instance has whole.
+//! Tests global tables and global stores on a broker.
 
 use tidemill_streams::serde::{i64, parsed, string};
 use tidemill_streams::{
@@ -8,7 +8,7 @@ use tidemill_streams::{
 
 use crate::cluster::{Cluster, eventually};
 
-/// Adds the parcels of each place, whatever the partition they are reported in.
+/// Sums the parcels of each place across all partitions.
 struct Add;
 
 impl Processor<String, i64, (), ()> for Add {
@@ -53,7 +53,7 @@ fn loading() -> Topology {
     builder.build().unwrap()
 }
 
-/// What can be queried: the parcels of a place.
+/// Queries the parcel count of a place.
 fn parcels(application: &Application, place: &str) -> Option<i64> {
     let store = application.key_value_store::<String, i64>("parcels").unwrap();
     store.get(&place.to_owned()).unwrap().map(|entry| entry.value)

@@ -1,7 +1,7 @@
-//! The text form of topologies is that of Kafka Streams, byte for byte: `tests/describe` has what it printed,
-//! and `SOURCES.md` there the Java that made it.
+//! Checks that topology descriptions match Kafka Streams byte for byte. `tests/describe` contains its output,
+//! and `SOURCES.md` there the Java topologies.
 //!
-//! `streams` and `tables` have the same in Rust, in the same order.
+//! `streams` and `tables` define the same topologies in Rust, in the same order.
 
 mod streams;
 mod tables;
@@ -16,7 +16,7 @@ use tidemill_streams::{Consumed, Data, KStream, KTable, Materialized, Produced, 
 /// Adds a topology.
 type Dsl = fn(&StreamsBuilder);
 
-/// Descriptions of what cannot be written, each with the reason.
+/// Descriptions that cannot be reproduced, each with the reason.
 const WITHOUT_COUNTERPART: &[(&str, &str)] =
     &[("sink_to_chosen_topic", "Java names the class that chooses the topic")];
 
@@ -28,7 +28,7 @@ fn topologies_are_described_as_by_kafka_streams() {
         let plain = (format!("{name}.txt"), StreamsBuilder::new());
         let optimized = (format!("{name}_optimized.txt"), StreamsBuilder::optimized());
         for (file, builder) in [plain, optimized] {
-            // What is optimised has a file of its own only where that makes a difference.
+            // An optimized topology has its own file only if its description differs.
             let own = folder.join(&file);
             let expected = if own.exists() { own } else { folder.join(format!("{name}.txt")) };
             let expected = fs::read_to_string(expected).unwrap();
@@ -39,7 +39,7 @@ fn topologies_are_described_as_by_kafka_streams() {
             }
         }
     }
-    assert!(differences.is_empty(), "- is what Kafka Streams says, + what is said here\n{differences}");
+    assert!(differences.is_empty(), "- is Kafka Streams, + is Tidemill\n{differences}");
 }
 
 #[test]
@@ -57,11 +57,11 @@ fn every_description_of_kafka_streams_is_built_or_has_no_counterpart() {
     assert_eq!(described, known);
 }
 
-/// Returns both texts as one: lines of `expected` alone begin with `-`, those of `got` alone with `+`.
+/// Returns a line diff: lines only in `expected` start with `-`, lines only in `got` with `+`.
 fn unified(expected: &str, got: &str) -> String {
     let expected: Vec<&str> = expected.split('\n').collect();
     let got: Vec<&str> = got.split('\n').collect();
-    // How many lines can be common from each pair of lines on.
+    // The length of the longest common subsequence from each pair of lines on.
     let mut common = vec![vec![0_usize; got.len() + 1]; expected.len() + 1];
     for left in (0..expected.len()).rev() {
         for right in (0..got.len()).rev() {
@@ -92,11 +92,11 @@ fn unified(expected: &str, got: &str) -> String {
 }
 
 #[test]
-fn the_print_of_two_texts_marks_the_lines_of_one_alone() {
+fn diff_marks_removed_and_added_lines() {
     assert_eq!(unified("a\nb\nc\n", "a\nx\nc"), "  a\n- b\n+ x\n  c\n- ");
 }
 
-/// The serde of everything: nothing flows through these topologies.
+/// A dummy serde for any type; these topologies are never run.
 struct Idle;
 
 impl<T> Serde<T> for Idle {

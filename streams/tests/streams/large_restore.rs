@@ -1,6 +1,6 @@
-//! A store that is restored from a long changelog has every record of it.
+//! Tests that a restore from a long changelog recovers every record.
 //!
-//! `TIDEMILL_RESTORED` says how many records: `make faults`.
+//! `TIDEMILL_RESTORED` sets the number of records: `make faults`.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tidemill_streams::{
     Application, ApplicationState, Consumed, Grouped, Materialized, RestoreProgress, StreamsBuilder,
 };
 
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::{Cluster, TIMEOUT};
 
 const RECORDS: i64 = 50_000;
 const PORTION: usize = 10_000;
@@ -38,7 +38,7 @@ fn write_changelog(cluster: &Cluster, records: i64) {
     }
 }
 
-/// Waits until the application runs, or does not; what it tells of its restore adds up all the time.
+/// Waits until the application has started or failed, checking that its restore progress always adds up.
 fn watch(application: &Application, records: i64) -> ApplicationState {
     let step = Duration::from_millis(1);
     for _ in 0..LONG.as_millis() {
@@ -71,7 +71,7 @@ fn a_long_changelog_is_restored_whole() {
         config
     };
     // The first process creates the changelog.
-    cluster.start_application(&topology, &config("one")).close(PATIENCE);
+    cluster.start_application(&topology, &config("one")).close(TIMEOUT);
     write_changelog(&cluster, records);
     let application = Application::start(&topology, &config("two")).unwrap();
     let state = watch(&application, records);

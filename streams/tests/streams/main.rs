@@ -1,6 +1,6 @@
-//! What a user of the library sees: text forms, results whatever the size of runs, applications on a broker.
+//! Integration tests of the library's public API, on the test driver and on a broker.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot make its world must stop")]
+#![expect(clippy::unwrap_used, reason = "a test must fail if its setup fails")]
 
 mod applications;
 mod async_values;

@@ -7,7 +7,7 @@ use tidemill_client::{Admin, AdminConfig, NewTopic, Producer, ProducerConfig, Pr
 use tidemill_streams::serde::string;
 use tidemill_streams::{Application, ApplicationState, Consumed, Produced, StreamsBuilder, StreamsConfig};
 
-use crate::cluster::{PATIENCE, eventually};
+use crate::cluster::{TIMEOUT, eventually};
 
 #[test]
 fn an_application_is_not_running_while_its_cluster_is_down() {
@@ -22,7 +22,7 @@ fn an_application_is_not_running_while_its_cluster_is_down() {
     let mut config = StreamsConfig::new("copying", &address).exactly_once();
     config.state_dir = folder.path().join("state");
     let application = Application::start(&builder.build().unwrap(), &config).unwrap();
-    assert_eq!(application.wait_until_running(PATIENCE), ApplicationState::Running);
+    assert_eq!(application.wait_until_running(TIMEOUT), ApplicationState::Running);
 
     broker.shutdown();
     let state = || application.wait_until_stopped(Duration::from_millis(100));
@@ -34,5 +34,5 @@ fn an_application_is_not_running_while_its_cluster_is_down() {
     producer.send(ProducerRecord::new("in").value("after")).unwrap().wait().unwrap();
     let progress = || (state(), application.metrics().processed_records);
     eventually("the record is processed", progress, |progress| *progress == (ApplicationState::Running, 1));
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
 }

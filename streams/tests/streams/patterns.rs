@@ -1,4 +1,4 @@
-//! Topics that are read because their names match: those that are there, that come, and that go.
+//! Tests pattern subscriptions with existing, newly created and deleted topics.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -11,11 +11,11 @@ use tidemill_streams::{
     StreamsConfig, Topology, TopologyError,
 };
 
-use crate::cluster::{Cluster, PATIENCE, Row, eventually};
+use crate::cluster::{Cluster, TIMEOUT, Row, eventually};
 
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 
-/// Counts by key what is in the topics whose names begin with `visits-`.
+/// Counts by key the records of all topics whose names start with `visits-`.
 fn counting() -> Topology {
     let builder = StreamsBuilder::new();
     builder
@@ -87,10 +87,10 @@ fn a_topic_that_is_created_while_the_application_runs_is_read_and_counted_once()
             produce(&cluster, topic);
         }
         wait_for_counts(&application, 4);
-        assert_eq!(application.close(PATIENCE), ApplicationState::Stopped, "{:?}", application.failure());
+        assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped, "{:?}", application.failure());
         drop(application);
 
-        // It goes on where it was in both.
+        // A restart resumes from the committed offsets of both topics.
         let application = cluster.start_application(&counting(), &config);
         produce(&cluster, "visits-quay");
         wait_for_counts(&application, 5);
@@ -98,7 +98,7 @@ fn a_topic_that_is_created_while_the_application_runs_is_read_and_counted_once()
 }
 
 #[test]
-fn a_topic_that_is_deleted_is_read_no_more_and_the_others_are() {
+fn deleted_topic_is_unassigned_and_others_continue() {
     for is_exactly_once in [false, true] {
         let cluster = Cluster::start();
         for topic in ["visits-pier", "visits-quay", "counted"] {
@@ -140,7 +140,7 @@ fn a_topic_that_is_deleted_while_its_records_are_processed_ends_no_thread() {
         let waits = move |_: &String, value: &String| {
             if value == "last" {
                 drop(reached.try_send(value.clone()));
-                // Nothing comes: the other end is dropped.
+                // Blocks until the sender is dropped.
                 drop(is_deleted.lock().unwrap().recv());
             }
         };
@@ -149,7 +149,7 @@ fn a_topic_that_is_deleted_while_its_records_are_processed_ends_no_thread() {
         let config = if is_exactly_once { config.exactly_once() } else { config };
         let application = cluster.start_application(&builder.build().unwrap(), &config);
         cluster.produce_keyed("visits-quay", [(Some("a"), "last", 1)]);
-        is_reached.recv_timeout(PATIENCE).unwrap();
+        is_reached.recv_timeout(TIMEOUT).unwrap();
         cluster.admin().delete_topics(&["visits-quay"]).unwrap().remove(0).1.unwrap();
         drop(deletion);
         cluster.produce_keyed("visits-pier", [(Some("a"), "next", 2)]);
@@ -163,7 +163,7 @@ fn a_topic_that_is_deleted_while_its_records_are_processed_ends_no_thread() {
 }
 
 #[test]
-fn a_topic_that_two_patterns_match_is_refused_whenever_it_comes() {
+fn overlapping_patterns_fail_at_run_time_and_at_startup() {
     let cluster = Cluster::start();
     for topic in ["visits-pier", "all"] {
         cluster.create_topic(topic, 1);
@@ -176,7 +176,7 @@ fn a_topic_that_two_patterns_match_is_refused_whenever_it_comes() {
     let topology = builder.build().unwrap();
     let application = cluster.start_application(&topology, &config(&cluster));
     cluster.create_topic("visits-quay", 1);
-    assert_eq!(application.wait_until_stopped(PATIENCE), ApplicationState::Failed);
+    assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
     let failure = application.failure().unwrap().to_string();
     assert!(failure.starts_with("topic visits-quay is read by two sources"), "{failure}");
     drop(application);
@@ -187,7 +187,7 @@ fn a_topic_that_two_patterns_match_is_refused_whenever_it_comes() {
 }
 
 #[test]
-fn what_stores_state_must_know_the_number_of_its_tasks() {
+fn stateful_pattern_source_requires_a_fixed_partition_count() {
     let cluster = Cluster::start();
     let refused = Application::start(&counting(), &config(&cluster)).err().unwrap();
     assert_eq!(refused.to_string(), "source topics do not exist: visits-.*; create them first");
@@ -195,7 +195,7 @@ fn what_stores_state_must_know_the_number_of_its_tasks() {
     cluster.create_topic("counted", 1);
     let application = cluster.start_application(&counting(), &config(&cluster));
     cluster.create_topic("visits-quay", 2);
-    assert_eq!(application.wait_until_stopped(PATIENCE), ApplicationState::Failed);
+    assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
     let failure = application.failure().unwrap().to_string();
-    assert!(failure.starts_with("visits-quay-1 is new: restart the application"), "{failure}");
+    assert!(failure.starts_with("partition visits-quay-1 was added after startup: restart the application"), "{failure}");
 }

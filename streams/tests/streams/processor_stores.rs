@@ -1,4 +1,4 @@
-//! Stores of every kind in the hands of a processor, changed within a commit and over several.
+//! Tests window, session and versioned stores in the Processor API, within one commit and across several.
 
 use std::time::Duration;
 
@@ -11,7 +11,8 @@ use tidemill_streams::{
 /// Readings closer to each other than this are one session.
 const GAP_MS: i64 = 5;
 
-/// Keeps each reading in windows of 10 ms, in sessions and as a version; forwards what is known then.
+/// Stores each reading in a 10 ms window, a session and a version, and forwards a summary of the three
+/// stores.
 struct Keeper;
 
 impl Processor<String, i64, String, String> for Keeper {
@@ -72,7 +73,7 @@ fn processors_keep_windows_sessions_and_versions() {
             "true 1 1 Some(1)",
             "true 2 2 None",
             "true 3 3 Some(2)",
-            // Between two readings, and of a session with the first two no more.
+            // Out of order, and too far from the first two readings to join their session.
             "true 4 4 Some(2)",
             "true 1 1 Some(4)",
             "false 1 1 None",

@@ -1,4 +1,4 @@
-//! State that is spread over two processes is read from either.
+//! Tests interactive queries across two instances, through store handles and over HTTP.
 
 use std::net::TcpListener;
 use std::time::Duration;
@@ -24,7 +24,7 @@ fn counting() -> Topology {
     builder.build().unwrap()
 }
 
-/// A process that answers at an address of its own.
+/// Starts an instance with its own query server.
 fn start(cluster: &Cluster, instance: &str) -> (Application, QueryServer) {
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let config = StreamsConfig {
@@ -36,7 +36,7 @@ fn start(cluster: &Cluster, instance: &str) -> (Application, QueryServer) {
     (application, server)
 }
 
-/// What Prometheus would read.
+/// Returns the processed record count from the Prometheus metrics.
 fn processed(application: &Application) -> u64 {
     let text = application.prometheus_metrics().unwrap();
     let name = "kafka_streams_thread_process_total{application_id=\"visits\",thread_id=\"1\"} ";
@@ -45,7 +45,7 @@ fn processed(application: &Application) -> u64 {
 }
 
 #[test]
-fn a_key_is_found_wherever_it_is() {
+fn any_instance_finds_any_key() {
     let cluster = Cluster::start();
     cluster.create_topic("visits", 4);
     let processes = [start(&cluster, "one"), start(&cluster, "two")];
@@ -77,7 +77,7 @@ fn a_key_is_found_wherever_it_is() {
         hosts.dedup();
         assert_eq!(hosts.len(), 2, "keys are in both processes");
     }
-    // Any HTTP client can ask any process.
+    // Any HTTP client can query any instance.
     for (_, server) in &processes {
         let url = |path: &str| format!("http://{}/{path}", server.address());
         let mut answer = ureq::get(url("stores/counts/text/key-7")).call().unwrap();
@@ -134,7 +134,7 @@ fn each_partition_is_read_alone_and_by_ranges_of_keys() {
 }
 
 #[test]
-fn a_process_that_is_gone_is_named() {
+fn error_names_the_unreachable_instance() {
     let cluster = Cluster::start();
     cluster.create_topic("visits", 4);
     let (one, _one_server) = start(&cluster, "one");

@@ -1,4 +1,4 @@
-//! The size of runs is a matter of speed alone: everything a topology writes is the same with runs of one record.
+//! Tests that the run size (the number of records processed together) does not affect any output.
 
 use std::time::Duration;
 
@@ -89,7 +89,7 @@ proptest! {
 }
 
 #[test]
-fn coalesced_emission_ends_where_every_update_ends() {
+fn emission_mode_does_not_affect_changelogs() {
     let key = || Some("a".to_owned());
     let records: Vec<_> = (0..30).map(|number| (key(), number, number)).collect();
     let (every, _) = written(&records, Emission::EveryUpdate, RunSize::AtMost(7));

@@ -1,4 +1,5 @@
-//! A stream joined with itself has the same results, in the same order, whether that is optimised or not.
+//! Tests that a stream self-join gives the same results, in the same order, with and without the single-store
+//! optimization.
 
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ use tidemill_streams::{
     TopologyTestDriver,
 };
 
-/// Of the windows below.
+/// The retention of the join windows below.
 const RETENTION_MS: i64 = 13;
 
 fn joined(builder: StreamsBuilder, records: &[(String, i64, i64)], run: usize) -> Vec<(String, String, i64)> {
@@ -30,11 +31,12 @@ fn joined(builder: StreamsBuilder, records: &[(String, i64, i64)], run: usize) -
 
 proptest! {
     #[test]
-    fn one_store_gives_what_two_give(
+    fn single_store_self_join_matches_two_store_join(
         records in proptest::collection::vec(("[ab]", 0_i64..1_000, 0_i64..40), 1..40),
         run in 1_usize..50,
     ) {
-        // With one store a record that is as old as can be does not meet itself, as in Kafka Streams.
+        // With one store, a record exactly at the retention boundary does not join itself, as in Kafka
+        // Streams.
         let (mut records, mut time) = (records, 0);
         records.retain(|(_, _, timestamp)| {
             time = time.max(*timestamp);

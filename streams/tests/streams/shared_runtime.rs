@@ -1,17 +1,17 @@
-//! Applications of one process that share threads, connections, what they fetch, and memory.
+//! Tests applications that share threads, connections, fetched records and memory through a `SharedRuntime`.
 
 use tidemill_streams::serde::{nullable, string};
 use tidemill_streams::{
     Application, ApplicationState, Consumed, Produced, SharedRuntime, StreamsBuilder, StreamsConfig, Topology,
 };
 
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, TIMEOUT, eventually};
 
 const APPLICATIONS: usize = 50;
 const THREADS: usize = 4;
 const STATE_BYTES: usize = 64 * 1024 * 1024;
 
-/// Passes the numbers on that leave `rest` when they are divided by the number of applications.
+/// Forwards the numbers that equal `rest` modulo the number of applications.
 fn matching(rest: usize) -> Topology {
     let builder = StreamsBuilder::new();
     builder
@@ -43,10 +43,10 @@ fn start(cluster: &Cluster, runtime: &SharedRuntime, name: &str, topology: &Topo
     Application::start(topology, &config).unwrap()
 }
 
-/// The number of threads of this process whose names begin like this.
+/// Counts the threads of this process whose names start with `name`.
 fn threads(name: &str) -> usize {
     let tasks = std::fs::read_dir("/proc/self/task").unwrap();
-    // One may end meanwhile.
+    // A thread may exit in the meantime.
     let names = tasks.filter_map(|task| std::fs::read_to_string(task.ok()?.path().join("comm")).ok());
     names.filter(|found| found.starts_with(name)).count()
 }
@@ -58,15 +58,15 @@ fn many_applications_share_a_few_threads_and_keep_offsets_of_their_own() {
     let start = |rest: usize| start(&cluster, &runtime, &format!("matching-{rest}"), &matching(rest));
     let mut applications: Vec<Application> = (0..APPLICATIONS).map(start).collect();
     for application in &applications {
-        assert_eq!(application.wait_until_running(PATIENCE), ApplicationState::Running);
+        assert_eq!(application.wait_until_running(TIMEOUT), ApplicationState::Running);
     }
     produce(&cluster, 4 * APPLICATIONS);
     wait_for_matches(&cluster, 4 * APPLICATIONS);
-    // There are more than four while one of them is kept for long, as on a busy machine.
+    // The pool exceeds four threads while one is blocked, as can happen on a busy machine.
     assert!(threads("tidemill-stream") < APPLICATIONS / 2);
     assert_eq!(threads("matching-"), 0);
 
-    assert_eq!(applications.remove(7).close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(applications.remove(7).close(TIMEOUT), ApplicationState::Stopped);
     produce(&cluster, APPLICATIONS);
     wait_for_matches(&cluster, 5 * APPLICATIONS - 1);
     applications.push(start(7));
@@ -84,9 +84,9 @@ fn an_application_that_fails_leaves_the_thread_to_the_others() {
     let failing = start(&cluster, &runtime, "failing", &builder.build().unwrap());
     let other = start(&cluster, &runtime, "other", &matching(0));
     produce(&cluster, 1);
-    assert_eq!(failing.wait_until_stopped(PATIENCE), ApplicationState::Failed);
+    assert_eq!(failing.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
     wait_for_matches(&cluster, 1);
     produce(&cluster, 1);
     wait_for_matches(&cluster, 2);
-    assert_eq!(other.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(other.close(TIMEOUT), ApplicationState::Stopped);
 }

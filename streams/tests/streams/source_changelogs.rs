@@ -1,4 +1,5 @@
-//! Tables without a changelog of their own are restored from the topics they are read from: `reuse.ktable.source.topics`.
+//! Tests tables that are restored from their source topics instead of a changelog
+//! (`reuse.ktable.source.topics`).
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,7 +11,7 @@ use tidemill_streams::{
     StreamsBuilder, StreamsConfig, Topology, TopologyTestDriver,
 };
 
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, TIMEOUT, eventually};
 
 fn levels() -> Topology {
     levels_of("reuse.ktable.source.topics")
@@ -32,13 +33,13 @@ fn cluster() -> Cluster {
     cluster
 }
 
-/// A machine that comes and goes.
+/// The configuration of a dynamic group member.
 fn config(cluster: &Cluster, state_dir: &Path) -> StreamsConfig {
     StreamsConfig { static_membership: false, ..cluster.config("harbour", state_dir) }
 }
 
 fn kept(application: &Application) -> BTreeMap<String, i64> {
-    let store = application.key_value_store::<String, i64>("kept").unwrap().with_copies();
+    let store = application.key_value_store::<String, i64>("kept").unwrap().with_stale_stores();
     let entries = store.all(usize::MAX).unwrap_or_default();
     entries.into_iter().map(|entry| (entry.key, entry.value)).collect()
 }
@@ -54,10 +55,10 @@ fn a_table_is_restored_from_its_topic_as_far_as_that_was_processed() {
     cluster.produce_keyed("levels", [(Some("pier"), "4", 1), (Some("quay"), "7", 2)]);
     let both = rows(&[("pier", 4), ("quay", 7)]);
     eventually("both levels", || kept(&application), |kept| *kept == both);
-    application.close(PATIENCE);
+    application.close(TIMEOUT);
     cluster.produce_keyed("levels", [(Some("pier"), "5", 3)]);
 
-    // Nothing is in the folder of this one.
+    // This instance starts with an empty state directory.
     let application = cluster.start_application(&levels(), &config(&cluster, &cluster.state_dir("two")));
     let latest = rows(&[("pier", 5), ("quay", 7)]);
     eventually("the level that came meanwhile", || kept(&application), |kept| *kept == latest);
@@ -67,7 +68,7 @@ fn a_table_is_restored_from_its_topic_as_far_as_that_was_processed() {
 }
 
 #[test]
-fn a_record_that_was_left_out_is_left_out_of_a_restore() {
+fn skipped_record_is_also_skipped_by_restore() {
     let cluster = cluster();
     let config = |instance: &str| StreamsConfig {
         deserialization_exceptions: DeserializationExceptionHandler::LogAndContinue {
@@ -78,14 +79,14 @@ fn a_record_that_was_left_out_is_left_out_of_a_restore() {
     let application = cluster.start_application(&levels(), &config("one"));
     cluster.produce_keyed("levels", [(Some("pier"), "4", 1), (Some("pier"), "high", 2)]);
     eventually("the record", || application.metrics().dropped_records, |dropped| *dropped == 1);
-    application.close(PATIENCE);
+    application.close(TIMEOUT);
     let application = cluster.start_application(&levels(), &config("two"));
     assert_eq!(kept(&application), rows(&[("pier", 4)]));
     assert_eq!(application.metrics().processed_records, 0);
 }
 
 #[test]
-fn a_copy_of_such_a_table_follows_the_task_that_has_it() {
+fn standby_of_a_source_table_follows_the_active_task() {
     let cluster = cluster();
     let config = |instance: &str| StreamsConfig {
         standby_replicas: 1,
@@ -97,7 +98,7 @@ fn a_copy_of_such_a_table_follows_the_task_that_has_it() {
         let both = [rows(&[("pier", level)]), rows(&[("pier", level)])];
         eventually("the level in both", || applications.each_ref().map(kept), |kept| *kept == both);
     }
-    let lags = || applications.each_ref().map(|application| application.copy_lags("kept"));
+    let lags = || applications.each_ref().map(|application| application.standby_lags("kept"));
     let is_one_without_lag = |lags: &[BTreeMap<i32, i64>; 2]| {
         lags.iter().flatten().map(|(partition, lag)| (*partition, *lag)).collect::<Vec<_>>() == [(0, 0)]
     };
@@ -105,16 +106,16 @@ fn a_copy_of_such_a_table_follows_the_task_that_has_it() {
 }
 
 #[test]
-fn state_that_was_restored_from_a_changelog_is_not_taken_for_that_of_a_topic() {
+fn changelog_state_is_not_reused_for_a_source_table() {
     let cluster = cluster();
     let config = config(&cluster, &cluster.state_dir("one"));
-    cluster.start_application(&levels_of("none"), &config).close(PATIENCE);
+    cluster.start_application(&levels_of("none"), &config).close(TIMEOUT);
     let refused = Application::start(&levels(), &config).err().unwrap();
     assert!(matches!(refused, StartError::State(StateError::ChangedStore { .. })), "{refused}");
 }
 
 #[test]
-fn such_a_table_writes_no_changelog() {
+fn source_table_writes_no_changelog() {
     let driver = TopologyTestDriver::new(&levels()).unwrap();
     driver.input_topic("levels", string(), parsed::<i64>()).pipe("pier".to_owned(), 4, 0).unwrap();
     let kept = driver.key_value_store::<String, i64>("kept").unwrap();

@@ -1,4 +1,5 @@
-//! How an application treats the topics it reads: order between them, records it cannot read, records it has read.
+//! Tests source topics: timestamp ordering across topics, undecodable records, and purging of repartition
+//! topics.
 
 use std::time::Duration;
 
@@ -30,7 +31,7 @@ fn a_stream_waits_for_older_rows_of_the_table_it_is_joined_with() {
         .join_table(&customers, |_, place| place.clone(), Joined::inherited())
         .to("addressed", Produced::with(string(), string()));
     let mut config = cluster.config("addressing", &cluster.state_dir("one"));
-    // Some rows at a time: orders are there long before the last customer.
+    // Small fetches, so that the orders arrive long before the last customer.
     for (key, value) in [("consumer.max.partition.fetch.bytes", "2000"), ("consumer.max.poll.records", "50")]
     {
         config.client_properties.insert(key.to_owned(), value.to_owned());
@@ -43,7 +44,7 @@ fn a_stream_waits_for_older_rows_of_the_table_it_is_joined_with() {
 }
 
 #[test]
-fn topics_of_different_width_can_be_merged() {
+fn topics_with_different_partition_counts_can_be_merged() {
     let cluster = Cluster::start();
     for (topic, partitions) in [("narrow", 1), ("wide", 3), ("merged", 1)] {
         cluster.create_topic(topic, partitions);
@@ -67,7 +68,7 @@ fn topics_of_different_width_can_be_merged() {
 }
 
 #[test]
-fn nobody_waits_for_a_partition_that_there_is_not() {
+fn task_does_not_idle_for_a_nonexistent_partition() {
     let cluster = Cluster::start();
     for (topic, partitions) in [("narrow", 1), ("wide", 2), ("merged", 1)] {
         cluster.create_topic(topic, partitions);
@@ -86,7 +87,7 @@ fn nobody_waits_for_a_partition_that_there_is_not() {
 }
 
 #[test]
-fn what_cannot_be_read_is_left_out_and_kept_as_a_dead_letter_if_so_configured() {
+fn undecodable_records_are_skipped_and_dead_lettered_if_configured() {
     let cluster = Cluster::start();
     for topic in ["numbers", "halved", "dead-letters"] {
         cluster.create_topic(topic, 1);
@@ -104,7 +105,7 @@ fn what_cannot_be_read_is_left_out_and_kept_as_a_dead_letter_if_so_configured() 
         ..cluster.config("halving", &cluster.state_dir("one"))
     };
     let application = cluster.start_application(&builder.build().unwrap(), &config);
-    // Eight letters are a number.
+    // Any eight bytes decode as an `i64`.
     let values = ["eight---", "four", "letters-", "", "anything"];
     cluster.produce_keyed("numbers", values.iter().map(|value| (Some("a"), *value, 7)));
     eventually("the last one", || application.metrics(), |metrics| metrics.processed_records == 3);
@@ -131,7 +132,7 @@ fn committed_records_of_repartition_topics_are_deleted() {
     let _application = cluster.start_application(&builder.build().unwrap(), &config);
     let admin = cluster.admin();
     let beginning = || {
-        // A commit takes place when there is something to commit.
+        // Commits, and so purges, only happen after new input.
         cluster.produce("words", [("tide", 1), ("mill", 2)]);
         let partition = TopicPartition::new("counting-by-word-repartition", 0);
         let wanted = [(partition, OffsetSpec::Earliest)].into();

@@ -1,4 +1,5 @@
-//! Threads and processes of an application: they fail, come and go, and stand by.
+//! Tests replacing, adding and removing stream threads, application shutdown, and standby and warm-up
+//! replicas.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,12 +12,12 @@ use tidemill_streams::{
     ThreadError, ThreadFailureHandler, ThreadFailureResponse, Topology,
 };
 
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, TIMEOUT, eventually};
 
 const PARTITIONS: i32 = 4;
 const KEYS: usize = 40;
 
-/// Counts records by key; `meets` is told of each before and may panic.
+/// Counts records by key. `meets` is called for each record and may panic.
 fn counting(meets: impl Fn() + Send + Sync + 'static) -> Topology {
     let builder = StreamsBuilder::new();
     builder
@@ -71,7 +72,7 @@ fn responding(config: StreamsConfig, response: ThreadFailureResponse) -> Streams
 }
 
 #[test]
-fn another_thread_takes_the_place_of_one_that_failed() {
+fn failed_thread_is_replaced() {
     let cluster = cluster();
     let met = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&met);
@@ -86,7 +87,7 @@ fn another_thread_takes_the_place_of_one_that_failed() {
 }
 
 #[test]
-fn threads_come_and_hand_their_tasks_over_when_they_go() {
+fn threads_can_be_added_and_removed() {
     let cluster = cluster();
     let application =
         cluster.start_application(&counting(|| {}), &cluster.config("visits", &cluster.state_dir("one")));
@@ -95,12 +96,12 @@ fn threads_come_and_hand_their_tasks_over_when_they_go() {
     application.add_stream_thread().unwrap();
     produce(&cluster);
     wait_for_counts(&[&application], 2);
-    // The member is static: its session would outlast the patience of this test.
+    // The member is static, so unless it leaves the group its session outlasts the test's timeout.
     assert!(application.remove_stream_thread());
     produce(&cluster);
     wait_for_counts(&[&application], 3);
     assert!(!application.remove_stream_thread(), "the last thread stays");
-    assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+    assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     assert!(application.add_stream_thread().is_err());
 }
 
@@ -120,12 +121,12 @@ fn one_application_stops_all_of_its_group() {
         },
         |state| *state == ApplicationState::Failed,
     );
-    assert_eq!(other.wait_until_stopped(PATIENCE), ApplicationState::Failed);
+    assert_eq!(other.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
     assert!(matches!(other.failure().as_deref(), Some(ThreadError::StoppedByGroup)), "{:?}", other.failure());
 }
 
 #[test]
-fn a_process_that_stood_by_has_the_state_when_another_goes() {
+fn standby_takes_over_when_the_active_instance_leaves() {
     let cluster = cluster();
     let config = |instance: &str| StreamsConfig {
         standby_replicas: 1,
@@ -148,7 +149,7 @@ fn a_process_that_stood_by_has_the_state_when_another_goes() {
     let caught_up = vec![0; PARTITIONS.unsigned_abs() as usize];
     let both = || [lags(&one), lags(&two)];
     eventually("nothing to catch up", both, |lags| lags.iter().all(|lags| *lags == caught_up));
-    one.close(PATIENCE);
+    one.close(TIMEOUT);
     wait_for_counts(&[&two], 1);
     produce(&cluster);
     wait_for_counts(&[&two], 2);
@@ -173,7 +174,7 @@ fn tasks_move_to_a_newcomer_when_it_has_caught_up() {
 }
 
 #[test]
-fn a_task_is_not_left_alone_when_its_owner_fails_before_it_hands_it_over() {
+fn task_is_reassigned_if_its_owner_fails_before_revoking_it() {
     let cluster = Cluster::start();
     cluster.create_topic("visits", 6);
     cluster.create_topic("visit-counts", 1);
@@ -192,7 +193,7 @@ fn a_task_is_not_left_alone_when_its_owner_fails_before_it_hands_it_over() {
             }
         })
     };
-    // Who comes first leads the group.
+    // The first member becomes the group leader.
     let first = cluster.start_application(&counting(|| {}), &config("one"));
     let second = cluster.start_application(&gated, &config("two"));
     produce(&cluster);

@@ -1,11 +1,11 @@
-//! Results do not depend on a serde writing the same bytes for the same value: a `HashMap` in JSON does not.
+//! Tests that results do not depend on deterministic value serialization, which a `HashMap` in JSON lacks.
 
 use std::collections::{BTreeMap, HashMap};
 
 use tidemill_streams::serde::{json, nullable, string};
 use tidemill_streams::{ApplicationState, Consumed, Materialized, Produced, StreamsBuilder, Topology};
 
-use crate::cluster::{Cluster, PATIENCE, eventually};
+use crate::cluster::{Cluster, TIMEOUT, eventually};
 
 const ORDERS: usize = 100;
 
@@ -44,6 +44,6 @@ fn a_foreign_key_join_follows_the_right_table_after_a_restart() {
             last.values().filter(|value| value.as_deref() == Some(name.as_bytes())).count()
         };
         eventually("every order has the customer's current name", current, |count| *count == ORDERS);
-        assert_eq!(application.close(PATIENCE), ApplicationState::Stopped);
+        assert_eq!(application.close(TIMEOUT), ApplicationState::Stopped);
     }
 }

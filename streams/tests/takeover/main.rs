@@ -1,9 +1,9 @@
-//! Kafka Streams and Tidemill Streams take over from each other: the same application, in turns, each time without its local
-//! state, so that every store is restored from what the other wrote.
+//! Tests migration in both directions: Kafka Streams and Tidemill Streams run the same application in turns,
+//! each without local state, so that every store is restored from the other's changelogs.
 //!
-//! Needs Kafka's jars and a JDK: `make test-kafka`, which names the class path in `TIDEMILL_KAFKA_CLASSPATH`.
+//! Requires Kafka's jars and a JDK: `make test-kafka` sets `TIDEMILL_KAFKA_CLASSPATH`.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![expect(clippy::unwrap_used, reason = "a test must fail if its setup fails")]
 
 #[expect(dead_code, reason = "other tests use the rest")]
 #[path = "../streams/cluster.rs"]
@@ -20,13 +20,13 @@ use tidemill_streams::{
     TimeWindows, Topology,
 };
 
-use cluster::{Cluster, PATIENCE, eventually};
+use cluster::{Cluster, TIMEOUT, eventually};
 
 const ROUNDS: i64 = 4;
 const PAGES: i64 = 5;
 const OUTPUTS: [&str; 3] = ["all-visits", "visits-by-minute", "visits-by-session"];
 
-/// What runs in a round.
+/// The implementation that runs in a round.
 enum Running {
     Java(Child),
     Tidemill(Application),
@@ -34,7 +34,7 @@ enum Running {
 
 fn main() {
     let classpath =
-        std::env::var("TIDEMILL_KAFKA_CLASSPATH").expect("make test-kafka says where Kafka's jars are");
+        std::env::var("TIDEMILL_KAFKA_CLASSPATH").expect("make test-kafka sets TIDEMILL_KAFKA_CLASSPATH");
     let cluster = Cluster::start();
     cluster.create_topic("visits", 2);
     OUTPUTS.iter().for_each(|topic| cluster.create_topic(topic, 2));
@@ -65,7 +65,7 @@ fn main() {
                 drop(process.stdin.take());
                 assert!(process.wait().unwrap().success());
             }
-            Running::Tidemill(application) => drop(application.close(PATIENCE)),
+            Running::Tidemill(application) => drop(application.close(TIMEOUT)),
         }
         let members =
             || cluster.admin().describe_groups(&["visits"]).unwrap().remove(0).1.unwrap().members.len();

@@ -1,10 +1,10 @@
-//! `aggregate`, `reduce` and `count` of a grouped stream: fold the records of each key into one value.
+//! `aggregate`, `reduce` and `count` of a grouped stream, without windows.
 
 use std::rc::Rc;
 use std::sync::Arc;
 
 use crate::drop_reason::DropReason;
-use crate::dsl::fold::Fold;
+use crate::dsl::aggregation::Aggregation;
 use crate::dsl::grouped::{AggregationNames, skip_number_of_count};
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::{TableState, TableStorage, TableView};
@@ -16,11 +16,11 @@ use crate::serde;
 use crate::state::{Row, StoreSerdes, TableStore};
 
 impl<K: Data, V: Data> KGroupedStream<K, V> {
-    /// Folds the records of each key: `aggregator` makes the new aggregate of key, value and the old aggregate, which
-    /// is `initializer`'s for the first record.
+    /// Aggregates the records of each key. `aggregator` computes the new aggregate from the key, the value
+    /// and the old aggregate; `initializer` supplies the initial aggregate.
     ///
-    /// Records with a null key or value are dropped and counted. The aggregate's timestamp is the greatest of its
-    /// records'.
+    /// Records with a null key or value are dropped and counted. The aggregate has the greatest timestamp of
+    /// its records.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Grouped, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -51,10 +51,11 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
         I: Fn() -> A + Send + Sync + 'static,
         F: Fn(&K, &V, A) -> A + Send + Sync + 'static,
     {
-        self.fold("KSTREAM-AGGREGATE-", Fold::aggregate(initializer, aggregator), materialized)
+        self.add_aggregation("KSTREAM-AGGREGATE-", Aggregation::aggregate(initializer, aggregator), materialized)
     }
 
-    /// Replaces the values of each key by `reducer(old, new)`; the first stands as it is.
+    /// Combines the values of each key with `reducer(aggregate, value)`. The first value becomes the
+    /// aggregate.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Grouped, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -79,7 +80,7 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
     where
         F: Fn(V, &V) -> V + Send + Sync + 'static,
     {
-        self.fold("KSTREAM-REDUCE-", Fold::reduce(reducer), materialized.or_value_serde(self.value.clone()))
+        self.add_aggregation("KSTREAM-REDUCE-", Aggregation::reduce(reducer), materialized.or_value_serde(self.value.clone()))
     }
 
     /// Counts the records of each key.
@@ -101,20 +102,20 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
     pub fn count(&self, materialized: Materialized<i64>) -> KTable<K, i64> {
         skip_number_of_count(&mut self.graph.borrow_mut(), &materialized);
         let materialized = materialized.or_value_serde(Some(Arc::new(serde::i64())));
-        self.fold("KSTREAM-AGGREGATE-", Fold::count(), materialized)
+        self.add_aggregation("KSTREAM-AGGREGATE-", Aggregation::count(), materialized)
     }
 
-    fn fold<A: Data>(
+    fn add_aggregation<A: Data>(
         &self,
         prefix: &str,
-        fold: Fold<K, V, A>,
+        aggregation: Aggregation<K, V, A>,
         materialized: Materialized<A>,
     ) -> KTable<K, A> {
         let mut graph = self.graph.borrow_mut();
         let names = AggregationNames::new(&mut graph, &materialized, self.next_name.as_deref(), prefix);
-        let (parent, sources) = self.together(&mut graph, &names.store);
+        let (parent, sources) = self.repartition_if_needed(&mut graph, &names.store);
         let state = TableState::default();
-        let role = aggregate_role(state.clone(), fold.over(self.value.clone()));
+        let role = aggregate_role(state.clone(), aggregation.over(self.value.clone()));
         let node = graph.add_node(names.node, role, &[parent]);
         drop(graph);
         let (key, value) = (self.key.clone(), materialized.value.clone());
@@ -126,17 +127,17 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
     }
 }
 
-/// Makes the role of a node that folds records into the table of `state`.
+/// Creates the role of a node that aggregates records into the table of `state`.
 pub(super) fn aggregate_role<K: Data, V: Data, A: Data>(
     state: TableState,
-    fold: Fold<K, V, A>,
+    aggregation: Aggregation<K, V, A>,
 ) -> crate::topology::NodeRole {
-    operator_role(Vec::new(), move |_| Aggregate { state: state.clone(), fold: fold.clone() })
+    operator_role(Vec::new(), move |_| Aggregate { state: state.clone(), aggregation: aggregation.clone() })
 }
 
 struct Aggregate<K, V, A> {
     state: TableState,
-    fold: Fold<K, V, A>,
+    aggregation: Aggregation<K, V, A>,
 }
 
 impl<K: Data, V: Data, A: Data> Operator for Aggregate<K, V, A> {
@@ -148,16 +149,16 @@ impl<K: Data, V: Data, A: Data> Operator for Aggregate<K, V, A> {
         mut run: Vec<Record<K, V>>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        context.drop_records(&mut run, &DropReason::NullValue, |record| self.fold.is_null(&record.value));
+        context.drop_records(&mut run, &DropReason::NullValue, |record| self.aggregation.is_null(&record.value));
         let store = context.stores.get::<TableStore<K, A>>(self.state.stored());
-        let aggregator = &self.fold.aggregator;
+        let aggregator = &self.aggregation.aggregator;
         let mut updated = store.update_run(run, |key, value, timestamp, row: Row<A>| {
             (Some(aggregator(key, &value, row.value)), timestamp.max(row.timestamp))
         })?;
         if self.state.old_values.are_wanted() {
-            // As in Kafka Streams, the first aggregate comes from the one to begin with.
+            // As in Kafka Streams, the old value of a first update is the initial aggregate.
             for update in updated.updates.iter_mut().filter(|update| update.value.old.is_none()) {
-                update.value.old = self.fold.initial();
+                update.value.old = self.aggregation.initial();
             }
         }
         context.report_drops(updated.dropped);

@@ -1,4 +1,4 @@
-//! `cogroup`: several grouped streams are folded into one table.
+//! `cogroup`: aggregates several grouped streams into one table.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -8,7 +8,7 @@ use super::aggregate::aggregate_role;
 use super::session_aggregate::{Merger, session_role, session_serde, session_store_setup};
 use super::windowed_aggregate::{time_role, time_store_setup, windowed_serde};
 use crate::dsl::builder::GraphHandle;
-use crate::dsl::fold::{Fold, Initializer};
+use crate::dsl::aggregation::{Aggregation, Initializer};
 use crate::dsl::grouped::TimeOrSliding;
 use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::forwarding_role;
@@ -21,26 +21,26 @@ use crate::state::StoreSerdes;
 use crate::topology::{NodeRole, TopologyGraph};
 use crate::windows::{SessionWindows, SlidingWindows, TimeWindows, Windowed};
 
-/// Where the records of a stream are folded into.
+/// The store that the streams are aggregated into.
 enum Target<K, A> {
     Table(TableState),
     Windows(TimeOrSliding, Rc<WindowStorage>),
     Sessions(SessionWindows, Rc<WindowStorage>, Merger<K, A>),
 }
 
-/// Adds what brings the records of a key together, for a store of the given name; returns the node that forwards them and the
-/// sources before it.
-type MakeTogether = dyn Fn(&mut TopologyGraph, &str) -> (usize, Rc<BTreeSet<usize>>);
-/// Makes the node that folds.
+/// Repartitions an input if necessary, given the store name. Returns the node whose output is partitioned by
+/// key, and its sources.
+type MakeRepartition = dyn Fn(&mut TopologyGraph, &str) -> (usize, Rc<BTreeSet<usize>>);
+/// Creates the aggregation node of an input.
 type MakeRole<K, A> = dyn Fn(&Initializer<A>, &Target<K, A>) -> NodeRole;
 
-/// One of the streams: where its records of a key are together, and how they are folded.
+/// One cogrouped stream.
 struct Input<K, A> {
-    together: Box<MakeTogether>,
+    repartition: Box<MakeRepartition>,
     role: Box<MakeRole<K, A>>,
 }
 
-/// Grouped streams that will be one table; see [`KGroupedStream::cogroup`].
+/// Grouped streams to be aggregated into one table; see [`KGroupedStream::cogroup`].
 #[must_use = "cogrouping does nothing until an aggregation follows"]
 pub struct CogroupedKStream<K, A> {
     graph: GraphHandle,
@@ -64,7 +64,8 @@ pub struct SessionWindowedCogroupedKStream<K, A> {
 }
 
 impl<K: Data, V: Data> KGroupedStream<K, V> {
-    /// Begins an aggregation of several streams, of which this is the first: `aggregator` adds its records.
+    /// Starts a cogroup with this stream as its first input; `aggregator` adds its records to the shared
+    /// aggregate.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Grouped, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -95,7 +96,7 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
 }
 
 impl<K: Data, A: Data> CogroupedKStream<K, A> {
-    /// Adds a stream, whose records `aggregator` adds to the aggregate of all.
+    /// Adds an input stream; `aggregator` adds its records to the shared aggregate.
     pub fn cogroup<V, F>(mut self, grouped: &KGroupedStream<K, V>, aggregator: F) -> Self
     where
         V: Data,
@@ -103,23 +104,23 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
     {
         let aggregator = Arc::new(aggregator);
         let (stream, values) = (grouped.clone(), grouped.value.clone());
-        let together = Box::new(move |graph: &mut TopologyGraph, store: &str| stream.together(graph, store));
+        let repartition = Box::new(move |graph: &mut TopologyGraph, store: &str| stream.repartition_if_needed(graph, store));
         let role = Box::new(move |initializer: &Initializer<A>, target: &Target<K, A>| {
             let (initializer, aggregator) = (Arc::clone(initializer), Arc::clone(&aggregator));
-            let fold = Fold::aggregate(
+            let aggregation = Aggregation::aggregate(
                 move || initializer(),
                 move |key: &K, value: &V, old| aggregator(key, value, old),
             );
-            let fold = fold.over(values.clone());
+            let aggregation = aggregation.over(values.clone());
             match target {
-                Target::Table(state) => aggregate_role(state.clone(), fold),
-                Target::Windows(windows, storage) => time_role(*windows, storage, fold, false),
+                Target::Table(state) => aggregate_role(state.clone(), aggregation),
+                Target::Windows(windows, storage) => time_role(*windows, storage, aggregation, false),
                 Target::Sessions(windows, storage, merger) => {
-                    session_role(*windows, storage, (fold, Arc::clone(merger)), false)
+                    session_role(*windows, storage, (aggregation, Arc::clone(merger)), false)
                 }
             }
         });
-        self.inputs.push(Input { together, role });
+        self.inputs.push(Input { repartition, role });
         self
     }
 
@@ -128,7 +129,7 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
         Self { next_name: Some(name.to_owned()), ..self }
     }
 
-    /// Folds the records of all streams by their keys, beginning with what `initializer` makes.
+    /// Aggregates the records of all streams by key; `initializer` supplies the initial aggregate.
     pub fn aggregate<I>(self, initializer: I, materialized: Materialized<A>) -> KTable<K, A>
     where
         I: Fn() -> A + Send + Sync + 'static,
@@ -139,9 +140,9 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
         let (key, value) = (self.key.clone(), materialized.value.clone());
         let serdes = key.clone().zip(value.clone()).map(|(key, value)| StoreSerdes { key, value });
         let storage =
-            TableStorage::new(&self.graph, added.folds[0], state, (store_name, serdes), &materialized);
+            TableStorage::new(&self.graph, added.aggregators[0], state, (store_name, serdes), &materialized);
         let store = storage.materialize();
-        added.folds[1..].iter().for_each(|node| self.graph.borrow_mut().connect_store(*node, store));
+        added.aggregators[1..].iter().for_each(|node| self.graph.borrow_mut().connect_store(*node, store));
         let view: Rc<dyn TableView<K, A>> = storage;
         KTable::new(Rc::clone(&self.graph), added.merge, (key, value), added.sources, view)
     }
@@ -166,7 +167,8 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
         materialized.name.clone().unwrap_or_else(|| graph.generate_store_name("COGROUPKSTREAM-AGGREGATE-"))
     }
 
-    /// Adds a node for each stream and one that brings their updates together, of a table with keys `KR`.
+    /// Adds an aggregation node per stream and a node that merges their updates. `KR` is the result's key
+    /// type.
     fn add_nodes<KR: Data>(
         &self,
         store_name: &str,
@@ -175,21 +177,21 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
     ) -> Added {
         let mut graph = self.graph.borrow_mut();
         let parents: Vec<_> =
-            self.inputs.iter().map(|input| (input.together)(&mut graph, store_name)).collect();
+            self.inputs.iter().map(|input| (input.repartition)(&mut graph, store_name)).collect();
         let sources: BTreeSet<usize> =
             parents.iter().flat_map(|(_, sources)| sources.iter().copied()).collect();
         graph.copartition(sources.clone());
-        let mut folds = Vec::new();
+        let mut aggregators = Vec::new();
         for (number, (input, (parent, _))) in self.inputs.iter().zip(&parents).enumerate() {
             let suffix = format!("-cogroup-agg-{number}");
             let name =
                 graph.suffix_or_generate(self.next_name.as_deref(), &suffix, "COGROUPKSTREAM-AGGREGATE-");
-            folds.push(graph.add_node(name, (input.role)(&initializer, target), &[*parent]));
+            aggregators.push(graph.add_node(name, (input.role)(&initializer, target), &[*parent]));
         }
         let name =
             graph.suffix_or_generate(self.next_name.as_deref(), "-cogroup-merge", "COGROUPKSTREAM-MERGE-");
-        let merge = graph.add_node(name, forwarding_role::<KR, Change<A>>(), &folds);
-        Added { folds, merge, sources: Rc::new(sources) }
+        let merge = graph.add_node(name, forwarding_role::<KR, Change<A>>(), &aggregators);
+        Added { aggregators, merge, sources: Rc::new(sources) }
     }
 
     fn add_windowed(
@@ -202,7 +204,7 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
         let store_name = setup.name.clone();
         let storage = WindowStorage::add(&mut self.graph.borrow_mut(), setup);
         let added = self.add_nodes::<Windowed<K>>(&store_name, initializer, &target(Rc::clone(&storage)));
-        added.folds.iter().for_each(|node| storage.connect(&self.graph, *node));
+        added.aggregators.iter().for_each(|node| storage.connect(&self.graph, *node));
         let view: Rc<dyn TableView<Windowed<K>, A>> = storage;
         KTable::new(Rc::clone(&self.graph), added.merge, serdes, added.sources, view)
     }
@@ -210,13 +212,13 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
 
 /// The nodes of a cogrouped aggregation.
 struct Added {
-    folds: Vec<usize>,
+    aggregators: Vec<usize>,
     merge: usize,
     sources: Rc<BTreeSet<usize>>,
 }
 
 impl<K: Data, A: Data> TimeWindowedCogroupedKStream<K, A> {
-    /// Folds the records of all streams by their keys and windows, beginning with what `initializer` makes.
+    /// Aggregates the records of all streams by key and window; `initializer` supplies the initial aggregate.
     pub fn aggregate<I>(self, initializer: I, materialized: Materialized<A>) -> KTable<Windowed<K>, A>
     where
         I: Fn() -> A + Send + Sync + 'static,
@@ -235,8 +237,8 @@ impl<K: Data, A: Data> TimeWindowedCogroupedKStream<K, A> {
 }
 
 impl<K: Data, A: Data> SessionWindowedCogroupedKStream<K, A> {
-    /// Folds the records of all streams by their keys and sessions, beginning with what `initializer` makes; `merger` makes
-    /// one aggregate of two sessions that became one.
+    /// Aggregates the records of all streams by key and session. `initializer` supplies the initial
+    /// aggregate, and `merger` combines the aggregates of two sessions that merge.
     pub fn aggregate<I, M>(
         self,
         initializer: I,

@@ -1,12 +1,13 @@
-//! `flat_map_values`: makes any number of values of each value; keys stay, and with them partitions.
+//! `flat_map_values`: maps each value to zero or more values, preserving keys and partitioning.
 
 use crate::dsl::KStream;
 use crate::record::{Data, Record};
 
 impl<K: Data, V: Data> KStream<K, V> {
-    /// Replaces each record by one for every value that `mapper` makes of its value, in that order.
+    /// Replaces each record with one record per value that `mapper` returns, in order.
     ///
-    /// An `Option` is a list of at most one: `flat_map_values(|line| line.parse().ok())` keeps what parses.
+    /// `mapper` may return an `Option`: `flat_map_values(|line| line.parse().ok())` keeps the lines that
+    /// parse.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Produced, StreamsBuilder, TopologyTestDriver, serde::string};

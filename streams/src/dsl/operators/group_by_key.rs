@@ -1,4 +1,4 @@
-//! `group_by_key`: groups records by the key they have.
+//! `group_by_key`: groups records by their existing key.
 
 use std::rc::Rc;
 

@@ -1,4 +1,5 @@
-//! Records of a stream that wait until the table they are joined with may know what it was at their time.
+//! The grace-period buffer of a stream-table join: delays stream records so that out-of-order table updates
+//! can arrive first.
 
 use std::sync::Arc;
 
@@ -11,10 +12,10 @@ use crate::serde::Serde;
 use crate::state::{DueRow, SeriesStore, StoreKind, StoreSerdes};
 use crate::topology::{StoreSpec, TopologyError, TopologyGraph};
 
-/// How much longer than the grace period records are kept: none is removed before it was taken out.
+/// The retention beyond the grace period, so that no record expires before it is released.
 const MARGIN_MS: i64 = 24 * 60 * 60 * 1_000;
 
-/// See the module.
+/// The buffer store and grace period of one join.
 #[derive(Debug, Clone)]
 pub(super) struct JoinBuffer {
     pub(super) store: usize,
@@ -44,7 +45,7 @@ impl JoinBuffer {
         Some(Self { store, grace_ms })
     }
 
-    /// Finds the records that wait.
+    /// Indexes the buffered records after a restart.
     pub(super) fn init<K: Data, V: Data>(
         &mut self,
         context: &mut OperatorContext<'_>,
@@ -52,8 +53,8 @@ impl JoinBuffer {
         Ok(context.stores.get::<SeriesStore<K, Buffered<V>>>(self.store).await_time(0)?)
     }
 
-    /// Takes a record in and returns those whose time has come, in the order of their timestamps. A late record comes back
-    /// at once, as does one without key.
+    /// Buffers a record and returns the records that are now due, in timestamp order. A late record or one
+    /// with a null key is returned immediately.
     pub(super) fn exchange<K: Data, V: Data>(
         &mut self,
         record: Record<K, V>,

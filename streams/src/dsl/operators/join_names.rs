@@ -1,9 +1,9 @@
-//! The names of what a join of two streams adds.
+//! The node and store names of a stream-stream join.
 
 use super::stream_join::Outer;
 use crate::topology::TopologyGraph;
 
-/// The names of a join's nodes and stores, those of Kafka Streams.
+/// The names of a join's nodes and stores, identical to those of Kafka Streams.
 pub(super) struct Names {
     pub(super) left_windowed: String,
     pub(super) right_windowed: String,
@@ -16,7 +16,7 @@ pub(super) struct Names {
 }
 
 impl Names {
-    /// Generates what the user did not name.
+    /// Generates the names that the user did not set.
     pub(super) fn new(
         graph: &mut TopologyGraph,
         name: Option<&str>,

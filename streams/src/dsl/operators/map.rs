@@ -1,12 +1,12 @@
-//! `map` and `flat_map`: make new keys and values of each record.
+//! `map` and `flat_map`: transform both the key and the value of each record.
 
 use crate::dsl::KStream;
 use crate::record::{Data, Record};
 
 impl<K: Data, V: Data> KStream<K, V> {
-    /// Replaces key and value of each record by what `mapper` makes of them.
+    /// Replaces the key and value of each record with the result of `mapper`.
     ///
-    /// Records stay in their partition; a grouping that follows moves them to where their new keys belong.
+    /// This marks the stream for repartitioning by a later grouping or join.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Produced, StreamsBuilder, TopologyTestDriver, serde::{i64, string}};
@@ -36,7 +36,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         self.with_new_keys(node, None)
     }
 
-    /// Replaces each record by one for every pair of key and value that `mapper` makes of it, in that order.
+    /// Replaces each record with one record per key-value pair that `mapper` returns, in order.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Produced, StreamsBuilder, TopologyTestDriver, serde::{i64, string}};

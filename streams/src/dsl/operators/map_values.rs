@@ -1,10 +1,10 @@
-//! `map_values`: makes a new value of each value; keys stay, and with them partitions.
+//! `map_values`: transforms each value, preserving keys and partitioning.
 
 use crate::dsl::KStream;
 use crate::record::{Data, Record};
 
 impl<K: Data, V: Data> KStream<K, V> {
-    /// Replaces each value by what `mapper` makes of it.
+    /// Replaces each value with the result of `mapper`.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Produced, StreamsBuilder, TopologyTestDriver, serde::{i64, string}};
@@ -25,7 +25,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         self.map_values_with_key(move |_, value| mapper(value))
     }
 
-    /// Replaces each value by what `mapper` makes of key and value; the key cannot be changed here.
+    /// Replaces each value with the result of `mapper`, which also receives the read-only key.
     pub fn map_values_with_key<V2, F>(&self, mapper: F) -> KStream<K, V2>
     where
         V2: Data,

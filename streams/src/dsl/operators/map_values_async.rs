@@ -1,7 +1,7 @@
-//! `map_values_async`: new values from slow calls to somewhere else, many of them at a time.
+//! `map_values_async`: transforms values with concurrent asynchronous calls, like Flink's ordered async I/O.
 //!
-//! The calls run beside the stream thread. Their results go on in the order of the records; a commit waits for all that were
-//! begun, so that what is committed is complete.
+//! The calls run on a Tokio runtime, off the stream thread. Results are forwarded in input order. A commit
+//! waits for all pending calls, so that committed offsets never cover unfinished records.
 
 use std::collections::{HashSet, VecDeque};
 use std::hash::Hash;
@@ -23,23 +23,25 @@ use crate::record::{Data, Origin, Record};
 /// Why a call failed.
 type CallError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Records that may wait for each call that runs: those behind a slow one, or of its key.
+/// The queue capacity per concurrent call, for records that wait for a slow call or for one with the same
+/// key.
 const QUEUED_FOR_EACH_CALL: usize = 4;
-/// How often it is looked for results when no records come.
-const LOOK: Duration = Duration::from_millis(2);
+/// How often results are polled while no records arrive.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 impl<K: Data + Eq + Hash, V: Data> KStream<K, V> {
-    /// Replaces each value by what an asynchronous function makes of key and value, with up to `concurrency` calls at a time.
+    /// Replaces each value with the result of an asynchronous function, with up to `concurrency` calls in
+    /// flight.
     ///
-    /// Calls for the same key come one after the other, and results keep the order of the records. An error, or a panic, ends
-    /// the task as it does in any other operator, or is left to [`processing_exceptions`](crate::StreamsConfig::processing_exceptions);
-    /// the function itself limits how long a call may take. With exactly-once processing a call is repeated after a crash, its
-    /// result counts once.
+    /// Calls for the same key run sequentially, and results keep the input order. An error or panic fails the
+    /// task, unless [`processing_exceptions`](crate::StreamsConfig::processing_exceptions) skips the record.
+    /// There is no built-in timeout, so the function must limit its own duration. With exactly-once
+    /// processing a call may be repeated after a crash, but its result is committed once.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Produced, StreamsBuilder, TopologyTestDriver, serde::{i64, string}};
     /// async fn price(article: String) -> Result<i64, std::io::Error> {
-    ///     Ok(article.len() as i64) // ... or what a server says.
+    ///     Ok(article.len() as i64) // ... or a request to a server.
     /// }
     ///
     /// let builder = StreamsBuilder::new();
@@ -67,7 +69,7 @@ impl<K: Data + Eq + Hash, V: Data> KStream<K, V> {
             first_number: 0,
             busy_keys: HashSet::new(),
             running: JoinSet::new(),
-            look: None,
+            punctuation: None,
         });
         let mut graph = self.graph.borrow_mut();
         let name = graph.name_or_generate(self.next_name.as_deref(), "KSTREAM-MAPVALUESASYNC-");
@@ -85,9 +87,9 @@ struct MapValuesAsync<K, V, V2, F> {
     /// Calls are numbered; this is the number of the first one.
     first_number: u64,
     busy_keys: HashSet<K>,
-    /// Dropped, it aborts what runs.
+    /// Dropping it aborts the running calls.
     running: JoinSet<(u64, Result<V2, CallError>)>,
-    look: Option<PunctuationId>,
+    punctuation: Option<PunctuationId>,
 }
 
 struct Call<K, V, V2> {
@@ -100,7 +102,7 @@ struct Call<K, V, V2> {
 enum Phase<V, V2> {
     Waits(V),
     Runs(Option<Id>),
-    /// Without a value if the call failed and the record is left out.
+    /// `None` if the call failed and the record is skipped.
     Done(Option<V2>),
 }
 
@@ -112,7 +114,7 @@ where
     F: Fn(K, V) -> R + Send + Sync + 'static,
     R: Future<Output = Result<V2, CallError>> + Send + 'static,
 {
-    /// Begins as many calls as may run.
+    /// Starts queued calls up to the concurrency limit.
     fn begin(&mut self, runtime: &Runtime) {
         for (number, call) in (self.first_number..).zip(&mut self.calls) {
             if self.running.len() == self.concurrency {
@@ -123,44 +125,44 @@ where
             }
             if let Phase::Waits(value) = std::mem::replace(&mut call.phase, Phase::Runs(None)) {
                 self.busy_keys.insert(call.key.clone());
-                // A panic on this side of the call ends it like one on the other side.
-                let answer = catch_unwind(AssertUnwindSafe(|| (self.mapper)(call.key.clone(), value)));
-                let answered = async move {
-                    match answer {
-                        Ok(answer) => (number, answer.await),
+                // Treat a panic while creating the future like a panic inside it.
+                let result = catch_unwind(AssertUnwindSafe(|| (self.mapper)(call.key.clone(), value)));
+                let future = async move {
+                    match result {
+                        Ok(result) => (number, result.await),
                         Err(panic) => resume_unwind(panic),
                     }
                 };
-                call.phase = Phase::Runs(Some(self.running.spawn_on(answered, runtime.handle()).id()));
+                call.phase = Phase::Runs(Some(self.running.spawn_on(future, runtime.handle()).id()));
             }
         }
     }
 
-    /// Takes note of the end of a call.
+    /// Records the result of a finished call.
     fn note(
         &mut self,
         ended: Result<(u64, Result<V2, CallError>), JoinError>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        let (position, answer) = match ended {
-            Ok((number, answer)) => {
-                (usize::try_from(number - self.first_number).ok(), answer.map_err(ProcessError::User))
+        let (position, result) = match ended {
+            Ok((number, result)) => {
+                (usize::try_from(number - self.first_number).ok(), result.map_err(ProcessError::User))
             }
             Err(error) => {
                 let is_its =
                     |call: &Call<K, V, V2>| matches!(call.phase, Phase::Runs(Some(id)) if id == error.id());
-                let failure = ProcessError::user(format!("an asynchronous call ended: {error}"));
+                let failure = ProcessError::user(format!("an asynchronous call failed: {error}"));
                 (self.calls.iter().position(is_its), Err(failure))
             }
         };
         let Some(call) = position.and_then(|position| self.calls.get_mut(position)) else {
-            return answer.map(drop);
+            return result.map(drop);
         };
         self.busy_keys.remove(&call.key);
-        call.phase = Phase::Done(match answer {
+        call.phase = Phase::Done(match result {
             Ok(value) => Some(value),
             Err(error) => {
-                context.leave_out(call.origin.offset, error)?;
+                context.skip(call.origin.offset, error)?;
                 None
             }
         });
@@ -179,18 +181,18 @@ where
         context.forward(run);
     }
 
-    /// Forwards what is done without a wait.
-    fn look(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
+    /// Forwards the finished results and starts further calls, without blocking.
+    fn poll_results(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
         while let Some(ended) = self.running.try_join_next() {
             self.note(ended, context)?;
         }
         self.forward(context);
         self.begin(async_runtime().map_err(ProcessError::user)?);
-        match (self.calls.is_empty(), self.look) {
-            (false, None) => self.look = Some(context.schedule(LOOK, PunctuationType::WallClockTime)),
-            (true, Some(look)) => {
-                context.cancel(look);
-                self.look = None;
+        match (self.calls.is_empty(), self.punctuation) {
+            (false, None) => self.punctuation = Some(context.schedule(POLL_INTERVAL, PunctuationType::WallClockTime)),
+            (true, Some(punctuation)) => {
+                context.cancel(punctuation);
+                self.punctuation = None;
             }
             _ => {}
         }
@@ -233,7 +235,7 @@ where
             let (key, value, timestamp, origin) = record.into_parts();
             self.calls.push_back(Call { key, origin, timestamp, phase: Phase::Waits(value) });
         }
-        self.look(context)
+        self.poll_results(context)
     }
 
     fn flush(&mut self, context: &mut OperatorContext<'_>) -> Result<(), ProcessError> {
@@ -246,6 +248,6 @@ where
         _timestamp: i64,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        self.look(context)
+        self.poll_results(context)
     }
 }

@@ -1,4 +1,4 @@
-//! `merge`: two streams become one.
+//! `merge`: combines two streams into one.
 
 use std::rc::Rc;
 
@@ -7,7 +7,7 @@ use crate::dsl::roles::forwarding_role;
 use crate::record::Data;
 
 impl<K: Data, V: Data> KStream<K, V> {
-    /// Returns the records of both streams, those of each in their order.
+    /// Merges both streams, preserving the order within each.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Produced, StreamsBuilder, TopologyTestDriver, serde::string};
@@ -28,7 +28,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         let node = graph.add_node(name, forwarding_role::<K, V>(), &[self.node, other.node]);
         drop(graph);
         let sources = Rc::new(self.sources.union(&other.sources).copied().collect());
-        // The streams may have been written by different serdes.
+        // The streams may have different serdes.
         let merged = Self::new(Rc::clone(&self.graph), node, (None, None), sources);
         Self { key_changed: self.key_changed || other.key_changed, ..merged }
     }

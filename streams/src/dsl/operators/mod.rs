@@ -1,6 +1,7 @@
-//! The operators, one file each: the public method, its processor, an example that runs on the test driver.
+//! The DSL operators. Each file has an operator's public method, its processor, and an example that runs on
+//! the test driver.
 //!
-//! To add one, write its file and name it here.
+//! To add an operator, create its file and declare the module here.
 
 mod aggregate;
 mod cogroup;

@@ -1,8 +1,9 @@
-//! The records of both sides of a stream join that have met none, while they may still meet one.
+//! The shared store of a left or outer stream-stream join, which holds unmatched records until their window
+//! closes.
 //!
 //! ```text
-//! key: i64 timestamp | u8 1 left, 0 right | serialised key       value: u8 1 | i32 count, for each i32 length, record
-//! record: u8 1 left, 0 right | serialised value                  as Kafka Streams has them; numbers are big-endian
+//! key: i64 timestamp | u8 1 left, 0 right | serialized key       value: u8 1 | i32 count, for each i32 length, record
+//! record: u8 1 left, 0 right | serialized value                  as Kafka Streams has them; numbers are big-endian
 //! ```
 
 use std::sync::Arc;
@@ -73,7 +74,7 @@ impl<K: Data> Serde<SideKey<K>> for SideKeySerde<K> {
     }
 }
 
-/// Says that every record has a length of its own, in the lists of Kafka's `ListSerializer`.
+/// The flag of Kafka's `ListSerializer` for entries with individual lengths.
 const VARIABLE_SIZE: u8 = 1;
 
 struct SideValuesSerde<VL, VR>(Arc<dyn Serde<VL>>, Arc<dyn Serde<VR>>);
@@ -127,15 +128,15 @@ impl<VL: Data, VR: Data> Serde<Vec<SideValue<VL, VR>>> for SideValuesSerde<VL, V
 }
 
 fn too_short() -> SerdeError {
-    SerdeError::Invalid { type_name: "an unmatched record", reason: "it ends too early".to_owned() }
+    SerdeError::Invalid { type_name: "an unmatched record", reason: "it is truncated".to_owned() }
 }
 
-/// See the module. Both sides share it, and with it the stream time of the join.
+/// The unmatched records of both sides, and the stream time that both sides share.
 pub(super) struct OuterJoinStore<K, VL, VR> {
     records: KeyValueStore<SideKey<K>, Vec<SideValue<VL, VR>>>,
     times: StoreTimes,
-    /// When the next record may go on without a match: the time of the one that was looked at last, as in Kafka Streams.
-    /// Nothing after a restart.
+    /// The timestamp that decides when to scan for closed windows next: that of the last record examined, as
+    /// in Kafka Streams. `None` after a restart.
     min_ms: Option<i64>,
 }
 
@@ -145,13 +146,13 @@ impl<K: Data, VL: Data, VR: Data> OuterJoinStore<K, VL, VR> {
         Self { records: KeyValueStore::new(setup, serdes), times, min_ms: None }
     }
 
-    /// Takes note of a record's timestamp and returns the stream time.
+    /// Advances the stream time to a record's timestamp if that is greater, and returns the stream time.
     pub(super) fn observe(&mut self, timestamp: i64) -> i64 {
         self.times.stream_time_ms = self.times.stream_time_ms.max(timestamp);
         self.times.stream_time_ms
     }
 
-    /// Has a record wait for a match.
+    /// Stores an unmatched record.
     pub(super) fn add(
         &mut self,
         key: K,
@@ -178,13 +179,13 @@ impl<K: Data, VL: Data, VR: Data> OuterJoinStore<K, VL, VR> {
         Ok(first.map_or(i64::MAX, |first| first.key.timestamp))
     }
 
-    /// Forgets the records of a side that found a match.
+    /// Removes the records of one side that have found a match.
     pub(super) fn remove(&mut self, key: &K, timestamp: i64, side: Side) -> Result<(), StateError> {
         self.records.delete(&SideKey { timestamp, side, key: key.clone() }, timestamp).map(drop)
     }
 
-    /// Takes the records whose windows have closed. `after_ms` is how much later than a record of the
-    /// asking side its match may be.
+    /// Removes and returns the records whose windows have closed. `after_ms` is how much later than a record
+    /// of the calling side its match may be.
     pub(super) fn take_closed(
         &mut self,
         after_ms: i64,
@@ -205,7 +206,7 @@ impl<K: Data, VL: Data, VR: Data> OuterJoinStore<K, VL, VR> {
         for entry in self.records.all() {
             let entry = entry?;
             min_ms = entry.key.timestamp;
-            // Records come in the order of their time: of a side whose window is open, all that follow are.
+            // Records are in time order, so once a side's window is open, all its later ones are too.
             if left_is_open && right_is_open {
                 break;
             }
@@ -242,8 +243,8 @@ impl<K: Data, VL: Data, VR: Data> StateStore for OuterJoinStore<K, VL, VR> {
         self.records.size_bytes()
     }
 
-    fn shed(&mut self, limit_bytes: usize) {
-        self.records.shed(limit_bytes);
+    fn evict(&mut self, limit_bytes: usize) {
+        self.records.evict(limit_bytes);
     }
 }
 

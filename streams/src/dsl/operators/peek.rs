@@ -1,4 +1,4 @@
-//! `peek`, `for_each` and `print`: look at the records on their way, or at their end.
+//! `peek`, `for_each` and `print`: run a side effect for each record.
 
 use crate::dsl::KStream;
 use crate::record::{Data, Record};
@@ -29,7 +29,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         self.with_node(node, self.value.clone())
     }
 
-    /// Calls `action` for each record, which ends there.
+    /// Calls `action` for each record. This is a terminal operation.
     pub fn for_each<F>(&self, action: F)
     where
         F: Fn(K, V) + Send + Sync + 'static,

@@ -1,4 +1,4 @@
-//! `process` and `process_values`: code of the user's own in a node.
+//! `process` and `process_values`: attach a custom [`Processor`] to a stream.
 
 use std::collections::HashMap;
 use std::marker::PhantomData;
@@ -13,8 +13,8 @@ use crate::record::{Data, MapTypes, Record};
 use crate::topology::{NodeRole, TopologyError, TopologyGraph};
 
 impl<K: Data, V: Data> KStream<K, V> {
-    /// Gives the records to a processor, of which `supplier` makes one for each task. It is connected with the stores of
-    /// these names.
+    /// Passes the records to a custom processor, which `supplier` creates once per task. The processor is
+    /// connected to the named stores.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, ProcessError, Processor, ProcessorContext, Produced, Record, StoreBuilder};
@@ -62,10 +62,10 @@ impl<K: Data, V: Data> KStream<K, V> {
         self.with_new_keys(node, None)
     }
 
-    /// Like [`process`](Self::process) for a processor that leaves the keys as they are: what follows needs no repartition
-    /// topic.
+    /// Like [`process`](Self::process), for a processor that preserves keys, so that no repartition is needed
+    /// downstream.
     ///
-    /// A record that is forwarded with another key may end up in a partition where it does not belong.
+    /// This is not enforced: a record forwarded with a different key may end up in the wrong partition.
     pub fn process_values<V2, P, S>(&self, supplier: S, stores: &[&str]) -> KStream<K, V2>
     where
         V2: Data,
@@ -84,14 +84,14 @@ impl<K: Data, V: Data> KStream<K, V> {
         S: Fn() -> P + Send + Sync + 'static,
     {
         let mut graph = self.graph.borrow_mut();
-        // Kafka Streams uses up no number for a processor that has a name.
+        // Kafka Streams consumes no name index for a named processor.
         let name = self.next_name.clone().unwrap_or_else(|| graph.generate_name(prefix));
         let role = processor_role(&mut graph, &name, supplier, store_names);
         graph.add_node(name, role, &[self.node])
     }
 }
 
-/// Makes the role of a node with code of the user's own, which is connected with the stores of these names.
+/// Creates the role of a custom processor node that is connected to the named stores.
 pub(in crate::dsl) fn processor_role<K, V, K2, V2, P, S>(
     graph: &mut TopologyGraph,
     node: &str,
@@ -115,7 +115,7 @@ where
         let spec = graph.store(index);
         let window_size_ms = spec.window_size_ms.unwrap_or_default();
         stores.insert((*store).to_owned(), ConnectedStore { index, kind: spec.kind, window_size_ms });
-        // A global store ties nobody to a task.
+        // A global store does not link its users into one sub-topology.
         if !spec.is_global {
             positions.push(index);
         }

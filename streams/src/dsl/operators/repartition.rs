@@ -1,4 +1,4 @@
-//! `repartition`: sends a stream through a topic of its own.
+//! `repartition`: explicitly repartitions a stream through an internal topic.
 
 use std::rc::Rc;
 
@@ -7,8 +7,8 @@ use crate::dsl::{KStream, Repartitioned};
 use crate::record::Data;
 
 impl<K: Data, V: Data> KStream<K, V> {
-    /// Brings the records of each key together in a new topic, of as many partitions as are wanted: what follows runs in
-    /// tasks of its own.
+    /// Repartitions the stream by key through an internal topic, optionally with a given partition count.
+    /// Downstream operators run in separate tasks.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Produced, Repartitioned, StreamsBuilder, serde::string};

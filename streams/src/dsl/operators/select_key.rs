@@ -6,7 +6,7 @@ use crate::record::{Data, Record};
 impl<K: Data, V: Data> KStream<K, V> {
     /// Gives each record the key that `selector` chooses.
     ///
-    /// Records stay in their partition; a grouping that follows moves them to where their new keys belong.
+    /// This marks the stream for repartitioning by a later grouping or join.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Produced, StreamsBuilder, TopologyTestDriver, serde::{i64, string}};

@@ -1,5 +1,4 @@
-//! The join of a stream with itself, optimised: one store of its records is enough (Kafka Streams:
-//! `single.store.self.join`).
+//! The optimized self-join of a stream, which needs only one store (Kafka Streams: `single.store.self.join`).
 
 use std::any::Any;
 use std::sync::Arc;
@@ -27,18 +26,18 @@ pub(super) fn add_self_join<K: Data, V: Data, V2: Data, R: Data>(
     let serdes = StoreSerdes { key: Arc::clone(&keys), value: Arc::clone(&values) };
     let store = add_window_store(graph, names.left_store, serdes, options);
     let join = SelfJoin { store, windows: options.0, joiner, keys, values };
-    // The node is there as in Kafka Streams; the join itself keeps the records, each after it was joined.
+    // This node only mirrors Kafka Streams' topology; the join node stores each record after joining it.
     let windowed = graph.add_node(names.left_windowed, forwarding_role::<K, V>(), &[parent]);
     graph.lend_store(windowed, store);
     graph.add_node(names.merge, operator_role(vec![store], move |_| join.clone()), &[windowed])
 }
 
-/// Joins each record with those before it, each of them with the record, and the record with itself: the results of a join with
-/// two stores, in their order.
+/// Joins each record with the stored records in both directions, and with itself. The results and their order
+/// match a two-store join.
 struct SelfJoin<K, V, V2, R> {
     store: usize,
     windows: JoinWindows,
-    /// Takes both values; `V2` is `V` under another name.
+    /// `V2` is the same type as `V`.
     joiner: Joiner<V, V2, R>,
     keys: Arc<dyn Serde<K>>,
     values: Arc<dyn Serde<V>>,
@@ -90,7 +89,7 @@ impl<K: Data, V: Data, V2: Data, R: Data> Operator for SelfJoin<K, V, V2, R> {
             for (row, other, _) in store.fetch(min_ms, last_ms)? {
                 join(&value, other, timestamp.max(row.0));
             }
-            // One that is older than the store keeps, or is the oldest it would, does not meet itself.
+            // A record at or past the retention boundary does not join itself.
             let oldest_ms = store.observe(timestamp).saturating_sub(self.windows.retention_ms()) + 1;
             let mut itself = (timestamp > oldest_ms).then_some(());
             let (min_ms, last_ms) = between(after_ms, before_ms);

@@ -1,12 +1,12 @@
-//! `aggregate`, `reduce` and `count` of a stream in sessions: fold the records of each key and session into one value.
+//! `aggregate`, `reduce` and `count` of a session-windowed stream.
 //!
-//! A record may bring sessions together: then those are deleted, and the one that they became is updated.
+//! A record can merge sessions: the old sessions are then deleted and the merged one is updated.
 
 use std::rc::Rc;
 use std::sync::Arc;
 
 use crate::drop_reason::DropReason;
-use crate::dsl::fold::Fold;
+use crate::dsl::aggregation::Aggregation;
 use crate::dsl::grouped::{AggregationNames, skip_number_of_count};
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::TableView;
@@ -20,12 +20,12 @@ use crate::state::{SeriesStore, StoreKind, Update, WindowUpdates};
 use crate::topology::NodeRole;
 use crate::windows::{SessionWindows, Window, Windowed};
 
-/// Makes one aggregate of those of two sessions, the first of which may be the one to begin with.
+/// Combines the aggregates of two sessions; the first may be the initial aggregate.
 pub(super) type Merger<K, A> = Arc<dyn Fn(&K, A, A) -> A + Send + Sync>;
 
 impl<K: Data, V: Data> SessionWindowedKStream<K, V> {
-    /// Folds the records of each key and session: `aggregator` makes the new aggregate of key, value and the old
-    /// aggregate, `merger` one of two sessions that became one.
+    /// Aggregates the records of each key and session. `aggregator` computes the new aggregate from the key,
+    /// the value and the old aggregate; `merger` combines the aggregates of two sessions that merge.
     ///
     /// Records with a null key, and late ones, are dropped and counted. The aggregate's timestamp is the end of the
     /// session.
@@ -67,20 +67,21 @@ impl<K: Data, V: Data> SessionWindowedKStream<K, V> {
         F: Fn(&K, &V, A) -> A + Send + Sync + 'static,
         M: Fn(&K, A, A) -> A + Send + Sync + 'static,
     {
-        let fold = Fold::aggregate(initializer, aggregator);
-        self.fold("KSTREAM-AGGREGATE-", fold, Arc::new(merger), materialized)
+        let aggregation = Aggregation::aggregate(initializer, aggregator);
+        self.add_aggregation("KSTREAM-AGGREGATE-", aggregation, Arc::new(merger), materialized)
     }
 
-    /// Replaces the values of each key and session by `reducer(old, new)`; the first stands as it is.
+    /// Combines the values of each key and session with `reducer(aggregate, value)`. The first value becomes
+    /// the aggregate.
     pub fn reduce<F>(&self, reducer: F, materialized: Materialized<V>) -> KTable<Windowed<K>, V>
     where
         F: Fn(V, &V) -> V + Send + Sync + 'static,
     {
         let reducer = Arc::new(reducer);
         let merger = Arc::clone(&reducer);
-        let fold = Fold::reduce(move |old, new| reducer(old, new));
+        let aggregation = Aggregation::reduce(move |old, new| reducer(old, new));
         let materialized = materialized.or_value_serde(self.grouped.value.clone());
-        self.fold("KSTREAM-REDUCE-", fold, Arc::new(move |_, one, other| merger(one, &other)), materialized)
+        self.add_aggregation("KSTREAM-REDUCE-", aggregation, Arc::new(move |_, one, other| merger(one, &other)), materialized)
     }
 
     /// Counts the records of each key and session; see
@@ -89,20 +90,20 @@ impl<K: Data, V: Data> SessionWindowedKStream<K, V> {
         skip_number_of_count(&mut self.grouped.graph.borrow_mut(), &materialized);
         let materialized = materialized.or_value_serde(Some(Arc::new(serde::i64())));
         let merger = Arc::new(|_: &K, one: i64, other: i64| one + other);
-        self.fold("KSTREAM-AGGREGATE-", Fold::count(), merger, materialized)
+        self.add_aggregation("KSTREAM-AGGREGATE-", Aggregation::count(), merger, materialized)
     }
 
-    fn fold<A: Data>(
+    fn add_aggregation<A: Data>(
         &self,
         prefix: &str,
-        fold: Fold<K, V, A>,
+        aggregation: Aggregation<K, V, A>,
         merger: Merger<K, A>,
         materialized: Materialized<A>,
     ) -> KTable<Windowed<K>, A> {
         let grouped = &self.grouped;
         let mut graph = grouped.graph.borrow_mut();
         let names = AggregationNames::new(&mut graph, &materialized, grouped.next_name.as_deref(), prefix);
-        let (parent, sources) = grouped.together(&mut graph, &names.store);
+        let (parent, sources) = grouped.repartition_if_needed(&mut graph, &names.store);
         let emits_on_close = self.emit == EmitStrategy::OnWindowClose;
         let setup = session_store_setup(
             names.store,
@@ -111,8 +112,8 @@ impl<K: Data, V: Data> SessionWindowedKStream<K, V> {
             (grouped.key.clone(), emits_on_close),
         );
         let storage = WindowStorage::add(&mut graph, setup);
-        let fold = fold.over(grouped.value.clone());
-        let role = session_role(self.windows, &storage, (fold, merger), emits_on_close);
+        let aggregation = aggregation.over(grouped.value.clone());
+        let role = session_role(self.windows, &storage, (aggregation, merger), emits_on_close);
         let node = graph.add_node(names.node, role, &[parent]);
         drop(graph);
         storage.connect(&grouped.graph, node);
@@ -131,7 +132,7 @@ pub(super) fn session_store_setup<K, A>(
 ) -> WindowStoreSetup<'_, K, A> {
     let retention_ms = materialized.retention_ms.unwrap_or(0).max(windows.retention_ms());
     let kind = StoreKind::Session { retention_ms };
-    // What waits for the end of a session waits for the gap as well.
+    // A session closes only after both the gap and the grace period.
     let grace_ms = windows.closes_after_ms();
     WindowStoreSetup { name, kind, size_ms: None, grace_ms, materialized, key, emits_on_close }
 }
@@ -141,11 +142,11 @@ pub(super) fn session_serde<K: Data>(key: Option<Arc<dyn Serde<K>>>) -> Option<A
     key.map(|key| -> Arc<dyn Serde<Windowed<K>>> { Arc::new(session_windowed(key)) })
 }
 
-/// Makes the role of a node that folds records into the sessions of `storage`.
+/// Creates the role of a node that aggregates records into the sessions of `storage`.
 pub(super) fn session_role<K: Data, V: Data, A: Data>(
     windows: SessionWindows,
     storage: &WindowStorage,
-    (fold, merger): (Fold<K, V, A>, Merger<K, A>),
+    (aggregation, merger): (Aggregation<K, V, A>, Merger<K, A>),
     emits_on_close: bool,
 ) -> NodeRole {
     let store = storage.store;
@@ -154,7 +155,7 @@ pub(super) fn session_role<K: Data, V: Data, A: Data>(
         emits_on_close,
         stream_time_ms: -1,
         store,
-        fold: fold.clone(),
+        aggregation: aggregation.clone(),
         merger: Arc::clone(&merger),
     })
 }
@@ -162,15 +163,15 @@ pub(super) fn session_role<K: Data, V: Data, A: Data>(
 struct SessionAggregate<K, V, A> {
     windows: SessionWindows,
     emits_on_close: bool,
-    /// The greatest timestamp seen here: other nodes may write the same store.
+    /// The greatest timestamp seen by this node; cogrouped nodes share the store.
     stream_time_ms: i64,
     store: usize,
-    fold: Fold<K, V, A>,
+    aggregation: Aggregation<K, V, A>,
     merger: Merger<K, A>,
 }
 
 impl<K: Data, V: Data, A: Data> SessionAggregate<K, V, A> {
-    /// Brings the record into its session; returns the updates, or nothing if it came too late.
+    /// Adds the record to its session and returns the updates, or `None` if it is late.
     fn enter(
         &self,
         store: &mut SeriesStore<K, A>,
@@ -184,7 +185,7 @@ impl<K: Data, V: Data, A: Data> SessionAggregate<K, V, A> {
             .map(|((end_ms, start_ms), aggregate, _)| (Window { start_ms, end_ms }, aggregate.clone()))
             .collect();
         let own = Window { start_ms: timestamp, end_ms: timestamp };
-        let (mut session, mut aggregate) = (own, self.fold.initial());
+        let (mut session, mut aggregate) = (own, self.aggregation.initial());
         for (window, other) in &merged {
             session.start_ms = session.start_ms.min(window.start_ms);
             session.end_ms = session.end_ms.max(window.end_ms);
@@ -196,8 +197,8 @@ impl<K: Data, V: Data, A: Data> SessionAggregate<K, V, A> {
         if session.end_ms < close_ms {
             return Ok(None);
         }
-        // Before anything changes: it may panic.
-        let aggregate = (self.fold.aggregator)(key, value, aggregate);
+        // Call the aggregator before changing the store, because it may panic.
+        let aggregate = (self.aggregation.aggregator)(key, value, aggregate);
         let mut updates = Vec::new();
         let mut update = |store: &mut SeriesStore<K, A>, window: Window, aggregate: Option<A>| {
             let row = (window.end_ms, window.start_ms);

@@ -1,17 +1,18 @@
-//! How a record changes the sliding windows of its key.
+//! The sliding-window aggregation: updates and creates the windows of a key for each record.
 //!
 //! ```text
 //!        left window of t: [t - d, t]     right window of t: [t + 1, t + 1 + d]
 //! ```
 //!
-//! Every record has a left window, and a right one as soon as it holds another record. A new record enters the windows that
-//! exist around it, and may be the reason for three new ones: its own left window, its own right window (for records that
-//! came before but are later), and the right window of the record before it. Records earlier than *d* share the left window
-//! `[0, d]`. What a new window holds already is found in the aggregates of the windows around it.
+//! Every record has a left window, and a right window once that contains another record. A new record is
+//! added to the existing windows that cover it, and can create three new ones: its left window, its right
+//! window (if records with later timestamps arrived earlier), and the right window of the preceding record.
+//! Records earlier than the time difference *d* share the left window `[0, d]`. A new window's initial
+//! content is taken from the aggregates of neighbouring windows.
 
 use super::windowed_aggregate::{take_closed, window_at};
 use crate::drop_reason::DropReason;
-use crate::dsl::fold::Fold;
+use crate::dsl::aggregation::Aggregation;
 use crate::dsl::roles::operator_role;
 use crate::operator::ProcessError;
 use crate::operator::{DropLog, Operator, OperatorContext, TaskMetrics};
@@ -20,11 +21,11 @@ use crate::state::{OldValues, SeriesStore, Update, WindowUpdates};
 use crate::topology::NodeRole;
 use crate::windows::{SlidingWindows, Windowed};
 
-/// Makes the role of a node that folds records into the sliding windows of a store.
+/// Creates the role of a node that aggregates records into the sliding windows of a store.
 pub(super) fn sliding_role<K: Data, V: Data, A: Data>(
     windows: SlidingWindows,
     (store, old_values): (usize, OldValues),
-    fold: Fold<K, V, A>,
+    aggregation: Aggregation<K, V, A>,
     emits_on_close: bool,
 ) -> NodeRole {
     operator_role(Vec::new(), move |_| SlidingAggregate {
@@ -33,38 +34,38 @@ pub(super) fn sliding_role<K: Data, V: Data, A: Data>(
         stream_time_ms: -1,
         store,
         old_values: old_values.clone(),
-        fold: fold.clone(),
+        aggregation: aggregation.clone(),
     })
 }
 
 struct SlidingAggregate<K, V, A> {
     windows: SlidingWindows,
     emits_on_close: bool,
-    /// The greatest timestamp seen here: other nodes may write the same store.
+    /// The greatest timestamp seen by this node; cogrouped nodes share the store.
     stream_time_ms: i64,
     store: usize,
     old_values: OldValues,
-    fold: Fold<K, V, A>,
+    aggregation: Aggregation<K, V, A>,
 }
 
 /// An aggregate and the timestamp of the last record in it.
 type Aggregated<A> = (A, i64);
 
-/// What the windows around a record say.
-struct Surroundings<A> {
+/// The existing windows around a record.
+struct NearbyWindows<A> {
     /// The starts of the windows that were seen.
     starts: Vec<i64>,
-    /// When the last record before this one was.
+    /// The timestamp of the preceding record.
     previous_ms: Option<i64>,
     /// The window that ended last before this record.
     before: Option<Aggregated<A>>,
-    /// The window that holds this record and starts last: what is later than the record is all in it.
+    /// The last-starting window that covers this record; it contains all relevant later records.
     around: Option<Aggregated<A>>,
     /// The record's left window.
     left: Option<Aggregated<A>>,
 }
 
-/// One record on its way into the windows of its key.
+/// The context for adding one record to the windows of its key.
 struct Entering<'a, K, V, A> {
     operator: &'a SlidingAggregate<K, V, A>,
     store: &'a mut SeriesStore<K, A>,
@@ -103,9 +104,9 @@ impl<K: Data, V: Data, A: Data> Operator for SlidingAggregate<K, V, A> {
         for record in run {
             let (key, value, timestamp, origin) = record.into_parts();
             let store = context.stores.get::<SeriesStore<K, A>>(self.store);
-            if self.fold.is_null(&value) || !store.select(&key)? {
+            if self.aggregation.is_null(&value) || !store.select(&key)? {
                 let reason =
-                    if self.fold.is_null(&value) { DropReason::NullValue } else { DropReason::NullKey };
+                    if self.aggregation.is_null(&value) { DropReason::NullValue } else { DropReason::NullKey };
                 context.drops.add(context.metrics, reason, origin.offset);
                 continue;
             }
@@ -163,7 +164,7 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
         let left_start_ms = (timestamp - difference_ms).max(0);
         let left = match found.left {
             Some(left) => Some(left),
-            // What is close enough is in the window before as well.
+            // The preceding window contains all records that belong in the left window.
             None => found
                 .before
                 .filter(|_| found.previous_ms.is_some_and(|previous_ms| previous_ms >= left_start_ms)),
@@ -186,12 +187,12 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
         Ok(rows.map(|(row, value, last_ms)| (row.0, (value.clone(), last_ms))).collect())
     }
 
-    /// Enters the windows that hold the record's time, the latest first. Returns nothing if there was a record of the same
-    /// time: then every window exists.
-    fn enter_existing(&mut self) -> Result<Option<Surroundings<A>>, ProcessError> {
+    /// Updates the windows that cover the record, latest first. Returns `None` if a record with the same
+    /// timestamp exists, because all its windows exist too.
+    fn enter_existing(&mut self) -> Result<Option<NearbyWindows<A>>, ProcessError> {
         let (timestamp, difference_ms) = (self.timestamp, self.operator.windows.difference_ms());
         let mut found =
-            Surroundings { starts: Vec::new(), previous_ms: None, before: None, around: None, left: None };
+            NearbyWindows { starts: Vec::new(), previous_ms: None, before: None, around: None, left: None };
         for (start_ms, aggregated) in self.rows(timestamp - 2 * difference_ms)?.into_iter().rev() {
             found.starts.push(start_ms);
             let end_ms = start_ms + difference_ms;
@@ -218,11 +219,11 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
         Ok(Some(found))
     }
 
-    /// Enters the windows that hold the time of an early record, but for the one that all early records share.
-    fn enter_early(&mut self) -> Result<Option<Surroundings<A>>, ProcessError> {
+    /// Updates the windows that cover an early record, except the shared window `[0, d]`.
+    fn enter_early(&mut self) -> Result<Option<NearbyWindows<A>>, ProcessError> {
         let timestamp = self.timestamp;
         let mut found =
-            Surroundings { starts: Vec::new(), previous_ms: None, before: None, around: None, left: None };
+            NearbyWindows { starts: Vec::new(), previous_ms: None, before: None, around: None, left: None };
         for (start_ms, aggregated) in self.rows(0)? {
             found.starts.push(start_ms);
             if start_ms == 0 {
@@ -239,12 +240,12 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
         Ok(Some(found))
     }
 
-    /// Begins the right window of the record before, which holds this one alone.
+    /// Creates the right window of the preceding record, containing only this record.
     fn begin_previous_right(&mut self, start_ms: Option<i64>) -> Result<(), ProcessError> {
         start_ms.map_or(Ok(()), |start_ms| self.update(start_ms, None))
     }
 
-    /// Begins the record's right window with the records that are later.
+    /// Creates the record's right window from the later records.
     fn begin_right(&mut self, later: Option<Aggregated<A>>) -> Result<(), ProcessError> {
         let Some((aggregate, last_ms)) = later else {
             return Ok(());
@@ -255,18 +256,18 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
         Ok(())
     }
 
-    /// Adds the record to what the window at `start_ms` holds; nothing stands for an empty one.
+    /// Adds the record to `held`, the content of the window at `start_ms`; `None` is an empty window.
     fn update(&mut self, start_ms: i64, held: Option<Aggregated<A>>) -> Result<(), ProcessError> {
         if start_ms.saturating_add(self.operator.windows.difference_ms()) < self.close_ms {
             let reason = DropReason::Late { timestamp: self.timestamp, close_ms: self.close_ms };
             self.drops.add(self.metrics, reason, self.origin.offset);
             return Ok(());
         }
-        let fold = &self.operator.fold;
+        let aggregation = &self.operator.aggregation;
         let (old, last_ms) = held.map_or((None, -1), |(old, last_ms)| (Some(old), last_ms));
         let base =
-            if self.operator.old_values.are_wanted() { old.clone().or_else(|| fold.initial()) } else { None };
-        let new = (fold.aggregator)(self.key, self.value, old);
+            if self.operator.old_values.are_wanted() { old.clone().or_else(|| aggregation.initial()) } else { None };
+        let new = (aggregation.aggregator)(self.key, self.value, old);
         let last_ms = last_ms.max(self.timestamp);
         let update = self.store.update((start_ms, 0), self.origin, |_, _| (Some(new), last_ms))?;
         self.forward(start_ms, update, base);

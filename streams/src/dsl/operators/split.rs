@@ -1,4 +1,4 @@
-//! `split`: each record goes to the first of several branches that wants it.
+//! `split`: routes each record to the first branch whose predicate matches.
 
 use std::marker::PhantomData;
 use std::sync::{Arc, OnceLock};
@@ -13,14 +13,14 @@ use crate::record::{Data, Record};
 type Predicate<K, V> = Box<dyn Fn(&K, &V) -> bool + Send + Sync>;
 
 /// A stream that is being split; see [`KStream::split`].
-#[must_use = "a split stream goes on in its branches"]
+#[must_use = "a split does nothing until `default_branch` or `no_default_branch` ends it"]
 pub struct BranchedKStream<K, V> {
     stream: KStream<K, V>,
     splitter: usize,
     name: String,
     branches: Vec<KStream<K, V>>,
     predicates: Vec<Predicate<K, V>>,
-    /// Where the node finds the predicates, once all are known.
+    /// Passes the predicates to the node once all branches are defined.
     finished: Arc<OnceLock<Vec<Predicate<K, V>>>>,
 }
 
@@ -62,7 +62,7 @@ impl<K: Data, V: Data> KStream<K, V> {
 }
 
 impl<K: Data, V: Data> BranchedKStream<K, V> {
-    /// Adds the branch of the records for which `predicate` holds, and none before.
+    /// Adds a branch for the records that match `predicate` and no earlier branch.
     pub fn branch<P>(self, predicate: P) -> Self
     where
         P: Fn(&K, &V) -> bool + Send + Sync + 'static,
@@ -71,7 +71,7 @@ impl<K: Data, V: Data> BranchedKStream<K, V> {
         self.branch_named(&suffix, predicate)
     }
 
-    /// Like [`branch`](Self::branch), with a name that is added to the one of the split (Java: `Branched.as`).
+    /// Like [`branch`](Self::branch), with a name that is appended to the split's name (Java: `Branched.as`).
     pub fn branch_named<P>(mut self, name: &str, predicate: P) -> Self
     where
         P: Fn(&K, &V) -> bool + Send + Sync + 'static,
@@ -87,7 +87,7 @@ impl<K: Data, V: Data> BranchedKStream<K, V> {
         self.default_branch_named("0")
     }
 
-    /// Like [`default_branch`](Self::default_branch), with a name that is added to the one of the split.
+    /// Like [`default_branch`](Self::default_branch), with a name that is appended to the split's name.
     #[must_use]
     pub fn default_branch_named(mut self, name: &str) -> Vec<KStream<K, V>> {
         self.predicates.push(Box::new(|_, _| true));
@@ -98,7 +98,7 @@ impl<K: Data, V: Data> BranchedKStream<K, V> {
     /// Ends the split; other records are dropped. Returns the branches in order.
     #[must_use]
     pub fn no_default_branch(self) -> Vec<KStream<K, V>> {
-        // Nobody else sets it.
+        // Cannot fail, because only this method sets it.
         drop(self.finished.set(self.predicates));
         self.branches
     }
@@ -106,7 +106,7 @@ impl<K: Data, V: Data> BranchedKStream<K, V> {
     fn add(&mut self, name: &str) {
         let mut graph = self.stream.graph.borrow_mut();
         let name = format!("{}{name}", self.name);
-        // Kafka Streams uses up a number for each branch.
+        // Kafka Streams consumes a name index for each branch.
         graph.generate_name(&name);
         let node = graph.add_node(name, forwarding_role::<K, V>(), &[self.splitter]);
         drop(graph);

@@ -1,4 +1,4 @@
-//! `join`, `left_join` and `outer_join` of two streams: records of one key that are close in time.
+//! Windowed stream-stream joins: `join`, `left_join` and `outer_join`.
 //!
 //! ```text
 //! left  -> this-windowed  -> this-join  \
@@ -6,8 +6,8 @@
 //! right -> other-windowed -> other-join /
 //! ```
 //!
-//! The windowed nodes keep the records of each side, the join nodes look for matches among those of the other. What found
-//! none waits in a shared store (`outer_join_store`) until its window has closed.
+//! Each windowed node stores the records of its side, and each join node searches the other side's store.
+//! Unmatched records wait in a shared store (`outer_join_store`) until their window closes.
 
 use std::marker::PhantomData;
 use std::rc::Rc;
@@ -27,13 +27,13 @@ use crate::state::{SeriesStore, StoreKind, StoreSerdes};
 use crate::topology::{StoreSpec, TopologyError, TopologyGraph};
 use crate::windows::JoinWindows;
 
-/// Makes the result of both values; one of them may be missing where the join allows it.
+/// Joins two values; one may be absent in a left or outer join.
 pub(super) type Joiner<V, V2, R> = Arc<dyn Fn(Option<&V>, Option<&V2>) -> Option<R> + Send + Sync>;
 
-/// How keys and the values of both sides are written.
+/// The serdes of the key and of both sides' values.
 pub(super) type JoinSerdes<K, V, V2> = (Arc<dyn Serde<K>>, Arc<dyn Serde<V>>, Arc<dyn Serde<V2>>);
 
-/// Which sides go on without a match.
+/// Which sides emit unmatched records.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Outer {
     pub(super) left: bool,
@@ -41,7 +41,8 @@ pub(super) struct Outer {
 }
 
 impl<K: Data, V: Data> KStream<K, V> {
-    /// Joins the records of both streams that have the same key and are close in time (Java: `join(KStream, ..)`).
+    /// Inner-joins records of both streams that have the same key and fall within `windows` (Java:
+    /// `join(KStream, ..)`).
     ///
     /// The result has the greater timestamp of the two.
     ///
@@ -81,7 +82,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         self.join_streams(other, joiner, (windows, Outer { left: false, right: false }), joined)
     }
 
-    /// Like [`join`](Self::join); a record of this stream that met none goes on alone when its window has closed.
+    /// Like [`join`](Self::join), but also emits each unmatched record of this stream when its window closes.
     pub fn left_join<V2, R, J>(
         &self,
         other: &KStream<K, V2>,
@@ -98,7 +99,8 @@ impl<K: Data, V: Data> KStream<K, V> {
         self.join_streams(other, joiner, (windows, Outer { left: true, right: false }), joined)
     }
 
-    /// Like [`join`](Self::join); a record of either stream that met none goes on alone when its window has closed.
+    /// Like [`join`](Self::join), but also emits each unmatched record of either stream when its window
+    /// closes.
     pub fn outer_join<V2, R, J>(
         &self,
         other: &KStream<K, V2>,
@@ -206,7 +208,7 @@ fn add_join<K: Data, V: Data, V2: Data, R: Data>(
     graph.add_node(names.merge, forwarding_role::<K, R>(), &[left_join, right_join])
 }
 
-/// The windows that a store is for, whether it is on disk, whether it has a changelog.
+/// The join windows, whether the store is persistent, and whether it is logged.
 pub(super) type StoreOptions = (JoinWindows, bool, bool);
 
 /// Adds the store of the records of one side.
@@ -225,7 +227,7 @@ pub(super) fn add_window_store<K: Data, V: Data>(
     })
 }
 
-/// A node that keeps the records of one side, and its store.
+/// A node that stores the records of one side, and its store.
 struct Windowed {
     node: usize,
     store: usize,
@@ -247,8 +249,8 @@ fn add_windowed<K: Data, V: Data>(
     Windowed { node: graph.add_node(name, role, &[parent]), store }
 }
 
-/// Keeps the records of one side for the other, which alone looks at them: whether they are kept before or after they are
-/// forwarded makes no difference.
+/// Stores the records of one side. Only the other side reads them, so it does not matter that they are stored
+/// before being forwarded.
 struct Keep<K, V> {
     store: usize,
     values: Arc<dyn Serde<V>>,
@@ -319,10 +321,10 @@ impl<VL: Data, VR: Data> SideTypes<VL, VR> for RightSide {
     }
 }
 
-/// Looks for the matches of one side's records among those of the other.
+/// Joins the records of one side with the stored records of the other.
 struct JoinSide<S: SideTypes<VL, VR>, K, VL, VR, R> {
     other_store: usize,
-    /// The store of both sides' records that met none, unless these go on at once.
+    /// The shared store of unmatched records; `None` for inner and eager joins.
     unmatched: Option<usize>,
     windows: JoinWindows,
     is_outer: bool,
@@ -358,7 +360,7 @@ where
         (self.joiner)(left, right)
     }
 
-    /// Returns the result of a record that met none.
+    /// Returns the join result of an unmatched record.
     fn alone(&self, own: &S::Own, (key, timestamp): (K, i64), origin: Origin) -> Option<Record<K, R>> {
         self.join(Some(own), None).map(|joined| Record::caused_by(origin, key, joined, timestamp))
     }
@@ -377,7 +379,7 @@ where
         };
         let store = context.stores.get::<OuterJoinStore<K, VL, VR>>(unmatched);
         for (key, timestamp, value) in store.take_closed(after_ms, self.windows)? {
-            // Where it came from is not known any more.
+            // The record's source offset is no longer known.
             let joined = context.attempt(-1, |_| {
                 Ok(match &value {
                     SideValue::Left(left) => (self.joiner)(Some(left), None),
@@ -420,7 +422,7 @@ where
             }
             let (no_key, no_value) = (self.keys.is_null(&key), self.values.is_null(&value));
             if no_key && !no_value && self.is_outer {
-                // It can meet nobody: there is nothing to wait for.
+                // A null key can never match, so emit the record immediately.
                 results.extend(self.alone(&value, (key, timestamp), origin));
                 continue;
             }

@@ -1,7 +1,8 @@
-//! `join_table` and `join_global`: each record of a stream meets a row of a table.
+//! Stream-table joins: `join_table`, `join_global` and their left variants.
 //!
-//! The table is looked at when the record is processed; its updates cause nothing. A table with versions is asked what it was
-//! at the record's time, and with a grace period records wait until the table may know that.
+//! Each stream record looks up the table when it is processed; table updates produce no output. A versioned
+//! table is read as of the record's timestamp, and a grace period buffers records so that out-of-order table
+//! updates can arrive first.
 
 use std::marker::PhantomData;
 use std::rc::Rc;
@@ -19,14 +20,14 @@ use crate::serde::Serde;
 use crate::state::{StateError, TableStore};
 use crate::topology::TopologyError;
 
-/// Makes the result of a record's value and what the table has; nothing if there is none.
+/// Joins a stream value with the table value; `None` if there is no result.
 type Joiner<V, V2, R> = Arc<dyn Fn(&V, Option<&V2>) -> Option<R> + Send + Sync>;
 
-/// Finds the key of the table's row in a record.
+/// Extracts the table key from a record.
 type KeySelector<K, V, K2> = Arc<dyn Fn(&K, &V) -> K2 + Send + Sync>;
 
 impl<K: Data, V: Data> KStream<K, V> {
-    /// Joins each record with the row of its key, if there is one (Java: `join(KTable, ..)`).
+    /// Inner-joins each record with the table row of its key (Java: `join(KTable, ..)`).
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Joined, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -61,7 +62,7 @@ impl<K: Data, V: Data> KStream<K, V> {
         self.look_up(table, joiner, joined, false)
     }
 
-    /// Joins each record with the row of its key, or with nothing (Java: `leftJoin(KTable, ..)`).
+    /// Left-joins each record with the table row of its key, or with `None` (Java: `leftJoin(KTable, ..)`).
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Joined, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -96,8 +97,8 @@ impl<K: Data, V: Data> KStream<K, V> {
         self.look_up(table, joiner, joined, true)
     }
 
-    /// Joins each record with the row of the key that `selector` finds in it, if there is one
-    /// (Java: `join(GlobalKTable, ..)`).
+    /// Inner-joins each record with the global table row whose key `selector` returns (Java:
+    /// `join(GlobalKTable, ..)`).
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Materialized, Produced, StreamsBuilder, TopologyTestDriver, serde::string};
@@ -131,8 +132,8 @@ impl<K: Data, V: Data> KStream<K, V> {
         self.look_up_global(table, Arc::new(selector), joiner, false)
     }
 
-    /// Joins each record with the row of the key that `selector` finds in it, or with nothing
-    /// (Java: `leftJoin(GlobalKTable, ..)`).
+    /// Left-joins each record with the global table row whose key `selector` returns, or with `None` (Java:
+    /// `leftJoin(GlobalKTable, ..)`).
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Materialized, Produced, StreamsBuilder, TopologyTestDriver, serde::string};
@@ -230,9 +231,9 @@ impl<K: Data, V: Data> KStream<K, V> {
     }
 }
 
-/// What a record finds in the table.
+/// The result of a table lookup.
 enum Found<V2> {
-    /// The record has no key to look for.
+    /// The lookup key is null.
     NoKey,
     /// The row's value, if there is one.
     Row(Option<V2>),
@@ -240,14 +241,14 @@ enum Found<V2> {
 
 /// Finds the table's rows for records.
 trait Rows<K, V, V2>: Send + Sync {
-    /// Has the rows for a run in memory.
+    /// Loads the rows for a run into the cache.
     fn prefetch(&self, stores: &mut TaskStores, run: &[Record<K, V>]) -> Result<(), StateError>;
 
     /// Finds the row for a record.
     fn find(&self, stores: &mut TaskStores, record: &Record<K, V>) -> Result<Found<V2>, StateError>;
 }
 
-/// The row of the record's own key.
+/// Looks up a table by the record's key.
 struct SameKey<K, V2> {
     table: Arc<dyn Lookup<K, V2>>,
     keys: Option<Arc<dyn Serde<K>>>,
@@ -267,7 +268,7 @@ impl<K: Data, V: Data, V2: Data> Rows<K, V, V2> for SameKey<K, V2> {
     }
 }
 
-/// The row of a global table that the record names.
+/// Looks up a global table by a key selected from the record.
 struct SelectedKey<K, V, K2, V2> {
     store: usize,
     selector: KeySelector<K, V, K2>,

@@ -1,7 +1,7 @@
-//! `suppress`: holds the updates of a table back.
+//! `suppress`: buffers the updates of a table until a time limit passes or their window closes.
 //!
-//! For each key the latest update waits in a store, in the layout of Kafka Streams' buffers (`dsl/buffered`); what is due is
-//! found by an index in memory.
+//! The latest update of each key is kept in a store, in the format of Kafka Streams' buffers
+//! (`dsl/buffered`). An in-memory index finds the updates that are due.
 
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
@@ -22,16 +22,16 @@ use crate::state::{Changes, KeyValueStore, StateError, StateStore, StoreKind, St
 use crate::topology::{StoreSpec, TopologyError};
 use crate::windows::{Windowed, saturating_ms};
 
-/// What happens when more is held back than allowed.
+/// The behaviour of a full buffer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum WhenFull {
-    /// What waited longest goes on early.
+    /// The oldest update is emitted early.
     Emit,
     /// The task fails.
     Fail,
 }
 
-/// How much may be held back.
+/// The limits and changelog setting of a suppression buffer.
 #[derive(Debug, Clone, Copy)]
 pub struct BufferConfig {
     max_records: usize,
@@ -41,43 +41,44 @@ pub struct BufferConfig {
 }
 
 impl BufferConfig {
-    /// Holds everything back until its time, whatever that takes.
+    /// Creates a buffer without limits.
     #[must_use]
     pub fn unbounded() -> Self {
         Self { max_records: usize::MAX, max_bytes: usize::MAX, when_full: WhenFull::Fail, logged: true }
     }
 
-    /// Holds back at most so many keys.
+    /// Limits the buffer to this many keys.
     #[must_use]
     pub fn max_records(self, records: usize) -> Self {
         Self { max_records: records, ..self }
     }
 
-    /// Holds back at most so many bytes of keys and values.
+    /// Limits the buffer's estimated size. The estimate counts serialized keys and the inline size of values,
+    /// but not their heap data.
     #[must_use]
     pub fn max_bytes(self, bytes: usize) -> Self {
         Self { max_bytes: bytes, ..self }
     }
 
-    /// Lets the update that waited longest go on early when the buffer is full, instead of failing.
+    /// Emits the oldest update early when the buffer is full, instead of failing the task.
     #[must_use]
     pub fn emit_early_when_full(self) -> Self {
         Self { when_full: WhenFull::Emit, ..self }
     }
 
-    /// Keeps no changelog: what is held back is lost when the task moves.
+    /// Disables the changelog, so buffered updates are lost when the task moves.
     #[must_use]
     pub fn logging_disabled(self) -> Self {
         Self { logged: false, ..self }
     }
 }
 
-/// Which time an update waits for, given its key and timestamp.
+/// Returns the buffer time of an update, given its key and timestamp.
 type WaitsFor<K> = Arc<dyn Fn(&K, i64) -> i64 + Send + Sync>;
 
 impl<K: Data, V: Data> KTable<K, V> {
-    /// Forwards the latest update of each key after `limit` of stream time since the first that was held back
-    /// (Java: `Suppressed.untilTimeLimit`).
+    /// Emits the latest update of each key once `limit` of stream time has passed since its first buffered
+    /// update (Java: `Suppressed.untilTimeLimit`).
     #[must_use]
     pub fn suppress_until_time_limit(&self, limit: Duration, buffer: BufferConfig) -> Self {
         let rule = Rule { limit_ms: saturating_ms(limit), is_final: false, buffer };
@@ -118,7 +119,7 @@ impl<K: Data, V: Data> KTable<K, V> {
 }
 
 impl<K: Data, V: Data> KTable<Windowed<K>, V> {
-    /// Forwards one result for each window, when it accepts no more records (Java: `Suppressed.untilWindowCloses`).
+    /// Emits only the final result of each window, when it closes (Java: `Suppressed.untilWindowCloses`).
     ///
     /// ```
     /// # use std::time::Duration;
@@ -158,9 +159,10 @@ impl<K: Data, V: Data> KTable<Windowed<K>, V> {
 
 #[derive(Debug, Clone, Copy)]
 struct Rule {
-    /// How long after the time it waits for an update goes on.
+    /// How long after its buffer time an update is emitted.
     limit_ms: i64,
-    /// Whether deletions are no results: a window that is deleted before it closes was never seen.
+    /// Whether only final results are emitted. Tombstones are then dropped, since downstream never saw the
+    /// window.
     is_final: bool,
     buffer: BufferConfig,
 }
@@ -220,13 +222,13 @@ impl<K: Data, V: Data> Operator for Suppress<K, V> {
     }
 }
 
-/// The updates that are held back, one for each key.
+/// The buffered updates, one per key.
 struct SuppressBuffer<K, V> {
     records: KeyValueStore<K, Buffered<V>>,
     keys: Arc<dyn Serde<K>>,
-    /// In the order in which they go on: time, serialised key.
+    /// In emission order: buffer time, then serialized key.
     waiting: BTreeSet<(i64, Bytes)>,
-    /// The time that each serialised key waits for, and its size in the buffer.
+    /// The buffer time and estimated size of each serialized key.
     times: HashMap<Bytes, (i64, usize)>,
     bytes: usize,
 }
@@ -238,7 +240,7 @@ impl<K: Data, V: Data> SuppressBuffer<K, V> {
         Self { records, keys, waiting: BTreeSet::new(), times: HashMap::new(), bytes: 0 }
     }
 
-    /// Finds what waits since before a restart.
+    /// Rebuilds the index from the store after a restart.
     fn find_waiting(&mut self) -> Result<(), StateError> {
         let mut found = Vec::new();
         for entry in self.records.all() {
@@ -268,7 +270,7 @@ impl<K: Data, V: Data> SuppressBuffer<K, V> {
         self.waiting.insert((time_ms, key));
     }
 
-    /// Holds an update back. A later one of the same key replaces it and goes on when the first would have.
+    /// Buffers an update. It replaces an earlier update of the same key, but keeps that one's buffer time.
     fn put(&mut self, key: &K, buffered: Buffered<V>) -> Result<(), StateError> {
         let bytes = self.serialized(key)?;
         let timestamp = buffered.timestamp;
@@ -290,7 +292,7 @@ impl<K: Data, V: Data> SuppressBuffer<K, V> {
         self.waiting.first().map(|(time_ms, _)| *time_ms)
     }
 
-    /// Takes the update that waited longest.
+    /// Removes and returns the update with the earliest buffer time.
     fn pop(&mut self) -> Result<Option<(K, Buffered<V>)>, StateError> {
         let Some((time_ms, bytes)) = self.waiting.pop_first() else {
             return Ok(None);
@@ -316,12 +318,12 @@ impl<K: Data, V: Data> StateStore for SuppressBuffer<K, V> {
         self.records.size_bytes()
     }
 
-    fn shed(&mut self, limit_bytes: usize) {
-        self.records.shed(limit_bytes);
+    fn evict(&mut self, limit_bytes: usize) {
+        self.records.evict(limit_bytes);
     }
 }
 
-/// The table behind a `suppress`: of what is held back, the value that was forwarded last.
+/// The view of a suppressed table: for a buffered key, lookups return the last emitted value.
 struct Suppressed<K, V> {
     parent: Rc<dyn TableView<K, V>>,
     store: usize,

@@ -1,8 +1,8 @@
-//! `group_by` of a table, and the aggregations that follow: rows are added to the aggregate of their group, and subtracted
-//! when they change or leave.
+//! `group_by` of a table and its aggregations: a row is added to its group's aggregate, and subtracted when
+//! it changes or is deleted.
 //!
 //! ```text
-//! value in the repartition topic, as Kafka Streams has it:
+//! value in the repartition topic, in the Kafka Streams format:
 //! old value | u8 0        new value | u8 1        varint length of the new value | new value | old value | u8 2
 //! ```
 
@@ -37,11 +37,11 @@ pub struct KGroupedTable<K, V> {
     next_name: Option<String>,
 }
 
-/// Makes a new aggregate of key, value and old aggregate.
+/// Computes the new aggregate from the key, the value and the old aggregate.
 type Step<K, V, A> = Arc<dyn Fn(&K, &V, A) -> A + Send + Sync>;
 
 impl<K: Data, V: Data> KTable<K, V> {
-    /// Groups the rows by the key that `selector` makes, together with the value that counts there.
+    /// Regroups the rows by the key-value pair that `selector` returns for each.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Grouped, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -70,7 +70,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         V2: Data,
         F: Fn(&K, &V) -> (K2, V2) + Send + Sync + 'static,
     {
-        // The aggregate that a row leaves must be told what it was.
+        // The old value is needed to subtract a row from its previous group.
         self.view.send_old_values(true);
         let selector = Arc::new(selector);
         let keys = grouped.key.clone();
@@ -103,7 +103,7 @@ impl<K: Data, V: Data> KGroupedTable<K, V> {
         Self { next_name: Some(name.to_owned()), ..self }
     }
 
-    /// Folds the rows of each group: `adder` adds a row to the aggregate, `subtractor` takes one out again.
+    /// Aggregates the rows of each group: `adder` adds a row to the aggregate, and `subtractor` removes one.
     pub fn aggregate<A, I, F, G>(
         &self,
         initializer: I,
@@ -120,10 +120,10 @@ impl<K: Data, V: Data> KGroupedTable<K, V> {
         let first = Arc::new(move |_: &V| initializer());
         let steps =
             GroupSteps { first, adder: Arc::new(adder), subtractor: Arc::new(subtractor), adds_first: true };
-        self.fold("KTABLE-AGGREGATE-", steps, materialized)
+        self.add_aggregation("KTABLE-AGGREGATE-", steps, materialized)
     }
 
-    /// Folds the rows of each group into one value of their own type; the first stands as it is.
+    /// Reduces the rows of each group with `adder` and `subtractor`. The first value becomes the aggregate.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Grouped, Materialized, StreamsBuilder, TopologyTestDriver};
@@ -154,7 +154,7 @@ impl<K: Data, V: Data> KGroupedTable<K, V> {
             subtractor: Arc::new(move |_: &K, value: &V, aggregate| subtractor(aggregate, value)),
             adds_first: false,
         };
-        self.fold("KTABLE-REDUCE-", steps, materialized.or_value_serde(self.value.clone()))
+        self.add_aggregation("KTABLE-REDUCE-", steps, materialized.or_value_serde(self.value.clone()))
     }
 
     /// Counts the rows of each group.
@@ -165,10 +165,10 @@ impl<K: Data, V: Data> KGroupedTable<K, V> {
             subtractor: Arc::new(|_: &K, _: &V, count| count - 1),
             adds_first: true,
         };
-        self.fold("KTABLE-AGGREGATE-", steps, materialized.or_value_serde(Some(Arc::new(serde::i64()))))
+        self.add_aggregation("KTABLE-AGGREGATE-", steps, materialized.or_value_serde(Some(Arc::new(serde::i64()))))
     }
 
-    fn fold<A: Data>(
+    fn add_aggregation<A: Data>(
         &self,
         prefix: &str,
         steps: GroupSteps<K, V, A>,
@@ -211,7 +211,7 @@ impl<K: Data, V: Data> KGroupedTable<K, V> {
         KTable::new(Rc::clone(&self.graph), node, (Some(key), value), sources, view)
     }
 
-    /// Returns a table of a topology that cannot be built: the mistake is reported.
+    /// Returns a placeholder table after an error has been reported to the graph.
     fn unbuildable<A: Data>(&self, store_name: &str, materialized: &Materialized<A>) -> KTable<K, A> {
         let state = TableState::default();
         let storage =
@@ -282,8 +282,8 @@ where
 }
 
 impl<K, V, K2: Data, V2, F> SelectGroup<K, V, K2, V2, F> {
-    /// Returns the bytes of a group's key, by which groups are compared; nothing for null, whose rows count nowhere. What
-    /// cannot be serialised is reported by the sink.
+    /// Returns the serialized group key, by which groups are compared; `None` for a null key, whose rows are
+    /// dropped. The sink reports serialization errors.
     fn serialized(&self, group: &K2) -> Option<Vec<u8>> {
         let mut bytes = Vec::new();
         match self.keys.as_ref()?.serialize(group, &mut bytes) {
@@ -293,13 +293,13 @@ impl<K, V, K2: Data, V2, F> SelectGroup<K, V, K2, V2, F> {
     }
 }
 
-/// What adding to an aggregate and taking out of it means.
+/// The initializer, adder and subtractor of a table aggregation.
 struct GroupSteps<K, V, A> {
-    /// Makes the aggregate of a group with one row.
+    /// Creates the initial aggregate, given the first row.
     first: Arc<dyn Fn(&V) -> A + Send + Sync>,
     adder: Step<K, V, A>,
     subtractor: Step<K, V, A>,
-    /// Whether the first row is added to what `first` made.
+    /// Whether the first row must still be added to the result of `first`.
     adds_first: bool,
 }
 
@@ -351,13 +351,13 @@ impl<K: Data, V: Data, A: Data> Operator for GroupAggregate<K, V, A> {
     }
 }
 
-/// The serde of updates on their way through a repartition topic.
+/// The serde of table updates in a repartition topic.
 struct ChangeSerde<V>(Arc<dyn Serde<V>>);
 
 const OLD: u8 = 0;
 const NEW: u8 = 1;
 const BOTH: u8 = 2;
-/// Added to a marker if a byte follows that says whether the update is the latest.
+/// Added to the marker if the value also has an is-latest byte.
 const WITH_LATEST: u8 = 3;
 
 impl<V: Data> Serde<Change<V>> for ChangeSerde<V> {

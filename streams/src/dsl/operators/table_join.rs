@@ -1,4 +1,4 @@
-//! `join`, `left_join` and `outer_join` of two tables: rows of one key.
+//! Primary-key table-table joins: `join`, `left_join` and `outer_join`.
 //!
 //! An update of either table looks up the other and updates the result.
 
@@ -15,7 +15,7 @@ use crate::record::{Change, Data, Record};
 use crate::state::{OldValues, StateError, StoreSerdes, TableStore};
 use crate::topology::NodeRole;
 
-/// Makes the result of both values; nothing if one is missing that must be there.
+/// Joins two values; `None` if a required side is missing.
 type Joiner<V, V2, R> = Arc<dyn Fn(Option<&V>, Option<&V2>) -> Option<R> + Send + Sync>;
 
 /// Which tables must have a row for the result to have one.
@@ -26,7 +26,7 @@ struct Needed {
 }
 
 impl<K: Data, V: Data> KTable<K, V> {
-    /// Makes a table of the keys that both tables have.
+    /// Inner-joins the two tables by key.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -57,7 +57,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.join_materialized_as(other, inner(joiner), Needed { left: true, right: true }, None)
     }
 
-    /// Like [`join`](Self::join), in a store.
+    /// Like [`join`](Self::join), and materializes the result.
     pub fn join_materialized<V2, R, J>(
         &self,
         other: &KTable<K, V2>,
@@ -77,7 +77,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         )
     }
 
-    /// Makes a table of the keys that this table has, each with the other's row if there is one.
+    /// Left-joins the two tables by key: the result has every key of this table.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -106,7 +106,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.join_materialized_as(other, left(joiner), Needed { left: true, right: false }, None)
     }
 
-    /// Like [`left_join`](Self::left_join), in a store.
+    /// Like [`left_join`](Self::left_join), and materializes the result.
     pub fn left_join_materialized<V2, R, J>(
         &self,
         other: &KTable<K, V2>,
@@ -126,7 +126,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         )
     }
 
-    /// Makes a table of the keys that either table has.
+    /// Outer-joins the two tables by key: the result has every key of either table.
     #[must_use]
     pub fn outer_join<V2, R, J>(&self, other: &KTable<K, V2>, joiner: J) -> KTable<K, R>
     where
@@ -137,7 +137,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.join_materialized_as(other, outer(joiner), Needed { left: false, right: false }, None)
     }
 
-    /// Like [`outer_join`](Self::outer_join), in a store.
+    /// Like [`outer_join`](Self::outer_join), and materializes the result.
     pub fn outer_join_materialized<V2, R, J>(
         &self,
         other: &KTable<K, V2>,
@@ -240,7 +240,7 @@ fn outer<V: Data, V2: Data, R: Data>(
     Arc::new(move |left, right| (left.is_some() || right.is_some()).then(|| joiner(left, right)))
 }
 
-/// The result of a join that is not stored.
+/// The view of a join result that is not materialized.
 struct Joined<K, V, V2, R> {
     left: Rc<dyn TableView<K, V>>,
     right: Rc<dyn TableView<K, V2>>,
@@ -329,7 +329,7 @@ impl<K: Data, V: Data, V2: Data, R: Data> Operator for JoinSide<K, V, V2, R> {
         for record in run {
             let (key, Change { new, old, is_latest }, timestamp, origin) = record.into_parts();
             if self.is_versioned && !is_latest {
-                // It changes the past alone.
+                // An out-of-order update does not change the latest result.
                 context.drops.add(context.metrics, DropReason::OutOfOrder, origin.offset);
                 continue;
             }
@@ -348,7 +348,7 @@ impl<K: Data, V: Data, V2: Data, R: Data> Operator for JoinSide<K, V, V2, R> {
     }
 }
 
-/// Brings the updates of both sides together, and stores them if the result has a store.
+/// Merges the updates of both sides, and stores them if the result is materialized.
 struct MergeJoined<K, R> {
     state: TableState,
     types: std::marker::PhantomData<fn(K, R)>,

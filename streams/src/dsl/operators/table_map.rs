@@ -1,6 +1,7 @@
 //! `filter`, `filter_not`, `map_values` and `transform_values` of a table.
 //!
-//! The result is stored only if it is given a name; otherwise its values are found by way of the table it comes from.
+//! The result is materialized only if its store is named; otherwise lookups are computed from the parent
+//! table.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use crate::record::{Change, Data, Record};
 use crate::serde::Serde;
 use crate::state::{OldValues, StateError, StoreSerdes, TableStore};
 
-/// Makes a row's value of its key and its value in the table before, if it has any; nothing if it is not part of the result.
+/// Maps a key and the parent's value, if any, to the result value; `None` if the result has no such row.
 type Mapper<K, V, V2> = Arc<dyn Fn(&K, Option<V>) -> Option<V2> + Send + Sync>;
 
 /// Which operator it is.
@@ -26,7 +27,7 @@ enum Kind {
 }
 
 impl Kind {
-    /// Returns what the generated names of its nodes begin with.
+    /// Returns the prefix of its generated node names.
     fn prefix(self) -> &'static str {
         match self {
             Self::Filter => "KTABLE-FILTER-",
@@ -37,7 +38,7 @@ impl Kind {
 }
 
 impl<K: Data, V: Data> KTable<K, V> {
-    /// Keeps the rows for which `predicate` holds. A row that no longer does is deleted.
+    /// Keeps the rows that match `predicate`. A row that stops matching is deleted.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -62,7 +63,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.filtered(predicate, None)
     }
 
-    /// Keeps the rows for which `predicate` holds, in a store.
+    /// Like [`filter`](Self::filter), and materializes the result if `materialized` is named.
     pub fn filter_materialized<P>(&self, predicate: P, materialized: Materialized<V>) -> Self
     where
         P: Fn(&K, &V) -> bool + Send + Sync + 'static,
@@ -88,7 +89,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.mapped(mapper, self.value.clone(), materialized, Kind::Filter)
     }
 
-    /// Replaces each value by what `mapper` makes of it.
+    /// Replaces each value with the result of `mapper`.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -112,7 +113,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.map_values_with_key(move |_, value| mapper(value))
     }
 
-    /// Replaces each value by what `mapper` makes of key and value.
+    /// Replaces each value with the result of `mapper`, which also receives the key.
     #[must_use]
     pub fn map_values_with_key<V2, F>(&self, mapper: F) -> KTable<K, V2>
     where
@@ -123,7 +124,8 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.mapped(mapper, None, None, Kind::MapValues)
     }
 
-    /// Replaces each value by what `mapper` makes of key and value, in a store.
+    /// Like [`map_values_with_key`](Self::map_values_with_key), and materializes the result if `materialized`
+    /// is named.
     pub fn map_values_materialized<V2, F>(&self, mapper: F, materialized: Materialized<V2>) -> KTable<K, V2>
     where
         V2: Data,
@@ -133,8 +135,8 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.mapped(mapper, materialized.value.clone(), Some(materialized), Kind::MapValues)
     }
 
-    /// Replaces each value by what `transformer` makes of key and value. It is asked about deletions too, with `None`, and may
-    /// make a value of them; a row for which it returns `None` is deleted.
+    /// Replaces each value with the result of `transformer`. It also receives tombstones, as `None`, and may
+    /// turn them into values. Returning `None` deletes the row.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -160,7 +162,8 @@ impl<K: Data, V: Data> KTable<K, V> {
         self.mapped(Arc::new(transformer), None, None, Kind::TransformValues)
     }
 
-    /// Like [`transform_values`](Self::transform_values), in a store.
+    /// Like [`transform_values`](Self::transform_values), and materializes the result if `materialized` is
+    /// named.
     pub fn transform_values_materialized<V2, F>(
         &self,
         transformer: F,
@@ -184,7 +187,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         let mut graph = self.graph.borrow_mut();
         let is_unnamed = materialized.as_ref().is_some_and(|materialized| materialized.name.is_none());
         if is_unnamed && kind != Kind::TransformValues {
-            // Nothing is stored without a name, but Kafka Streams uses up a number for one.
+            // An unnamed store is not created, but Kafka Streams consumes a name index for it.
             graph.generate_store_name(kind.prefix());
         }
         let name = graph.name_or_generate(self.next_name.as_deref(), kind.prefix());
@@ -194,7 +197,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         let role = operator_role(Vec::new(), move |_| TableMap {
             mapper: Arc::clone(&node_mapper),
             state: node_state.clone(),
-            skips_nothing: kind == Kind::Filter && !is_versioned,
+            drops_empty_changes: kind == Kind::Filter && !is_versioned,
         });
         let node = graph.add_node(name, role, &[self.node]);
         drop(graph);
@@ -214,14 +217,14 @@ impl<K: Data, V: Data> KTable<K, V> {
             }
         };
         if kind == Kind::Filter && self.view.send_old_values(false) {
-            // With the values before, the deletion of a row that never passed can be kept back.
+            // Old values allow skipping the tombstone of a row that never passed the filter.
             state.old_values.request();
         }
         KTable::new(Rc::clone(&self.graph), node, (self.key.clone(), value), Rc::clone(&self.sources), view)
     }
 }
 
-/// A table that is not stored: its values are those of another one, mapped.
+/// The view of a table that is not materialized: lookups map the parent's values.
 struct Mapped<K, V, V2> {
     parent: Rc<dyn TableView<K, V>>,
     mapper: Mapper<K, V, V2>,
@@ -291,8 +294,8 @@ impl<K: Data, V: Data, V2: Data> Lookup<K, V2> for MappedValues<K, V, V2> {
 struct TableMap<K, V, V2> {
     mapper: Mapper<K, V, V2>,
     state: TableState,
-    /// Whether a row that neither was nor is part of the result is no update.
-    skips_nothing: bool,
+    /// Whether to drop updates whose old and new values are both absent.
+    drops_empty_changes: bool,
 }
 
 impl<K: Data, V: Data, V2: Data> Operator for TableMap<K, V, V2> {
@@ -322,7 +325,7 @@ impl<K: Data, V: Data, V2: Data> Operator for TableMap<K, V, V2> {
                 run.into_iter().map(map).collect()
             }
         };
-        if self.skips_nothing && sends_old_values {
+        if self.drops_empty_changes && sends_old_values {
             updates.retain(|update| update.value.new.is_some() || update.value.old.is_some());
         }
         context.forward(updates);

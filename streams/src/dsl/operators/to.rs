@@ -1,4 +1,4 @@
-//! `to`: writes a stream into a topic.
+//! `to` and `to_dynamic`: write a stream to topics.
 
 use std::sync::Arc;
 
@@ -12,12 +12,15 @@ use crate::record::{Data, Record};
 use crate::serde::{Presence, Serde};
 use crate::topology::{NodeRole, NodeSetup, TopicName, TopologyError};
 
-/// What most records take at most, key and value. Memory that is not written to costs nothing; to make room again and again does.
+/// The buffer space reserved per record. It is generous, because untouched memory is free and reallocation is
+/// not.
 const EXPECTED_RECORD_BYTES: usize = 256;
 
 impl<K: Data, V: Data> KStream<K, V> {
-    /// Writes the records into `topic`, which must exist; each into the partition of its key's hash (murmur2, as Java
-    /// clients hash), records without key into any. Windowed keys go to the partition of the key they contain.
+    /// Writes the records to `topic`, which must exist.
+    ///
+    /// Records are partitioned by the murmur2 hash of their key, as in the Java client; records without a key
+    /// go to any partition. Windowed keys are partitioned by their inner key.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Produced, StreamsBuilder, TopologyTestDriver, serde::{nullable, string}};
@@ -39,25 +42,35 @@ impl<K: Data, V: Data> KStream<K, V> {
         });
     }
 
-    /// Writes each record into the topic that `chooser` chooses, which must exist.
+    /// Writes each record to the topic that `chooser` returns, which must exist (Java:
+    /// `to(TopicNameExtractor)`).
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Produced, StreamsBuilder, TopologyTestDriver, serde::string};
     /// let builder = StreamsBuilder::new();
     /// let words = builder.stream("words", Consumed::with(string(), string()));
-    /// words.to_chosen(|language, _| format!("words-{language}"), Produced::inherited());
+    /// words.to_dynamic(|language, _| format!("words-{language}"), Produced::inherited());
     ///
     /// let driver = TopologyTestDriver::new(&builder.build()?)?;
     /// driver.input_topic("words", string(), string()).pipe("nl".to_owned(), "tij".to_owned(), 7)?;
     /// assert_eq!(driver.output_topic("words-nl", string(), string()).read_values()?, ["tij"]);
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
-    pub fn to_chosen<F>(&self, chooser: F, produced: Produced<K, V>)
+    pub fn to_dynamic<F>(&self, chooser: F, produced: Produced<K, V>)
     where
         F: Fn(&K, &V) -> String + Send + Sync + 'static,
     {
         let chooser: TopicChooser<K, V> = Arc::new(chooser);
         self.add_sink(None, produced, move |_| Destination::Chosen(Arc::clone(&chooser)));
+    }
+
+    /// Alias of [`to_dynamic`](Self::to_dynamic).
+    #[doc(hidden)]
+    pub fn to_chosen<F>(&self, chooser: F, produced: Produced<K, V>)
+    where
+        F: Fn(&K, &V) -> String + Send + Sync + 'static,
+    {
+        self.to_dynamic(chooser, produced);
     }
 
     fn add_sink<D>(&self, topic: Option<TopicName>, produced: Produced<K, V>, destination: D)
@@ -93,7 +106,7 @@ enum Destination<K, V> {
     Chosen(TopicChooser<K, V>),
 }
 
-/// Serialises records for a topic.
+/// Serializes records for a topic.
 pub(in crate::dsl) struct Sink<K, V> {
     destination: Destination<K, V>,
     key: Arc<dyn Serde<K>>,
@@ -101,19 +114,19 @@ pub(in crate::dsl) struct Sink<K, V> {
     partitioner: Option<Partitioner<K, V>>,
 }
 
-/// Where the parts of a record are in the bytes of its run; no range is null.
+/// The byte ranges of a record's key and value in the run's buffer; `None` is null.
 struct Ranges {
     key: Option<(usize, usize)>,
     value: Option<(usize, usize)>,
 }
 
 impl<K: Data, V: Data> Sink<K, V> {
-    /// Makes a sink for `topic`, by its name on the cluster.
+    /// Creates a sink for `topic`, by its name on the cluster.
     pub(in crate::dsl) fn new(topic: String, key: Arc<dyn Serde<K>>, value: Arc<dyn Serde<V>>) -> Self {
         Self { destination: Destination::Topic(topic.into()), key, value, partitioner: None }
     }
 
-    /// Has `partitioner` choose the partitions.
+    /// Sets a custom partitioner.
     pub(in crate::dsl) fn partitioner(self, partitioner: Partitioner<K, V>) -> Self {
         Self { partitioner: Some(partitioner), ..self }
     }
@@ -167,14 +180,14 @@ impl<K: Data, V: Data> Operator for Sink<K, V> {
         run: Vec<Record<K, V>>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        // One allocation for the run, of which every record has slices.
+        // One allocation for the whole run; each record holds slices of it.
         let mut bytes = Vec::with_capacity(run.len() * EXPECTED_RECORD_BYTES);
         let mut ranges = Vec::with_capacity(run.len());
         for record in &run {
             ranges.push(match self.serialize(record, &mut bytes) {
                 Ok(ranges) => Some(ranges),
                 Err(error) => {
-                    context.leave_out(record.offset(), error)?;
+                    context.skip(record.offset(), error)?;
                     None
                 }
             });

@@ -9,10 +9,9 @@ use crate::record::{Change, Data, Record};
 use crate::serde::{Serde, nullable};
 
 impl<K: Data, V: Data> KTable<K, V> {
-    /// Returns the stream of this table's updates, in which `None` is the deletion of a key.
+    /// Returns the stream of this table's updates, in which `None` is a tombstone.
     ///
-    /// See [`count`](crate::KGroupedStream::count) and its neighbours for tables to apply it to; how often a key is
-    /// updated is a matter of [`Emission`](crate::Emission).
+    /// [`Emission`](crate::Emission) determines whether updates of the same key are coalesced.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Grouped, Materialized, Produced, StreamsBuilder, serde::string};

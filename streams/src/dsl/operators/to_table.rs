@@ -1,4 +1,4 @@
-//! `to_table`, and the sources of tables: records that replace the value of their key.
+//! `to_table`, and the table source node that turns upserts and tombstones into table updates.
 
 use std::collections::BTreeSet;
 use std::marker::PhantomData;
@@ -19,9 +19,10 @@ use crate::serde::{Serde, nullable};
 use crate::state::{StoreSerdes, TableStore};
 
 impl<K: Data, V: Data> KStream<K, Option<V>> {
-    /// Makes a table of the stream: each record replaces the value of its key, `None` deletes the key.
+    /// Converts the stream into a table: each record replaces the value of its key, and `None` deletes the
+    /// key.
     ///
-    /// Its records go through a repartition topic if keys were changed.
+    /// The stream is repartitioned first if its key was changed.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Materialized, StreamsBuilder, TopologyTestDriver, serde::{i64, nullable, string}};
@@ -59,7 +60,7 @@ impl<K: Data, V: Data> KStream<K, Option<V>> {
     }
 }
 
-/// Adds the node `name` behind `parent`, which makes a table of records that may have no value.
+/// Adds the table source node `name` as a child of `parent`.
 pub(in crate::dsl) fn add_table_source<K: Data, V: Data>(
     graph: &GraphHandle,
     (name, parent, sources): (String, usize, Rc<BTreeSet<usize>>),

@@ -1,7 +1,9 @@
-//! `aggregate`, `reduce` and `count` of a time-windowed stream: fold the records of each key and window into one value.
+//! `aggregate`, `reduce` and `count` of a time-windowed stream, and the operator for tumbling and hopping
+//! windows.
 //!
-//! A record belongs to every window that contains its timestamp. The windows that the stream time, the greatest timestamp
-//! seen by the store, passed by more than the grace period no longer accept it: that is counted once per window.
+//! A record belongs to every window that contains its timestamp. A window closes once stream time (the
+//! greatest timestamp seen) reaches its end plus the grace period. A late record is counted once per closed
+//! window.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -9,7 +11,7 @@ use std::time::Duration;
 
 use super::sliding_aggregate::sliding_role;
 use crate::drop_reason::DropReason;
-use crate::dsl::fold::Fold;
+use crate::dsl::aggregation::Aggregation;
 use crate::dsl::grouped::{AggregationNames, TimeOrSliding, skip_number_of_count};
 use crate::dsl::roles::operator_role;
 use crate::dsl::table_view::TableView;
@@ -24,11 +26,11 @@ use crate::topology::NodeRole;
 use crate::windows::{TimeWindows, Window, Windowed};
 
 impl<K: Data, V: Data> TimeWindowedKStream<K, V> {
-    /// Folds the records of each key and window: `aggregator` makes the new aggregate of key, value and the old
-    /// aggregate, which is `initializer`'s for the first record.
+    /// Aggregates the records of each key and window. `aggregator` computes the new aggregate from the key,
+    /// the value and the old aggregate; `initializer` supplies the initial aggregate.
     ///
-    /// Records with a null key, and late ones, are dropped and counted. The aggregate's timestamp is the greatest of
-    /// its records'.
+    /// Late records and records with a null key are dropped and counted. The aggregate has the greatest
+    /// timestamp of its records.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -64,16 +66,17 @@ impl<K: Data, V: Data> TimeWindowedKStream<K, V> {
         I: Fn() -> A + Send + Sync + 'static,
         F: Fn(&K, &V, A) -> A + Send + Sync + 'static,
     {
-        self.fold("KSTREAM-AGGREGATE-", Fold::aggregate(initializer, aggregator), materialized)
+        self.add_aggregation("KSTREAM-AGGREGATE-", Aggregation::aggregate(initializer, aggregator), materialized)
     }
 
-    /// Replaces the values of each key and window by `reducer(old, new)`; the first stands as it is.
+    /// Combines the values of each key and window with `reducer(aggregate, value)`. The first value becomes
+    /// the aggregate.
     pub fn reduce<F>(&self, reducer: F, materialized: Materialized<V>) -> KTable<Windowed<K>, V>
     where
         F: Fn(V, &V) -> V + Send + Sync + 'static,
     {
         let materialized = materialized.or_value_serde(self.grouped.value.clone());
-        self.fold("KSTREAM-REDUCE-", Fold::reduce(reducer), materialized)
+        self.add_aggregation("KSTREAM-REDUCE-", Aggregation::reduce(reducer), materialized)
     }
 
     /// Counts the records of each key and window; see [`windowed_by`](crate::KGroupedStream::windowed_by).
@@ -82,26 +85,26 @@ impl<K: Data, V: Data> TimeWindowedKStream<K, V> {
             skip_number_of_count(&mut self.grouped.graph.borrow_mut(), &materialized);
         }
         let materialized = materialized.or_value_serde(Some(Arc::new(serde::i64())));
-        self.fold("KSTREAM-AGGREGATE-", Fold::count(), materialized)
+        self.add_aggregation("KSTREAM-AGGREGATE-", Aggregation::count(), materialized)
     }
 
-    fn fold<A: Data>(
+    fn add_aggregation<A: Data>(
         &self,
         prefix: &str,
-        fold: Fold<K, V, A>,
+        aggregation: Aggregation<K, V, A>,
         materialized: Materialized<A>,
     ) -> KTable<Windowed<K>, A> {
         let grouped = &self.grouped;
         let mut graph = grouped.graph.borrow_mut();
         let names = AggregationNames::new(&mut graph, &materialized, grouped.next_name.as_deref(), prefix);
-        let (parent, sources) = grouped.together(&mut graph, &names.store);
+        let (parent, sources) = grouped.repartition_if_needed(&mut graph, &names.store);
         let emits_on_close = self.emit == EmitStrategy::OnWindowClose;
         let setup =
             time_store_setup(names.store, self.windows, &materialized, (grouped.key.clone(), emits_on_close));
         let storage = WindowStorage::add(&mut graph, setup);
-        let fold = fold.over(grouped.value.clone());
+        let aggregation = aggregation.over(grouped.value.clone());
         let node =
-            graph.add_node(names.node, time_role(self.windows, &storage, fold, emits_on_close), &[parent]);
+            graph.add_node(names.node, time_role(self.windows, &storage, aggregation, emits_on_close), &[parent]);
         drop(graph);
         storage.connect(&grouped.graph, node);
         let serdes = (windowed_serde(grouped.key.clone(), self.windows), materialized.value);
@@ -128,11 +131,11 @@ pub(super) fn time_store_setup<K, A>(
     WindowStoreSetup { name, kind, size_ms: Some(size_ms), grace_ms, materialized, key, emits_on_close }
 }
 
-/// Makes the role of a node that folds records into the windows of `storage`.
+/// Creates the role of a node that aggregates records into the windows of `storage`.
 pub(super) fn time_role<K: Data, V: Data, A: Data>(
     windows: TimeOrSliding,
     storage: &WindowStorage,
-    fold: Fold<K, V, A>,
+    aggregation: Aggregation<K, V, A>,
     emits_on_close: bool,
 ) -> NodeRole {
     let (store, old_values) = (storage.store, storage.old_values.clone());
@@ -143,9 +146,9 @@ pub(super) fn time_role<K: Data, V: Data, A: Data>(
             stream_time_ms: -1,
             store,
             old_values: old_values.clone(),
-            fold: fold.clone(),
+            aggregation: aggregation.clone(),
         }),
-        TimeOrSliding::Sliding(windows) => sliding_role(windows, (store, old_values), fold, emits_on_close),
+        TimeOrSliding::Sliding(windows) => sliding_role(windows, (store, old_values), aggregation, emits_on_close),
     }
 }
 
@@ -165,11 +168,11 @@ pub(super) fn windowed_serde<K: Data>(
 struct WindowedAggregate<K, V, A> {
     windows: TimeWindows,
     emits_on_close: bool,
-    /// The greatest timestamp seen here: other nodes may write the same store.
+    /// The greatest timestamp seen by this node; cogrouped nodes share the store.
     stream_time_ms: i64,
     store: usize,
     old_values: OldValues,
-    fold: Fold<K, V, A>,
+    aggregation: Aggregation<K, V, A>,
 }
 
 impl<K: Data, V: Data, A: Data> Operator for WindowedAggregate<K, V, A> {
@@ -181,7 +184,7 @@ impl<K: Data, V: Data, A: Data> Operator for WindowedAggregate<K, V, A> {
         self.stream_time_ms = store.stream_time_ms();
         if self.emits_on_close {
             let closed_ms = store.stream_time_ms().saturating_sub(self.windows.grace_ms());
-            // Windows that end later were not forwarded.
+            // Windows that end later have not been emitted yet.
             store.await_time(closed_ms.saturating_sub(self.windows.size_ms()).saturating_add(1))?;
         }
         context.metrics.note_window_time(self.stream_time_ms);
@@ -215,13 +218,13 @@ impl<K: Data, V: Data, A: Data> Operator for WindowedAggregate<K, V, A> {
                     continue;
                 }
                 let update = store.update((window.start_ms, 0), &origin, |old, old_timestamp| {
-                    (Some((self.fold.aggregator)(&key, &value, old)), timestamp.max(old_timestamp))
+                    (Some((self.aggregation.aggregator)(&key, &value, old)), timestamp.max(old_timestamp))
                 })?;
                 if let Some(Update::Forward { mut change, timestamp }) = update
                     && !self.emits_on_close
                 {
                     if sends_old_values && change.old.is_none() {
-                        change.old = self.fold.initial();
+                        change.old = self.aggregation.initial();
                     }
                     let key = Windowed { key: key.clone(), window };
                     updates.push(Record::caused_by(origin.clone(), key, change, timestamp));
@@ -246,7 +249,8 @@ impl<K: Data, V: Data, A: Data> Operator for WindowedAggregate<K, V, A> {
     }
 }
 
-/// Returns what is final of the windows that start up to `last_ms`, as updates that `origin` causes.
+/// Returns the final results of the windows that start at or before `last_ms`, as updates derived from
+/// `origin`.
 pub(super) fn take_closed<K: Data, A: Data>(
     store: &mut SeriesStore<K, A>,
     last_ms: i64,

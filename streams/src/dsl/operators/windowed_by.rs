@@ -1,4 +1,4 @@
-//! `windowed_by`: groups a grouped stream by time as well.
+//! `windowed_by` and its variants: apply time, sliding or session windows to a grouped stream.
 
 use crate::dsl::grouped::TimeOrSliding;
 use crate::dsl::{EmitStrategy, KGroupedStream, SessionWindowedKStream, TimeWindowedKStream};
@@ -37,7 +37,7 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
         TimeWindowedKStream { grouped: self.clone(), windows, emit: EmitStrategy::default() }
     }
 
-    /// Groups the records of each key by windows that begin or end with a record (Java: `windowedBy(SlidingWindows)`).
+    /// Groups the records of each key by sliding windows (Java: `windowedBy(SlidingWindows)`).
     ///
     /// ```
     /// # use std::time::Duration;
@@ -99,14 +99,14 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
 }
 
 impl<K, V> TimeWindowedKStream<K, V> {
-    /// Says when the aggregation that follows forwards what it found.
+    /// Sets when the following aggregation emits its results.
     pub fn emit_strategy(self, emit: EmitStrategy) -> Self {
         Self { emit, ..self }
     }
 }
 
 impl<K, V> SessionWindowedKStream<K, V> {
-    /// Says when the aggregation that follows forwards what it found.
+    /// Sets when the following aggregation emits its results.
     pub fn emit_strategy(self, emit: EmitStrategy) -> Self {
         Self { emit, ..self }
     }

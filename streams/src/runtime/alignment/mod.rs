@@ -1,7 +1,9 @@
 //! Aligns the tasks of an application by event time, so that replaying in-order partitions writes in-order topics.
 //!
-//! Without alignment one task runs days ahead of another, and the windows behind a repartition topic close before the slower
-//! task's records arrive. With it, the tasks of a sub-topology (a `stage`) advance in rounds up to a common horizon:
+//! Without alignment one task can run days ahead of another, and windows downstream of a repartition topic
+//! close before the slower task's records arrive. With it, the tasks of a sub-topology (a `stage`) advance in
+//! rounds up to a common event time, the horizon. The frontier of a partition is the event time of its next
+//! record.
 //!
 //! | input | limits the horizon to |
 //! |---|---|
@@ -36,11 +38,11 @@ use crate::topology::Topology;
 const CAUGHT_UP: i64 = i64::MAX;
 /// Records younger than this are live traffic, which waits for neither idle partitions nor other instances.
 const LIVE_MS: i64 = 10_000;
-/// How long history waits for a partition that has no records at the moment.
+/// How long a replay waits for a partition that currently has no records.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
-/// The least time between checkpoints of a thread that waits for a peer.
+/// The minimum time between checkpoints of a thread that waits for a peer.
 pub(super) const PEER_WAIT: Duration = Duration::from_millis(10);
-/// The least time between other checkpoints.
+/// The minimum time between other checkpoints.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_millis(100);
 
 type Tasks = BTreeMap<TaskId, Task>;
@@ -96,7 +98,7 @@ impl Alignment {
         self.stages.iter().filter(|(_, stage)| stage.is_aligned).map(|(number, _)| *number).collect()
     }
 
-    /// Says whether queued records wait for another partition.
+    /// Returns whether queued records wait for another partition.
     pub(super) fn is_waiting(&self) -> bool {
         self.stages.values().any(|stage| stage.blocked_since.is_some())
     }
@@ -131,8 +133,8 @@ impl Alignment {
         self.stages.get_mut(&sub_topology)?.horizon((&inputs, &complete), &self.peers, portion, now)
     }
 
-    /// Says whether the thread is to commit now and call [`checkpoint`](Self::checkpoint). Tasks whose committed frontier would
-    /// mislead the peers are marked for that commit.
+    /// Returns whether the thread must commit now and call [`checkpoint`](Self::checkpoint). Tasks whose
+    /// committed frontier is outdated are marked for that commit.
     ///
     /// # Errors
     /// [`ThreadError`] if the position in a partition is unknown.
@@ -160,10 +162,10 @@ impl Alignment {
         Ok(waits_for_peer || is_outdated || replays || self.stages.values().any(has_waited))
     }
 
-    /// Reads how far the peers and the repartition topics have come. The thread has just committed.
+    /// Reads the peers' progress and the end offsets of the repartition topics. Call it right after a commit.
     ///
     /// # Errors
-    /// [`ThreadError`] if the group's coordinator does not answer.
+    /// [`ThreadError`] if the group coordinator does not respond.
     pub(super) fn checkpoint(
         &mut self,
         tasks: &Tasks,
@@ -207,7 +209,7 @@ impl Alignment {
         if self.stages.is_empty() { BTreeMap::new() } else { self.peers.publish(id, task, consumer, now) }
     }
 
-    /// Forgets the frontiers of a commit that did not take effect.
+    /// Discards the frontiers of a commit that did not take effect.
     pub(super) fn forget_published(&mut self) {
         self.peers.forget_published();
         self.has_written = true;

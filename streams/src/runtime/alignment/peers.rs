@@ -34,7 +34,7 @@ struct Progress {
     frontier: i64,
 }
 
-/// See the module.
+/// The last known progress of the partitions that other threads and instances process.
 pub(super) struct Peers {
     drift: Drift,
     progress: HashMap<TopicPartition, Progress>,
@@ -85,7 +85,7 @@ impl Peers {
         Ok(advanced)
     }
 
-    /// Marks the tasks whose frontier differs from the committed one for the next commit, and says whether there are any.
+    /// Marks the tasks whose frontier differs from the committed one for the next commit, and returns whether there are any.
     pub(super) fn mark_outdated(
         &self,
         tasks: &mut Tasks,

@@ -13,7 +13,7 @@ use crate::runtime::{Task, TopicPlan};
 use crate::task_id::TaskId;
 use crate::topology::{NodeRole, Topology};
 
-/// See the module.
+/// The alignment state of one sub-topology.
 #[derive(Clone, Default)]
 pub(super) struct Stage {
     /// False if the order among its partitions has no effect; its progress may still hold back later stages.
@@ -32,7 +32,7 @@ pub(super) struct Stage {
     busy: Option<(Duration, Duration)>,
     pub(super) blocked_since: Option<Duration>,
     pub(super) waits_for_peer: bool,
-    /// Whether its next record is history, not live traffic.
+    /// Whether its next record is older than live traffic.
     pub(super) is_replaying: bool,
 }
 
@@ -125,7 +125,7 @@ fn ancestors(stage: usize, edges: &BTreeSet<(usize, usize)>) -> BTreeSet<usize> 
 }
 
 impl Stage {
-    /// Says whether it waits for the output of other stages.
+    /// Returns whether it waits for the output of other stages.
     pub(super) fn is_gated(&self) -> bool {
         self.is_aligned && !self.upstream.is_empty()
     }
@@ -147,8 +147,8 @@ impl Stage {
         self.arrivals.insert(partition.clone(), now);
     }
 
-    /// Returns the horizon of the next round, or nothing if no queued record may be processed. `complete` says which inputs are read
-    /// to the last checkpoint.
+    /// Returns the horizon of the next round, or `None` if no queued record may be processed. `complete`
+    /// marks the inputs that are read to the last checkpoint.
     pub(super) fn horizon(
         &mut self,
         (inputs, complete): (&[Input<'_>], &[bool]),

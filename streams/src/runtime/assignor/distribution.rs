@@ -1,8 +1,8 @@
-//! Which member runs which task and who else follows its state, as a pure function.
+//! Computes the active, standby and warm-up tasks of each group member, as a pure function.
 //!
-//! Tasks of each sub-topology are spread evenly, and so are all of them; where there is a choice a task stays with its owner, or
-//! goes where its state is the newest. A task is not moved to a member that would first have to restore much while
-//! another has its state: it stays there, and the member follows it until it has caught up (a warm-up, KIP-441).
+//! Tasks are balanced per sub-topology and overall. Where balance allows, a task stays with its owner or goes
+//! to the member with the most recent state. If the target member lags while another member is caught up, the
+//! task runs on the caught-up member and the target gets a warm-up replica until it has caught up (KIP-441).
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::StreamsConfig;
 use crate::task_id::TaskId;
 
-/// How many copies of state there are, and when one is good enough.
+/// The settings for standby and warm-up replicas.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct StandbyRules {
     /// `num.standby.replicas`
@@ -31,17 +31,17 @@ impl From<&StreamsConfig> for StandbyRules {
     }
 }
 
-/// A thread as the distribution sees it, and what it is given.
+/// A stream thread: its current state and its new assignment.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Member {
     pub(super) process: String,
     /// The tasks it runs now.
     pub(super) owned: BTreeSet<TaskId>,
-    /// The state of its process: the sums of changelog offsets.
+    /// The local state of its process: the sum of changelog offsets per task.
     pub(super) positions: BTreeMap<TaskId, i64>,
     pub(super) active: Vec<TaskId>,
     pub(super) standby: Vec<TaskId>,
-    /// Tasks that it follows until it can run them.
+    /// Tasks that it restores in order to take them over.
     pub(super) warm_up: Vec<TaskId>,
 }
 
@@ -50,7 +50,7 @@ impl Member {
         self.positions.get(&task).copied()
     }
 
-    /// What speaks for giving it a task.
+    /// Ranks the member's claim to a task: current ownership first, then the most recent state.
     fn claim(&self, task: TaskId) -> (bool, Option<i64>) {
         (self.owned.contains(&task), self.position(task))
     }
@@ -64,8 +64,8 @@ impl Member {
     }
 }
 
-/// Gives every task to one member, and its state to others as `rules` want; `tasks` has the end of the changelogs of those that
-/// have state.
+/// Assigns every task to one member and places replicas according to `rules`. `tasks` maps each stateful task
+/// to the sum of its changelog end offsets.
 pub(super) fn distribute(tasks: &BTreeMap<TaskId, Option<i64>>, members: &mut [Member], rules: StandbyRules) {
     if members.is_empty() {
         return;
@@ -107,13 +107,13 @@ fn balance(tasks: &[TaskId], members: &mut [Member]) {
                 let member = &members[*number];
                 (given[*number], member.active.len(), Reverse(member.claim(task)))
             })
-            .expect("the caller has members");
+            .expect("the caller checked that there are members");
         given[preferred] += 1;
         members[preferred].active.push(task);
     }
 }
 
-/// Leaves tasks where their state is until those who are to have them have caught up.
+/// Keeps each task on a caught-up member until its target member has caught up.
 fn warm_up(stateful: &[(TaskId, i64)], members: &mut [Member], rules: StandbyRules) {
     let mut warm_ups = 0;
     for (task, end) in stateful {
@@ -138,7 +138,7 @@ fn warm_up(stateful: &[(TaskId, i64)], members: &mut [Member], rules: StandbyRul
     }
 }
 
-/// Has so many more processes follow the state of a task.
+/// Places up to `replicas` standbys of a task, each in a different process.
 fn replicate(task: TaskId, members: &mut [Member], replicas: usize) {
     for _ in 0..replicas {
         let taken: BTreeSet<String> =
@@ -166,7 +166,7 @@ mod tests {
             .collect()
     }
 
-    /// A member of a process of its own that has the state of these tasks up to 1,000.
+    /// Returns a member whose process has the state of these tasks up to offset 1,000.
     fn member(process: &str, with_state: &[TaskId]) -> Member {
         let positions = with_state.iter().map(|task| (*task, 1_000)).collect();
         Member { process: process.to_owned(), positions, ..Member::default() }
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newcomer_follows_its_share_until_it_has_caught_up() {
+    fn new_member_warms_up_its_share_before_taking_over() {
         let all = tasks(1, 4);
         let id = ids(&all);
         let mut members = [member("a", &id), member("b", &[])];
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn tasks_without_state_move_at_once() {
+    fn stateless_tasks_move_immediately() {
         let all: BTreeMap<_, _> = tasks(1, 4).into_keys().map(|task| (task, None)).collect();
         let mut members = [member("a", &[]), member("b", &[])];
         members[0].owned = all.keys().copied().collect();
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn copies_are_on_other_processes() {
+    fn standbys_are_placed_in_distinct_processes() {
         let all = tasks(1, 3);
         let mut members = ["a", "a", "b", "c"].map(|process| member(process, &[]));
         distribute(&all, &mut members, StandbyRules { replicas: 2, ..NO_STANDBYS });
@@ -235,7 +235,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_task_has_one_owner_and_where_state_is_everywhere_no_owner_has_two_more_than_another(
+        fn tasks_have_one_owner_and_are_balanced_if_all_members_are_caught_up(
             partitions in 0_i32..12,
             count in 1_usize..6,
             state in proptest::collection::vec(proptest::bool::ANY, 0..150),

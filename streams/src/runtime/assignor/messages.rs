@@ -1,13 +1,15 @@
-//! What the members of an application's group tell each other: each with its subscription, the leader with the assignments.
+//! The user data of the group protocol: a [`Report`] in each subscription and a [`Notice`] in each
+//! assignment.
 //!
-//! Numbers are big-endian; a text is its length in a u16 and UTF-8; a list is its length in a u16 and its items.
+//! Integers are big-endian. A string is a u16 length and UTF-8 bytes; a list is a u16 count and its items.
 //!
 //! ```text
-//! both          u8 version = 2 | u8 oldest version whose readers understand it = 2 | u8 flags, 1: all members are to stop,
-//!               2: the member is to get tasks that others have to give up first
-//! subscription  text process | text endpoint, maybe empty | list of (task, i64 position of its state)
-//! assignment    list of standby tasks | list of tasks to run when they have caught up | list of hosts: text endpoint | list of active tasks | list of standby tasks
-//! a task        u16 sub-topology | i32 partition
+//! header        u8 version = 2 | u8 oldest compatible reader version = 2 | u8 flags (1: all members must stop,
+//!               2: the member gets more tasks once their owners have revoked them)
+//! subscription  header | string process | string endpoint, may be empty | list of (task, i64 changelog offset sum)
+//! assignment    header | list of standby tasks | list of warm-up tasks | list of hosts
+//! host          string endpoint | list of active tasks | list of standby tasks
+//! task          u16 sub-topology | i32 partition
 //! ```
 
 use std::collections::BTreeMap;
@@ -19,42 +21,42 @@ use crate::task_id::TaskId;
 const VERSION: u8 = 2;
 const STOPS_ALL: u8 = 1;
 const AWAITS_TASKS: u8 = 2;
-/// Longer lists are cut: tasks beyond only lose their preference or stay unknown.
+/// Longer lists are truncated: the omitted tasks only lose their stickiness or their host entry.
 const MAX_LISTED: usize = 10_000;
 
-/// What a member tells the leader.
+/// The subscription user data, sent by each member to the leader.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Report {
     pub(super) stops_all: bool,
     /// Threads of one process share its state.
     pub(super) process: String,
-    /// Where the process answers queries (`application.server`).
+    /// The query endpoint of the process (`application.server`).
     pub(super) endpoint: String,
-    /// The tasks whose state is there, and up to where: the sum of their changelogs' offsets.
+    /// The sum of changelog offsets of each task with local state.
     pub(super) positions: BTreeMap<TaskId, i64>,
 }
 
-/// What the leader tells a member besides its partitions.
+/// The assignment user data, sent by the leader to each member.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Notice {
     pub(super) stops_all: bool,
-    /// Whether the member is to get tasks with the next rebalance, which whoever has them still makes by giving them up.
+    /// Whether the member gets more tasks in the follow-up rebalance, which their owners trigger by revoking
+    /// them.
     pub(super) awaits_tasks: bool,
-    /// Tasks whose state the member is to follow.
     pub(super) standbys: Vec<TaskId>,
-    /// Tasks that it is to follow until it can run them.
+    /// Tasks that the member restores in order to take them over.
     pub(super) warm_ups: Vec<TaskId>,
     pub(super) hosts: Vec<StateHost>,
 }
 
-/// A process of the application that answers queries, and the tasks whose state it has.
+/// An instance of the application that serves interactive queries, and the tasks whose state it holds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StateHost {
     /// Its `application.server`.
     pub endpoint: String,
-    /// The tasks it runs.
+    /// Its active tasks.
     pub active: Vec<TaskId>,
-    /// The tasks it follows.
+    /// Its standby and warm-up tasks.
     pub standby: Vec<TaskId>,
 }
 
@@ -64,7 +66,7 @@ fn begin(stops_all: bool, awaits_tasks: bool) -> Vec<u8> {
 }
 
 fn put_count(bytes: &mut Vec<u8>, count: usize) {
-    bytes.put_u16(u16::try_from(count).expect("lists and texts are cut before"));
+    bytes.put_u16(u16::try_from(count).expect("lists and strings are truncated to MAX_LISTED"));
 }
 
 fn put_text(bytes: &mut Vec<u8>, text: &str) {
@@ -121,7 +123,8 @@ impl Report {
         bytes.into()
     }
 
-    /// Returns nothing if the bytes are damaged or of a later format: the member has no state then, as far as is known.
+    /// Returns `None` if the bytes are corrupt or of a newer format. The member is then assumed to have no
+    /// state.
     pub(super) fn decode(mut bytes: &[u8]) -> Option<Self> {
         let bytes = &mut bytes;
         let stops_all = read_flags(bytes)? & STOPS_ALL != 0;
@@ -146,7 +149,7 @@ impl Notice {
         bytes.into()
     }
 
-    /// Returns nothing if the bytes are damaged or of a later format.
+    /// Returns `None` if the bytes are corrupt or of a newer format.
     pub(super) fn decode(mut bytes: &[u8]) -> Option<Self> {
         let bytes = &mut bytes;
         let flags = read_flags(bytes)?;
@@ -171,7 +174,7 @@ mod tests {
     const TASK: TaskId = TaskId { sub_topology: 1, partition: 2 };
 
     #[test]
-    fn a_report_has_fixed_bytes_and_damage_is_ignored() {
+    fn report_encoding_is_stable_and_corrupt_input_is_ignored() {
         let report = Report {
             stops_all: true,
             process: "p".to_owned(),

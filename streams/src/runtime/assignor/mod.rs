@@ -1,8 +1,9 @@
-//! Who of a group runs which task.
+//! The partition assignor, which distributes tasks over the application's consumer group.
 //!
-//! Partitions are assigned, tasks are meant: a task goes with its partition of every topic its sub-topology reads. The member
-//! that leads decides (`distribution`) by what the others tell it (`messages`) and by the ends of the changelogs. Members keep
-//! what they have while the group rebalances; a task that is to move is first given up and then given (KIP-429).
+//! A task is assigned as its partition of every topic that its sub-topology reads. The group leader computes
+//! the assignment (`distribution`) from the members' subscription data (`messages`) and the changelog end
+//! offsets. Rebalancing is cooperative: a task that moves is revoked in one rebalance and assigned in the
+//! next (KIP-429).
 
 mod distribution;
 mod messages;
@@ -30,7 +31,7 @@ use crate::task_id::TaskId;
 use distribution::{Member, distribute};
 use messages::{Notice, Report};
 
-/// What the threads of a process know of their group.
+/// Group information shared by the threads of a process.
 #[derive(Debug, Default)]
 pub(crate) struct GroupView {
     /// `application.server`
@@ -44,39 +45,39 @@ impl GroupView {
         Self { endpoint: endpoint.unwrap_or_default().to_owned(), ..Self::default() }
     }
 
-    /// Returns the processes that answer queries.
+    /// Returns the instances that serve interactive queries.
     pub(crate) fn hosts(&self) -> Vec<StateHost> {
         self.hosts.read().clone()
     }
 
-    /// Has every member stop with the next rebalance.
+    /// Requests that every member stop at the next rebalance.
     pub(super) fn stop_all(&self) {
         self.stops_all.store(true, Ordering::Release);
     }
 }
 
-/// What the leader told a thread and the thread has not looked at yet.
+/// Passes the outcome of a rebalance from the assignor to its stream thread.
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
     notice: Mutex<Option<Notice>>,
-    /// Why the thread, which leads, assigned nothing.
-    refusal: Mutex<Option<ThreadError>>,
+    /// The error that prevented this thread, as group leader, from computing an assignment.
+    failure: Mutex<Option<ThreadError>>,
 }
 
-/// What a thread is to do by the last assignment.
+/// The parts of the latest assignment that are not partitions.
 pub(super) struct Instructions {
-    /// Another member had everything stopped.
+    /// A member requested the shutdown of the whole application.
     pub(super) stops: bool,
-    /// Tasks are to come with the next rebalance.
+    /// More tasks arrive with the next rebalance.
     pub(super) awaits_tasks: bool,
-    /// The tasks whose state is to be followed.
+    /// The standby tasks, including warm-ups.
     pub(super) standbys: BTreeSet<TaskId>,
-    /// Those of them that are to run when they have caught up.
+    /// The standbys that become active here once they have caught up.
     pub(super) warm_ups: BTreeSet<TaskId>,
 }
 
 impl Inbox {
-    /// Returns what is new.
+    /// Takes the instructions received since the last call.
     pub(super) fn take(&self) -> Option<Instructions> {
         let notice = self.notice.lock().take()?;
         let warm_ups: BTreeSet<TaskId> = notice.warm_ups.into_iter().collect();
@@ -85,19 +86,19 @@ impl Inbox {
         Some(Instructions { stops, awaits_tasks, standbys, warm_ups })
     }
 
-    /// Returns why nothing can be assigned, if that is so.
-    pub(super) fn take_refusal(&self) -> Option<ThreadError> {
-        self.refusal.lock().take()
+    /// Takes the error of a failed assignment, if any.
+    pub(super) fn take_failure(&self) -> Option<ThreadError> {
+        self.failure.lock().take()
     }
 
-    fn refuse(&self, error: ThreadError) -> AssignError {
+    fn fail(&self, error: ThreadError) -> AssignError {
         let reason = error.to_string();
-        *self.refusal.lock() = Some(error);
+        *self.failure.lock() = Some(error);
         AssignError { reason }
     }
 }
 
-/// The assignor of every application: all its members know the same topology.
+/// The task assignor. All group members must run the same topology.
 pub(super) struct TaskAssignor {
     /// Weak, so that a consumer that is being closed does not keep the directory locked.
     pub(super) directory: Weak<StateDirectory>,
@@ -116,15 +117,16 @@ impl fmt::Debug for TaskAssignor {
 }
 
 impl TaskAssignor {
-    /// Returns where the changelogs of each task end, as one sum; nothing for tasks without.
+    /// Returns the sum of the changelog end offsets of each task; `None` for tasks without changelogs.
     fn ends(&self, tasks: &BTreeMap<TaskId, Vec<TopicPartition>>) -> BTreeMap<TaskId, Option<i64>> {
         let has_state = |task: &TaskId| self.changelogs.has_any(task.sub_topology);
         let mut ends: BTreeMap<TaskId, Option<i64>> =
             tasks.keys().map(|task| (*task, has_state(task).then_some(0))).collect();
         match self.changelogs.ends(tasks.keys().copied()) {
             Ok(found) => ends.extend(found.into_iter().map(|(task, end)| (task, Some(end)))),
-            // Without ends nobody has to catch up: tasks move at once, and restore where they go.
-            Err(error) => tracing::warn!(%error, "tasks are assigned without a look at their changelogs"),
+            // Without end offsets every member counts as caught up: tasks move immediately and restore
+            // afterwards.
+            Err(error) => tracing::warn!(%error, "cannot list changelog end offsets; assigning without lags"),
         }
         ends
     }
@@ -154,7 +156,7 @@ fn member(readers: &Readers, subscription: &MemberSubscription, report: &Report)
         Some(TaskId { sub_topology, partition: partition.partition })
     };
     Member {
-        // What tells nothing of itself is a process of its own.
+        // A member without valid user data counts as a separate process.
         process: if report.process.is_empty() { &subscription.member_id } else { &report.process }.clone(),
         owned: subscription.owned.iter().filter_map(task).collect(),
         positions: report.positions.clone(),
@@ -162,7 +164,7 @@ fn member(readers: &Readers, subscription: &MemberSubscription, report: &Report)
     }
 }
 
-/// The processes that answer queries, with the tasks of all their threads.
+/// Returns the instances that serve interactive queries, each with the tasks of all its threads.
 fn hosts(members: &[Member], reports: &[Report]) -> Vec<StateHost> {
     let mut hosts: BTreeMap<&str, StateHost> = BTreeMap::new();
     for (member, report) in members.iter().zip(reports).filter(|(_, report)| !report.endpoint.is_empty()) {
@@ -201,7 +203,7 @@ impl Assignor for TaskAssignor {
     ) -> Result<BTreeMap<String, MemberAssignment>, AssignError> {
         let stopped = || AssignError { reason: "the application has stopped".to_owned() };
         let sources = self.sources.upgrade().ok_or_else(stopped)?;
-        let plan = sources.plan_again(metadata).map_err(|error| self.inbox.refuse(error))?;
+        let plan = sources.plan_again(metadata).map_err(|error| self.inbox.fail(error))?;
         let tasks = tasks(&plan.readers, metadata);
         let mut ordered: Vec<&MemberSubscription> = members.iter().collect();
         ordered.sort_unstable_by(|one, other| one.order().cmp(&other.order()));
@@ -217,12 +219,12 @@ impl Assignor for TaskAssignor {
         let stops_all = reports.iter().any(|report| report.stops_all);
         let hosts = hosts(&given, &reports);
         let assignment = |member: &Member| {
-            // Whoever still has a task gives it up first.
+            // A task is assigned only after its current owner has revoked it.
             let is_free = |task: &&TaskId| {
                 member.owned.contains(task) || given.iter().all(|other| !other.owned.contains(task))
             };
             let free = member.active.iter().filter(is_free).filter_map(|task| tasks.get(task));
-            // Until then the next owner stays as close to it as it is.
+            // Until then the next owner keeps it as a standby, so that it stays caught up.
             let waits = |task: &&TaskId| !is_free(task) && ends.get(*task).is_some_and(Option::is_some);
             let standbys = member.standby.iter().chain(member.active.iter().filter(waits)).copied().collect();
             let warm_ups = member.warm_up.clone();

@@ -1,4 +1,4 @@
-//! Reading the keys of Kafka Streams.
+//! Tests parsing of Kafka Streams properties and the derived client configurations.
 
 use tidemill_client::SendError;
 
@@ -41,7 +41,7 @@ fn exactly_once_means_transactions_and_short_commits_unless_told_otherwise() {
 }
 
 #[test]
-fn a_transaction_lasts_longer_than_from_one_commit_to_the_next() {
+fn transaction_timeout_exceeds_commit_interval() {
     let exactly_once = [
         ("application.id", "a"),
         ("bootstrap.servers", "localhost:9092"),

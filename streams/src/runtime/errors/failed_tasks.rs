@@ -1,4 +1,5 @@
-//! Tasks that begin again after user code failed, and process their records one by one until the record is found.
+//! Tracks tasks that restart after a processing failure and process records one by one to isolate the failing
+//! record.
 
 use std::collections::BTreeMap;
 
@@ -7,24 +8,25 @@ use crate::operator::failure_handlers::{FailureHandlers, RecordFailureResponse};
 use crate::runtime::task::stream_task::Task;
 use crate::task_id::TaskId;
 
-/// See the module; `failed_records` is what happens in the task.
+/// The per-thread part of processing exception handling; `operator::failed_records` is the per-task part.
 pub(crate) struct FailedTasks {
     handlers: FailureHandlers,
-    /// What a task begins with that has not failed.
+    /// The number of records that a task without a failure processes one by one.
     usual: u64,
-    /// How many records each of the others has to process one by one.
+    /// The same number for each restarted task.
     one_by_one: BTreeMap<TaskId, u64>,
 }
 
 impl FailedTasks {
-    /// Makes an empty list. Without transactions nothing that was sent can be taken back: then no task may fail in the middle of a
-    /// run if the application is to go on.
+    /// Creates an empty tracker. Without transactions, sent output cannot be aborted, so a handler that may
+    /// continue needs every record processed individually.
     pub(crate) fn new(handlers: FailureHandlers, is_transactional: bool) -> Self {
         let usual = if is_transactional { 0 } else { handlers.one_by_one() };
         Self { handlers, usual, one_by_one: BTreeMap::new() }
     }
 
-    /// Says whether the task that ended with `error` can go on if it begins again. Not so if its records were alone already.
+    /// Returns whether restarting the task that failed with `error` lets it continue. It does not if the task
+    /// was already processing records one by one.
     pub(crate) fn note_failure(&self, running: &mut BTreeMap<TaskId, Task>, error: &ThreadError) -> bool {
         let ThreadError::Task(error) = error else {
             return false;
@@ -39,14 +41,14 @@ impl FailedTasks {
         true
     }
 
-    /// Takes note of a task that is about to begin again, be it on account of another.
+    /// Carries over the count of a task that is about to restart, possibly because another task failed.
     pub(crate) fn note_restart(&mut self, id: TaskId, task: &Task) {
         if task.one_by_one() > 0 {
             self.one_by_one.insert(id, task.one_by_one());
         }
     }
 
-    /// Returns how many records a task that begins has to process one by one.
+    /// Returns how many records a starting task must process one by one.
     pub(crate) fn take(&mut self, task: TaskId) -> u64 {
         self.one_by_one.remove(&task).unwrap_or(self.usual)
     }

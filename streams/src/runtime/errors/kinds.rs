@@ -1,4 +1,4 @@
-//! What ends a task, a thread, or an application before it starts.
+//! The errors of application startup ([`StartError`]) and of stream threads ([`ThreadError`]).
 
 use std::io;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use crate::topology::TopologyError;
 /// Why an application could not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// A client's configuration is wrong.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(ConfigError),
     /// The state directory cannot be used.
@@ -29,16 +29,16 @@ pub enum StartError {
         /// Their names.
         topics: Vec<String>,
     },
-    /// Patterns match topics that another source reads.
+    /// A source pattern matches a topic that another source reads.
     #[error(transparent)]
     Topology(TopologyError),
-    /// Topics whose records are joined have different numbers of partitions.
+    /// Joined topics are not co-partitioned: their partition counts differ.
     #[error(
         "topics that are joined must have the same number of partitions: {}; repartition one of them",
         topics.iter().map(|(topic, partitions)| format!("{topic} has {partitions}")).collect::<Vec<_>>().join(", ")
     )]
     NotCopartitioned {
-        /// Each topic and its partitions.
+        /// Each topic and its partition count.
         topics: Vec<(String, i32)>,
     },
     /// Internal topics and stores have generated names, which `ensure.explicit.internal.resource.naming` forbids.
@@ -50,53 +50,54 @@ pub enum StartError {
         /// The names.
         names: Vec<String>,
     },
-    /// A topic with the name of an internal one is not what the topology needs.
+    /// An existing internal topic has the wrong partition count or cleanup policy.
     #[error(
-        "internal topic {topic} does not fit this topology: {mismatch}; reset the application or rename it"
+        "internal topic {topic} does not match this topology: {mismatch}; reset the application or change \
+         its application.id"
     )]
     InternalTopic {
         /// The topic.
         topic: String,
-        /// What is different.
+        /// A description of the mismatch.
         mismatch: String,
     },
-    /// A changelog forgets what its store still has: a restore would lose windows.
+    /// A changelog has a shorter retention than its store, so a restore would lose windows.
     #[error(
-        "changelog {topic} keeps records for {found_ms} ms, its store keeps them for {needed_ms} ms: raise the topic's \
-         retention.ms"
+        "changelog {topic} retains records for {found_ms} ms, but its store needs {needed_ms} ms: raise the \
+         topic's retention.ms"
     )]
     ShortRetention {
         /// The changelog.
         topic: String,
         /// Its `retention.ms`.
         found_ms: i64,
-        /// What the store keeps, milliseconds.
+        /// The store's retention, in milliseconds.
         needed_ms: i64,
     },
-    /// The cluster refused an administrative call.
+    /// An admin request failed.
     #[error("cannot {action}: {source}")]
     Admin {
-        /// What was attempted.
+        /// The attempted operation.
         action: &'static str,
-        /// Why it failed.
+        /// The cause.
         source: Box<AdminError>,
     },
     /// A global table cannot be read.
     #[error("cannot read the global tables: {0}")]
     Global(Arc<ThreadError>),
     /// The application has stopped.
-    #[error("the application has stopped: start another one")]
+    #[error("the application has stopped and cannot be restarted; start a new one")]
     Stopped,
-    /// The operating system refused a thread.
+    /// The operating system could not spawn a thread.
     #[error("cannot start a stream thread: {source}")]
     Thread {
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
 }
 
 impl StartError {
-    /// Makes errors of an administrative call.
+    /// Returns a function that wraps the error of an admin request.
     pub(crate) fn admin(action: &'static str) -> impl Fn(AdminError) -> Self {
         move |source| Self::Admin { action, source: Box::new(source) }
     }
@@ -121,7 +122,7 @@ impl Recoverable for StartError {
     }
 }
 
-/// What ended a stream thread, and with it the application.
+/// The error that stopped a stream thread.
 #[derive(Debug, thiserror::Error)]
 pub enum ThreadError {
     /// A task failed.
@@ -132,58 +133,59 @@ pub enum ThreadError {
     Open {
         /// The task.
         task: TaskId,
-        /// Why.
+        /// The cause.
         source: StateError,
     },
     /// Records cannot be fetched.
     #[error("cannot fetch records: {0}")]
     Poll(PollError),
-    /// A fetched batch is damaged.
+    /// A fetched batch is corrupt.
     #[error("cannot read a batch of {partition}: {source}")]
     Batch {
-        /// Where it came from.
+        /// The partition of the batch.
         partition: TopicPartition,
-        /// What is wrong with it.
+        /// The cause.
         source: BatchError,
     },
-    /// A consumer refused.
+    /// A consumer operation failed.
     #[error("cannot {action}: {reason}")]
     Consumer {
-        /// What was attempted.
+        /// The attempted operation.
         action: &'static str,
-        /// What it said.
+        /// The consumer's error message.
         reason: String,
     },
-    /// A record was not accepted.
+    /// The producer rejected a record.
     #[error("cannot send a record: {0}")]
     Send(SendError),
     /// A record was not acknowledged.
     #[error("a record was not acknowledged: {0}")]
     Delivery(DeliveryError),
-    /// A transaction failed, and so often that it was not tried again.
+    /// A transaction failed and is not retried further.
     #[error("cannot write a transaction: {0}")]
     Transaction(TransactionError),
-    /// Another producer is needed and its configuration is wrong.
-    #[error("cannot connect another producer: {0}")]
+    /// A replacement client could not be created because its configuration is invalid.
+    #[error("cannot create a replacement producer: {0}")]
     Producer(ConfigError),
     /// Offsets were not committed.
     #[error("cannot commit offsets: {0}")]
     Commit(CommitError),
-    /// The ends of changelogs are unknown.
-    #[error("cannot find the ends of changelogs: {0}")]
+    /// The end offsets of changelogs could not be listed.
+    #[error("cannot list changelog end offsets: {0}")]
     Changelog(AdminError),
-    /// There are more source partitions than when the application started, and something depends on their number.
+    /// A source topic has gained partitions, but internal topics depend on the partition count at startup.
     #[error(
-        "{0} is new: restart the application, which then checks what else depends on the number of partitions"
+        "partition {0} was added after startup: restart the application to check its internal topics \
+         against the new partition count"
     )]
     NewPartition(TopicPartition),
-    /// Topics that match a pattern came, and do not fit the topology.
+    /// New topics match a source pattern but are incompatible with the topology.
     #[error("{0}")]
     Sources(Box<StartError>),
-    /// Another member of the group had all of them stopped.
-    #[error("an application of the same group had every one of them stopped")]
+    /// Another instance requested the shutdown of the whole application.
+    #[error("another instance failed and requested the shutdown of the whole application")]
     StoppedByGroup,
-    /// The thread itself panicked: a mistake of this library.
+    /// The thread panicked outside user code, which is a bug in this library.
     #[error("the stream thread panicked")]
     Panicked,
 }
@@ -199,7 +201,7 @@ impl ThreadError {
         Self::Consumer { action, reason: error.to_string() }
     }
 
-    /// Says whether the cluster did not answer in time, so that the same work may succeed later.
+    /// Returns whether a request to the cluster timed out, so that the same work may succeed later.
     pub(crate) fn is_cluster_timeout(&self) -> bool {
         !matches!(self, Self::Task(_) | Self::Open { .. }) && self.recovery() == Recovery::Retry
     }

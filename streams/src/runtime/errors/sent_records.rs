@@ -1,8 +1,9 @@
-//! Records of sinks that the cluster may refuse, for applications that go on without them (KIP-210).
+//! Applies the production exception handler to sink records that the producer or broker rejects (KIP-210).
 //!
-//! A record is kept until it is acknowledged, so that it is known which one was refused. With transactions, a refused record takes
-//! all the others along: it is remembered, and left out when they are sent again. Brokers refuse batches as a whole: as with Kafka's
-//! producer, what is in one batch with an invalid record is refused with it.
+//! Each record is retained until it is acknowledged, so that a rejected one can be identified. With
+//! transactions, a rejected record aborts the whole transaction: it is remembered and skipped when the input
+//! is reprocessed. Brokers reject whole batches, so, as with Kafka's producer, records in the same batch as
+//! an invalid one are rejected too.
 
 use bytes::Bytes;
 use tidemill_client::{Delivery, DeliveryError, ErrorCode, SendError};
@@ -15,49 +16,49 @@ use crate::operator::drop_log::DropLog;
 use crate::operator::failure_handlers::{RecordFailureHandler, RecordFailureResponse};
 use crate::operator::output::OutgoingRecord;
 
-/// The most that is kept between two commits.
+/// Limits on the records retained between two commits.
 const MAX_RECORDS: usize = 100_000;
 const MAX_BYTES: usize = 64 * 1024 * 1024;
-/// With so many refused records an abort is a failure like any other: those that are not the same when they are made again, for
-/// example because they have the time in them, would be refused for ever.
-const MAX_REFUSED: usize = 100;
+/// Beyond this many rejected records an abort counts as an ordinary failure. A record that differs each time
+/// it is produced, for example because it contains the current time, would otherwise be retried forever.
+const MAX_REJECTED: usize = 100;
 
-/// See the module.
+/// The unacknowledged and the rejected sink records of one thread.
 pub(crate) struct SentRecords {
     handler: RecordFailureHandler,
     sent: Vec<(OutgoingRecord, Delivery)>,
-    /// Keys and values of those.
+    /// The size of the keys and values in `sent`.
     sent_bytes: usize,
-    /// What aborted transactions since the last commit.
-    refused: Vec<(OutgoingRecord, DeliveryError)>,
+    /// The records that aborted a transaction since the last commit.
+    rejected: Vec<(OutgoingRecord, DeliveryError)>,
     dropped_records: u64,
     drops: DropLog,
 }
 
 impl SentRecords {
-    /// Makes an empty list.
+    /// Creates an empty list.
     pub(crate) fn new(handler: RecordFailureHandler) -> Self {
         Self {
             handler,
             sent: Vec::new(),
             sent_bytes: 0,
-            refused: Vec::new(),
+            rejected: Vec::new(),
             dropped_records: 0,
             drops: DropLog::default(),
         }
     }
 
-    /// Says whether records are to be kept.
+    /// Returns whether sent records must be retained, which is the case if the handler may skip one.
     pub(crate) fn are_kept(&self) -> bool {
         self.handler.may_continue()
     }
 
-    /// Says whether a commit is due because too much is kept.
+    /// Returns whether the retained records have reached a limit, which forces a commit.
     pub(crate) fn are_full(&self) -> bool {
         self.sent.len() >= MAX_RECORDS || self.sent_bytes >= MAX_BYTES
     }
 
-    /// Returns how many records were left out.
+    /// Returns how many records were skipped.
     pub(crate) fn dropped_records(&self) -> u64 {
         self.dropped_records
     }
@@ -69,29 +70,29 @@ impl SentRecords {
         self.sent.push((record, delivery));
     }
 
-    /// Returns why the transaction was aborted that had this record, if it was the reason.
-    pub(crate) fn refusal_of(&self, record: &OutgoingRecord) -> Option<ThreadError> {
-        let is_same = |refused: &OutgoingRecord| {
-            refused.topic == record.topic
-                && refused.key == record.key
-                && refused.value == record.value
-                && refused.timestamp == record.timestamp
+    /// Returns the error with which this record aborted an earlier transaction, if it did.
+    pub(crate) fn rejection_of(&self, record: &OutgoingRecord) -> Option<ThreadError> {
+        let is_same = |rejected: &OutgoingRecord| {
+            rejected.topic == record.topic
+                && rejected.key == record.key
+                && rejected.value == record.value
+                && rejected.timestamp == record.timestamp
         };
-        let known = self.refused.iter().find(|(refused, _)| is_same(refused));
+        let known = self.rejected.iter().find(|(rejected, _)| is_same(rejected));
         known.map(|(_, error)| ThreadError::Delivery(error.clone()))
     }
 
-    /// Goes on without a record, and returns its dead letter if there is to be one.
+    /// Skips a record if the handler allows it, and returns its dead-letter record if one is configured.
     ///
     /// # Errors
-    /// The error, if the application is to end.
-    pub(crate) fn leave_out(
+    /// Returns `error` if the record must not be skipped.
+    pub(crate) fn skip(
         &mut self,
         record: OutgoingRecord,
         error: ThreadError,
     ) -> Result<Option<OutgoingRecord>, ThreadError> {
         let response =
-            if is_refusal(&error) { self.handler.response_to(&error) } else { RecordFailureResponse::Fail };
+            if is_rejection(&error) { self.handler.response_to(&error) } else { RecordFailureResponse::Fail };
         let RecordFailureResponse::Continue { dead_letter_topic } = response else {
             return Err(error);
         };
@@ -99,7 +100,7 @@ impl SentRecords {
             (Some(record.topic.clone()), SystemClock::new().now().wall_ms);
         self.drops.warn(DropReason::Unsendable(error.to_string()), -1);
         self.dropped_records += 1;
-        // A letter that is refused has none itself.
+        // A rejected dead-letter record is not dead-lettered again.
         let Some(dead_letter_topic) = dead_letter_topic.filter(|topic| **topic != *record.topic) else {
             return Ok(None);
         };
@@ -109,81 +110,83 @@ impl SentRecords {
             source: None,
         };
         let OutgoingRecord { key, value, timestamp, headers, .. } = record;
-        // What is too large for one topic is so for the other.
+        // Omit an oversized value, which the dead letter topic would reject too.
         let value = value.filter(|_| !is_too_large(&error));
         let letter = RawRecord { key, value, timestamp, headers };
         Ok(Some(letter.into_dead_letter(dead_letter_topic.into(), reason)))
     }
 
-    /// Waits until all records are acknowledged, and returns the dead letters of those that are left out.
+    /// Waits until all records are acknowledged, and returns the dead-letter records of the skipped ones.
     ///
     /// # Errors
-    /// The first error that ends the application.
+    /// The first error that the handler does not skip.
     pub(crate) fn settle(&mut self) -> Result<Vec<OutgoingRecord>, ThreadError> {
         let mut letters = Vec::new();
         self.sent_bytes = 0;
         for (record, delivery) in std::mem::take(&mut self.sent) {
             if let Err(error) = delivery.wait() {
-                letters.extend(self.leave_out(record, ThreadError::Delivery(error))?);
+                letters.extend(self.skip(record, ThreadError::Delivery(error))?);
             }
         }
         Ok(letters)
     }
 
-    /// Forgets records whose producer is gone.
+    /// Discards the records of a closed producer.
     pub(crate) fn forget(&mut self) {
         self.sent.clear();
         self.sent_bytes = 0;
     }
 
-    /// Takes note of the commit of a transaction.
+    /// Clears all records after a transaction has committed.
     pub(crate) fn note_commit(&mut self) {
         self.forget();
-        self.refused.clear();
+        self.rejected.clear();
     }
 
-    /// Looks for what a transaction was aborted for, and says whether there was anything that can be left out.
+    /// Collects the rejected records of an aborted transaction, and returns whether there are new ones to
+    /// skip.
     pub(crate) fn note_abort(&mut self) -> bool {
-        let known = self.refused.len();
+        let known = self.rejected.len();
         self.sent_bytes = 0;
         for (record, delivery) in std::mem::take(&mut self.sent) {
             if let Err(error) = delivery.wait()
-                && is_refused(&error)
+                && is_rejected(&error)
             {
-                self.refused.push((record, error));
+                self.rejected.push((record, error));
             }
         }
-        self.refused.len() > known && known < MAX_REFUSED
+        self.rejected.len() > known && known < MAX_REJECTED
     }
 }
 
 impl ThreadError {
-    /// Says whether a record was refused for what it is, for example for its size: sending it again does not help.
+    /// Returns whether a record was permanently rejected, for example for its size, so that resending it
+    /// cannot succeed.
     #[must_use]
     pub fn is_refused_record(&self) -> bool {
         match self {
             Self::Transaction(source) | Self::Send(SendError::Transaction { source }) => {
                 source.code().is_some_and(is_final)
             }
-            _ => is_refusal(self),
+            _ => is_rejection(self),
         }
     }
 }
 
-/// Says whether a record was refused for what it is: others may be accepted.
-fn is_refusal(error: &ThreadError) -> bool {
+/// Returns whether the error concerns only the record, so that other records may still be accepted.
+fn is_rejection(error: &ThreadError) -> bool {
     match error {
         ThreadError::Send(SendError::TooLarge { .. } | SendError::InvalidTimestamp { .. }) => true,
-        ThreadError::Delivery(error) => is_refused(error),
+        ThreadError::Delivery(error) => is_rejected(error),
         _ => false,
     }
 }
 
-fn is_refused(error: &DeliveryError) -> bool {
+fn is_rejected(error: &DeliveryError) -> bool {
     matches!(error, DeliveryError::Refused { code, .. } if is_final(*code))
 }
 
-/// Says whether a broker answers so about records that it never takes.
+/// Returns whether the error code permanently rejects a record.
 fn is_final(code: ErrorCode) -> bool {
     matches!(
         code,

@@ -1,4 +1,4 @@
-//! What happens when a stream thread fails (KIP-671).
+//! The handler for failed stream threads, like Kafka Streams' uncaught exception handler (KIP-671).
 
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -6,20 +6,20 @@ use std::sync::Arc;
 
 use super::kinds::ThreadError;
 
-/// What happens after a thread failed; its uncommitted work is done again by whoever gets its tasks.
+/// The response to a failed thread. The next owner of its tasks reprocesses the uncommitted input.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ThreadFailureResponse {
-    /// Another thread takes its place, after a pause that grows with each failure in a row (`REPLACE_THREAD`).
+    /// Replaces the thread, after a backoff that grows with each consecutive failure (`REPLACE_THREAD`).
     ReplaceThread,
-    /// This application stops; others of its group take its tasks over (`SHUTDOWN_CLIENT`).
+    /// Stops this instance; the other instances take over its tasks (`SHUTDOWN_CLIENT`).
     #[default]
     ShutDownClient,
-    /// Every application of the group stops (`SHUTDOWN_APPLICATION`).
+    /// Stops all instances of the application (`SHUTDOWN_APPLICATION`).
     ShutDownApplication,
 }
 
-/// Decides what happens when a thread fails, the `StreamsUncaughtExceptionHandler` of Kafka Streams. The default stops the
-/// application.
+/// Chooses the response to a failed thread, like the `StreamsUncaughtExceptionHandler` of Kafka Streams. The
+/// default stops this instance.
 ///
 /// ```
 /// use tidemill_streams::{StreamsConfig, ThreadFailureHandler, ThreadFailureResponse};
@@ -36,12 +36,12 @@ pub struct ThreadFailureHandler {
 }
 
 impl ThreadFailureHandler {
-    /// Makes a handler of a function, which is called on the failed thread.
+    /// Creates a handler from a function, which is called on the failed thread.
     pub fn new(respond: impl Fn(&ThreadError) -> ThreadFailureResponse + Send + Sync + 'static) -> Self {
         Self { respond: Arc::new(respond) }
     }
 
-    /// Asks the handler; one that panics has said nothing.
+    /// Calls the handler. If it panics, the default response applies.
     pub(crate) fn response_to(&self, failure: &ThreadError) -> ThreadFailureResponse {
         catch_unwind(AssertUnwindSafe(|| (self.respond)(failure))).unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! What becomes of records that no serde can read.
+//! Applies the deserialization exception handler: fails the task, or skips the record and dead-letters it.
 
 use std::sync::Arc;
 
@@ -8,11 +8,11 @@ use crate::operator::partition_queue::SourceRecord;
 use crate::runtime::config::DeserializationExceptionHandler;
 use crate::serde::SerdeError;
 
-/// The application's choice.
+/// The configured response to a record that cannot be deserialized.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Undecodable {
-    /// Whether the task goes on without the record.
-    pub(crate) is_left_out: bool,
+    /// Whether the task skips the record and continues.
+    pub(crate) is_skipped: bool,
     dead_letter_topic: Option<Arc<str>>,
 }
 
@@ -21,14 +21,14 @@ impl From<&DeserializationExceptionHandler> for Undecodable {
         match handler {
             DeserializationExceptionHandler::LogAndFail => Self::default(),
             DeserializationExceptionHandler::LogAndContinue { dead_letter_topic } => {
-                Self { is_left_out: true, dead_letter_topic: dead_letter_topic.as_deref().map(Arc::from) }
+                Self { is_skipped: true, dead_letter_topic: dead_letter_topic.as_deref().map(Arc::from) }
             }
         }
     }
 }
 
 impl Undecodable {
-    /// Returns the record as it came, for the topic of dead letters if there is one.
+    /// Returns a copy of the raw record for the dead letter topic, if one is configured.
     pub(crate) fn dead_letter(
         &self,
         source_topic: &str,

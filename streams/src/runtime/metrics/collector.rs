@@ -1,4 +1,4 @@
-//! The figures of an application for Prometheus, under the names of Kafka Streams' metrics.
+//! Renders an application's metrics for Prometheus, under Kafka Streams' metric names.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,8 +15,8 @@ use crate::runtime::status::Status;
 use crate::state::PublishedState;
 use crate::topology::Topology;
 
-/// See the module.
-pub(crate) struct Figures {
+/// Collects the thread, processor node and store metrics of one application.
+pub(crate) struct MetricsCollector {
     pub(crate) application_id: String,
     pub(crate) topology: Topology,
     pub(crate) node_counts: Arc<AllNodeCounts>,
@@ -45,11 +45,11 @@ struct StoreLabels {
     partition: i32,
 }
 
-impl Figures {
-    /// Returns all figures as they are now.
+impl MetricsCollector {
+    /// Returns the current metrics in the Prometheus text format.
     ///
     /// # Errors
-    /// None: a string takes all that is written.
+    /// Never fails, because writing to a string cannot fail.
     pub(crate) fn render(&self) -> Result<String, fmt::Error> {
         let mut registry = Registry::with_prefix("kafka_streams");
         self.threads(&mut registry);
@@ -65,7 +65,7 @@ impl Figures {
         let (processed, dropped, restored) = (counter(), counter(), counter());
         let (committed, punctuated) = (counter(), counter());
         let remaining = Family::<ThreadLabels, Gauge>::default();
-        for (number, (metrics, restoring)) in (1..).zip(self.status.figures()) {
+        for (number, (metrics, restoring)) in (1..).zip(self.status.thread_metrics()) {
             let labels = ThreadLabels { application_id: self.application_id.clone(), thread_id: number };
             processed.get_or_create(&labels).inc_by(metrics.processed_records);
             dropped.get_or_create(&labels).inc_by(metrics.dropped_records);
@@ -75,16 +75,16 @@ impl Figures {
             let left = i64::try_from(restoring.remaining_records).unwrap_or(i64::MAX);
             remaining.get_or_create(&labels).set(left);
         }
-        registry.register("thread_process", "Records taken from source topics", processed);
+        registry.register("thread_process", "Records processed from source topics", processed);
         registry.register(
             "task_commit",
-            "Commits, one for each task that had something to commit",
+            "Commits, counted once per task with uncommitted work",
             committed,
         );
         registry.register("task_punctuate", "Punctuations", punctuated);
         registry.register("task_dropped_records", "Records dropped by Kafka Streams' rules", dropped);
-        registry.register("task_restore", "Records restored for tasks that wait for their state", restored);
-        registry.register("task_restore_remaining_records", "Records left to restore for them", remaining);
+        registry.register("task_restore", "Changelog records restored for active tasks", restored);
+        registry.register("task_restore_remaining_records", "Changelog records left to restore", remaining);
     }
 
     fn nodes(&self, registry: &mut Registry) {
@@ -97,7 +97,7 @@ impl Figures {
             };
             processed.get_or_create(&labels).inc_by(count);
         }
-        registry.register("processor_node_process", "Records that a node of a task was given", processed);
+        registry.register("processor_node_process", "Records received by a processor node", processed);
     }
 
     fn stores(&self, registry: &mut Registry) {

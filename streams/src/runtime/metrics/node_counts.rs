@@ -1,4 +1,4 @@
-//! How many records went through each node of the tasks that run in this process.
+//! Counts the input records of each processor node in the tasks of this process.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,28 +13,28 @@ use crate::task_id::TaskId;
 pub(crate) struct NodeCounts(Vec<AtomicU64>);
 
 impl NodeCounts {
-    /// Makes the counts of `nodes` nodes.
+    /// Creates the counts of `nodes` nodes.
     pub(crate) fn new(nodes: usize) -> Self {
         Self((0..nodes).map(|_| AtomicU64::new(0)).collect())
     }
 
-    /// Counts records that a node is given.
+    /// Adds to the input count of a node.
     pub(crate) fn add(&self, node: usize, records: usize) {
         self.0[node].fetch_add(records as u64, Ordering::Relaxed);
     }
 }
 
-/// The counts of all tasks; those of a task that is gone are gone with it.
+/// The counts of all tasks. A task's counts disappear when it closes.
 #[derive(Default)]
 pub(crate) struct AllNodeCounts(Mutex<BTreeMap<TaskId, Weak<NodeCounts>>>);
 
 impl AllNodeCounts {
-    /// Takes note of a task that runs.
+    /// Registers a running task.
     pub(crate) fn add_task(&self, task: TaskId, counts: &Arc<NodeCounts>) {
         self.0.lock().insert(task, Arc::downgrade(counts));
     }
 
-    /// Returns task, node and count of every node that was given a record.
+    /// Returns task, node and count for every node that has received a record.
     pub(crate) fn all(&self) -> Vec<(TaskId, usize, u64)> {
         let tasks = self.0.lock();
         let counts = tasks.iter().filter_map(|(task, counts)| Some((*task, counts.upgrade()?)));

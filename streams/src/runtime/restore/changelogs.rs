@@ -1,7 +1,7 @@
-//! The topics that stores are restored from, and where they end: that says how far state is behind.
+//! Finds the changelog of each store and looks up its offsets, which determine how far local state lags.
 //!
-//! Most are changelogs of the application's own. That of a table may be the topic it is read from; such a one counts up to the
-//! offset that the application has committed, because what comes behind is still to be processed.
+//! Most changelogs are internal topics. A table may instead reuse its source topic, which is then restored
+//! only up to the application's committed offset, because later records are still to be processed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use tidemill_client::{AdminError, BlockingAdmin, OffsetSpec, TopicPartition};
 use crate::task_id::TaskId;
 use crate::topology::Topology;
 
-/// See the module.
+/// The changelog topics of a topology.
 #[derive(Debug, Clone)]
 pub(crate) struct Changelogs {
-    /// The name of the group whose offsets count.
+    /// The consumer group whose committed offsets bound the source changelogs.
     application_id: String,
     all: Vec<Changelog>,
     admin: BlockingAdmin,
@@ -28,22 +28,22 @@ struct Changelog {
     is_source: bool,
 }
 
-/// What of a partition belongs to the state of its task.
+/// The offset range of a changelog partition that must be restored.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct LogRange {
     pub(super) start_offset: i64,
     pub(crate) end_offset: i64,
-    /// State that claims to reflect more than this is of another topic, or of an application that was reset.
-    pub(super) last_credible: i64,
+    /// A checkpoint beyond this offset means that the topic was recreated or the application was reset.
+    pub(super) max_valid_offset: i64,
 }
 
 impl LogRange {
     /// Returns the range of a source topic whose log is `start_offset..log_end_offset`.
     fn of_source(start_offset: i64, log_end_offset: i64, committed: i64) -> Self {
         let end_offset = committed.min(log_end_offset);
-        // State may be a little ahead: its offsets could not be committed because the group was rebalancing.
-        let last_credible = if committed > start_offset { log_end_offset } else { start_offset };
-        Self { start_offset, end_offset, last_credible }
+        // State may be slightly ahead if a rebalance prevented the offset commit.
+        let max_valid_offset = if committed > start_offset { log_end_offset } else { start_offset };
+        Self { start_offset, end_offset, max_valid_offset }
     }
 }
 
@@ -67,7 +67,7 @@ impl Changelogs {
         Self { application_id: application_id.to_owned(), all, admin }
     }
 
-    /// Says whether the tasks of a sub-topology have state that can be restored.
+    /// Returns whether the tasks of a sub-topology have state that can be restored.
     pub(crate) fn has_any(&self, sub_topology: usize) -> bool {
         self.all.iter().any(|changelog| changelog.sub_topology == sub_topology)
     }
@@ -75,14 +75,14 @@ impl Changelogs {
     /// Returns the changelog of a store in a partition, and whether that is a source topic.
     pub(super) fn of_store(&self, store: usize, partition: i32) -> (TopicPartition, bool) {
         let changelog = self.all.iter().find(|changelog| changelog.store == store);
-        let changelog = changelog.expect("only what has a changelog is restored");
+        let changelog = changelog.expect("only stores with a changelog are restored");
         (TopicPartition::new(Arc::clone(&changelog.topic), partition), changelog.is_source)
     }
 
-    /// Returns what of a changelog belongs to the state of its task.
+    /// Returns the offset range to restore from a changelog partition.
     ///
     /// # Errors
-    /// [`AdminError`] if the cluster does not answer.
+    /// [`AdminError`] if the cluster does not respond.
     pub(super) fn range(&self, partition: &TopicPartition, is_source: bool) -> Result<LogRange, AdminError> {
         let committed =
             if is_source { self.committed(std::slice::from_ref(partition))?.remove(partition) } else { None };
@@ -99,14 +99,14 @@ impl Changelogs {
         let (start_offset, end_offset) = (offset(OffsetSpec::Earliest)?, offset(OffsetSpec::Latest)?);
         Ok(match committed {
             Some(committed) => LogRange::of_source(start_offset, end_offset, committed),
-            None => LogRange { start_offset, end_offset, last_credible: end_offset },
+            None => LogRange { start_offset, end_offset, max_valid_offset: end_offset },
         })
     }
 
-    /// Returns the offsets that the application has committed; partitions without are left out.
+    /// Returns the application's committed offsets, omitting partitions that have none.
     ///
     /// # Errors
-    /// [`AdminError`] if the cluster does not answer.
+    /// [`AdminError`] if the cluster does not respond.
     pub(crate) fn committed(
         &self,
         partitions: &[TopicPartition],
@@ -115,10 +115,10 @@ impl Changelogs {
         Ok(found.into_iter().map(|(partition, next)| (partition, next.offset)).collect())
     }
 
-    /// Returns the ends of the changelogs of each of `tasks`, as one sum; nothing for tasks without.
+    /// Returns the sum of the changelog end offsets of each of `tasks`, omitting tasks without changelogs.
     ///
     /// # Errors
-    /// [`AdminError`] if the cluster does not answer.
+    /// [`AdminError`] if the cluster does not respond.
     pub(crate) fn ends(
         &self,
         tasks: impl Iterator<Item = TaskId>,
@@ -158,12 +158,12 @@ mod tests {
     #[test]
     fn a_source_topic_counts_up_to_the_committed_offset() {
         let range = LogRange::of_source(3, 20, 12);
-        assert_eq!(range, LogRange { start_offset: 3, end_offset: 12, last_credible: 20 });
+        assert_eq!(range, LogRange { start_offset: 3, end_offset: 12, max_valid_offset: 20 });
     }
 
     #[test]
-    fn state_is_not_believed_when_its_application_begins_anew() {
-        assert_eq!(LogRange::of_source(3, 20, 3).last_credible, 3);
-        assert_eq!(LogRange::of_source(0, 20, 0).last_credible, 0);
+    fn local_state_is_invalid_after_application_reset() {
+        assert_eq!(LogRange::of_source(3, 20, 3).max_valid_offset, 3);
+        assert_eq!(LogRange::of_source(0, 20, 0).max_valid_offset, 0);
     }
 }

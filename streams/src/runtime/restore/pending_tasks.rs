@@ -1,4 +1,5 @@
-//! The tasks of a thread that do not run: those whose state is opened and restored, and those it only follows.
+//! The tasks of a thread that are not processing: active tasks that are being opened or restored, and
+//! standbys.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,72 +9,72 @@ use super::progress::RestoreProgress;
 use super::restorer::{Accepted, Purpose, Restorer};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::state::{StateLocation, TaskState};
-use crate::runtime::thread::shared_context::TaskSurroundings;
+use crate::runtime::thread::shared_context::SharedTaskContext;
 use crate::state::{StateError, TaskDirectory};
 use crate::task_id::TaskId;
 
-/// State that was not in use for so long is restored from the beginning: after a day (`delete.retention.ms`) a changelog may have
-/// forgotten that a key was deleted.
+/// State that was unused for this long is restored from scratch, because after a day (`delete.retention.ms`)
+/// compaction may have removed tombstones from the changelog.
 const MAX_UNUSED: Duration = Duration::from_secs(12 * 3600);
-/// How often it is looked how much copies lack.
-const TIME_BETWEEN_LOOKS: Duration = Duration::from_secs(1);
+/// How often the lag of standbys is refreshed.
+const LAG_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// The restoring and standby tasks of one thread.
 pub(crate) struct PendingTasks {
-    surroundings: Arc<TaskSurroundings>,
+    context: Arc<SharedTaskContext>,
     restorer: Restorer,
-    /// Assigned tasks whose folder another thread has not left yet.
+    /// Assigned tasks whose directory another thread has not released yet.
     unclaimed: BTreeSet<TaskId>,
-    /// The tasks to follow.
+    /// The standby tasks, including warm-ups.
     standbys: BTreeSet<TaskId>,
-    /// Those of them that are to run here when they have caught up.
+    /// The standbys that become active here once they have caught up.
     warm_ups: BTreeSet<TaskId>,
-    /// Those of them that have caught up.
+    /// The standbys that have caught up.
     caught_up: BTreeSet<TaskId>,
-    /// When it is next looked how much copies lack.
-    next_look: Duration,
+    /// When the lag of standbys is next refreshed.
+    next_lag_refresh: Duration,
 }
 
-/// The state of a task that is to run.
+/// The state of a newly assigned active task.
 enum Claimed {
-    /// It is open, because this thread followed it.
-    Followed(TaskState),
+    /// Already open, because the task was a standby on this thread.
+    Standby(TaskState),
     Closed(TaskDirectory),
 }
 
 impl PendingTasks {
-    pub(crate) fn new(surroundings: Arc<TaskSurroundings>, restorer: Restorer) -> Self {
+    pub(crate) fn new(context: Arc<SharedTaskContext>, restorer: Restorer) -> Self {
         Self {
-            surroundings,
+            context,
             restorer,
             unclaimed: BTreeSet::new(),
             standbys: BTreeSet::new(),
             warm_ups: BTreeSet::new(),
             caught_up: BTreeSet::new(),
-            next_look: Duration::ZERO,
+            next_lag_refresh: Duration::ZERO,
         }
     }
 
-    /// Takes tasks over that are to run.
+    /// Adds newly assigned active tasks.
     pub(crate) fn extend(&mut self, tasks: impl IntoIterator<Item = TaskId>) {
         self.unclaimed.extend(tasks);
     }
 
-    /// Forgets a task that was to run.
+    /// Removes a revoked active task.
     ///
     /// # Errors
-    /// [`ThreadError::Consumer`] if the consumer refuses.
+    /// [`ThreadError::Consumer`] if a consumer operation fails.
     pub(crate) fn remove(&mut self, task: TaskId) -> Result<(), ThreadError> {
         self.unclaimed.remove(&task);
         self.restorer.remove(task)
     }
 
-    /// Follows the state of `standbys`, which others run, and of no other tasks; `warm_ups` among them are to run here when they
-    /// have caught up. A task that is to run now takes its state over.
+    /// Replaces the set of standby tasks. `warm_ups` is the subset that becomes active here once caught up. A
+    /// standby that was just promoted keeps its state open.
     ///
     /// # Errors
     /// [`ThreadError`] if state cannot be closed.
-    pub(crate) fn follow(
+    pub(crate) fn set_standbys(
         &mut self,
         standbys: BTreeSet<TaskId>,
         warm_ups: BTreeSet<TaskId>,
@@ -83,7 +84,7 @@ impl PendingTasks {
                 self.close_standby(task)?;
             }
         }
-        // The leader did not know yet what caught up meanwhile: it is told again.
+        // Report caught-up warm-ups again: the leader computed this assignment before it knew about them.
         self.caught_up.retain(|task| standbys.contains(task) && !warm_ups.contains(task));
         (self.standbys, self.warm_ups) = (standbys, warm_ups);
         Ok(())
@@ -96,36 +97,36 @@ impl PendingTasks {
         }
     }
 
-    /// Closes what is followed.
+    /// Closes all standbys.
     ///
     /// # Errors
     /// [`ThreadError`] if state cannot be closed.
     pub(crate) fn close(&mut self) -> Result<(), ThreadError> {
-        self.follow(BTreeSet::new(), BTreeSet::new())
+        self.set_standbys(BTreeSet::new(), BTreeSet::new())
     }
 
-    /// Says whether a task that is to run here has caught up since the last call.
-    pub(crate) fn has_news(&mut self) -> bool {
+    /// Returns whether a warm-up task has caught up since the last call.
+    pub(crate) fn has_warm_up_caught_up(&mut self) -> bool {
         if self.standbys.is_subset(&self.caught_up) {
             return false;
         }
-        let caught_up = self.restorer.note_caught_up(self.surroundings.standby_rules.acceptable_lag);
-        let news: Vec<TaskId> = caught_up.difference(&self.caught_up).copied().collect();
-        self.caught_up.extend(&news);
-        news.iter().any(|task| self.warm_ups.contains(task))
+        let caught_up = self.restorer.note_caught_up(self.context.standby_rules.acceptable_lag);
+        let newly_caught_up: Vec<TaskId> = caught_up.difference(&self.caught_up).copied().collect();
+        self.caught_up.extend(&newly_caught_up);
+        newly_caught_up.iter().any(|task| self.warm_ups.contains(task))
     }
 
-    /// Says whether no task waits to run.
+    /// Returns whether no active task is waiting to be opened or restored.
     pub(crate) fn is_empty(&self) -> bool {
         self.unclaimed.is_empty() && self.restorer.is_idle()
     }
 
-    /// Says whether tasks of others are followed.
-    pub(crate) fn follow_any(&self) -> bool {
+    /// Returns whether the thread has standby tasks.
+    pub(crate) fn has_standbys(&self) -> bool {
         !self.standbys.is_empty()
     }
 
-    /// Says whether state is being restored for a task that is to run.
+    /// Returns whether an active task is being restored.
     pub(crate) fn is_restoring(&self) -> bool {
         !self.restorer.is_idle()
     }
@@ -135,8 +136,8 @@ impl PendingTasks {
         self.restorer.progress()
     }
 
-    /// Opens what can be opened, restores for at most `timeout`, and returns the tasks that can run. `before_open` is called
-    /// for each that is to run before its changelogs are looked at.
+    /// Opens the tasks whose directories are free, restores for at most `timeout`, and returns the tasks that
+    /// are ready. `before_open` is called for each active task before its changelog offsets are looked up.
     ///
     /// # Errors
     /// [`ThreadError`] if state cannot be opened or restored.
@@ -150,38 +151,38 @@ impl PendingTasks {
             self.unclaimed.remove(&task);
             before_open(task)?;
             let state = match claimed {
-                Claimed::Followed(state) => state,
+                Claimed::Standby(state) => state,
                 Claimed::Closed(directory) => self.open(task, directory)?,
             };
-            self.restore(task, state, Purpose::Run)?;
+            self.restore(task, state, Purpose::Active)?;
         }
         let open = self.restorer.standbys();
         for task in self.standbys.difference(&open).copied().collect::<Vec<_>>() {
-            if let Some(directory) = self.surroundings.directory.claim(task) {
+            if let Some(directory) = self.context.directory.claim(task) {
                 let state = self.open(task, directory)?;
-                self.restore(task, state, Purpose::Follow)?;
+                self.restore(task, state, Purpose::Standby)?;
             }
         }
-        let now = self.surroundings.clock.now().monotonic;
-        if now >= self.next_look {
-            self.next_look = now + TIME_BETWEEN_LOOKS;
-            self.restorer.look_around()?;
+        let now = self.context.clock.now().monotonic;
+        if now >= self.next_lag_refresh {
+            self.next_lag_refresh = now + LAG_REFRESH_INTERVAL;
+            self.restorer.refresh_lags()?;
         }
         self.restorer.restore(timeout)
     }
 
-    /// Takes the state of a task over, unless another thread still has it.
+    /// Claims the state of a task, unless another thread still holds it.
     fn claim(&mut self, task: TaskId) -> Result<Option<Claimed>, ThreadError> {
         if let Some(state) = self.restorer.take_standby(task)? {
-            return Ok(Some(Claimed::Followed(state)));
+            return Ok(Some(Claimed::Standby(state)));
         }
-        Ok(self.surroundings.directory.claim(task).map(Claimed::Closed))
+        Ok(self.context.directory.claim(task).map(Claimed::Closed))
     }
 
-    /// Restores the state of a task; wipes it first if it belongs to a changelog that is gone.
+    /// Starts restoring a task, wiping its state first if the changelog was recreated.
     ///
     /// # Errors
-    /// [`ThreadError`] if state cannot be opened or the changelogs not be found.
+    /// [`ThreadError`] if the state cannot be opened or the changelog offsets cannot be listed.
     pub(crate) fn restore(
         &mut self,
         task: TaskId,
@@ -191,7 +192,7 @@ impl PendingTasks {
         let Accepted::Ahead(state) = self.restorer.add(task, state, purpose)? else {
             return Ok(());
         };
-        tracing::warn!(%task, "state is ahead of its changelog, which was replaced: restoring all of it");
+        tracing::warn!(%task, "local state is ahead of its changelog; wiping it and restoring from scratch");
         let Some(directory) = state.into_directory() else {
             return Ok(());
         };
@@ -200,22 +201,23 @@ impl PendingTasks {
         self.restorer.add(task, state, purpose).map(drop)
     }
 
-    /// Makes the state durable that is followed, writes down how far it has come, and deletes what is too old to be used again.
+    /// Flushes and checkpoints the state of these tasks, and deletes task directories that are too old to
+    /// reuse.
     ///
     /// # Errors
     /// [`ThreadError::Open`].
     pub(crate) fn save_positions(&self) -> Result<(), ThreadError> {
-        if let Err(error) = self.surroundings.directory.delete_unused(MAX_UNUSED) {
-            tracing::warn!(%error, "the state of tasks that are elsewhere is not deleted");
+        if let Err(error) = self.context.directory.delete_unused(MAX_UNUSED) {
+            tracing::warn!(%error, "cannot delete the state of unassigned tasks");
         }
         self.restorer.save_positions()
     }
 
     fn open(&self, task: TaskId, directory: TaskDirectory) -> Result<TaskState, ThreadError> {
         directory.wipe_if_old(MAX_UNUSED).map_err(|source| ThreadError::Open { task, source })?;
-        let location = StateLocation::Disk { directory, memory: &self.surroundings.memory };
+        let location = StateLocation::Disk { directory, memory: &self.context.memory };
         let state: Result<TaskState, StateError> =
-            TaskState::open(&self.surroundings.topology, task, location);
+            TaskState::open(&self.context.topology, task, location);
         state.map_err(|source| ThreadError::Open { task, source })
     }
 }

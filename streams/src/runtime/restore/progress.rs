@@ -1,40 +1,41 @@
-//! How far and how fast state is restored, for the outside and for the log.
+//! Measures and logs the progress and rate of state restoration.
 
 use std::time::Duration;
 
-/// How often a long restore is told of.
+/// How often the progress of a long restore is logged.
 const TIME_BETWEEN_LOGS: Duration = Duration::from_secs(10);
 
-/// How far the state of an application is restored that its tasks need to run.
+/// The progress of state restoration for an application's active tasks.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RestoreProgress {
-    /// Tasks that wait for their state.
+    /// The number of tasks being restored.
     pub tasks: usize,
-    /// Records that were read since the first of them began to wait, also for those that run by now.
+    /// Records restored since the first of these tasks began restoring, including those of tasks that have
+    /// finished.
     pub restored_records: u64,
     /// The bytes of these records, uncompressed.
     pub restored_bytes: u64,
-    /// Records that are left to read; some of them may be markers of transactions.
+    /// Records left to restore, including transaction markers.
     pub remaining_records: u64,
-    /// How many records were read in a second, on average.
+    /// The average restore rate.
     pub records_per_second: u64,
-    /// How long the rest takes at this rate; nothing before the first records.
+    /// The estimated remaining time at this rate; `None` before the first records.
     pub time_left: Option<Duration>,
 }
 
 impl RestoreProgress {
-    /// Adds that of another thread.
+    /// Adds the progress of another thread.
     pub(crate) fn add(&mut self, other: &Self) {
         self.tasks += other.tasks;
         self.restored_records += other.restored_records;
         self.restored_bytes += other.restored_bytes;
         self.remaining_records += other.remaining_records;
         self.records_per_second += other.records_per_second;
-        // Threads restore side by side: the slowest one decides.
+        // Threads restore in parallel, so the slowest one determines the remaining time.
         self.time_left = self.time_left.max(other.time_left);
     }
 
-    /// Says how fast that was, if it took `elapsed`.
+    /// Computes the rate and remaining time, given the time `elapsed` so far.
     fn measure(&mut self, elapsed: Duration) {
         let elapsed_ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
         let rate = self.restored_records.saturating_mul(1_000).checked_div(elapsed_ms);
@@ -43,26 +44,26 @@ impl RestoreProgress {
     }
 }
 
-/// Measures the restore of a thread and tells from time to time how far a long one has come.
+/// Times the restore of a thread and periodically logs its progress.
 #[derive(Debug, Default)]
 pub(crate) struct RestoreWatch {
-    /// When the restore began, and when it was told of last.
+    /// When the restore began, and when it was last logged.
     times: Option<(Duration, Duration)>,
 }
 
 impl RestoreWatch {
-    /// Adds to the progress at `now` how fast it is, and logs it if that is due.
+    /// Fills in the rate and remaining time of `progress`, and logs it when due.
     pub(crate) fn note(&mut self, now: Duration, progress: &mut RestoreProgress) {
         if progress.tasks == 0 {
             self.times = None;
             return;
         }
-        let (began, told) = self.times.get_or_insert((now, now));
+        let (began, logged) = self.times.get_or_insert((now, now));
         progress.measure(now.saturating_sub(*began));
-        if now.saturating_sub(*told) < TIME_BETWEEN_LOGS {
+        if now.saturating_sub(*logged) < TIME_BETWEEN_LOGS {
             return;
         }
-        *told = now;
+        *logged = now;
         let RestoreProgress { tasks, restored_records, restored_bytes, remaining_records, .. } = *progress;
         tracing::info!(
             tasks,
@@ -81,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_restore_tells_how_fast_it_is_and_how_long_it_will_take() {
+    fn restore_reports_rate_and_remaining_time() {
         let mut watch = RestoreWatch::default();
         let mut first = RestoreProgress { tasks: 2, remaining_records: 900, ..RestoreProgress::default() };
         watch.note(Duration::from_secs(5), &mut first);
@@ -95,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_restore_is_measured_anew() {
+    fn rate_is_reset_for_the_next_restore() {
         let mut watch = RestoreWatch::default();
         watch.note(Duration::ZERO, &mut RestoreProgress { tasks: 1, ..RestoreProgress::default() });
         watch.note(Duration::from_secs(60), &mut RestoreProgress::default());

@@ -1,7 +1,7 @@
-//! What the records of a changelog make of its store.
+//! Converts changelog records into store changes.
 //!
-//! Those of the application's own are rows already. The records of a table's source topic are read as when they were processed,
-//! and what was left out then is left out again.
+//! The records of an internal changelog are already store rows. The records of a table's source topic are
+//! decoded as during processing, and records that were skipped then are skipped again.
 
 use tidemill_client::ConsumedBatch;
 
@@ -14,7 +14,7 @@ use crate::state::{Changes, StoreKind, StoreTimes, restore_change};
 use crate::task_id::TaskId;
 use crate::topology::SourceChangelog;
 
-/// Rows that were read, and how far event time came with them.
+/// Restored changes and the event times that they reach.
 #[derive(Default)]
 pub(super) struct RestoredRows {
     pub(crate) changes: Changes,
@@ -22,10 +22,10 @@ pub(super) struct RestoredRows {
 }
 
 impl RestoredRows {
-    /// Reads batches of a changelog of the application's own.
+    /// Reads batches of an internal changelog.
     ///
     /// # Errors
-    /// [`ThreadError::Batch`] if one is damaged.
+    /// [`ThreadError::Batch`] if a batch is corrupt.
     pub(super) fn of_changelog(
         store: (usize, StoreKind),
         batches: &[&ConsumedBatch],
@@ -37,7 +37,7 @@ impl RestoredRows {
                     let partition = batch.topic_partition().clone();
                     ThreadError::Batch { partition, source }
                 })?;
-                // A changelog's key is never null; what has none was not written by a store.
+                // Stores never write null keys, so such a record came from another producer.
                 if let Some(key) = record.key {
                     restored.add(store, key, (record.value, record.timestamp));
                 }
@@ -50,7 +50,7 @@ impl RestoredRows {
         restore_change(&mut self.changes, store, key, (value, timestamp));
         let kind = store.1;
         let last_row_ms = match kind {
-            // The key of its record has no time.
+            // A versioned changelog key contains no timestamp.
             StoreKind::Versioned { .. } => timestamp,
             _ => kind.row_format().and_then(|format| format.time_of(key)).unwrap_or(-1),
         };
@@ -58,7 +58,7 @@ impl RestoredRows {
     }
 }
 
-/// A table that is restored from the topic it is read from.
+/// A table that is restored from its source topic.
 pub(super) struct SourceTable<'a> {
     pub(crate) task: TaskId,
     pub(crate) store: (usize, StoreKind),
@@ -69,10 +69,10 @@ pub(super) struct SourceTable<'a> {
 }
 
 impl SourceTable<'_> {
-    /// Reads batches of the topic; `times` is how far event time had come before.
+    /// Reads batches of the topic; `times` are the store's event times before them.
     ///
     /// # Errors
-    /// [`ThreadError`] if a batch is damaged, or a record cannot be read and is not to be left out.
+    /// [`ThreadError`] if a batch is corrupt, or a record cannot be decoded and must not be skipped.
     pub(crate) fn read(
         &self,
         batches: &[&ConsumedBatch],
@@ -87,8 +87,8 @@ impl SourceTable<'_> {
                         restored.add(self.store, &row.key, (row.value.as_deref(), row.timestamp));
                     }
                     Ok(_) => {}
-                    // It was told of when it was processed.
-                    Err(QueueError::Deserialize { .. }) if self.undecodable.is_left_out => {}
+                    // Already reported when the record was processed.
+                    Err(QueueError::Deserialize { .. }) if self.undecodable.is_skipped => {}
                     Err(error) => return Err(ThreadError::Task(self.failed(batch, error))),
                 }
             }
@@ -96,7 +96,7 @@ impl SourceTable<'_> {
         Ok(restored)
     }
 
-    /// Returns the time before which a table with versions takes no more of them.
+    /// Returns the start of the history retention; a versioned table drops older updates.
     fn history_start_ms(&self, times: StoreTimes) -> i64 {
         match self.store.1 {
             StoreKind::Versioned { history_ms } => times.last_row_ms.saturating_sub(history_ms),

@@ -1,11 +1,11 @@
-//! Brings the state of tasks up to the end of their changelogs before they process anything, and follows the changelogs of
-//! tasks that others run.
+//! Consumes changelogs to restore active tasks before they process records, and to keep standby tasks up to
+//! date.
 //!
-//! A store is read from the offset that was committed with it, or from the beginning if there is none, up to the end the
-//! changelog had when the restore began; the task is the changelog's only writer. With transactions, one that an earlier
-//! owner left open holds the restore up until it is ended: its records count or do not count. State that claims to be ahead of
-//! its changelog belongs to a changelog that is gone, and is wiped. A standby is the same without an end; but a table that is
-//! restored from its source topic is followed no further than its task has come.
+//! A store is restored from its checkpointed offset, or from the beginning, up to the changelog's end offset
+//! at the start of the restore; the task is the changelog's only writer. A transaction that a previous owner
+//! left open blocks the restore until it commits or aborts. State that is ahead of its changelog belongs to a
+//! deleted changelog and is wiped. A standby is restored the same way without an end offset, except that a
+//! table restored from its source topic stops at the committed offset of the active task.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -18,53 +18,53 @@ use super::progress::RestoreProgress;
 use super::restored_rows::{RestoredRows, SourceTable};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::state::TaskState;
-use crate::runtime::thread::shared_context::TaskSurroundings;
-use crate::state::PublishedCopies;
+use crate::runtime::thread::shared_context::SharedTaskContext;
+use crate::state::PublishedStaleStores;
 use crate::task_id::TaskId;
 
-/// A restore of so many records is a long one.
+/// A restore of at least this many records is announced to the backend as a long one.
 const LONG_RESTORE: i64 = 1_000_000;
 
-/// The tasks of a thread that are being restored or followed.
+/// The restoring and standby tasks of a thread, and their restore consumer.
 pub(crate) struct Restorer {
-    surroundings: Arc<TaskSurroundings>,
+    context: Arc<SharedTaskContext>,
     consumer: BlockingConsumer,
     changelogs: Changelogs,
     tasks: BTreeMap<TaskId, RestoringTask>,
-    /// What was read since tasks wait to run.
+    /// The totals restored for active tasks since the current restore began.
     restored: RestoreProgress,
 }
 
 struct RestoringTask {
-    /// In front of the state, which is closed when nobody reads it any more.
-    _copies: PublishedCopies,
+    /// Declared before `state`, so that queries lose access before the state is closed.
+    _stale_stores: PublishedStaleStores,
     state: TaskState,
     purpose: Purpose,
     is_long: bool,
-    /// What is left to read.
+    /// The changelogs with records left to read.
     changelogs: HashMap<TopicPartition, Changelog>,
-    /// What was read to its end. That of a source topic moves, as long as another member runs the task.
+    /// The changelogs read to their end. A source topic's end advances while another member runs the task.
     done: HashMap<TopicPartition, Changelog>,
     restored_records: u64,
 }
 
-/// What state is restored for.
+/// The reason for restoring a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// The task runs here as soon as it is restored.
-    Run,
-    /// Another member runs the task.
-    Follow,
+    /// The task is active here and runs as soon as it is restored.
+    Active,
+    /// The task is a standby; another member runs it.
+    Standby,
 }
 
 #[derive(Clone, Copy)]
 struct Changelog {
     store: usize,
-    /// The greatest number if there is no end.
+    /// `i64::MAX` for a standby that reads indefinitely.
     end_offset: i64,
 }
 
-/// Whether state can be brought up to its changelog.
+/// Whether existing state can be restored incrementally.
 pub(crate) enum Accepted {
     /// It is being restored, or has nothing to restore.
     Yes,
@@ -73,14 +73,14 @@ pub(crate) enum Accepted {
 }
 
 impl Restorer {
-    /// Makes a restorer with a consumer of its own.
+    /// Creates a restorer with a consumer of its own.
     pub(crate) fn new(
-        surroundings: Arc<TaskSurroundings>,
+        context: Arc<SharedTaskContext>,
         consumer: BlockingConsumer,
         changelogs: Changelogs,
     ) -> Self {
         let restored = RestoreProgress::default();
-        Self { surroundings, consumer, changelogs, tasks: BTreeMap::new(), restored }
+        Self { context, consumer, changelogs, tasks: BTreeMap::new(), restored }
     }
 
     /// Begins to restore the state of `task`.
@@ -98,11 +98,11 @@ impl Restorer {
         for (store, position) in state.changelog_positions() {
             let (partition, is_source) = self.changelogs.of_store(store, task.partition);
             let range = self.changelogs.range(&partition, is_source).map_err(ThreadError::Changelog)?;
-            if position > range.last_credible {
+            if position > range.max_valid_offset {
                 return Ok(Accepted::Ahead(state));
             }
             let position = position.max(range.start_offset);
-            let has_end = purpose == Purpose::Run || is_source;
+            let has_end = purpose == Purpose::Active || is_source;
             let end_offset = if has_end { range.end_offset } else { i64::MAX };
             if position < end_offset {
                 changelogs.insert(partition.clone(), Changelog { store, end_offset });
@@ -112,7 +112,7 @@ impl Restorer {
                 done.insert(partition, Changelog { store, end_offset: position });
             }
         }
-        if purpose == Purpose::Run {
+        if purpose == Purpose::Active {
             if self.is_idle() {
                 self.restored = RestoreProgress::default();
             }
@@ -122,12 +122,12 @@ impl Restorer {
         }
         let count =
             |(partition, position): &(TopicPartition, i64)| changelogs[partition].end_offset - position;
-        let is_long = purpose == Purpose::Run && positions.iter().map(count).sum::<i64>() >= LONG_RESTORE;
+        let is_long = purpose == Purpose::Active && positions.iter().map(count).sum::<i64>() >= LONG_RESTORE;
         if is_long {
             state.note_restore(true);
         }
         let restoring = RestoringTask {
-            _copies: state.publish_copies(&self.surroundings.published),
+            _stale_stores: state.publish_stale_stores(&self.context.published),
             state,
             purpose,
             is_long,
@@ -140,28 +140,28 @@ impl Restorer {
         Ok(Accepted::Yes)
     }
 
-    /// Reads what is left to read, some of it from these positions on.
+    /// Assigns the unfinished changelogs to the consumer and seeks to `positions`.
     fn read_from(&self, positions: Vec<(TopicPartition, i64)>) -> Result<(), ThreadError> {
         self.assign()?;
         positions.into_iter().try_for_each(|(partition, position)| {
-            self.consumer.seek(&partition, position).map_err(consumer_refused("seek in a changelog"))
+            self.consumer.seek(&partition, position).map_err(consumer_error("seek in a changelog"))
         })
     }
 
-    /// Gives up the restore of a task that was to run here.
+    /// Cancels the restore of an active task.
     ///
     /// # Errors
-    /// [`ThreadError::Consumer`] if the consumer refuses.
+    /// [`ThreadError::Consumer`] if a consumer operation fails.
     pub(crate) fn remove(&mut self, task: TaskId) -> Result<(), ThreadError> {
-        self.take(task, Purpose::Run).map(drop)
+        self.take(task, Purpose::Active).map(drop)
     }
 
-    /// Returns the state of a task that was followed, and follows it no more.
+    /// Removes a standby task and returns its state.
     ///
     /// # Errors
-    /// [`ThreadError::Consumer`] if the consumer refuses.
+    /// [`ThreadError::Consumer`] if a consumer operation fails.
     pub(super) fn take_standby(&mut self, task: TaskId) -> Result<Option<TaskState>, ThreadError> {
-        self.take(task, Purpose::Follow)
+        self.take(task, Purpose::Standby)
     }
 
     fn take(&mut self, task: TaskId, purpose: Purpose) -> Result<Option<TaskState>, ThreadError> {
@@ -173,27 +173,27 @@ impl Restorer {
         Ok(taken.map(|task| task.state))
     }
 
-    /// Returns the tasks that are followed.
+    /// Returns the standby tasks.
     pub(crate) fn standbys(&self) -> BTreeSet<TaskId> {
-        self.followed().map(|(task, _)| *task).collect()
+        self.standby_tasks().map(|(task, _)| *task).collect()
     }
 
-    fn followed(&self) -> impl Iterator<Item = (&TaskId, &RestoringTask)> {
-        self.tasks.iter().filter(|(_, task)| task.purpose == Purpose::Follow)
+    fn standby_tasks(&self) -> impl Iterator<Item = (&TaskId, &RestoringTask)> {
+        self.tasks.iter().filter(|(_, task)| task.purpose == Purpose::Standby)
     }
 
-    /// Returns the followed tasks of which at most `acceptable_lag` records are missing; they count as up to date from now on.
+    /// Returns the standbys that lag by at most `acceptable_lag` records, and marks their state as current.
     pub(super) fn note_caught_up(&self, acceptable_lag: i64) -> BTreeSet<TaskId> {
         let lag = |task: &RestoringTask| {
             let lags = task.changelogs.iter().map(|(partition, changelog)| self.lag(partition, changelog));
             lags.sum::<Option<i64>>()
         };
-        let followed = self.followed().filter(|(_, task)| lag(task).is_some_and(|lag| lag <= acceptable_lag));
-        let noted = followed.inspect(|(_, task)| task.state.note_current());
+        let caught_up = self.standby_tasks().filter(|(_, task)| lag(task).is_some_and(|lag| lag <= acceptable_lag));
+        let noted = caught_up.inspect(|(_, task)| task.state.note_current());
         noted.map(|(task, _)| *task).collect()
     }
 
-    /// Returns how many records of a changelog are left to read; nothing before the first answer.
+    /// Returns how many records of a changelog are left to read; `None` before the first fetch response.
     fn lag(&self, partition: &TopicPartition, changelog: &Changelog) -> Option<i64> {
         if changelog.end_offset == i64::MAX {
             return self.consumer.lag(partition);
@@ -202,11 +202,12 @@ impl Restorer {
         Some((changelog.end_offset - position).max(0))
     }
 
-    /// Tells those who read copies how much these lack, and goes on with source topics as far as their tasks have come.
+    /// Publishes the lag of each store to queries, and advances standbys of source topics to the committed
+    /// offsets.
     ///
     /// # Errors
-    /// [`ThreadError::Consumer`] if the consumer refuses.
-    pub(super) fn look_around(&mut self) -> Result<(), ThreadError> {
+    /// [`ThreadError::Consumer`] if a consumer operation fails.
+    pub(super) fn refresh_lags(&mut self) -> Result<(), ThreadError> {
         for task in self.tasks.values() {
             for (partition, changelog) in &task.changelogs {
                 if let Some(lag) = self.lag(partition, changelog) {
@@ -214,7 +215,7 @@ impl Restorer {
                 }
             }
         }
-        let waiting = self.followed().flat_map(|(_, task)| task.done.keys().cloned());
+        let waiting = self.standby_tasks().flat_map(|(_, task)| task.done.keys().cloned());
         let waiting: Vec<TopicPartition> = waiting.collect();
         if waiting.is_empty() {
             return Ok(());
@@ -222,7 +223,7 @@ impl Restorer {
         let committed = match self.changelogs.committed(&waiting) {
             Ok(committed) => committed,
             Err(error) => {
-                tracing::warn!(%error, "copies of tables are not brought up to date for the moment");
+                tracing::warn!(%error, "cannot fetch committed offsets; standby source tables will catch up later");
                 return Ok(());
             }
         };
@@ -241,7 +242,7 @@ impl Restorer {
         if positions.is_empty() { Ok(()) } else { self.read_from(positions) }
     }
 
-    /// Makes the state of all tasks durable and writes down how far it has come.
+    /// Flushes and checkpoints the state of all tasks.
     ///
     /// # Errors
     /// [`ThreadError::Open`].
@@ -251,15 +252,15 @@ impl Restorer {
         })
     }
 
-    /// Says whether nothing is being restored that is to run here.
+    /// Returns whether no active task is being restored.
     pub(crate) fn is_idle(&self) -> bool {
-        self.tasks.values().all(|task| task.purpose == Purpose::Follow)
+        self.tasks.values().all(|task| task.purpose == Purpose::Standby)
     }
 
-    /// Returns how much was restored since tasks wait to run here, and how much is left.
+    /// Returns the restore progress of the active tasks.
     pub(crate) fn progress(&self) -> RestoreProgress {
         let mut progress = RestoreProgress::default();
-        for task in self.tasks.values().filter(|task| task.purpose == Purpose::Run) {
+        for task in self.tasks.values().filter(|task| task.purpose == Purpose::Active) {
             progress.tasks += 1;
             for (partition, changelog) in &task.changelogs {
                 let left = self.lag(partition, changelog).unwrap_or_default();
@@ -273,7 +274,8 @@ impl Restorer {
         progress
     }
 
-    /// Reads changelogs, waiting at most `timeout` for records that a task needs to run, and returns the tasks that are done.
+    /// Polls the changelogs and returns the fully restored active tasks. Waits at most `timeout`, and only
+    /// while an active task is restoring.
     ///
     /// # Errors
     /// [`ThreadError`] if changelogs cannot be read or state cannot be written.
@@ -290,7 +292,7 @@ impl Restorer {
             }
             self.finish_changelogs()?;
         }
-        let done = |task: &RestoringTask| task.purpose == Purpose::Run && task.changelogs.is_empty();
+        let done = |task: &RestoringTask| task.purpose == Purpose::Active && task.changelogs.is_empty();
         let finished: Vec<TaskId> =
             self.tasks.iter().filter(|(_, task)| done(task)).map(|(task, _)| *task).collect();
         let mut restored = Vec::new();
@@ -306,13 +308,13 @@ impl Restorer {
         Ok(restored)
     }
 
-    /// Reads no more of the changelogs that were read to their ends.
+    /// Unassigns the changelogs that were read to their end offsets.
     fn finish_changelogs(&mut self) -> Result<(), ThreadError> {
         let (consumer, mut any) = (&self.consumer, false);
         for RestoringTask { state, changelogs, done, .. } in self.tasks.values_mut() {
             changelogs.retain(|partition, changelog| {
-                // Behind the last record there may be markers of transactions, which a position steps over. A position that is not
-                // known, because its leader does not answer, says nothing.
+                // Use the consumer position, which also passes trailing transaction markers. An unknown
+                // position (the leader does not respond) counts as unfinished.
                 let is_read = |position| position >= changelog.end_offset;
                 if changelog.end_offset == i64::MAX || !consumer.position(partition).is_ok_and(is_read) {
                     return true;
@@ -336,19 +338,19 @@ impl Restorer {
             return Ok(());
         };
         let Changelog { store, end_offset } = changelog;
-        let spec = &self.surroundings.topology.stores()[store];
+        let spec = &self.context.topology.stores()[store];
         let (rows, next_offset) = match &spec.source {
             None => (RestoredRows::of_changelog((store, spec.kind), batches)?, last.next_offset()),
             Some(source) => {
                 let (task, times) = (task.state.task(), task.state.times_of(store));
-                let undecodable = &self.surroundings.undecodable;
+                let undecodable = &self.context.undecodable;
                 let table = SourceTable { task, store: (store, spec.kind), source, end_offset, undecodable };
                 (table.read(batches, times)?, last.next_offset().min(end_offset))
             }
         };
         let records = rows.changes.len() as u64;
         task.restored_records += records;
-        if task.purpose == Purpose::Run {
+        if task.purpose == Purpose::Active {
             self.restored.restored_records += records;
             let sizes = batches.iter().map(|batch| batch.payload().len() as u64);
             self.restored.restored_bytes += sizes.sum::<u64>();
@@ -365,11 +367,11 @@ impl Restorer {
         if partitions.is_empty() && self.consumer.assignment().is_empty() {
             return Ok(());
         }
-        self.consumer.assign(partitions).map_err(consumer_refused("read changelogs"))
+        self.consumer.assign(partitions).map_err(consumer_error("read changelogs"))
     }
 }
 
-/// Makes an error of what a consumer said.
-pub(crate) fn consumer_refused<E: std::error::Error>(action: &'static str) -> impl Fn(E) -> ThreadError {
+/// Returns a function that wraps the error of a consumer operation.
+pub(crate) fn consumer_error<E: std::error::Error>(action: &'static str) -> impl Fn(E) -> ThreadError {
     move |error| ThreadError::Consumer { action, reason: error.to_string() }
 }

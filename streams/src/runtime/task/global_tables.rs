@@ -1,7 +1,7 @@
-//! The tables that every instance has whole: all tasks read them, none writes them.
+//! Global tables and stores: fully replicated in every instance and read-only for ordinary tasks.
 //!
-//! Most are copies of topics: a record is a row of the store as it is, so that nothing is decoded on the way. A processor of
-//! the user's own makes rows of records in tasks that exist for that alone, one for each partition of its topic.
+//! A global table copies the records of its topic into the store without deserializing them. A global store
+//! with a user processor is updated by dedicated tasks, one per partition of its topic.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -25,10 +25,10 @@ use crate::state::{
 use crate::task_id::TaskId;
 use crate::topology::{NodeRole, Topology};
 
-/// Records that a processor of the user's own is given at once.
+/// The run size for the processor of a global store.
 const MAX_RUN_RECORDS: usize = 1_000;
 
-/// See the module.
+/// The global tables and stores of an application, which share one backend.
 pub(crate) struct GlobalTables {
     topology: Topology,
     application_id: String,
@@ -41,16 +41,16 @@ struct GlobalTable {
     topic: String,
     store: usize,
     sub_topology: usize,
-    /// The tasks of the user's own processor by partition, where it has one.
+    /// The tasks of the user processor by partition, if there is one.
     tasks: Mutex<BTreeMap<i32, Task>>,
     drops: Mutex<DropLog>,
 }
 
 impl GlobalTables {
-    /// Finds the global tables of a topology, whose rows `open` keeps.
+    /// Finds the global tables of a topology; `open` creates their backend.
     ///
     /// # Errors
-    /// What `open` says.
+    /// The error of `open`.
     pub(crate) fn new(
         topology: &Topology,
         application_id: &str,
@@ -86,7 +86,6 @@ impl GlobalTables {
         self.tables.iter().map(|table| table.topic.as_str())
     }
 
-    /// Returns where the rows are.
     pub(crate) fn backend(&self) -> &Arc<dyn StateBackend> {
         &self.backend
     }
@@ -106,8 +105,8 @@ impl GlobalTables {
         }
     }
 
-    /// Applies records of a partition, which are visible then. `end_offset` is the offset after the last, `wall_ms` what the
-    /// machine's clock shows.
+    /// Applies records of a partition and makes them visible. `end_offset` is the offset after the last
+    /// record, `wall_ms` the wall-clock time.
     ///
     /// # Errors
     /// [`TaskError`] if a record cannot be read or processed, or rows cannot be written.
@@ -150,9 +149,9 @@ impl GlobalTables {
         task.push(&partition.topic, records, end_offset)?;
         while task.process(MAX_RUN_RECORDS)? > 0 {}
         let prepared = task.prepare_commit()?;
-        // Nothing follows the processor.
+        // The processor has no downstream nodes.
         task.take_output();
-        // Nothing stays in memory, since the tasks of other partitions may change the same rows.
+        // Cache nothing, since the tasks of other partitions may change the same rows.
         task.finish_commit(&prepared, &[], 0)
     }
 

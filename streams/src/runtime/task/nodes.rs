@@ -1,7 +1,8 @@
-//! The nodes of a task: drives runs through their processors, depth first.
+//! Passes runs (batches of consecutive records) through the processor nodes of a task, depth first.
 //!
-//! A run goes through a node as a whole unless one record reaches a store or a topic twice below it: then record by
-//! record, so that the outcome is that of one record after the other. `failed_records` says when it is so everywhere.
+//! A node normally processes a whole run in one call. If a record can reach the same store or topic by two
+//! paths below the node, the run is split into single records, so that the result equals record-at-a-time
+//! processing. `failed_records` can force single records at every node.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -24,11 +25,11 @@ use crate::runtime::metrics::node_counts::NodeCounts;
 use crate::task_id::TaskId;
 use crate::topology::{NodeRole, NodeSetup, SubTopology, Topology};
 
-/// See the module.
+/// The processor instances of one task, with their stores, output and punctuations.
 pub(super) struct Nodes {
     id: TaskId,
     topology: Topology,
-    /// By position in the topology's list of nodes; only this sub-topology's are there.
+    /// Indexed like the topology's nodes; `None` for sources and for other sub-topologies.
     processors: Vec<Option<Box<dyn RunProcessor>>>,
     pub(crate) stores: TaskStores,
     pub(crate) output: Vec<OutgoingRecord>,
@@ -48,7 +49,7 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    /// Makes the processors of a task.
+    /// Creates the processors of a task.
     pub(crate) fn new(topology: &Topology, id: TaskId, setup: &NodeSetup<'_>, stores: TaskStores) -> Self {
         let mut processors: Vec<Option<Box<dyn RunProcessor>>> =
             topology.nodes().iter().map(|_| None).collect();
@@ -79,13 +80,13 @@ impl Nodes {
         }
     }
 
-    /// Says what the machine's clock shows.
+    /// Sets the wall-clock time.
     pub(super) fn set_wall_clock(&mut self, wall_ms: i64) {
         self.time.wall_ms = wall_ms;
         self.drops.wall_ms = wall_ms;
     }
 
-    /// Says how far stream time had come when the task ran before.
+    /// Restores the stream time that the task had reached before.
     pub(crate) fn resume(&mut self, stream_time_ms: i64) {
         self.time.stream_ms = self.time.stream_ms.max(stream_time_ms);
     }
@@ -100,7 +101,7 @@ impl Nodes {
         self.punctuations.next_due_ms(PunctuationType::StreamTime)
     }
 
-    /// Returns when the clock of the machine makes a punctuation due, in milliseconds.
+    /// Returns the wall-clock time of the next punctuation, in milliseconds.
     pub(crate) fn next_wall_clock_ms(&self) -> Option<i64> {
         self.punctuations.next_due_ms(PunctuationType::WallClockTime)
     }
@@ -133,7 +134,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// Forwards what was held back.
+    /// Makes every node forward its buffered records.
     ///
     /// # Errors
     /// [`TaskError`] if a node fails or panics.
@@ -141,7 +142,7 @@ impl Nodes {
         self.guarded(|nodes| nodes.each(|processor, context| processor.flush(context)))
     }
 
-    /// Does the punctuations of `kind` that are due, and says whether there were any.
+    /// Fires the due punctuations of `kind`, and returns whether there were any.
     ///
     /// # Errors
     /// [`TaskError`] if a node fails or panics.
@@ -157,18 +158,19 @@ impl Nodes {
             any = true;
             self.metrics.punctuations += 1;
             self.guarded(|nodes| {
-                let is_alone = nodes.failed_records.are_alone();
-                nodes.call((node, is_alone), |processor, context| processor.punctuate(id, now_ms, context))
+                let is_isolated = nodes.failed_records.is_one_by_one();
+                nodes.call((node, is_isolated), |processor, context| processor.punctuate(id, now_ms, context))
             })?;
         }
         Ok(any)
     }
 
-    /// Calls [`Operator::close`](crate::operator::interface::Operator::close) of every node; what panics there is logged.
+    /// Calls [`Operator::close`](crate::operator::interface::Operator::close) of every node, logging any
+    /// panic.
     pub(crate) fn close(&mut self) {
         for processor in self.processors.iter_mut().flatten() {
             if catch_unwind(AssertUnwindSafe(|| processor.close())).is_err() {
-                tracing::error!(task = %self.id, "a processor panicked while it was closed");
+                tracing::error!(task = %self.id, "a processor panicked while closing");
             }
         }
     }
@@ -184,26 +186,27 @@ impl Nodes {
         let topology = self.topology.clone();
         let nodes = &topology.sub_topologies()[self.id.sub_topology].nodes;
         nodes.iter().try_for_each(|node| {
-            // What a node makes now has nothing to do with what the one before it held back.
+            // This node's output is unrelated to the source record that the previous node flushed.
             self.failed_records.forget_source();
             self.call((*node, false), &call)
         })
     }
 
     fn drive(&mut self, node: usize, run: ErasedRun) -> Result<(), TaskError> {
-        let is_alone = self.failed_records.are_alone();
-        if run.len() > 1 && (is_alone || self.sub_topology().one_by_one.contains(&node)) {
+        let is_isolated = self.failed_records.is_one_by_one();
+        if run.len() > 1 && (is_isolated || self.sub_topology().one_by_one.contains(&node)) {
             return run.split().into_iter().try_for_each(|record| self.drive(node, record));
         }
-        if is_alone {
+        if is_isolated {
             self.failed_records.note_source(run.offset());
         }
         self.counts.add(node, run.len());
-        self.call((node, is_alone), |processor, context| processor.process(run, context))
+        self.call((node, is_isolated), |processor, context| processor.process(run, context))
     }
 
-    /// Calls a node's processor and drives what it forwards. The application may go on without what fails and `is_alone`.
-    fn call<C>(&mut self, (node, is_alone): (usize, bool), call: C) -> Result<(), TaskError>
+    /// Calls a node's processor and passes its output downstream. With `is_isolated` the input is a single
+    /// record, which the exception handler may skip on failure.
+    fn call<C>(&mut self, (node, is_isolated): (usize, bool), call: C) -> Result<(), TaskError>
     where
         C: FnOnce(&mut dyn RunProcessor, &mut OperatorContext<'_>) -> Result<(), ProcessError>,
     {
@@ -227,14 +230,14 @@ impl Nodes {
             failed_records: &mut self.failed_records,
             forwarded: Vec::new(),
         };
-        let called = if is_alone {
+        let called = if is_isolated {
             catch_unwind(AssertUnwindSafe(|| call(processor, &mut context)))
         } else {
             Ok(call(processor, &mut context))
         };
         if let Err(error) = outcome_of(called, self.id, &self.topology.nodes()[node].name) {
             let topic = self.topic.as_ref();
-            return if is_alone { self.failed_records.leave_out_current(topic, error) } else { Err(error) };
+            return if is_isolated { self.failed_records.skip_current(topic, error) } else { Err(error) };
         }
         for Forwarded { run, child } in context.forwarded {
             match child {
@@ -267,22 +270,22 @@ impl Nodes {
         F: FnOnce(&mut Self) -> Result<(), TaskError>,
     {
         self.failed_records.forget_source();
-        // Nothing of the task is used after a panic but its name.
+        // After a panic only the task id and node name are used.
         match catch_unwind(AssertUnwindSafe(|| call(self))) {
             Ok(outcome) => outcome,
             Err(panic) => Err(self.panicked(self.current_node, panic.as_ref())),
         }
     }
 
-    /// Makes the error of user code that panicked in `node`.
+    /// Creates the error of user code that panicked in `node`.
     pub(crate) fn panicked(&self, node: usize, panic: &(dyn Any + Send)) -> TaskError {
         let node = self.topology.nodes()[node].name.clone();
         TaskError::Panicked { task: self.id, node, message: message_of(panic) }
     }
 
-    /// Takes note of the end of a run; see [`FailedRecords`].
+    /// Records the end of a run; see [`FailedRecords`].
     pub(super) fn end_run(&mut self, length: usize) {
-        if self.failed_records.are_alone() {
+        if self.failed_records.is_one_by_one() {
             self.commit_requested |= self.failed_records.note_processed(length);
         }
     }
@@ -293,7 +296,7 @@ impl Nodes {
     }
 }
 
-/// Returns what went wrong in the code of a node, if anything did.
+/// Converts an error or panic of a node into a [`TaskError`].
 fn outcome_of(
     called: thread::Result<Result<(), ProcessError>>,
     task: TaskId,

@@ -1,4 +1,4 @@
-//! How far the time of a source partition had come, in the metadata of its committed offset, as Kafka Streams keeps it.
+//! Encodes the partition time in the metadata of a committed offset, in the format of Kafka Streams.
 //!
 //! ```text
 //! base64 of: u8 version = 2 | i64 big-endian, ms | metadata of processors
@@ -19,7 +19,7 @@ const VERSION: u8 = 2;
 /// One entry, the length of its key, and the key; the value follows.
 const FRONTIER_ENTRY: &[u8] = b"\0\0\0\x01\0\0\0\x11tidemill.frontier";
 
-/// Writes a time in milliseconds, and the event time of the next record if tasks are aligned.
+/// Encodes a partition time in milliseconds, and the event time of the next record if tasks are aligned.
 pub(crate) fn encode(time_ms: i64, frontier: Option<i64>) -> String {
     let mut bytes = vec![VERSION];
     bytes.extend_from_slice(&time_ms.to_be_bytes());
@@ -37,10 +37,10 @@ pub(crate) fn decode_frontier(metadata: &str) -> Option<i64> {
     Some(i64::from_be_bytes(*value.first_chunk()?))
 }
 
-/// Returns the times that were committed for partitions, of all at once.
+/// Fetches the committed partition times in one request.
 ///
 /// # Errors
-/// [`ThreadError`] if the group's coordinator does not answer.
+/// [`ThreadError`] if the group coordinator does not respond.
 pub(crate) fn committed(
     consumer: &BlockingConsumer,
     partitions: &[TopicPartition],
@@ -52,7 +52,7 @@ pub(crate) fn committed(
     Ok(committed.into_iter().map(|(partition, next)| (partition, decode(&next.metadata))).collect())
 }
 
-/// Reads a time; -1 if there is none.
+/// Decodes the partition time; -1 if there is none.
 pub(crate) fn decode(metadata: &str) -> i64 {
     let bytes = STANDARD.decode(metadata).unwrap_or_default();
     let time = bytes.split_first().and_then(|(_version, time)| time.first_chunk());
@@ -68,7 +68,7 @@ mod tests {
         assert_eq!(encode(258, None), "AgAAAAAAAAEC");
         assert_eq!(decode(&encode(258, Some(7))), 258);
         assert_eq!([None, Some(7)].map(|frontier| decode_frontier(&encode(258, frontier))), [None, Some(7)]);
-        // With the metadata of a processor behind it.
+        // Followed by processor metadata.
         assert_eq!(decode("AgAAAAAAAAECAAAAAA=="), 258);
         assert_eq!([decode(""), decode("a note")], [-1, -1]);
     }

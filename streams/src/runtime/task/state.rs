@@ -1,11 +1,11 @@
-//! The state of a task: its stores, the backends below them, and how far both have come.
+//! The state of a task: its stores, their backends and their changelog checkpoints.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use crate::operator::TaskStores;
 use crate::state::{
-    Changes, Emission, Expiry, LazyDatabase, MemoryBackend, PublishedCopies, PublishedState, PublishedStore,
+    Changes, Emission, Expiry, LazyDatabase, MemoryBackend, PublishedStaleStores, PublishedState, PublishedStore,
     StateBackend, StateError, StateMemory, StoreCheckpoint, StoreLayout, StoreSetup, StoreTimes,
     TaskDirectory, Views,
 };
@@ -16,11 +16,11 @@ use crate::topology::Topology;
 pub(crate) enum StateLocation<'a> {
     /// In memory, for tests.
     Memory,
-    /// In the task's folder.
+    /// In the task directory.
     Disk {
-        /// The folder.
+        /// The locked task directory.
         directory: TaskDirectory,
-        /// The memory its database shares.
+        /// The memory budget that the database shares.
         memory: &'a StateMemory,
     },
 }
@@ -30,7 +30,7 @@ pub(crate) struct TaskState {
     task: TaskId,
     stores: Vec<OpenStore>,
     backends: Vec<Arc<dyn StateBackend>>,
-    /// Kept until the backends are closed, so that no other thread opens the task before.
+    /// Dropped after the backends, so that no other thread opens the task before they are closed.
     directory: Option<TaskDirectory>,
 }
 
@@ -41,7 +41,7 @@ struct OpenStore {
     backend: usize,
     checkpoint: StoreCheckpoint,
     expiry: Option<Arc<Expiry>>,
-    /// How many records of its changelog it lacks while no task uses it.
+    /// The changelog lag in records, while the store is restoring or a standby.
     lag: Arc<AtomicI64>,
 }
 
@@ -126,7 +126,7 @@ impl TaskState {
         self.task
     }
 
-    /// Tells the process how far the state has come.
+    /// Publishes the sum of changelog offsets, which the assignor reports to the group leader.
     fn note_position(&self) {
         if let Some(directory) = &self.directory {
             let offsets = self.stores.iter().filter(|store| store.has_changelog);
@@ -134,21 +134,21 @@ impl TaskState {
         }
     }
 
-    /// Tells the process that the state is up to date from now on.
+    /// Marks the state as up to date with its changelogs.
     pub(crate) fn note_current(&self) {
         self.directory.iter().for_each(TaskDirectory::note_current);
     }
 
-    /// Makes what is committed durable and writes down how far it has come.
+    /// Flushes the committed state to disk and saves its changelog position.
     ///
     /// # Errors
-    /// [`StateError`] if a backend refuses or that cannot be written.
+    /// [`StateError`] if the flush or the write fails.
     pub(crate) fn save_position(&self) -> Result<(), StateError> {
         self.backends.iter().try_for_each(|backend| backend.flush())?;
         self.directory.as_ref().map_or(Ok(()), TaskDirectory::save_position)
     }
 
-    /// Closes everything and returns the task's folder.
+    /// Closes the backends and returns the task directory.
     pub(crate) fn into_directory(self) -> Option<TaskDirectory> {
         self.directory
     }
@@ -159,27 +159,27 @@ impl TaskState {
         restored.map(|store| (store.index, store.checkpoint.changelog_offset)).collect()
     }
 
-    /// Returns how far event time has come for a store.
+    /// Returns the event times that a store has reached.
     pub(crate) fn times_of(&self, store: usize) -> StoreTimes {
         let open = self.stores.iter().find(|open| open.index == store);
         open.map_or_else(StoreTimes::default, |open| open.checkpoint.times)
     }
 
-    /// Takes note of how many records of its changelog a store lacks.
+    /// Records the changelog lag of a store.
     pub(crate) fn note_lag(&self, store: usize, records: i64) {
         let stores = self.stores.iter().filter(|open| open.index == store);
         stores.for_each(|open| open.lag.store(records, Ordering::Relaxed));
     }
 
     /// See [`StateBackend::note_restore`].
-    pub(crate) fn note_restore(&self, is_going_on: bool) {
-        self.backends.iter().for_each(|backend| backend.note_restore(is_going_on));
+    pub(crate) fn note_restore(&self, is_restoring: bool) {
+        self.backends.iter().for_each(|backend| backend.note_restore(is_restoring));
     }
 
     /// Applies restored changes of one store, which reach up to `end_offset` (exclusive) and `times`.
     ///
     /// # Errors
-    /// [`StateError`] if the backend refuses.
+    /// [`StateError`] if the backend write fails.
     pub(crate) fn restore(
         &mut self,
         store: usize,
@@ -199,8 +199,8 @@ impl TaskState {
         Ok(())
     }
 
-    /// Makes the typed stores, as they stand, and readers of the global ones, which are in `globals`. If they are guarded, no value is
-    /// lost when the code panics that changes it.
+    /// Creates the typed stores of the task and readers for the global stores in `globals`. With
+    /// `is_guarded`, a stored value survives a panic in the code that updates it.
     pub(crate) fn make_stores(
         &self,
         topology: &Topology,
@@ -215,7 +215,7 @@ impl TaskState {
                 .nodes()
                 .iter()
                 .any(|node| node.stores().contains(&open.index) && !node.children.is_empty());
-            // What nobody hears of needs not be held back.
+            // Coalescing is pointless if no downstream node receives the updates.
             let emission = if is_followed { emission } else { Emission::EveryUpdate };
             stores.slots[open.index] = Some((spec.factory)(StoreSetup {
                 name: Arc::clone(&open.name),
@@ -251,7 +251,7 @@ impl TaskState {
     /// Applies a commit whose changelog records were acknowledged up to the given offsets (exclusive, by store).
     ///
     /// # Errors
-    /// [`StateError`] if a backend refuses.
+    /// [`StateError`] if a backend write fails.
     pub(crate) fn commit(
         &mut self,
         changes: &Changes,
@@ -283,20 +283,20 @@ impl TaskState {
         Ok(())
     }
 
-    /// Lets other threads read what is committed.
+    /// Creates the committed state available to queries.
     pub(crate) fn publish(&self, published: &PublishedState) {
         for open in &self.stores {
             published.publish(&open.name, self.task.partition, self.published_store(open, None));
         }
     }
 
-    /// Lets other threads read what is there, if they ask for copies that no task uses, until the result is dropped.
-    pub(crate) fn publish_copies(&self, published: &Arc<PublishedState>) -> PublishedCopies {
+    /// Creates the stores available to queries that accept stale stores, until the result is dropped.
+    pub(crate) fn publish_stale_stores(&self, published: &Arc<PublishedState>) -> PublishedStaleStores {
         let restored = self.stores.iter().filter(|open| open.has_changelog);
         let copy = |open: &OpenStore| {
             (Arc::clone(&open.name), self.published_store(open, Some(Arc::clone(&open.lag))))
         };
-        published.publish_copies(self.task.partition, restored.map(copy).collect())
+        published.publish_stale_stores(self.task.partition, restored.map(copy).collect())
     }
 
     fn published_store(&self, open: &OpenStore, lag: Option<Arc<AtomicI64>>) -> PublishedStore {
@@ -310,7 +310,7 @@ impl TaskState {
         }
     }
 
-    /// Takes the stores out of sight of other threads.
+    /// Creates the stores unavailable to queries.
     pub(crate) fn withdraw(&self, published: &PublishedState) {
         for open in &self.stores {
             published.withdraw(&open.name, self.task.partition);
@@ -347,7 +347,7 @@ fn open_database(
     open()
 }
 
-/// Returns what a backend must know of the store at a position of the topology's list.
+/// Returns the backend layout of the store at `index` in the topology.
 pub(super) fn layout(topology: &Topology, index: usize) -> StoreLayout {
     let spec = &topology.stores()[index];
     let expiry = spec.kind.retention_ms().zip(spec.kind.row_format());
@@ -365,7 +365,7 @@ mod tests {
     use crate::{Consumed, Grouped, Materialized, StreamsBuilder};
 
     #[test]
-    fn what_is_written_down_of_state_outlives_a_crash() {
+    fn saved_checkpoint_survives_a_crash() {
         let builder = StreamsBuilder::new();
         let words = builder.stream("words", Consumed::with(string(), string()));
         words.group_by_key(Grouped::inherited()).count(Materialized::named("counts"));

@@ -1,8 +1,10 @@
-//! A task: one sub-topology at one partition, driven by its single owner.
+//! A stream task: runs one sub-topology for one partition number, driven by a stream thread or the test
+//! driver.
 //!
-//! Records enter by [`Task::push`], are processed run by run by [`Task::process`] and leave through
-//! [`Task::take_output`]. A commit is in two halves, between which the owner has everything acknowledged:
-//! [`Task::prepare_commit`] and [`Task::finish_commit`]. After an error a task is only good for being dropped.
+//! Records enter through [`Task::push`], are processed in runs (batches of consecutive records) by
+//! [`Task::process`] and leave through [`Task::take_output`]. A commit has two phases,
+//! [`Task::prepare_commit`] and [`Task::finish_commit`]; between them the owner waits for all output to be
+//! acknowledged. After an error the task must be dropped.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -27,7 +29,7 @@ use crate::state::{Changes, Emission, PublishedState, StateBackend, StoreTimes, 
 use crate::task_id::TaskId;
 use crate::topology::{NodeRole, NodeSetup, Topology};
 
-/// See the module.
+/// The input queues, processors and state of one task.
 pub(crate) struct Task {
     id: TaskId,
     topology: Topology,
@@ -38,7 +40,7 @@ pub(crate) struct Task {
     needs_commit: bool,
     /// How many records were processed before the last commit.
     committed_records: u64,
-    /// Since when a queue is empty of which nothing is left to fetch.
+    /// Since when a queue has been empty with no consumer lag.
     idle_since: Option<Duration>,
 }
 
@@ -46,15 +48,15 @@ struct SourceQueue {
     topic: Arc<str>,
     node: usize,
     queue: Box<dyn PartitionQueue>,
-    /// What goes to the topic of dead letters once the offset of the record that could not be read is passed.
+    /// Dead-letter records of undecodable input, sent once processing has passed their offset.
     dead_letters: VecDeque<(i64, OutgoingRecord)>,
 }
 
-/// The first half of a commit.
+/// The result of the first commit phase.
 pub(crate) struct PreparedCommit {
     changes: Changes,
     times: Vec<(usize, StoreTimes)>,
-    /// Where tables stand that are restored from their source topics: the store and the offset.
+    /// The store and next offset of each table that uses its source topic as changelog.
     source_offsets: Vec<(usize, i64)>,
     topology: Topology,
 }
@@ -65,8 +67,8 @@ impl PreparedCommit {
         self.changes.size_bytes()
     }
 
-    /// Returns what the changelogs must have acknowledged before the second half: the position of the store and the record,
-    /// one store after the other.
+    /// Returns the changelog records that must be acknowledged before the second phase, with their store
+    /// index, grouped by store.
     pub(crate) fn changelog(&self) -> impl Iterator<Item = (usize, RunRecord<'_>)> {
         self.changes.iter().filter_map(|change| {
             let spec = &self.topology.stores()[change.store];
@@ -76,29 +78,29 @@ impl PreparedCommit {
     }
 }
 
-/// Who a task is and how it emits.
+/// The settings of a new task.
 pub(crate) struct TaskOptions<'a> {
     /// The `application.id`.
     pub(crate) application_id: &'a str,
     /// The application's emission.
     pub(crate) emission: Emission,
-    /// What the machine's clock shows, milliseconds since the Unix epoch.
+    /// The wall-clock time, in milliseconds since the Unix epoch.
     pub(crate) wall_ms: i64,
-    /// Where the tables are that all tasks read.
+    /// The backend of the global tables.
     pub(crate) globals: &'a Arc<dyn StateBackend>,
-    /// What becomes of records that cannot be read.
+    /// The deserialization exception handler.
     pub(crate) undecodable: &'a Undecodable,
-    /// What becomes of records that cannot be processed or sent.
+    /// The processing and production exception handlers.
     pub(crate) failure_handlers: &'a FailureHandlers,
-    /// How many records are processed one by one, so that it is known which one fails.
+    /// How many records to process one by one, in order to isolate a failing record.
     pub(crate) one_by_one: u64,
 }
 
 impl Task {
-    /// Makes a task on restored state.
+    /// Creates a task on restored state.
     ///
     /// # Errors
-    /// [`TaskError`] if a node cannot begin.
+    /// [`TaskError`] if a node fails to initialize.
     pub(crate) fn new(
         topology: &Topology,
         id: TaskId,
@@ -131,7 +133,7 @@ impl Task {
         Ok(task)
     }
 
-    /// Has one of the task's sources read a topic, unless it does.
+    /// Adds an input topic to a source node, unless the task already reads it.
     pub(crate) fn add_topic(&mut self, source: usize, topic: &str) {
         let is_read = self.queues.iter().any(|queue| *queue.topic == *topic);
         if let NodeRole::Source { queue, .. } = &self.topology.nodes()[source].role
@@ -149,12 +151,12 @@ impl Task {
         }
     }
 
-    /// Has the task read no topics but these, before it begins: it waits for what it reads.
+    /// Removes the other topics before the task starts; it would otherwise wait for their records.
     pub(crate) fn retain_topics(&mut self, is_read: impl Fn(&str) -> bool) {
         self.queues.retain(|queue| is_read(&queue.topic));
     }
 
-    /// Forgets a topic, and what waits of it.
+    /// Removes an input topic and its queued records.
     pub(crate) fn remove_topic(&mut self, topic: &str) {
         self.queues.retain(|queue| *queue.topic != *topic);
         self.nodes.failed_records.forget(topic, i64::MAX);
@@ -189,7 +191,7 @@ impl Task {
                 Ok(Ok(())) => Ok(()),
                 Ok(Err(QueueError::Deserialize { offset, source: error })) => {
                     let failed = rest.iter().position(|record| record.offset == offset);
-                    if let Some(failed) = failed.filter(|_| self.undecodable.is_left_out) {
+                    if let Some(failed) = failed.filter(|_| self.undecodable.is_skipped) {
                         dropped(DropReason::Undecodable(error.to_string()), offset);
                         let letter =
                             self.undecodable.dead_letter(&source.topic, partition, &rest[failed], &error);
@@ -207,8 +209,8 @@ impl Task {
         }
     }
 
-    /// Says whether it is known which record is next. While one queue is empty and another is not, that is so once nothing of
-    /// the empty one is left to fetch, and it has been so for `max_idle` (KIP-695).
+    /// Returns whether the next record in timestamp order is known. If only some queues are empty, they must
+    /// have had no consumer lag for `max_idle` (KIP-695).
     pub(crate) fn knows_next(
         &mut self,
         now: Duration,
@@ -230,7 +232,7 @@ impl Task {
         now.saturating_sub(since) >= max_idle
     }
 
-    /// Says whether nothing waits in one of the queues.
+    /// Returns whether any input queue is empty.
     pub(crate) fn has_empty_queue(&self) -> bool {
         self.queues.iter().any(|source| source.queue.len() == 0)
     }
@@ -240,13 +242,13 @@ impl Task {
         self.queues.iter().map(|source| (&source.topic, &*source.queue))
     }
 
-    /// Returns how many records of each topic wait.
+    /// Returns the number of queued records of each topic.
     pub(crate) fn queued(&self) -> impl Iterator<Item = (&Arc<str>, usize)> {
         self.queues().map(|(topic, queue)| (topic, queue.len()))
     }
 
-    /// Processes one run of at most `max_records` from the queue whose head has the smallest timestamp, and returns its
-    /// length; zero when nothing waits.
+    /// Processes one run of at most `max_records` from the queue whose head has the smallest timestamp.
+    /// Returns its length, or zero if all queues are empty.
     ///
     /// # Errors
     /// [`TaskError`] if a node fails or panics.
@@ -275,7 +277,7 @@ impl Task {
         Ok(length)
     }
 
-    /// Sends the dead letters of the records that the next commit covers; others are read again after a crash.
+    /// Outputs the dead-letter records that the next commit covers. Later input is read again after a crash.
     fn release_dead_letters(&mut self) {
         for SourceQueue { topic, queue, dead_letters, .. } in &mut self.queues {
             let next_offset = queue.next_offset().unwrap_or_default();
@@ -286,7 +288,7 @@ impl Task {
         }
     }
 
-    /// Tells the task what the machine's clock shows, and does what is due by then.
+    /// Sets the wall-clock time and fires the punctuations that are due.
     ///
     /// # Errors
     /// [`TaskError`] if a node fails or panics.
@@ -297,15 +299,16 @@ impl Task {
         Ok(())
     }
 
-    /// Returns what the machine's clock will show when [`advance_wall_clock`](Self::advance_wall_clock) has something to do.
+    /// Returns the time of the next wall-clock punctuation; see
+    /// [`advance_wall_clock`](Self::advance_wall_clock).
     pub(crate) fn next_wall_clock_ms(&self) -> Option<i64> {
         self.nodes.next_wall_clock_ms()
     }
 
-    /// Forwards what was held back and collects every change of state since the last commit.
+    /// Forwards buffered updates and collects the state changes since the last commit.
     ///
     /// # Errors
-    /// [`TaskError`] if a node fails or panics, or a value cannot be serialised.
+    /// [`TaskError`] if a node fails or panics, or a value cannot be serialized.
     pub(crate) fn prepare_commit(&mut self) -> Result<PreparedCommit, TaskError> {
         let _span = self.span();
         self.release_dead_letters();
@@ -327,8 +330,8 @@ impl Task {
         Ok(PreparedCommit { changes, times, source_offsets, topology: self.topology.clone() })
     }
 
-    /// Applies a prepared commit; `end_offsets` are the offsets after the acknowledged changelog records, by store.
-    /// Lets go of what the stores hold in memory beyond `overlay_limit_bytes`.
+    /// Applies a prepared commit and evicts cached values beyond `overlay_limit_bytes`. `end_offsets` are the
+    /// offsets after the acknowledged changelog records, by store.
     ///
     /// # Errors
     /// [`TaskError::State`] if the state cannot be written.
@@ -342,7 +345,7 @@ impl Task {
         self.state
             .commit(&prepared.changes, &prepared.times, &end_offsets)
             .map_err(|source| TaskError::State { task: self.id, source })?;
-        self.shed(overlay_limit_bytes);
+        self.evict(overlay_limit_bytes);
         self.needs_commit = false;
         self.committed_records = self.nodes.metrics.processed_records;
         self.nodes.commit_requested = false;
@@ -351,22 +354,22 @@ impl Task {
         Ok(())
     }
 
-    /// Lets go of committed values that the stores hold in memory beyond `overlay_limit_bytes`.
-    pub(crate) fn shed(&mut self, overlay_limit_bytes: usize) {
+    /// Evicts committed values from the store caches down to `overlay_limit_bytes`.
+    pub(crate) fn evict(&mut self, overlay_limit_bytes: usize) {
         let stores = &mut self.nodes.stores;
         let size_bytes = stores.size_bytes();
         if size_bytes > overlay_limit_bytes {
             let kept = overlay_limit_bytes as f64 / size_bytes as f64;
-            stores.iter_mut().for_each(|(_, store)| store.shed((store.size_bytes() as f64 * kept) as usize));
+            stores.iter_mut().for_each(|(_, store)| store.evict((store.size_bytes() as f64 * kept) as usize));
         }
     }
 
-    /// Returns the records for topics that were collected since the last call.
+    /// Takes the output records collected since the last call.
     pub(crate) fn take_output(&mut self) -> Vec<OutgoingRecord> {
         std::mem::take(&mut self.nodes.output)
     }
 
-    /// Returns topic, offset to commit and how far time has come before it, for each source; the partition is the task's.
+    /// Returns the topic, offset to commit and partition time of each input; the partition is the task's.
     pub(crate) fn offsets(&self) -> impl Iterator<Item = (&str, i64, i64)> {
         let offset = |source: &SourceQueue| source.queue.next_offset();
         self.queues
@@ -374,39 +377,39 @@ impl Task {
             .filter_map(move |source| Some((&*source.topic, offset(source)?, source.queue.taken_time_ms())))
     }
 
-    /// Says how far time had come in one of the topics, milliseconds, when the task ran before.
+    /// Restores the committed partition time of an input topic, in milliseconds.
     pub(crate) fn resume(&mut self, topic: &str, time_ms: i64) {
         let sources = self.queues.iter_mut().filter(|source| *source.topic == *topic);
         sources.for_each(|source| source.queue.resume(time_ms));
         self.nodes.resume(time_ms);
     }
 
-    /// Has the next commit include this task even if nothing happens before.
+    /// Includes this task in the next commit even if it is idle.
     pub(crate) fn require_commit(&mut self) {
         self.needs_commit = true;
     }
 
-    /// Says whether anything happened since the last commit.
+    /// Returns whether anything happened since the last commit.
     pub(crate) fn needs_commit(&self) -> bool {
         self.needs_commit
     }
 
-    /// Says whether user code asked for a commit.
+    /// Returns whether a processor requested a commit.
     pub(crate) fn wants_commit(&self) -> bool {
         self.nodes.commit_requested
     }
 
-    /// Returns the estimated bytes of state that are held above the backends.
+    /// Returns the estimated size of the store caches, in bytes.
     pub(crate) fn overlay_bytes(&self) -> usize {
         self.nodes.stores.size_bytes()
     }
 
-    /// Has the task process its records one by one when it begins again after a failure.
+    /// Creates the task process records one by one after it restarts.
     pub(crate) fn note_failure(&mut self) {
         self.nodes.failed_records.extend(RECORDS_AFTER_FAILURE);
     }
 
-    /// Returns how many records the task still has to process one by one, those included that are not committed.
+    /// Returns how many records the task must still process one by one, including uncommitted ones.
     pub(crate) fn one_by_one(&self) -> u64 {
         let uncommitted = self.nodes.metrics.processed_records - self.committed_records;
         match self.nodes.failed_records.one_by_one() {
@@ -420,17 +423,17 @@ impl Task {
         &self.nodes.metrics
     }
 
-    /// Returns how many records each node was given, as it goes on.
+    /// Returns the live input counters of the nodes.
     pub(crate) fn node_counts(&self) -> &Arc<NodeCounts> {
         &self.nodes.counts
     }
 
-    /// Lets other threads read the task's committed state.
+    /// Creates the committed state available to queries.
     pub(crate) fn publish(&self, published: &PublishedState) {
         self.state.publish(published);
     }
 
-    /// Takes the task's state out of sight of other threads.
+    /// Creates the state unavailable to queries.
     pub(crate) fn withdraw(&self, published: &PublishedState) {
         self.state.withdraw(published);
     }
@@ -440,7 +443,7 @@ impl Task {
         self.state.note_current();
     }
 
-    /// Makes what is committed durable and writes down how far it has come.
+    /// Flushes the committed state to disk and saves its changelog position.
     ///
     /// # Errors
     /// [`TaskError::State`].
@@ -448,7 +451,7 @@ impl Task {
         self.state.save_position().map_err(|source| TaskError::State { task: self.id, source })
     }
 
-    /// Takes the task's state out of sight and makes what is committed durable.
+    /// Closes the processors, withdraws the state from queries and flushes the committed state.
     ///
     /// # Errors
     /// [`TaskError::State`] if the state cannot be written.
@@ -458,18 +461,18 @@ impl Task {
         self.save()
     }
 
-    /// Drops what is not committed and returns the state, out of sight.
+    /// Discards uncommitted changes and returns the state, withdrawn from queries.
     pub(crate) fn into_committed(self, published: &PublishedState) -> TaskState {
         self.state.withdraw(published);
         self.state
     }
 
-    /// Takes the task's state out of sight and drops what is not committed.
+    /// Withdraws the state from queries and discards uncommitted changes.
     pub(crate) fn discard(self, published: &PublishedState) {
         self.state.withdraw(published);
     }
 
-    /// Begins what the events of operators belong to, those of user code included.
+    /// Enters the tracing span for the log events of operators and user code.
     fn span(&self) -> tracing::span::EnteredSpan {
         tracing::info_span!("task", id = %self.id).entered()
     }

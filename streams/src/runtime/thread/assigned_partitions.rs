@@ -1,7 +1,7 @@
-//! The source partitions that a thread was given, and the tasks that read them.
+//! The source partitions assigned to a thread, and the tasks that read them.
 //!
-//! A task keeps its state when a topic comes or goes that one of its patterns matches: it is given one partition more, or one
-//! fewer.
+//! When a topic that matches a source pattern is created or deleted, the task keeps its state and only gains
+//! or loses a partition.
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -11,17 +11,17 @@ use tidemill_client::{BlockingConsumer, TopicPartition};
 
 use super::record_sender::Offsets;
 use crate::runtime::errors::kinds::ThreadError;
-use crate::runtime::restore::restorer::consumer_refused;
+use crate::runtime::restore::restorer::consumer_error;
 use crate::runtime::task::partition_time;
 use crate::runtime::task::stream_task::Task;
 use crate::runtime::topics::sources::{Reader, SourceTopics};
 use crate::task_id::TaskId;
 
-/// See the module.
+/// Maps the assigned partitions to their tasks and source nodes.
 pub(super) struct AssignedPartitions {
     sources: Arc<SourceTopics>,
     readers: BTreeMap<TopicPartition, Reader>,
-    /// Those that nothing is fetched of yet, because their tasks do not run or do not know them.
+    /// Partitions that are still paused, because their task is not running or has not added them yet.
     waiting: BTreeSet<TopicPartition>,
 }
 
@@ -30,7 +30,7 @@ impl AssignedPartitions {
         Self { sources, readers: BTreeMap::new(), waiting: BTreeSet::new() }
     }
 
-    /// Takes partitions over and returns the tasks that had none before.
+    /// Adds assigned partitions and returns the tasks that are new.
     ///
     /// # Errors
     /// See [`SourceTopics::reader_of`].
@@ -45,7 +45,7 @@ impl AssignedPartitions {
         Ok(self.tasks().difference(&known).copied().collect())
     }
 
-    /// Gives partitions up and returns the tasks that have none left.
+    /// Removes partitions and returns the tasks that have none left.
     pub(crate) fn remove(&mut self, partitions: &[TopicPartition]) -> Vec<TaskId> {
         let known = self.tasks();
         for partition in partitions {
@@ -59,12 +59,12 @@ impl AssignedPartitions {
         self.readers.values().map(|reader| reader.task).collect()
     }
 
-    /// Says whether a partition is here.
+    /// Returns whether a partition is assigned.
     pub(crate) fn contains(&self, partition: &TopicPartition) -> bool {
         self.readers.contains_key(partition)
     }
 
-    /// Says whether one is known to have more records than were polled.
+    /// Returns whether any partition has a known consumer lag.
     pub(super) fn have_more(&self, consumer: &BlockingConsumer) -> bool {
         self.readers.keys().any(|partition| consumer.lag(partition).is_some_and(|lag| lag > 0))
     }
@@ -80,17 +80,17 @@ impl AssignedPartitions {
         own.map(|(partition, _)| partition.clone()).collect()
     }
 
-    /// Has the partitions of a task wait until it runs again, and returns them.
+    /// Marks the partitions of a restarting task as waiting, and returns them.
     pub(super) fn hold(&mut self, task: TaskId) -> Vec<TopicPartition> {
         let partitions = self.of(task);
         self.waiting.extend(partitions.iter().cloned());
         partitions
     }
 
-    /// Has the tasks that run take in the partitions that wait, with the time that had come in each, and returns these.
+    /// Adds the waiting partitions to their running tasks, restores their partition times, and returns them.
     ///
     /// # Errors
-    /// [`ThreadError`] if the group's coordinator does not answer.
+    /// [`ThreadError`] if the group coordinator does not respond.
     pub(crate) fn begin(
         &mut self,
         running: &mut BTreeMap<TaskId, Task>,
@@ -107,7 +107,7 @@ impl AssignedPartitions {
             if !times.contains_key(partition) && repartition_topics.contains(&*partition.topic) {
                 // `auto.offset.reset=latest` would skip records that other tasks have already repartitioned.
                 let sought = consumer.seek_to_beginning(std::slice::from_ref(partition));
-                sought.map_err(consumer_refused("seek in a repartition topic"))?;
+                sought.map_err(consumer_error("seek in a repartition topic"))?;
             }
             let Some(reader) = self.readers.get(partition) else { continue };
             if let Some(task) = running.get_mut(&reader.task) {
@@ -120,10 +120,11 @@ impl AssignedPartitions {
         Ok(ready)
     }
 
-    /// Leaves out of a commit what is in topics that are gone, where the group's coordinator takes no offsets: topics that do
-    /// not match any more, and, if there is anything else, those without news, which may be gone before anybody knows. If that
-    /// happens to one with news, the consumer commits without it; a transaction is undone, and its input processed again.
-    pub(super) fn leave_out_gone(
+    /// Removes deleted topics from `offsets`, because the group coordinator rejects them. It removes topics
+    /// that no longer match and, if any offset has changed, all unchanged offsets, whose topics may have been
+    /// deleted unnoticed. If a topic with a changed offset was deleted unnoticed, the consumer commits
+    /// without it; a transaction is aborted and its input reprocessed.
+    pub(super) fn remove_deleted_topics(
         &self,
         offsets: &mut Offsets,
         committed: &HashMap<TopicPartition, i64>,
@@ -141,10 +142,10 @@ impl AssignedPartitions {
     }
 }
 
-/// Takes note of where partitions begin that have no position yet.
+/// Looks up the start position of each partition that is not yet in `positions`.
 ///
 /// # Errors
-/// [`ThreadError::Consumer`] if the consumer does not find out.
+/// [`ThreadError::Consumer`] if the lookup fails.
 pub(super) fn note_positions(
     positions: &mut HashMap<TopicPartition, i64>,
     consumer: &BlockingConsumer,

@@ -1,28 +1,28 @@
-//! Keeps queues short: a partition of which too many records wait is not fetched until its task has caught up.
+//! Pauses fetching of a partition while its queue exceeds `buffered.records.per.partition`.
 
 use std::collections::BTreeSet;
 
 use tidemill_client::{BlockingConsumer, TopicPartition};
 
 use crate::runtime::errors::kinds::ThreadError;
-use crate::runtime::restore::restorer::consumer_refused;
+use crate::runtime::restore::restorer::consumer_error;
 
-/// See the module.
+/// The partitions that are paused because their queues are full.
 pub(super) struct FetchFlow {
     max_queued: usize,
     stopped: BTreeSet<TopicPartition>,
 }
 
 impl FetchFlow {
-    /// Lets `max_queued` records of a partition wait.
+    /// Allows `max_queued` queued records per partition.
     pub(crate) fn new(max_queued: usize) -> Self {
         Self { max_queued, stopped: BTreeSet::new() }
     }
 
-    /// Pauses and resumes partitions by how many of their records wait; `queued` has those of all running tasks.
+    /// Pauses and resumes partitions by queue length. `queued` covers the partitions of all running tasks.
     ///
     /// # Errors
-    /// [`ThreadError::Consumer`] if the consumer refuses.
+    /// [`ThreadError::Consumer`] if a consumer operation fails.
     pub(super) fn regulate(
         &mut self,
         consumer: &BlockingConsumer,
@@ -34,12 +34,12 @@ impl FetchFlow {
             if count > self.max_queued {
                 if !was_stopped {
                     let paused = consumer.pause(std::slice::from_ref(&partition));
-                    paused.map_err(consumer_refused("pause a full partition"))?;
+                    paused.map_err(consumer_error("pause a full partition"))?;
                 }
                 stopped.insert(partition);
             } else if was_stopped {
                 let resumed = consumer.resume(std::slice::from_ref(&partition));
-                resumed.map_err(consumer_refused("resume a partition"))?;
+                resumed.map_err(consumer_error("resume a partition"))?;
             }
         }
         self.stopped = stopped;

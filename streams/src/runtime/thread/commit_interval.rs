@@ -1,22 +1,22 @@
-//! When a thread commits: in its interval, and later while it is behind and commits take long.
+//! Schedules commits: every `commit.interval.ms`, or less often while the thread lags and commits are slow.
 //!
-//! A commit writes and forwards each key once, however often it has changed since the last one. The fewer commits there are, the less
-//! there is to do, and the results of a thread that is behind are outdated anyway.
+//! A commit writes and forwards each changed key once, however often it changed. Fewer commits therefore mean
+//! less work, and the results of a lagging thread are stale anyway.
 
 use std::time::Duration;
 
-/// A thread that is behind commits for one of so many parts of its time.
+/// A lagging thread spends about one part in this many of its time committing.
 const PARTS: u32 = 10;
 
-/// See the module. Times are those of the monotonic clock.
+/// The commit schedule of one thread, on the monotonic clock.
 #[derive(Debug)]
 pub(super) struct CommitPace {
     interval: Duration,
-    /// While it is behind, it commits all the same after so long.
+    /// The maximum time between commits while the thread lags.
     behind: Duration,
-    /// When the last commit was over.
+    /// When the last commit finished.
     last: Duration,
-    /// How long it took.
+    /// The duration of the last commit.
     took: Duration,
 }
 
@@ -26,12 +26,12 @@ impl CommitPace {
         Self { interval, behind, last: now, took: Duration::ZERO }
     }
 
-    /// Takes note of a commit that is over and took so long.
+    /// Records a finished commit and its duration.
     pub(crate) fn note(&mut self, now: Duration, took: Duration) {
         (self.last, self.took) = (now, took);
     }
 
-    /// Returns how long it is until the next commit. `is_behind` is asked only if it matters.
+    /// Returns the time until the next commit. `is_behind` is called only if it affects the result.
     pub(crate) fn time_left(&self, now: Duration, is_behind: impl FnOnce() -> bool) -> Duration {
         let since = now.saturating_sub(self.last);
         let later = self.took.saturating_mul(PARTS).min(self.behind).saturating_sub(since);
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_commits_before_the_interval_is_over() {
+    fn no_commit_before_the_interval_elapses() {
         let pace = CommitPace::new(Duration::from_millis(100), Duration::from_secs(1), Duration::ZERO);
         assert_eq!(pace.time_left(Duration::from_millis(40), || true), Duration::from_millis(60));
     }

@@ -1,4 +1,4 @@
-//! Fetched batches as tasks take them.
+//! Converts fetched batches into the source records that tasks consume.
 
 use tidemill_client::ConsumedBatch;
 

@@ -1,4 +1,4 @@
-//! Keeps the global tables up to date: a thread that reads their topics, all partitions.
+//! The global thread, which consumes all partitions of the global tables' topics.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,19 +9,19 @@ use tidemill_environment::{Clock, SystemClock};
 
 use super::fetched::records_of;
 use crate::runtime::errors::kinds::ThreadError;
-use crate::runtime::restore::restorer::consumer_refused;
+use crate::runtime::restore::restorer::consumer_error;
 use crate::runtime::status::Status;
 use crate::runtime::task::global_tables::GlobalTables;
 
-/// How long it waits for records before it looks whether it is to stop.
+/// The poll timeout, which bounds the delay in noticing a stop request.
 const POLL: Duration = Duration::from_millis(100);
 
-/// See the module.
+/// The consumer that updates the global tables.
 pub(crate) struct GlobalThread {
     tables: Arc<GlobalTables>,
     consumer: BlockingConsumer,
     clock: SystemClock,
-    /// What is left to read before the tables are complete.
+    /// The end offsets that the initial load has yet to reach.
     ends: BTreeMap<TopicPartition, i64>,
 }
 
@@ -29,7 +29,7 @@ impl GlobalThread {
     /// Begins to read the topics of `tables`, whose partitions are given.
     ///
     /// # Errors
-    /// [`ThreadError`] if the ends of the topics cannot be found.
+    /// [`ThreadError`] if the end offsets cannot be listed.
     pub(crate) fn new(
         tables: Arc<GlobalTables>,
         consumer: BlockingConsumer,
@@ -48,19 +48,19 @@ impl GlobalThread {
                 ends.insert(partition, end);
             }
         }
-        consumer.assign(partitions).map_err(consumer_refused("read global tables"))?;
+        consumer.assign(partitions).map_err(consumer_error("read global tables"))?;
         Ok(Self { tables, consumer, clock: SystemClock::new(), ends })
     }
 
-    /// Reads up to the ends that the topics had.
+    /// Reads up to the end offsets at startup.
     ///
     /// # Errors
     /// [`ThreadError`] if records cannot be read or rows cannot be written.
     pub(crate) fn catch_up(&mut self) -> Result<(), ThreadError> {
         while let Some((partition, end)) = self.ends.first_key_value() {
-            // Behind the last record there may be markers of transactions, which a position steps over.
+            // Use the consumer position, which also passes trailing transaction markers.
             let position =
-                self.consumer.position(partition).map_err(consumer_refused("read global tables"))?;
+                self.consumer.position(partition).map_err(consumer_error("read global tables"))?;
             if position < *end {
                 self.poll()?;
             } else {
@@ -104,13 +104,13 @@ mod tests {
     use crate::{Consumed, Materialized, StreamsBuilder};
 
     #[test]
-    fn a_table_whose_leader_does_not_answer_does_not_count_as_read() {
+    fn catch_up_fails_if_the_leader_is_unreachable() {
         let builder = StreamsBuilder::new();
         drop(builder.global_table("places", Consumed::with(string(), string()), Materialized::default()));
         let topology = builder.build().unwrap();
         let in_memory = |layouts| Ok(Arc::new(MemoryBackend::new(layouts)) as Arc<dyn StateBackend>);
         let tables = GlobalTables::new(&topology, "vans", Undecodable::default(), in_memory).unwrap();
-        // Nobody listens there.
+        // No broker listens on this port.
         let mut config = ConsumerConfig::new("127.0.0.1:1");
         config.api_timeout = Duration::from_millis(50);
         let consumer = Consumer::connect(config).unwrap().blocking();
@@ -119,6 +119,6 @@ mod tests {
         let (tables, ends) = (Arc::new(tables), BTreeMap::from([(partition, 7)]));
         let mut thread = GlobalThread { tables, consumer, clock: SystemClock::new(), ends };
         let refused = thread.catch_up().unwrap_err().to_string();
-        assert!(refused.starts_with("cannot read global tables: no answer within 50ms"), "{refused}");
+        assert!(refused.starts_with("cannot read global tables: the offset lookup timed out after 50ms"), "{refused}");
     }
 }

@@ -1,18 +1,18 @@
-//! The memory for values above the databases, divided evenly among the threads that hold any.
+//! The memory budget for overlays (store caches), divided evenly among the threads that cache any values.
 
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// See the module.
+/// The budget of all threads together.
 #[derive(Debug)]
 pub(crate) struct OverlayMemory {
     limit_bytes: usize,
-    /// The threads that hold values.
+    /// The number of threads that cache values.
     holders: AtomicUsize,
 }
 
-/// The part of one thread.
+/// One thread's share of the budget.
 #[derive(Debug)]
 pub(super) struct OverlayPart {
     memory: Arc<OverlayMemory>,
@@ -20,24 +20,23 @@ pub(super) struct OverlayPart {
 }
 
 impl OverlayMemory {
-    /// Makes room for `limit_bytes` of values.
     pub(crate) fn new(limit_bytes: usize) -> Self {
         Self { limit_bytes, holders: AtomicUsize::new(0) }
     }
 }
 
 impl OverlayPart {
-    /// Makes the part of a thread that holds nothing yet.
+    /// Creates the share of a thread that caches nothing yet.
     pub(crate) fn of(memory: &Arc<OverlayMemory>) -> Self {
         Self { memory: Arc::clone(memory), holds_any: Cell::new(false) }
     }
 
-    /// Returns what the thread may hold. That becomes less when others begin to hold something.
+    /// Returns the thread's current limit, which shrinks when more threads cache values.
     pub(crate) fn size_bytes(&self) -> usize {
         self.memory.limit_bytes / self.memory.holders.load(Ordering::Relaxed).max(1)
     }
 
-    /// Takes note of what the thread holds, and says whether that is too much.
+    /// Records the thread's usage, and returns whether it exceeds the share.
     pub(super) fn is_exceeded_by(&self, held_bytes: usize) -> bool {
         let holds_any = held_bytes > 0;
         if self.holds_any.replace(holds_any) != holds_any {
@@ -63,12 +62,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_is_for_those_who_hold_something() {
+    fn budget_is_split_among_threads_with_cached_values() {
         let memory = Arc::new(OverlayMemory::new(900));
         let parts = [(); 3].map(|()| OverlayPart::of(&memory));
         assert!(!parts[0].is_exceeded_by(900));
         assert!(!parts[1].is_exceeded_by(450));
-        assert!(parts[0].is_exceeded_by(900), "another one has come");
+        assert!(parts[0].is_exceeded_by(900), "a second thread halves the share");
         assert_eq!(parts[2].size_bytes(), 450);
         assert!(!parts[1].is_exceeded_by(0));
         assert!(!parts[0].is_exceeded_by(900));

@@ -1,4 +1,4 @@
-//! The stream threads of an application: started, replaced when they fail, added and removed while it runs.
+//! Starts the stream threads of an application, creates their clients, and replaces threads that fail.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::THREAD_STACK_BYTES;
 use tidemill_client::{Admin, AdminError, ConfigError, Consumer, park_until};
 
 use super::record_sender::RecordSender;
-use super::shared_context::TaskSurroundings;
+use super::shared_context::SharedTaskContext;
 use super::stream_thread::{StreamThread, ThreadOptions};
 use super::tasks::ThreadTasks;
 use super::waiting::caught;
@@ -22,30 +22,30 @@ use crate::runtime::restore::changelogs::Changelogs;
 use crate::runtime::restore::restorer::Restorer;
 use crate::task_id::TaskId;
 
-/// How long a thread pauses before it takes the place of one that failed; doubled with each failure in a row.
+/// The initial backoff before a failed thread is replaced; it doubles with each consecutive failure.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 
-/// See the module.
+/// The factory and supervisor of an application's stream threads.
 pub(crate) struct StreamThreads {
     pub(crate) config: StreamsConfig,
-    pub(crate) surroundings: Arc<TaskSurroundings>,
+    pub(crate) context: Arc<SharedTaskContext>,
     pub(crate) admin: Admin,
     pub(crate) group: Arc<GroupView>,
     /// `task.timeout.ms`.
     pub(crate) task_timeout: Duration,
 }
 
-/// A thread of an application that was started.
+/// The handle of a started stream thread.
 pub(crate) enum RunningThread {
-    /// It has a thread to itself.
+    /// Runs on a dedicated OS thread.
     Own(JoinHandle<()>),
-    /// It shares threads with others; the sender is gone when nothing is left of it.
+    /// Runs on a shared runtime. The channel disconnects once the stream thread has been dropped.
     Shared(Receiver<()>),
 }
 
 impl RunningThread {
-    /// Waits for the end. What it panicked with was caught and reported.
+    /// Waits for the thread to finish. Any panic has already been caught and reported.
     pub(crate) fn join(self) {
         match self {
             Self::Own(thread) => {
@@ -59,10 +59,10 @@ impl RunningThread {
 }
 
 impl StreamThreads {
-    /// Starts the thread `number`, which the status knows already.
+    /// Starts thread `number`, which is already registered in the status.
     ///
     /// # Errors
-    /// [`StartError`] if a client refuses its configuration or the operating system the thread.
+    /// [`StartError`] if a client configuration is invalid or the thread cannot be spawned.
     pub(crate) fn start(self: &Arc<Self>, number: usize) -> Result<RunningThread, StartError> {
         let first = self.connect(number, false).map_err(StartError::Config)?;
         let threads = Arc::clone(self);
@@ -78,13 +78,13 @@ impl StreamThreads {
         started.map(RunningThread::Own).map_err(|source| StartError::Thread { source })
     }
 
-    /// Runs a thread and, if that is wanted, others in its place after it failed.
+    /// Runs a thread, and its replacements if the failure handler chooses them.
     async fn run(&self, number: usize, mut thread: StreamThread) {
-        let status = &self.surroundings.status;
+        let status = &self.context.status;
         let mut pause = FIRST_PAUSE;
         let mut timing_out_since = None;
         loop {
-            let started = self.surroundings.clock.now().monotonic;
+            let started = self.context.clock.now().monotonic;
             let failure = match caught(thread.run()).await {
                 Ok(Ok(())) => break,
                 Ok(Err(error)) => error,
@@ -96,14 +96,14 @@ impl StreamThreads {
                 timing_out_since = None;
             }
             let response = self.response_to(&failure, &mut timing_out_since);
-            if self.surroundings.clock.now().monotonic.saturating_sub(started) > MAX_PAUSE {
+            if self.context.clock.now().monotonic.saturating_sub(started) > MAX_PAUSE {
                 pause = FIRST_PAUSE;
             }
             match response {
                 ThreadFailureResponse::ReplaceThread => {
                     thread.abandon(false);
                     status.note_replaced(number, thread.take_metrics());
-                    status.rest(pause).await;
+                    status.back_off(pause).await;
                     pause = (pause * 2).min(MAX_PAUSE);
                     if status.is_stopping(number) {
                         break;
@@ -117,7 +117,8 @@ impl StreamThreads {
                     }
                 }
                 ThreadFailureResponse::ShutDownClient => {
-                    // A member that was told to stop would be told again if it came back as the same.
+                    // Leave the group permanently: a static member that rejoined would receive the stop
+                    // request again.
                     thread.abandon(matches!(failure, ThreadError::StoppedByGroup));
                     status.fail(failure);
                     break;
@@ -125,7 +126,7 @@ impl StreamThreads {
                 ThreadFailureResponse::ShutDownApplication => {
                     status.fail(failure);
                     self.group.stop_all();
-                    thread.tell_group();
+                    thread.broadcast_shutdown();
                     thread.abandon(true);
                     break;
                 }
@@ -134,13 +135,14 @@ impl StreamThreads {
         status.note_stopped(number, thread.take_metrics());
     }
 
-    /// Decides what follows a failure. Timeouts of the cluster restart the thread until they have lasted `task.timeout.ms`.
+    /// Chooses the response to a failure. Cluster timeouts restart the thread until they have lasted
+    /// `task.timeout.ms`.
     fn response_to(
         &self,
         failure: &ThreadError,
         timing_out_since: &mut Option<Duration>,
     ) -> ThreadFailureResponse {
-        let now = self.surroundings.clock.now().monotonic;
+        let now = self.context.clock.now().monotonic;
         if matches!(failure, ThreadError::StoppedByGroup) {
             ThreadFailureResponse::ShutDownClient
         } else if failure.is_cluster_timeout()
@@ -152,36 +154,37 @@ impl StreamThreads {
         }
     }
 
-    /// Returns how many changelog records the state of each task lacks that is in this process.
+    /// Returns the changelog lag of each task with state in this process.
     ///
     /// # Errors
-    /// [`AdminError`] if the cluster does not answer.
+    /// [`AdminError`] if the cluster does not respond.
     pub(crate) fn changelog_lags(&self) -> Result<BTreeMap<TaskId, i64>, AdminError> {
-        let offsets = self.surroundings.directory.changelog_offsets();
+        let offsets = self.context.directory.changelog_offsets();
         let ends = self.changelogs().ends(offsets.keys().copied())?;
         let lag = |(task, offset): (TaskId, i64)| Some((task, (ends.get(&task)? - offset).max(0)));
         Ok(offsets.into_iter().filter_map(lag).collect())
     }
 
     fn changelogs(&self) -> Changelogs {
-        Changelogs::new(&self.surroundings.topology, &self.config.application_id, self.admin.blocking())
+        Changelogs::new(&self.context.topology, &self.config.application_id, self.admin.blocking())
     }
 
-    /// Makes a thread with clients of its own. `after_refusal` says that it takes the place of one that failed for a refused record.
+    /// Creates a thread with its own clients. `after_refusal` is set if its predecessor failed on a rejected
+    /// record.
     fn connect(&self, number: usize, after_refusal: bool) -> Result<StreamThread, ConfigError> {
-        let (config, surroundings) = (&self.config, &self.surroundings);
-        let process_id = surroundings.directory.process_id();
+        let (config, context) = (&self.config, &self.context);
+        let process_id = context.directory.process_id();
         let handler = config.production_exceptions.clone();
-        let handler = if after_refusal { handler.at_once() } else { handler };
+        let handler = if after_refusal { handler.without_deferral() } else { handler };
         let sender = RecordSender::connect(config.producer(process_id, number)?, handler)?;
         let restore_consumer = Consumer::connect(config.restore_consumer()?)?.blocking();
-        let restorer = Restorer::new(Arc::clone(surroundings), restore_consumer, self.changelogs());
+        let restorer = Restorer::new(Arc::clone(context), restore_consumer, self.changelogs());
         let inbox = Arc::new(Inbox::default());
         let assignor = TaskAssignor {
-            directory: Arc::downgrade(&surroundings.directory),
-            sources: Arc::downgrade(&surroundings.sources),
+            directory: Arc::downgrade(&context.directory),
+            sources: Arc::downgrade(&context.sources),
             changelogs: self.changelogs(),
-            rules: surroundings.standby_rules,
+            rules: context.standby_rules,
             view: Arc::clone(&self.group),
             inbox: Arc::clone(&inbox),
         };
@@ -191,13 +194,13 @@ impl StreamThreads {
         let options = ThreadOptions {
             number,
             config: config.clone(),
-            sources: Arc::clone(&surroundings.sources),
-            clock: Arc::clone(&surroundings.clock),
-            status: Arc::clone(&surroundings.status),
+            sources: Arc::clone(&context.sources),
+            clock: Arc::clone(&context.clock),
+            status: Arc::clone(&context.status),
             inbox,
         };
         let tasks =
-            ThreadTasks::new(Arc::clone(surroundings), sender, restorer, self.admin.blocking(), config);
+            ThreadTasks::new(Arc::clone(context), sender, restorer, self.admin.blocking(), config);
         Ok(StreamThread::new(options, consumer, tasks))
     }
 }

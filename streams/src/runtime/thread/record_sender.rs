@@ -1,9 +1,10 @@
-//! Sends what tasks produce and commits it.
+//! Produces the output and changelog records of a thread and commits its input offsets.
 //!
-//! At least once: the producer's `flush` reports only batches that were still open when it began, so every delivery is kept
-//! until the commit asks for its outcome. Their number is bounded: past [`MAX_UNCONFIRMED_RECORDS`] a commit is due.
+//! At least once: the producer's `flush` reports only batches that were still open when it began, so every
+//! delivery is retained until the commit checks its outcome. Reaching [`MAX_UNCONFIRMED_RECORDS`] forces a
+//! commit.
 //!
-//! Exactly once: a transaction is opened with the first record after a commit, and takes the offsets in.
+//! Exactly once: the first record after a commit begins a transaction, which also includes the input offsets.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -24,9 +25,10 @@ use crate::runtime::errors::sent_records::SentRecords;
 const MAX_UNCONFIRMED_RECORDS: usize = 500_000;
 /// Changes of a store that are handed to the producer together.
 const RUN_RECORDS: usize = 1_000;
-/// Fewer records of a sink are sent one by one sooner than it is found out whether they belong together.
+/// For fewer sink records, sending them one by one is cheaper than checking whether they can be sent
+/// together.
 const MIN_RUN_RECORDS: usize = 8;
-/// Times that an operation of a transaction is waited for, `max.block.ms` each.
+/// How often a transaction operation is attempted after timeouts, for `max.block.ms` each.
 const MAX_WAITS: u32 = 5;
 
 /// Input offsets to commit.
@@ -37,28 +39,28 @@ pub(super) struct RecordSender {
     config: ProducerConfig,
     producer: BlockingProducer,
     unconfirmed: Vec<Delivery>,
-    /// The records of sinks, if the application may go on without one: then they are not among the unconfirmed.
+    /// The sink records, if the exception handler may skip one. They are then not in `unconfirmed`.
     sent: SentRecords,
     transaction: TransactionPhase,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum TransactionPhase {
-    /// There are none: records count at least once.
+    /// At-least-once processing, without transactions.
     Never,
-    /// The producer is new.
+    /// `init_transactions` has not been called yet.
     Unregistered,
-    /// None is open.
+    /// No transaction is open.
     Ready,
     Open,
 }
 
 impl RecordSender {
-    /// Connects the thread's producer; it writes transactions if it has a `transactional.id`. `handler` decides about records that
-    /// are refused.
+    /// Connects the thread's producer, which is transactional if it has a `transactional.id`. `handler` is
+    /// the production exception handler.
     ///
     /// # Errors
-    /// [`ConfigError`] if the producer refuses its configuration.
+    /// [`ConfigError`] if the producer configuration is invalid.
     pub(crate) fn connect(
         config: ProducerConfig,
         handler: RecordFailureHandler,
@@ -72,7 +74,8 @@ impl RecordSender {
         Ok(Self { config, producer, unconfirmed: Vec::new(), sent, transaction })
     }
 
-    /// Ends what an earlier producer of this thread left open.
+    /// Initializes transactions, which fences the previous producer of this thread and ends its open
+    /// transaction.
     ///
     /// # Errors
     /// [`ThreadError::Transaction`].
@@ -84,7 +87,7 @@ impl RecordSender {
         Ok(())
     }
 
-    /// Says whether records count exactly once.
+    /// Returns whether the producer uses transactions.
     pub(crate) fn is_transactional(&self) -> bool {
         self.transaction != TransactionPhase::Never
     }
@@ -111,7 +114,7 @@ impl RecordSender {
         Ok(())
     }
 
-    /// Sends records to the only partition of a topic. The application ends if one is refused.
+    /// Sends records to a single-partition topic. They cannot be skipped if they are rejected.
     fn send_run(
         &mut self,
         partition: &TopicPartition,
@@ -132,8 +135,8 @@ impl RecordSender {
     }
 
     fn send(&mut self, mut record: OutgoingRecord) -> Result<(), ThreadError> {
-        if let Some(error) = self.sent.refusal_of(&record) {
-            return self.leave_out(record, error);
+        if let Some(error) = self.sent.rejection_of(&record) {
+            return self.skip(record, error);
         }
         let partition = match std::mem::replace(&mut record.placement, Placement::Any) {
             Placement::Any => None,
@@ -156,7 +159,7 @@ impl RecordSender {
         match sent {
             Ok(delivery) if self.sent.are_kept() => self.sent.keep(record, delivery),
             Ok(delivery) => self.note(delivery),
-            Err(error) => return self.leave_out(record, ThreadError::Send(error)),
+            Err(error) => return self.skip(record, ThreadError::Send(error)),
         }
         Ok(())
     }
@@ -169,12 +172,12 @@ impl RecordSender {
         }
     }
 
-    /// Goes on without a record that is refused, if the application does.
-    fn leave_out(&mut self, record: OutgoingRecord, error: ThreadError) -> Result<(), ThreadError> {
-        self.sent.leave_out(record, error)?.map_or(Ok(()), |letter| self.send(letter))
+    /// Skips a rejected record if the exception handler allows it.
+    fn skip(&mut self, record: OutgoingRecord, error: ThreadError) -> Result<(), ThreadError> {
+        self.sent.skip(record, error)?.map_or(Ok(()), |letter| self.send(letter))
     }
 
-    /// Sends the changes of stores, one store after the other, and returns the delivery of the last one of each.
+    /// Sends changelog records, grouped by store, and returns the delivery of each store's last record.
     ///
     /// # Errors
     /// [`ThreadError`] if the producer does not accept one.
@@ -209,11 +212,11 @@ impl RecordSender {
         Ok(())
     }
 
-    /// Waits until everything sent so far is acknowledged, and commits `offsets`; returns false if those have to wait for
-    /// the end of a rebalance.
+    /// Waits until all sent records are acknowledged, and commits `offsets`. Returns false if a rebalance
+    /// defers the offset commit.
     ///
     /// # Errors
-    /// [`ThreadError`]; what was sent counts for nothing then if there are transactions.
+    /// [`ThreadError`] if a send or the commit fails. With transactions, the caller must then abort.
     pub(crate) fn commit(
         &mut self,
         consumer: &BlockingConsumer,
@@ -235,7 +238,7 @@ impl RecordSender {
         if offsets.is_empty() { Ok(true) } else { commit_offsets(consumer, offsets) }
     }
 
-    /// Waits until everything sent so far is acknowledged, the dead letters of what is refused included.
+    /// Waits until all sent records are acknowledged, including the dead-letter records of rejected ones.
     fn confirm(&mut self) -> Result<(), ThreadError> {
         loop {
             let flushed = self.producer.flush();
@@ -253,8 +256,9 @@ impl RecordSender {
         }
     }
 
-    /// Takes back what was sent since the last commit. A producer that can write no more transactions is replaced; the new one
-    /// settles what became of the last. Returns true if the transaction failed for a record that is left out from now on.
+    /// Aborts the open transaction. A fenced or failed producer is replaced, and initializing the new one
+    /// resolves the last transaction. Returns true if the transaction failed on a record that is skipped from
+    /// now on.
     ///
     /// # Errors
     /// [`ThreadError`] if no further transaction is possible.
@@ -280,22 +284,23 @@ impl RecordSender {
         }
     }
 
-    /// Aborts an open transaction so that nobody has to wait for its timeout; this sender is of no more use.
+    /// Aborts an open transaction so that consumers need not wait for its timeout. The sender is unusable
+    /// afterwards.
     pub(super) fn abandon(&mut self) {
         self.unconfirmed.clear();
         if self.transaction == TransactionPhase::Open
             && let Err(error) = self.producer.abort_transaction()
         {
-            tracing::warn!(%error, "an open transaction is left to its timeout");
+            tracing::warn!(%error, "cannot abort the open transaction; it will time out");
         }
     }
 
-    /// Says whether a commit is due because too many deliveries are kept.
+    /// Returns whether a commit is due because too many deliveries are kept.
     pub(super) fn is_full(&self) -> bool {
         self.unconfirmed.len() >= MAX_UNCONFIRMED_RECORDS || self.sent.are_full()
     }
 
-    /// Returns how many records of sinks were refused and left out.
+    /// Returns how many rejected sink records were skipped.
     pub(crate) fn dropped_records(&self) -> u64 {
         self.sent.dropped_records()
     }
@@ -311,13 +316,13 @@ fn headers_of(record: &OutgoingRecord) -> Vec<HeaderRef<'_>> {
     headers.map(|header| HeaderRef { key: header.key.as_bytes(), value: header.value.as_deref() }).collect()
 }
 
-/// Calls an operation again while it only takes long.
+/// Retries a transaction operation that times out, up to [`MAX_WAITS`] attempts.
 fn wait_for(operation: impl Fn() -> Result<(), TransactionError>) -> Result<(), ThreadError> {
     let mut waits = 1;
     loop {
         match operation() {
             Err(error @ TransactionError::Timeout { .. }) if waits < MAX_WAITS => {
-                tracing::warn!(%error, "waiting on");
+                tracing::warn!(%error, "transaction operation timed out; retrying");
                 waits += 1;
             }
             ended => return ended.map_err(ThreadError::Transaction),
@@ -325,15 +330,15 @@ fn wait_for(operation: impl Fn() -> Result<(), TransactionError>) -> Result<(), 
     }
 }
 
-/// Commits input offsets; returns false if a rebalance has to be over first.
+/// Commits input offsets; returns false if a rebalance is in progress.
 ///
-/// The state of the tasks may be written all the same: it equals what their changelogs acknowledged. What was not committed
-/// is processed again if the partitions move meanwhile.
+/// Task state may still be written then, because it equals the acknowledged changelogs. If the partitions
+/// move in the meantime, the uncommitted input is reprocessed.
 fn commit_offsets(consumer: &BlockingConsumer, offsets: Offsets) -> Result<bool, ThreadError> {
     match consumer.commit_sync(Some(offsets)) {
         Ok(()) => Ok(true),
         Err(error @ (CommitError::Rebalancing { .. } | CommitError::Fenced { .. })) => {
-            tracing::debug!(%error, "offsets wait for the end of a rebalance");
+            tracing::debug!(%error, "offset commit deferred until the rebalance completes");
             Ok(false)
         }
         Err(error) => Err(ThreadError::Commit(error)),

@@ -1,14 +1,15 @@
-//! How many records go through the operators together, so that slow ones make neither commits nor polls late.
+//! Adapts the size of runs (records processed together) to their cost, so that slow records delay neither
+//! commits nor polls.
 
 use std::time::Duration;
 
-/// How long a thread processes records before it polls again: its group would take it for gone, and state that is to be restored waits
-/// meanwhile, as does whoever stops it.
+/// The maximum processing time between polls. Longer would risk eviction from the group and delay restoration
+/// and shutdown.
 pub(super) const MAX_PROCESSING: Duration = Duration::from_secs(1);
-/// The most records before it is known how long one takes.
+/// The run size until the time per record has been measured.
 const FIRST_RECORDS: usize = 10;
 
-/// The time that a record takes, as last seen.
+/// The most recently measured processing time per record.
 #[derive(Debug, Default)]
 pub(super) struct Pace {
     record_time: Duration,
@@ -22,7 +23,7 @@ impl Pace {
         fitting.clamp(1, limit)
     }
 
-    /// Takes note of how long some records took.
+    /// Records the processing time of a number of records.
     pub(crate) fn note(&mut self, records: usize, took: Duration) {
         if let Ok(records @ 1..) = u32::try_from(records) {
             self.record_time = took / records;
@@ -35,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slow_records_go_in_small_portions() {
+    fn slow_records_shrink_the_run_size() {
         let interval = Duration::from_millis(100);
         let mut pace = Pace::default();
         assert_eq!(pace.records_within(interval, 1_000), FIRST_RECORDS);

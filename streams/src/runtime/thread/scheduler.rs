@@ -8,7 +8,7 @@ use tidemill_client::{BlockingConsumer, TopicPartition};
 
 use super::record_sender::RecordSender;
 use super::run_size::Pace;
-use super::shared_context::TaskSurroundings;
+use super::shared_context::SharedTaskContext;
 use crate::operator::output::OutgoingRecord;
 use crate::runtime::alignment::{Alignment, merge};
 use crate::runtime::errors::kinds::ThreadError;
@@ -17,9 +17,9 @@ use crate::task_id::TaskId;
 
 type Tasks = BTreeMap<TaskId, Task>;
 
-/// See the module.
+/// The round-robin position and processing rates of one thread.
 pub(super) struct Scheduler {
-    surroundings: Arc<TaskSurroundings>,
+    context: Arc<SharedTaskContext>,
     pub(crate) alignment: Alignment,
     /// One per sub-topology: a record of one may take a thousand times as long as a record of another.
     paces: BTreeMap<usize, Pace>,
@@ -34,11 +34,11 @@ struct Served {
 }
 
 impl Scheduler {
-    pub(crate) fn new(surroundings: Arc<TaskSurroundings>, alignment: Alignment) -> Self {
-        Self { surroundings, alignment, paces: BTreeMap::new(), last_served: None }
+    pub(crate) fn new(context: Arc<SharedTaskContext>, alignment: Alignment) -> Self {
+        Self { context, alignment, paces: BTreeMap::new(), last_served: None }
     }
 
-    /// Gives each task or aligned sub-topology a turn, sends the output, and says whether any record was processed. Stops after
+    /// Gives each task or aligned sub-topology a turn, sends the output, and returns whether any record was processed. Stops after
     /// the turn during which `time_left` ends; the next call begins with the following one.
     ///
     /// # Errors
@@ -50,7 +50,7 @@ impl Scheduler {
         consumer: &BlockingConsumer,
         time_left: Duration,
     ) -> Result<bool, ThreadError> {
-        let began = self.surroundings.clock.now().monotonic;
+        let began = self.context.clock.now().monotonic;
         let (mut any, mut now) = (false, began);
         let aligned = self.alignment.aligned();
         let is_aligned = |id: &TaskId| aligned.contains(&id.sub_topology);
@@ -63,7 +63,7 @@ impl Scheduler {
             self.last_served = Some(id);
             let pace = self.paces.entry(id.sub_topology).or_default();
             let portion =
-                pace.records_within(self.surroundings.commit_interval, self.surroundings.max_run_records);
+                pace.records_within(self.context.commit_interval, self.context.max_run_records);
             let served = if is_aligned(&id) {
                 self.serve_round(id.sub_topology, tasks, consumer, portion)?
             } else {
@@ -74,7 +74,7 @@ impl Scheduler {
                 any = true;
                 self.alignment.note_processed(id.sub_topology);
             }
-            let before = std::mem::replace(&mut now, self.surroundings.clock.now().monotonic);
+            let before = std::mem::replace(&mut now, self.context.clock.now().monotonic);
             self.paces.entry(id.sub_topology).or_default().note(served.records, now.saturating_sub(before));
             if now.saturating_sub(began) >= time_left {
                 break;
@@ -90,13 +90,13 @@ impl Scheduler {
         consumer: &BlockingConsumer,
         portion: usize,
     ) -> Result<Served, ThreadError> {
-        let (max_idle, now) = (self.surroundings.max_task_idle, self.surroundings.clock.now().monotonic);
+        let (max_idle, now) = (self.context.max_task_idle, self.context.clock.now().monotonic);
         let lag = |topic: &str| consumer.lag(&TopicPartition::new(topic, id.partition));
         let Some(task) = tasks.get_mut(&id) else { return Ok(Served::default()) };
         if max_idle.is_some_and(|max_idle| !task.knows_next(now, max_idle, lag)) {
             return Ok(Served::default());
         }
-        // Runs are short where the records of several queues take turns.
+        // Runs are short if the timestamps of several queues interleave.
         let mut records = 0;
         while records < portion {
             let processed = task.process(portion - records).map_err(ThreadError::Task)?;
@@ -115,7 +115,7 @@ impl Scheduler {
         consumer: &BlockingConsumer,
         portion: usize,
     ) -> Result<Served, ThreadError> {
-        let now = self.surroundings.clock.now();
+        let now = self.context.clock.now();
         let Some(horizon) = self.alignment.horizon(sub_topology, (tasks, consumer), portion, now) else {
             return Ok(Served::default());
         };

@@ -1,4 +1,4 @@
-//! What the tasks of every thread share.
+//! The settings and resources shared by all tasks of an application.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,14 +19,14 @@ use crate::runtime::topics::sources::SourceTopics;
 use crate::state::{Emission, PublishedState, StateDirectory, StateMemory};
 use crate::topology::Topology;
 
-/// See the module.
-pub(crate) struct TaskSurroundings {
+/// Created once per application and shared by its threads.
+pub(crate) struct SharedTaskContext {
     pub(crate) topology: Topology,
     pub(crate) application_id: String,
     pub(crate) emission: Emission,
     pub(crate) max_run_records: usize,
     pub(crate) commit_interval: Duration,
-    /// Of all threads together.
+    /// The cache budget of all threads together.
     pub(crate) overlays: Arc<OverlayMemory>,
     pub(crate) directory: Arc<StateDirectory>,
     pub(crate) memory: StateMemory,
@@ -45,8 +45,8 @@ pub(crate) struct TaskSurroundings {
     pub(crate) status: Arc<Status>,
 }
 
-impl TaskSurroundings {
-    /// Returns how a task begins of which so many records are processed one by one.
+impl SharedTaskContext {
+    /// Returns the options for a new task that processes its first `one_by_one` records individually.
     pub(super) fn task_options(&self, one_by_one: u64) -> TaskOptions<'_> {
         TaskOptions {
             application_id: &self.application_id,

@@ -1,7 +1,8 @@
-//! Threads on which the stream threads of many applications take turns.
+//! An executor that multiplexes the stream threads of many applications, as futures, onto a few OS threads.
 //!
-//! Whoever waits for records has no thread. Everything else keeps the one it is on: a commit for some milliseconds, a broker that
-//! does not answer for minutes. For a thread that is kept so long there is another one meanwhile, so that the others go on.
+//! A stream thread releases its OS thread only while it waits for records. All other work blocks: a commit
+//! for milliseconds, an unresponsive broker for minutes. The pool starts an extra OS thread for each one that
+//! is blocked for long, so that the other applications continue.
 
 use std::collections::{HashMap, VecDeque};
 use std::future::Future;
@@ -18,17 +19,17 @@ use tidemill_environment::{Clock, SystemClock};
 
 use super::waiting::caught;
 
-/// How long a thread waits for something to do before it ends.
+/// An OS thread exits after being idle for this long.
 const MAX_IDLE: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// The handle of the thread pool.
 pub(crate) struct SharedThreads {
     pool: Arc<Pool>,
 }
 
 struct Pool {
     max_threads: usize,
-    /// A thread that runs the same for longer does not count.
+    /// A thread that runs one member for longer does not count towards `max_threads`.
     max_turn: Duration,
     clock: SystemClock,
     turns: Mutex<Turns>,
@@ -37,28 +38,28 @@ struct Pool {
 
 #[derive(Default)]
 struct Turns {
-    /// Who can go on, in the order in which they came.
+    /// The runnable members, in FIFO order.
     ready: VecDeque<Arc<Member>>,
     threads: usize,
     idle_threads: usize,
-    /// Since when each of the others runs whom it runs.
+    /// When each busy thread began running its current member.
     busy_threads: HashMap<ThreadId, Duration>,
-    /// Whether somebody looks after those who are ready and have no thread.
+    /// Whether the watchdog thread is running.
     is_watched: bool,
 }
 
 impl Turns {
-    /// Says whether somebody has to begin to look after those who are ready.
+    /// Returns whether the caller must start the watchdog for runnable members.
     fn begin_watch(&mut self) -> bool {
         !self.ready.is_empty() && !std::mem::replace(&mut self.is_watched, true)
     }
 }
 
-/// A stream thread without a thread of its own.
+/// A stream thread scheduled on the pool.
 struct Member {
     pool: Arc<Pool>,
     phase: Mutex<Phase>,
-    /// Nothing after its end. The sender is dropped last: then nothing is left of it.
+    /// `None` once finished. The sender is dropped last, which signals that the future has been dropped.
     running: Mutex<Option<(Running, SyncSender<()>)>>,
 }
 
@@ -69,13 +70,13 @@ enum Phase {
     Waits,
     IsReady,
     Runs,
-    /// What it will wait for is there already.
+    /// Woken while running.
     RunsAgain,
 }
 
 impl SharedThreads {
-    /// Makes a pool of at most `max_threads` threads, which are started when they are needed. One that runs the same for longer than
-    /// `max_turn` does not count.
+    /// Creates a pool of at most `max_threads` threads, started on demand. A thread that runs one member for
+    /// longer than `max_turn` does not count towards the limit.
     pub(crate) fn new(max_threads: usize, max_turn: Duration) -> Self {
         let pool = Pool {
             max_threads: max_threads.max(1),
@@ -87,7 +88,8 @@ impl SharedThreads {
         Self { pool: Arc::new(pool) }
     }
 
-    /// Runs a stream thread. Its sender is gone when nothing is left of it.
+    /// Spawns a stream thread. The returned channel disconnects once the future has finished and been
+    /// dropped.
     pub(crate) fn run(&self, running: impl Future<Output = ()> + Send + 'static) -> Receiver<()> {
         let (ended, end) = sync_channel(1);
         let running: Running = Box::pin(caught(running));
@@ -102,14 +104,14 @@ impl SharedThreads {
 }
 
 impl Pool {
-    /// Returns how many threads there may be.
+    /// Returns the current thread limit, which grows with each blocked thread.
     fn allowed_threads(&self, turns: &Turns) -> usize {
         let now = self.clock.now().monotonic;
         let is_kept = |since: &&Duration| now.saturating_sub(**since) > self.max_turn;
         self.max_threads + turns.busy_threads.values().filter(is_kept).count()
     }
 
-    /// Has a member run as soon as it is its turn.
+    /// Queues a runnable member.
     fn add(self: &Arc<Self>, member: Arc<Member>) {
         let mut turns = self.turns.lock();
         turns.ready.push_back(member);
@@ -138,13 +140,13 @@ impl Pool {
             .stack_size(THREAD_STACK_BYTES)
             .spawn(run)
         {
-            tracing::error!(%error, "applications share one thread less than they could");
+            tracing::error!(%error, "cannot start a shared stream thread; continuing with fewer threads");
             self.turns.lock().threads -= 1;
         }
     }
 
-    /// Looks after those who are ready while all threads run others: these may be kept for long, and nobody else may come who has
-    /// another one started.
+    /// Starts the watchdog, which adds threads while members are runnable and all threads are blocked.
+    /// Without it the limit would only be checked when another member wakes.
     fn start_watch(self: &Arc<Self>) {
         let pool = Arc::clone(self);
         let watch = move || loop {
@@ -161,19 +163,19 @@ impl Pool {
             }
         };
         if let Err(error) = thread::Builder::new().name("tidemill-watch".to_owned()).spawn(watch) {
-            tracing::error!(%error, "applications wait until another one leaves them its thread");
+            tracing::error!(%error, "cannot start the watchdog thread; a blocked application may delay others");
             self.turns.lock().is_watched = false;
         }
     }
 
-    /// Returns whose turn it is; nothing if this thread is not needed any more. Who had it before and can go on is behind all others:
-    /// for that no other thread is woken.
+    /// Returns the next member to run, or `None` if this thread should exit. A previous member that is still
+    /// runnable (`again`) goes to the back of the queue without waking another thread.
     fn next_member(self: &Arc<Self>, again: Option<Arc<Member>>) -> Option<Arc<Member>> {
         let thread = thread::current().id();
         let mut turns = self.turns.lock();
         turns.ready.extend(again);
         turns.busy_threads.remove(&thread);
-        // Another one has taken the place of a thread that was kept for long.
+        // This thread is surplus if an extra one was started while it was blocked.
         let mut is_needed = turns.threads <= self.allowed_threads(&turns);
         while is_needed && turns.ready.is_empty() {
             turns.idle_threads += 1;
@@ -215,7 +217,7 @@ impl Wake for Member {
 }
 
 impl Member {
-    /// Runs until it waits again. Returns it if what it waits for is there already.
+    /// Polls the member once, and returns it if it was woken in the meantime.
     fn run(self: Arc<Self>) -> Option<Arc<Self>> {
         *self.phase.lock() = Phase::Runs;
         if self.ends() {
@@ -230,7 +232,7 @@ impl Member {
         is_ready.then_some(self)
     }
 
-    /// Runs for one turn and says whether that was the last.
+    /// Polls the future once and returns whether it has finished.
     fn ends(self: &Arc<Self>) -> bool {
         let mut running = self.running.lock();
         let Some((future, _)) = running.as_mut() else {
@@ -252,31 +254,31 @@ mod tests {
     use std::sync::Barrier;
     use std::sync::mpsc::RecvTimeoutError;
 
-    use super::super::waiting::step_aside;
+    use super::super::waiting::yield_now;
     use super::*;
 
     #[test]
-    fn many_take_turns_on_few_threads_and_each_ends_for_itself() {
+    fn many_futures_share_few_threads_and_fail_independently() {
         let threads = SharedThreads::new(2, Duration::from_secs(3_600));
         let ends: Vec<Receiver<()>> = (0..100)
             .map(|number| {
                 threads.run(async move {
                     for _ in 0..10 {
-                        step_aside().await;
+                        yield_now().await;
                     }
                     assert!(number % 7 != 0, "a bad day");
                 })
             })
             .collect();
-        assert!(ends.into_iter().all(|end| end.recv().is_err()), "nobody sends anything");
+        assert!(ends.into_iter().all(|end| end.recv().is_err()), "the channels only disconnect");
         assert!(threads.pool.turns.lock().threads <= 2);
     }
 
     #[test]
-    fn who_steps_aside_for_nobody_stays_on_its_thread() {
+    fn sole_yielding_future_stays_on_its_thread() {
         let threads = SharedThreads::new(2, Duration::from_secs(3_600));
         let barrier = Arc::new(Barrier::new(2));
-        // They need both threads, which are there from now on.
+        // The barrier forces the pool to start both threads.
         let meeting = [(); 2].map(|()| {
             let barrier = Arc::clone(&barrier);
             threads.run(async move {
@@ -284,21 +286,21 @@ mod tests {
             })
         });
         assert!(meeting.into_iter().all(|end| end.recv().is_err()));
-        let (tell, told) = sync_channel(1);
+        let (sender, receiver) = sync_channel(1);
         let end = threads.run(async move {
             let mut seen = HashSet::new();
             for _ in 0..10_000 {
                 seen.insert(thread::current().id());
-                step_aside().await;
+                yield_now().await;
             }
-            tell.send(seen.len()).unwrap();
+            sender.send(seen.len()).unwrap();
         });
         assert!(end.recv().is_err());
-        assert_eq!(told.recv(), Ok(1));
+        assert_eq!(receiver.recv(), Ok(1));
     }
 
     #[test]
-    fn others_go_on_while_threads_are_kept_for_long() {
+    fn blocked_thread_does_not_starve_other_futures() {
         let threads = SharedThreads::new(1, Duration::from_millis(20));
         let barrier = Arc::new(Barrier::new(2));
         let wait = |barrier: &Arc<Barrier>| {
@@ -307,9 +309,10 @@ mod tests {
                 barrier.wait();
             }
         };
-        // The second one meets the first, which has the only thread, and nobody else comes.
+        // The first member blocks the only thread until the second runs, and no later wake-up triggers a
+        // check.
         let ends = [threads.run(wait(&barrier)), threads.run(wait(&barrier))];
-        let patience = Duration::from_secs(60);
-        assert_eq!(ends.map(|end| end.recv_timeout(patience)), [Err(RecvTimeoutError::Disconnected); 2]);
+        let timeout = Duration::from_secs(60);
+        assert_eq!(ends.map(|end| end.recv_timeout(timeout)), [Err(RecvTimeoutError::Disconnected); 2]);
     }
 }

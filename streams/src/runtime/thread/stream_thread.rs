@@ -1,7 +1,8 @@
-//! The loop of one stream thread: poll, restore, process, commit. Everything in it belongs to the thread.
+//! The loop of one stream thread: poll, restore, process, commit.
 //!
-//! Rebalances happen inside poll, on the same thread: the listener takes tasks over and gives them up there. What fails in
-//! it is reported by the loop, which ends the thread. The loop is a future that waits in poll only: see `waiting`.
+//! Rebalances happen inside poll, on the same thread, where the listener adds and revokes tasks. The listener
+//! stores its errors and the loop returns them, which ends the thread. The loop is a future that suspends
+//! only while polling; see `waiting`.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -15,41 +16,41 @@ use tidemill_recovery::{Recoverable, Recovery};
 use super::commit_interval::CommitPace;
 use super::run_size::MAX_PROCESSING;
 use super::tasks::ThreadTasks;
-use super::waiting::step_aside;
+use super::waiting::yield_now;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::runtime::alignment::PEER_WAIT;
 use crate::runtime::assignor::Inbox;
 use crate::runtime::config::StreamsConfig;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::progress::RestoreWatch;
-use crate::runtime::restore::restorer::consumer_refused;
+use crate::runtime::restore::restorer::consumer_error;
 use crate::runtime::status::{Status, ThreadPhase};
 use crate::runtime::topics::sources::SourceTopics;
 
-/// How long a thread that restores waits for changelog records before it looks at its other tasks.
+/// How long a restoring thread waits for changelog records before it serves its other tasks.
 const RESTORE_POLL: Duration = Duration::from_millis(20);
-/// How long a thread that waits for another one to leave a task waits for records meanwhile.
+/// The poll timeout while another thread still holds the directory of an assigned task.
 const UNCLAIMED_POLL: Duration = Duration::from_millis(10);
-/// How long a thread that follows the state of other tasks waits for records of its own.
-const FOLLOWING_POLL: Duration = Duration::from_millis(100);
-/// How long tasks may be to come before this thread asks for them: whoever had to give them up may have failed, and one that
-/// comes back as the same static member makes no rebalance.
+/// The maximum poll timeout of a thread with standby tasks.
+const STANDBY_POLL: Duration = Duration::from_millis(100);
+/// How long to wait for promised tasks before forcing a rebalance. Their owner may have failed before
+/// revoking them, and a static member rejoins without a rebalance.
 const AWAIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long leaving the group may take.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a thread is given.
+/// The settings and shared handles of a thread.
 pub(super) struct ThreadOptions {
     pub(crate) number: usize,
     pub(crate) config: StreamsConfig,
     pub(crate) sources: Arc<SourceTopics>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) status: Arc<Status>,
-    /// What the group's leader says.
+    /// Receives the assignment data from the group leader.
     pub(crate) inbox: Arc<Inbox>,
 }
 
-/// See the module.
+/// One member of the application's consumer group, with its tasks.
 pub(super) struct StreamThread {
     options: ThreadOptions,
     consumer: BlockingConsumer,
@@ -57,13 +58,13 @@ pub(super) struct StreamThread {
     commits: CommitPace,
     /// Whether there is more to process than there was time for.
     has_more: bool,
-    /// When the group is asked for the tasks that are to come.
-    ask_for_tasks_at: Option<Duration>,
+    /// When to force a rebalance if promised tasks have not arrived.
+    force_rebalance_at: Option<Duration>,
     restore_watch: RestoreWatch,
 }
 
-/// The tasks as loop and listener share them; both run on the thread, so the lock is never waited for. The consumer
-/// outlives the thread for a moment and the listener with it: by then the tasks are gone.
+/// The tasks, shared by the loop and the rebalance listener. Both run on the same thread, so the lock is
+/// uncontended. The consumer and its listener briefly outlive the thread; `tasks` is `None` by then.
 struct OwnedTasks {
     status: Arc<Status>,
     tasks: Mutex<Option<ThreadTasks>>,
@@ -72,13 +73,13 @@ struct OwnedTasks {
 
 #[derive(Default)]
 struct Assignment {
-    /// Whether the group has assigned anything, be it nothing.
+    /// Whether an assignment has arrived, even an empty one.
     received: bool,
     failure: Option<ThreadError>,
 }
 
 impl OwnedTasks {
-    /// Does something with the tasks, unless the thread has ended.
+    /// Calls `act` with the tasks, unless the thread has ended.
     fn with_tasks<T: Default>(
         &self,
         act: impl FnOnce(&mut ThreadTasks) -> Result<T, ThreadError>,
@@ -92,8 +93,8 @@ impl OwnedTasks {
         if let Err(failure) = outcome {
             assignment.failure.get_or_insert(failure);
         }
-        // There is more to do than to wait for records.
-        self.status.tell();
+        // Interrupt the poll, so that the loop handles the rebalance.
+        self.status.wake_threads();
     }
 }
 
@@ -103,7 +104,7 @@ impl RebalanceListener for OwnedTasks {
         self.note(self.with_tasks(|tasks| {
             tasks.assign(partitions)?;
             // Nothing is fetched before the state of its task is restored.
-            consumer.pause(partitions).map_err(consumer_refused("pause source topics"))
+            consumer.pause(partitions).map_err(consumer_error("pause source topics"))
         }));
     }
 
@@ -119,7 +120,7 @@ impl RebalanceListener for OwnedTasks {
 }
 
 impl StreamThread {
-    /// Makes a thread that has no tasks yet.
+    /// Creates a thread that has no tasks yet.
     pub(crate) fn new(options: ThreadOptions, consumer: BlockingConsumer, tasks: ThreadTasks) -> Self {
         let (config, now) = (&options.config, options.clock.now().monotonic);
         let commits = CommitPace::new(config.commit_interval, config.behind_commit_interval, now);
@@ -131,7 +132,7 @@ impl StreamThread {
             owned: Arc::new(owned),
             commits,
             has_more: false,
-            ask_for_tasks_at: None,
+            force_rebalance_at: None,
             restore_watch: RestoreWatch::default(),
         }
     }
@@ -139,23 +140,23 @@ impl StreamThread {
     /// Runs until the application stops, then commits, closes and leaves the group.
     ///
     /// # Errors
-    /// [`ThreadError`] if anything fails; what is not committed is dropped then.
+    /// [`ThreadError`] on any failure; uncommitted work is then discarded.
     pub(crate) async fn run(&mut self) -> Result<(), ThreadError> {
         self.options.status.watch(self.options.number, Consumer::clone(&self.consumer));
         self.owned.with_tasks(ThreadTasks::register)?;
         let listener: Arc<dyn RebalanceListener> = Arc::clone(&self.owned) as _;
         let subscribed = self.options.sources.subscribe(&self.consumer, listener);
-        subscribed.map_err(consumer_refused("subscribe to the source topics"))?;
+        subscribed.map_err(consumer_error("subscribe to the source topics"))?;
         let (status, number) = (Arc::clone(&self.options.status), self.options.number);
         loop {
-            // Whatever is told after the look at the status ends the turn.
-            let told = status.told();
+            // Created before the status check, so that no later wake-up is missed.
+            let woken = status.woken();
             if status.is_stopping(number) {
                 break;
             }
-            self.turn(told).await?;
+            self.turn(woken).await?;
             if self.options.config.runtime.is_some() {
-                step_aside().await;
+                yield_now().await;
             }
         }
         self.owned.with_tasks(|tasks| tasks.close(&self.consumer))?;
@@ -163,25 +164,26 @@ impl StreamThread {
         Ok(())
     }
 
-    /// Drops all tasks without a commit and leaves the group, as a static member only if it is `for_good`.
-    pub(super) fn abandon(&mut self, for_good: bool) {
+    /// Discards all tasks without a commit and closes the consumer. A static member leaves the group only if
+    /// `permanently` is set.
+    pub(super) fn abandon(&mut self, permanently: bool) {
         if let Some(tasks) = self.owned.tasks.lock().as_mut() {
             tasks.discard();
         }
-        self.leave(for_good);
+        self.leave(permanently);
     }
 
-    fn leave(&self, for_good: bool) {
-        if for_good {
+    fn leave(&self, permanently: bool) {
+        if permanently {
             self.consumer.close_and_leave(LEAVE_TIMEOUT);
         } else {
             self.consumer.close(LEAVE_TIMEOUT);
         }
     }
 
-    /// Has the group rebalance, so that every member hears what this one has to say; waits until it has heard itself.
-    pub(super) fn tell_group(&self) {
-        // What failed is not to be committed when partitions are revoked meanwhile.
+    /// Forces a rebalance to broadcast the shutdown request, and waits until the assignment confirms it.
+    pub(super) fn broadcast_shutdown(&self) {
+        // Discard first, so that a revocation does not commit the failed work.
         if let Some(tasks) = self.owned.tasks.lock().as_mut() {
             tasks.discard();
         }
@@ -194,25 +196,25 @@ impl StreamThread {
                 return;
             }
         }
-        tracing::warn!("the other members were not told to stop");
+        tracing::warn!("timed out sending the shutdown request to the other instances");
     }
 
-    /// Says whether any of its tasks has committed.
+    /// Returns whether any of its tasks has committed.
     pub(super) fn has_committed(&self) -> bool {
         self.owned.tasks.lock().as_ref().is_some_and(|tasks| tasks.metrics().commits > 0)
     }
 
-    /// Lets go of the tasks and returns what they counted; the thread is of no more use.
+    /// Drops the tasks and returns their counters. The thread is unusable afterwards.
     pub(super) fn take_metrics(&self) -> TaskMetrics {
         let tasks = self.owned.tasks.lock().take();
         tasks.map_or_else(TaskMetrics::default, |tasks| tasks.metrics())
     }
 
-    /// One turn: what can run is resumed, what was fetched is processed, what is due is committed. It waits for records until the thread
-    /// is `told` something.
-    async fn turn(&mut self, told: impl Future<Output = ()>) -> Result<(), ThreadError> {
+    /// Runs one iteration: restores, polls, processes and commits if due. The poll ends early when `woken`
+    /// completes.
+    async fn turn(&mut self, woken: impl Future<Output = ()>) -> Result<(), ThreadError> {
         let timeout = self.restore()?;
-        let polled = self.poll(timeout, told).await?;
+        let polled = self.poll(timeout, woken).await?;
         let received = {
             let mut assignment = self.owned.assignment.lock();
             if let Some(failure) = assignment.failure.take() {
@@ -225,12 +227,12 @@ impl StreamThread {
                 return Err(ThreadError::StoppedByGroup);
             }
             let now = self.options.clock.now().monotonic;
-            self.ask_for_tasks_at = instructions.awaits_tasks.then_some(now + AWAIT_TIMEOUT);
-            self.owned.with_tasks(|tasks| tasks.follow(instructions.standbys, instructions.warm_ups))?;
+            self.force_rebalance_at = instructions.awaits_tasks.then_some(now + AWAIT_TIMEOUT);
+            self.owned.with_tasks(|tasks| tasks.set_standbys(instructions.standbys, instructions.warm_ups))?;
         }
-        if self.ask_for_tasks_at.is_some_and(|due| self.options.clock.now().monotonic >= due) {
-            tracing::info!("tasks that are to move here were not given up in time: asking the group again");
-            self.ask_for_tasks_at = None;
+        if self.force_rebalance_at.is_some_and(|due| self.options.clock.now().monotonic >= due) {
+            tracing::info!("tasks moving here were not revoked by their owner in time; forcing a rebalance");
+            self.force_rebalance_at = None;
             self.consumer.enforce_rebalance();
         }
         for batch in polled.batches() {
@@ -238,8 +240,8 @@ impl StreamThread {
         }
         self.process()?;
         self.owned.with_tasks(|tasks| {
-            if tasks.has_news() {
-                tracing::info!("the state of tasks that are to move here is restored");
+            if tasks.has_warm_up_caught_up() {
+                tracing::info!("warm-up tasks have caught up; forcing a rebalance");
                 self.consumer.enforce_rebalance();
             }
             let phase = match (received && tasks.all_run(), tasks.are_busy()) {
@@ -255,34 +257,34 @@ impl StreamThread {
         })
     }
 
-    /// Polls; what may be different the next time is logged and waited for.
-    async fn poll(&self, timeout: Duration, told: impl Future<Output = ()>) -> Result<Polled, ThreadError> {
+    /// Polls the consumer. After a retriable error it logs, backs off and returns no records.
+    async fn poll(&self, timeout: Duration, woken: impl Future<Output = ()>) -> Result<Polled, ThreadError> {
         let polled = tokio::select! {
             biased;
             polled = Consumer::poll(&self.consumer, timeout) => polled,
-            () = told => Ok(Polled::default()),
+            () = woken => Ok(Polled::default()),
         };
-        if let Some(refusal) = self.options.inbox.take_refusal() {
-            return Err(refusal);
+        if let Some(failure) = self.options.inbox.take_failure() {
+            return Err(failure);
         }
         match polled {
             Ok(polled) => Ok(polled),
             Err(error) if matches!(error.recovery(), Recovery::Retry | Recovery::Refresh) => {
-                tracing::warn!(%error, "cannot fetch records for the moment");
-                self.options.status.rest(self.options.config.poll).await;
+                tracing::warn!(%error, "cannot fetch records; retrying");
+                self.options.status.back_off(self.options.config.poll).await;
                 Ok(Polled::default())
             }
             Err(error) => Err(ThreadError::Poll(error)),
         }
     }
 
-    /// Restores for a while, resumes what is restored, and returns how long the next poll may wait.
+    /// Restores briefly, resumes the partitions of restored tasks, and returns the timeout of the next poll.
     fn restore(&mut self) -> Result<Duration, ThreadError> {
         self.owned.with_tasks(|tasks| {
             let restored = tasks.open_and_restore(RESTORE_POLL, &self.consumer)?;
             if !restored.is_empty() {
-                self.consumer.resume(&restored).map_err(consumer_refused("resume source topics"))?;
-                // That they run is told before anything is waited for.
+                self.consumer.resume(&restored).map_err(consumer_error("resume source topics"))?;
+                // Do not block, so that the new status is reported immediately.
                 return Ok(Duration::ZERO);
             }
             Ok(if self.has_more || tasks.is_restoring() {
@@ -291,7 +293,7 @@ impl StreamThread {
                 let is_paused = self.options.status.is_paused();
                 let punctuation = if is_paused { Duration::MAX } else { tasks.time_until_wall_clock() };
                 let commit = if tasks.are_busy() { self.time_until_commit(tasks) } else { Duration::MAX };
-                let following = if tasks.follow_others() { FOLLOWING_POLL } else { Duration::MAX };
+                let following = if tasks.has_standbys() { STANDBY_POLL } else { Duration::MAX };
                 let aligning = if tasks.await_alignment() && !is_paused { PEER_WAIT } else { Duration::MAX };
                 self.options.config.poll.min(commit).min(punctuation).min(following).min(aligning)
             } else {
@@ -300,7 +302,7 @@ impl StreamThread {
         })
     }
 
-    /// Processes what is queued, for [`MAX_PROCESSING`], and commits when it is time.
+    /// Processes queued records for at most [`MAX_PROCESSING`], committing when due.
     fn process(&mut self) -> Result<(), ThreadError> {
         let end = self.options.clock.now().monotonic + MAX_PROCESSING;
         loop {
@@ -318,8 +320,8 @@ impl StreamThread {
         }
     }
 
-    /// Processes a run of each task, unless the application is paused; returns whether there was any, and how long it took to commit if
-    /// that was due.
+    /// Processes a run of each task, unless the application is paused. Returns whether any record was
+    /// processed, and the duration of the commit if one was due.
     fn step(&self, tasks: &mut ThreadTasks) -> Result<(bool, Option<Duration>), ThreadError> {
         let any = if self.options.status.is_paused() {
             false

@@ -1,9 +1,9 @@
-//! The tasks of one stream thread: opened, restored, fed, committed and closed by it alone.
+//! Opens, restores, feeds, commits and closes the tasks of one stream thread.
 //!
-//! The commit has the order of the design: everything sent is acknowledged, changelogs included; then input offsets are
-//! committed; then each task's state, with its changelog offsets, is written in one batch and so becomes visible. With
-//! transactions the first two are one, and a transaction that fails is undone: state is still what it was at the last commit,
-//! so that the tasks begin again there.
+//! A commit has three steps: wait until all output and changelog records are acknowledged; commit the input
+//! offsets; write each task's state and changelog offsets in one batch, which makes them visible. With
+//! transactions the first two steps are atomic. After a failed transaction the stores still hold the last
+//! commit, so the tasks restart from there.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use super::fetched::records_of;
 use super::overlay_memory::OverlayPart;
 use super::record_sender::RecordSender;
 use super::scheduler::Scheduler;
-use super::shared_context::TaskSurroundings;
+use super::shared_context::SharedTaskContext;
 use crate::operator::task_metrics::TaskMetrics;
 use crate::runtime::alignment::Alignment;
 use crate::runtime::config::StreamsConfig;
@@ -29,22 +29,22 @@ use crate::runtime::errors::failed_tasks::FailedTasks;
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::restore::pending_tasks::PendingTasks;
 use crate::runtime::restore::progress::RestoreProgress;
-use crate::runtime::restore::restorer::{Purpose, Restorer, consumer_refused};
+use crate::runtime::restore::restorer::{Purpose, Restorer, consumer_error};
 use crate::runtime::task::partition_time;
 use crate::runtime::task::stream_task::{PreparedCommit, Task};
 use crate::runtime::topics::purge::Purge;
 use crate::task_id::TaskId;
 
-/// What a changed byte takes of an overlay: deserialised, as a change, as an update that follows from it.
+/// Estimated overlay bytes per changed byte: the deserialized value, the change and the resulting update.
 const OVERLAY_BYTES_PER_CHANGED: usize = 6;
-/// Transactions that are undone one after the other before the thread gives up.
-const MAX_UNDONE: u32 = 10;
-/// How often it is written down how far state has come.
+/// The number of consecutive aborted transactions after which the thread fails.
+const MAX_ABORTS: u32 = 10;
+/// How often state is flushed and its changelog position saved.
 const TIME_BETWEEN_POSITIONS: Duration = Duration::from_secs(600);
 
-/// See the module.
+/// The tasks of one thread, with its producer and restorer.
 pub(super) struct ThreadTasks {
-    surroundings: Arc<TaskSurroundings>,
+    context: Arc<SharedTaskContext>,
     sender: RecordSender,
     assigned: AssignedPartitions,
     pending: PendingTasks,
@@ -53,41 +53,41 @@ pub(super) struct ThreadTasks {
     changelog_topics: Vec<Arc<str>>,
     purge: Purge,
     flow: FetchFlow,
-    /// Where the source partitions were at the last commit.
+    /// The offsets of the source partitions at the last commit.
     committed: HashMap<TopicPartition, i64>,
-    /// Transactions that were undone since the last commit.
+    /// The number of transactions aborted since the last commit.
     undone: u32,
-    /// What may be held above the databases.
+    /// This thread's share of the cache memory.
     overlay: OverlayPart,
     scheduler: Scheduler,
-    /// When it is next written down how far state has come.
+    /// When the changelog positions are next saved.
     positions_due: Duration,
     /// Counts of the tasks that were closed.
     closed_metrics: TaskMetrics,
 }
 
 impl ThreadTasks {
-    /// Makes a thread without tasks.
+    /// Creates a thread without tasks.
     pub(crate) fn new(
-        surroundings: Arc<TaskSurroundings>,
+        context: Arc<SharedTaskContext>,
         sender: RecordSender,
         restorer: Restorer,
         admin: BlockingAdmin,
         config: &StreamsConfig,
     ) -> Self {
-        let (purged, now) = (surroundings.repartition_topics.clone(), surroundings.clock.now().monotonic);
-        let alignment = Alignment::new(surroundings.alignment.clone(), admin.clone());
+        let (purged, now) = (context.repartition_topics.clone(), context.clock.now().monotonic);
+        let alignment = Alignment::new(context.alignment.clone(), admin.clone());
         let topic =
-            |store: &crate::topology::StoreSpec| store.changelog_topic(&surroundings.application_id).into();
-        let changelog_topics = surroundings.topology.stores().iter().map(topic).collect();
-        let handlers = surroundings.failure_handlers.clone();
+            |store: &crate::topology::StoreSpec| store.changelog_topic(&context.application_id).into();
+        let changelog_topics = context.topology.stores().iter().map(topic).collect();
+        let handlers = context.failure_handlers.clone();
         Self {
             failed_tasks: FailedTasks::new(handlers, sender.is_transactional()),
-            assigned: AssignedPartitions::new(Arc::clone(&surroundings.sources)),
-            pending: PendingTasks::new(Arc::clone(&surroundings), restorer),
-            overlay: OverlayPart::of(&surroundings.overlays),
-            scheduler: Scheduler::new(Arc::clone(&surroundings), alignment),
-            surroundings,
+            assigned: AssignedPartitions::new(Arc::clone(&context.sources)),
+            pending: PendingTasks::new(Arc::clone(&context), restorer),
+            overlay: OverlayPart::of(&context.overlays),
+            scheduler: Scheduler::new(Arc::clone(&context), alignment),
+            context,
             sender,
             running: BTreeMap::new(),
             changelog_topics,
@@ -100,7 +100,7 @@ impl ThreadTasks {
         }
     }
 
-    /// Ends what this thread of the process left open when it crashed.
+    /// Ends any transaction that the previous incarnation of this thread left open.
     ///
     /// # Errors
     /// [`ThreadError::Transaction`].
@@ -108,10 +108,10 @@ impl ThreadTasks {
         self.sender.register()
     }
 
-    /// Takes over these source partitions, and the tasks that are here with them.
+    /// Adds newly assigned source partitions and their tasks.
     ///
     /// # Errors
-    /// [`ThreadError::Sources`] if two sources read the same.
+    /// [`ThreadError::Sources`] if two sources match the same topic.
     pub(crate) fn assign(&mut self, partitions: &[TopicPartition]) -> Result<(), ThreadError> {
         self.scheduler.alignment.forget_published();
         let tasks = self.assigned.add(partitions)?;
@@ -119,21 +119,21 @@ impl ThreadTasks {
         Ok(())
     }
 
-    /// See [`PendingTasks::follow`].
+    /// See [`PendingTasks::set_standbys`].
     ///
     /// # Errors
     /// [`ThreadError`] if state cannot be closed.
-    pub(crate) fn follow(
+    pub(crate) fn set_standbys(
         &mut self,
         standbys: BTreeSet<TaskId>,
         warm_ups: BTreeSet<TaskId>,
     ) -> Result<(), ThreadError> {
-        self.pending.follow(standbys, warm_ups)
+        self.pending.set_standbys(standbys, warm_ups)
     }
 
-    /// See [`PendingTasks::has_news`].
-    pub(crate) fn has_news(&mut self) -> bool {
-        self.pending.has_news()
+    /// See [`PendingTasks::has_warm_up_caught_up`].
+    pub(crate) fn has_warm_up_caught_up(&mut self) -> bool {
+        self.pending.has_warm_up_caught_up()
     }
 
     /// See [`Restorer::progress`].
@@ -141,10 +141,10 @@ impl ThreadTasks {
         self.pending.progress()
     }
 
-    /// Commits, then gives up these source partitions, and the tasks that have no others.
+    /// Commits, then removes these source partitions and closes the tasks that have no others.
     ///
     /// # Errors
-    /// [`ThreadError`] if the commit fails; the tasks are gone all the same.
+    /// [`ThreadError`] if the commit fails; the tasks are removed regardless.
     pub(super) fn revoke(
         &mut self,
         partitions: &[TopicPartition],
@@ -155,7 +155,8 @@ impl ThreadTasks {
         self.end(tasks, committed)
     }
 
-    /// Closes tasks whose last commit had this outcome, each of them whatever becomes of the others.
+    /// Closes the tasks, or discards them if their last commit failed. A failure to close one does not skip
+    /// the others.
     fn end(
         &self,
         tasks: impl IntoIterator<Item = Task>,
@@ -165,16 +166,17 @@ impl ThreadTasks {
         let is_committed = outcome.is_ok();
         for task in tasks {
             if is_committed {
-                let closed = task.close(&self.surroundings.published).map_err(ThreadError::Task);
+                let closed = task.close(&self.context.published).map_err(ThreadError::Task);
                 outcome = outcome.and(closed);
             } else {
-                task.discard(&self.surroundings.published);
+                task.discard(&self.context.published);
             }
         }
         outcome
     }
 
-    /// Forgets these source partitions and the tasks that have no others, and returns those that run.
+    /// Removes these source partitions and the tasks that have no others; returns those tasks that were
+    /// running.
     fn give_up(&mut self, partitions: &[TopicPartition]) -> Result<Vec<Task>, ThreadError> {
         for partition in partitions {
             self.committed.remove(partition);
@@ -192,24 +194,25 @@ impl ThreadTasks {
         Ok(running)
     }
 
-    /// Drops these source partitions, and the tasks that have no others, without a commit: they belong to others already.
+    /// Drops lost source partitions, and the tasks that have no others, without a commit: they already have
+    /// new owners.
     ///
     /// # Errors
-    /// [`ThreadError`] if a consumer refuses or the transaction cannot be aborted.
+    /// [`ThreadError`] if a consumer operation fails or the transaction cannot be aborted.
     pub(crate) fn lose(
         &mut self,
         partitions: &[TopicPartition],
         consumer: &BlockingConsumer,
     ) -> Result<(), ThreadError> {
         for task in self.give_up(partitions)? {
-            task.discard(&self.surroundings.published);
+            task.discard(&self.context.published);
         }
-        // What they sent is in the same transaction as what the others sent.
-        if self.sender.is_transactional() { self.begin_again(consumer) } else { Ok(()) }
+        // The lost tasks share a transaction with the remaining ones, which must therefore restart too.
+        if self.sender.is_transactional() { self.restart_from_last_commit(consumer) } else { Ok(()) }
     }
 
-    /// Opens what can be opened, restores for at most `timeout`, and returns the source partitions that are to be read from now
-    /// on.
+    /// Opens pending tasks, restores for at most `timeout`, and returns the source partitions that are ready
+    /// to be fetched.
     ///
     /// # Errors
     /// [`ThreadError`] if state cannot be opened or restored.
@@ -222,7 +225,8 @@ impl ThreadTasks {
         let restored = {
             let (assigned, committed) = (&self.assigned, &mut self.committed);
             self.pending.open_and_restore(timeout, |task| {
-                // Known once no transaction with offsets of this task is open: what it wrote is in the changelogs then.
+                // The lookup blocks until no open transaction holds offsets of this task, so its changelogs
+                // are complete afterwards.
                 if is_transactional {
                     note_positions(committed, consumer, &assigned.of(task))
                 } else {
@@ -231,41 +235,41 @@ impl ThreadTasks {
             })?
         };
         for (id, state) in restored {
-            let options = self.surroundings.task_options(self.failed_tasks.take(id));
+            let options = self.context.task_options(self.failed_tasks.take(id));
             let mut task =
-                Task::new(&self.surroundings.topology, id, &options, state).map_err(ThreadError::Task)?;
+                Task::new(&self.context.topology, id, &options, state).map_err(ThreadError::Task)?;
             // Topics that are merged may have different numbers of partitions.
             task.retain_topics(|topic| self.assigned.contains(&TopicPartition::new(topic, id.partition)));
-            task.publish(&self.surroundings.published);
+            task.publish(&self.context.published);
             task.note_current();
             task.save().map_err(ThreadError::Task)?;
-            self.surroundings.node_counts.add_task(id, task.node_counts());
+            self.context.node_counts.add_task(id, task.node_counts());
             self.running.insert(id, task);
         }
         let partitions =
-            self.assigned.begin(&mut self.running, consumer, &self.surroundings.repartition_topics)?;
+            self.assigned.begin(&mut self.running, consumer, &self.context.repartition_topics)?;
         if is_transactional {
             note_positions(&mut self.committed, consumer, &partitions)?;
         }
         Ok(partitions)
     }
 
-    /// Says whether every assigned task runs.
+    /// Returns whether every assigned task runs.
     pub(super) fn all_run(&self) -> bool {
         self.pending.is_empty()
     }
 
-    /// Says whether the state of tasks is followed that others run.
-    pub(super) fn follow_others(&self) -> bool {
-        self.pending.follow_any()
+    /// Returns whether the thread has standby tasks.
+    pub(super) fn has_standbys(&self) -> bool {
+        self.pending.has_standbys()
     }
 
-    /// Says whether state is being restored.
+    /// Returns whether state is being restored.
     pub(crate) fn is_restoring(&self) -> bool {
         self.pending.is_restoring()
     }
 
-    /// Queues the records of a fetched batch; those of a task that does not run are not this thread's any more.
+    /// Queues the records of a fetched batch. Batches of tasks that are not running here are ignored.
     ///
     /// # Errors
     /// [`ThreadError`] if the batch or one of its records cannot be read.
@@ -277,7 +281,7 @@ impl ThreadTasks {
         self.scheduler.alignment.note_arrival(
             id,
             batch.topic_partition(),
-            self.surroundings.clock.now().monotonic,
+            self.context.clock.now().monotonic,
         );
         let records = records_of(batch)?;
         task.push(batch.topic(), &records, batch.next_offset()).map_err(ThreadError::Task)
@@ -292,23 +296,23 @@ impl ThreadTasks {
         consumer: &BlockingConsumer,
         time_left: Duration,
     ) -> Result<bool, ThreadError> {
-        let now = self.surroundings.clock.now();
+        let now = self.context.clock.now();
         if self.scheduler.alignment.prepare_checkpoint(&mut self.running, consumer, now)? {
             self.commit(consumer)?;
-            self.scheduler.alignment.checkpoint(&self.running, consumer, self.surroundings.clock.now())?;
+            self.scheduler.alignment.checkpoint(&self.running, consumer, self.context.clock.now())?;
         }
         self.scheduler.process(&mut self.running, &mut self.sender, consumer, time_left)
     }
 
-    /// Says whether queued records wait for the tasks that they are aligned with.
+    /// Returns whether queued records wait for the tasks that they are aligned with.
     pub(super) fn await_alignment(&self) -> bool {
         self.scheduler.alignment.is_waiting()
     }
 
-    /// Has partitions fetched or not, by how many of their records wait.
+    /// Pauses and resumes partitions by queue length.
     ///
     /// # Errors
-    /// [`ThreadError::Consumer`] if the consumer refuses.
+    /// [`ThreadError::Consumer`] if a consumer operation fails.
     pub(super) fn regulate(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
         let queued = self.running.iter().flat_map(|(id, task)| {
             let partition =
@@ -318,12 +322,12 @@ impl ThreadTasks {
         self.flow.regulate(consumer, queued)
     }
 
-    /// Does what tasks asked for at this time of the clock.
+    /// Fires the wall-clock punctuations that are due and sends their output.
     ///
     /// # Errors
     /// [`ThreadError`] if a task fails or a record cannot be sent.
     pub(crate) fn advance_wall_clock(&mut self) -> Result<(), ThreadError> {
-        let wall_ms = self.surroundings.clock.now().wall_ms;
+        let wall_ms = self.context.clock.now().wall_ms;
         for task in self.running.values_mut() {
             task.advance_wall_clock(wall_ms).map_err(ThreadError::Task)?;
             self.sender.send_all(task.take_output())?;
@@ -331,26 +335,26 @@ impl ThreadTasks {
         Ok(())
     }
 
-    /// Returns how long no task waits for the clock.
+    /// Returns the time until the next wall-clock punctuation.
     pub(super) fn time_until_wall_clock(&self) -> Duration {
         let due = self.running.values().filter_map(Task::next_wall_clock_ms).min();
-        let wait_ms = due.map_or(i64::MAX, |due| due.saturating_sub(self.surroundings.clock.now().wall_ms));
+        let wait_ms = due.map_or(i64::MAX, |due| due.saturating_sub(self.context.clock.now().wall_ms));
         Duration::from_millis(u64::try_from(wait_ms).unwrap_or(0))
     }
 
-    /// Says whether there is something to commit, or to process once it is known what comes first.
+    /// Returns whether any task has uncommitted work or queued records.
     pub(super) fn are_busy(&self) -> bool {
         self.running.values().any(|task| task.needs_commit() || task.queued().any(|(_, count)| count > 0))
     }
 
-    /// Says whether more records are known to be there than were processed.
+    /// Returns whether any task has queued records or consumer lag.
     pub(super) fn are_behind(&self, consumer: &BlockingConsumer) -> bool {
         let waits = |task: &Task| task.queued().any(|(_, count)| count > 0);
         self.running.values().any(waits) || self.assigned.have_more(consumer)
     }
 
-    /// Says whether a commit is due whatever the time: memory above the databases, or unconfirmed records, are at their
-    /// limit, or a processor asked for it.
+    /// Returns whether to commit early: the caches or the unconfirmed records are at their limit, or a
+    /// processor requested it.
     pub(super) fn must_commit(&self) -> bool {
         let overlays: usize = self.running.values().map(Task::overlay_bytes).sum();
         self.sender.is_full()
@@ -358,11 +362,11 @@ impl ThreadTasks {
             || self.running.values().any(Task::wants_commit)
     }
 
-    /// Recovers from `error` if that takes no more than to abort a transaction; the tasks begin again at the last commit, and
-    /// one that user code failed, and that is to go on, looks for the record then.
+    /// Recovers from `error` by aborting the transaction and restarting the tasks at the last commit. If user
+    /// code failed and the exception handler allows skipping, that task then processes records one by one.
     ///
     /// # Errors
-    /// The same error if it takes more, or was recovered from too often.
+    /// Returns `error` if an abort cannot recover from it, or after too many consecutive aborts.
     pub(super) fn undo(
         &mut self,
         error: ThreadError,
@@ -372,41 +376,42 @@ impl ThreadTasks {
         let is_undone_by_abort = may_go_on
             || matches!(error.recovery(), Recovery::Abort | Recovery::Fenced)
             || matches!(error, ThreadError::Transaction(TransactionError::Fatal { .. }));
-        if !self.sender.is_transactional() || !is_undone_by_abort || self.undone == MAX_UNDONE {
+        if !self.sender.is_transactional() || !is_undone_by_abort || self.undone == MAX_ABORTS {
             return Err(error);
         }
         self.undone += u32::from(!may_go_on);
-        tracing::warn!(%error, "transaction undone; its input is processed again");
-        self.begin_again(consumer)
+        tracing::warn!(%error, "aborting the transaction and reprocessing its input");
+        self.restart_from_last_commit(consumer)
     }
 
-    fn begin_again(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
+    fn restart_from_last_commit(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
         if self.sender.abort()? {
             self.undone = 0;
         }
         self.scheduler.alignment.forget_published();
         let running = std::mem::take(&mut self.running);
-        // Before anything can fail: a database that readers hold cannot be opened again.
-        running.values().for_each(|task| task.withdraw(&self.surroundings.published));
+        // Withdraw before anything can fail: a database that queries still hold cannot be reopened.
+        running.values().for_each(|task| task.withdraw(&self.context.published));
         for (id, task) in running {
             self.closed_metrics.add(task.metrics());
             self.failed_tasks.note_restart(id, &task);
             let partitions = self.assigned.hold(id);
-            consumer.pause(&partitions).map_err(consumer_refused("pause source topics"))?;
-            // Whoever asked for the commit may not have heard that it took place.
+            consumer.pause(&partitions).map_err(consumer_error("pause source topics"))?;
+            // The last commit may have succeeded even though its response was lost.
             let committed = consumer.committed(&partitions).map_err(ThreadError::of_offsets)?;
             self.committed.extend(committed.into_iter().map(|(partition, next)| (partition, next.offset)));
             for partition in &partitions {
                 if let Some(offset) = self.committed.get(partition) {
-                    consumer.seek(partition, *offset).map_err(consumer_refused("seek in source topics"))?;
+                    consumer.seek(partition, *offset).map_err(consumer_error("seek in source topics"))?;
                 }
             }
-            self.pending.restore(id, task.into_committed(&self.surroundings.published), Purpose::Run)?;
+            self.pending.restore(id, task.into_committed(&self.context.published), Purpose::Active)?;
         }
         Ok(())
     }
 
-    /// Returns what the overlay of each task may keep after a commit: there must be room for as many changes until the next.
+    /// Returns how many bytes each task's overlay may keep after a commit, leaving room for a similar volume
+    /// of changes.
     fn overlay_limit_bytes<'a>(&self, commits: impl Iterator<Item = &'a PreparedCommit>) -> usize {
         let thread_bytes = self.overlay.size_bytes();
         let changes_bytes: usize = commits.map(PreparedCommit::size_bytes).sum();
@@ -415,10 +420,10 @@ impl ThreadTasks {
         (thread_bytes - room_bytes) / self.running.len().max(1)
     }
 
-    /// Commits every task that did anything.
+    /// Commits every task with uncommitted work.
     ///
     /// # Errors
-    /// [`ThreadError`]: the tasks are of no further use then.
+    /// [`ThreadError`] if any step fails; the tasks must then be restarted or discarded.
     pub(crate) fn commit(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
         let mut prepared: Vec<(TaskId, PreparedCommit, HashMap<usize, Delivery>)> = Vec::new();
         let mut offsets = BTreeMap::new();
@@ -428,7 +433,7 @@ impl ThreadTasks {
             let last_changes =
                 self.sender.send_changes(&self.changelog_topics, id.partition, commit.changelog())?;
             let frontiers =
-                self.scheduler.alignment.publish(*id, task, consumer, self.surroundings.clock.now());
+                self.scheduler.alignment.publish(*id, task, consumer, self.context.clock.now());
             for (topic, offset, time_ms) in task.offsets() {
                 let partition = TopicPartition::new(topic, id.partition);
                 let metadata = partition_time::encode(time_ms, frontiers.get(&partition).copied());
@@ -437,17 +442,17 @@ impl ThreadTasks {
             prepared.push((*id, commit, last_changes));
         }
         if prepared.is_empty() {
-            // Others may need the memory by now.
+            // The share may have shrunk because other threads now need memory.
             let overlay_limit_bytes = self.overlay_limit_bytes(std::iter::empty());
-            self.running.values_mut().for_each(|task| task.shed(overlay_limit_bytes));
+            self.running.values_mut().for_each(|task| task.evict(overlay_limit_bytes));
             return Ok(());
         }
-        self.assigned.leave_out_gone(&mut offsets, &self.committed, consumer);
+        self.assigned.remove_deleted_topics(&mut offsets, &self.committed, consumer);
         let next: Vec<_> = offsets.iter().map(|(partition, next)| (partition.clone(), next.offset)).collect();
         let offsets_are_committed = self.sender.commit(consumer, offsets)?;
         if offsets_are_committed {
             self.committed.extend(next);
-            self.purge.run(self.surroundings.clock.now().monotonic, &self.committed);
+            self.purge.run(self.context.clock.now().monotonic, &self.committed);
         }
         self.undone = 0;
         let overlay_limit_bytes = self.overlay_limit_bytes(prepared.iter().map(|(_, commit, _)| commit));
@@ -470,9 +475,9 @@ impl ThreadTasks {
     /// Commits and closes everything.
     ///
     /// # Errors
-    /// [`ThreadError`] if the commit fails; the tasks are closed all the same.
+    /// [`ThreadError`] if the commit fails; the tasks are closed regardless.
     pub(crate) fn close(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
-        // What is undone now is done again by whoever has the tasks next.
+        // The next owner of the tasks reprocesses any work that is aborted here.
         let committed = self.commit(consumer).or_else(|error| self.undo(error, consumer));
         let tasks = std::mem::take(&mut self.running);
         tasks.values().for_each(|task| self.closed_metrics.add(task.metrics()));
@@ -480,13 +485,13 @@ impl ThreadTasks {
         closed.and(self.pending.close())
     }
 
-    /// Makes the state that is in use durable and writes down how far it has come, from time to time: what is replayed after a
-    /// crash must not be so old that the changelog has forgotten deletions.
+    /// Periodically flushes the state and saves its changelog position. Restoring after a crash must not
+    /// start so far back that compaction has already removed tombstones.
     ///
     /// # Errors
-    /// [`ThreadError`] if that cannot be written.
+    /// [`ThreadError`] if the write fails.
     pub(crate) fn save_positions(&mut self) -> Result<(), ThreadError> {
-        let now = self.surroundings.clock.now().monotonic;
+        let now = self.context.clock.now().monotonic;
         if now < self.positions_due {
             return Ok(());
         }
@@ -500,11 +505,11 @@ impl ThreadTasks {
         self.sender.abandon();
         for (_, task) in std::mem::take(&mut self.running) {
             self.closed_metrics.add(task.metrics());
-            task.discard(&self.surroundings.published);
+            task.discard(&self.context.published);
         }
     }
 
-    /// Returns the counts of all tasks this thread has had.
+    /// Returns the counters of all tasks this thread has had.
     pub(crate) fn metrics(&self) -> TaskMetrics {
         let mut metrics = self.closed_metrics;
         metrics.dropped_records += self.sender.dropped_records();

@@ -1,5 +1,5 @@
-//! What a stream thread does is a future, be the thread its own or shared, which waits for records and for nothing else. A panic in it is
-//! an outcome, and others have their turns.
+//! Helpers for running a stream thread as a future, on a dedicated or a shared OS thread: catching panics and
+//! yielding.
 
 use std::future::{Future, poll_fn};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -7,7 +7,7 @@ use std::pin::pin;
 use std::task::Poll;
 use std::thread;
 
-/// Makes a panic of `future` an outcome like others.
+/// Awaits `future` and returns its panic as an error.
 pub(super) async fn caught<T>(future: impl Future<Output = T>) -> thread::Result<T> {
     let mut future = pin!(future);
     poll_fn(|context| {
@@ -21,8 +21,8 @@ pub(super) async fn caught<T>(future: impl Future<Output = T>) -> thread::Result
     .await
 }
 
-/// Lets others have the thread before this one goes on.
-pub(super) async fn step_aside() {
+/// Yields the OS thread to other futures once.
+pub(super) async fn yield_now() {
     let mut has_waited = false;
     poll_fn(|context| {
         if std::mem::replace(&mut has_waited, true) {
@@ -41,10 +41,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_future_goes_on_after_others_had_their_turn_and_its_panic_is_an_outcome() {
+    fn future_resumes_after_yield_and_panics_are_caught() {
         let mut outcomes = Vec::new();
         park_until(async {
-            step_aside().await;
+            yield_now().await;
             outcomes.push(caught(async { 3 }).await.ok());
             outcomes.push(caught(async { panic!("a bad day") }).await.ok());
         });

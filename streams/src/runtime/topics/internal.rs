@@ -1,7 +1,9 @@
-//! The topics an application makes for itself: their names, partitions and configurations, those of Kafka Streams.
+//! Plans and creates repartition and changelog topics, with the names, partition counts and configurations of
+//! Kafka Streams.
 //!
-//! A repartition topic has as many partitions as the widest topic read by the sub-topology that writes it, or as the topics
-//! whose records it is joined with; a changelog as many as its sub-topology has tasks. Topics that exist must fit: nothing of theirs is changed.
+//! A repartition topic has as many partitions as the largest source of the sub-topology that writes it, or as
+//! the topics that it is joined with. A changelog has one partition per task. Existing topics must match the
+//! plan and are never altered.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -17,19 +19,19 @@ use crate::topology::{NodeRole, SubTopology, TopicName, Topology};
 /// How much longer than its store a window changelog keeps records: Kafka Streams'
 /// `windowstore.changelog.additional.retention.ms`, one day.
 pub(super) const ADDITIONAL_RETENTION_MS: i64 = 24 * 60 * 60 * 1_000;
-/// How often, and how long apart, it is looked whether the brokers know new topics.
-const MAX_LOOKS: u32 = 100;
-/// The same for topics that the user may have created just now, or forgotten.
-const MAX_LOOKS_AT_SOURCES: u32 = 20;
-const TIME_BETWEEN_LOOKS: Duration = Duration::from_millis(50);
+/// How often to poll the metadata until the brokers know the newly created internal topics.
+const MAX_METADATA_POLLS: u32 = 100;
+/// The same for source topics, which may be newly created or simply missing.
+const MAX_SOURCE_METADATA_POLLS: u32 = 20;
+const METADATA_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const REPARTITION_SEGMENT_BYTES: &str = "52428800";
 
-/// A topic of the application's own.
+/// A planned repartition or changelog topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct InternalTopic {
     /// Its name on the cluster.
     pub(crate) name: String,
-    /// Its partitions.
+    /// Its partition count.
     pub(crate) partitions: i32,
     /// Its configuration.
     pub(crate) configs: Vec<(&'static str, String)>,
@@ -68,13 +70,13 @@ impl InternalTopic {
         keys.filter(|key| self.config(key).is_some_and(|value| value != "-1"))
     }
 
-    /// Returns the value that a key of its configuration is to have.
+    /// Returns the default value of a topic configuration key.
     pub(crate) fn config(&self, key: &str) -> Option<&str> {
         self.configs.iter().find(|(other, _)| *other == key).map(|(_, value)| value.as_str())
     }
 }
 
-/// What an application knows of the topics it uses.
+/// The partition counts and readers of the source topics, and the internal topics to create.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TopicPlan {
     /// The partitions of every topic that is read, by its name on the cluster.
@@ -144,7 +146,7 @@ fn topics_of(topology: &Topology, source: usize) -> &[TopicName] {
     topology.nodes()[source].role.topics()
 }
 
-/// Chains of repartition topics resolve one link a round, so there are at most as many rounds as sub-topologies.
+/// Each round resolves one link of a chain of repartition topics, so one round per sub-topology suffices.
 fn plan_repartition_topics(topology: &Topology, application_id: &str, planned: &mut TopicPlan) {
     for _ in topology.sub_topologies() {
         for (number, sub_topology) in tasks_of(topology) {
@@ -170,8 +172,8 @@ fn plan_repartition_topics(topology: &Topology, application_id: &str, planned: &
     }
 }
 
-/// Topics whose records are joined must have the same number of partitions. Those of the user decide; repartition topics
-/// follow, unless the user chose their partitions.
+/// Checks that joined topics have the same partition count. User topics determine it, and repartition topics
+/// adopt it unless the user set their count.
 fn check_copartitioning(
     topology: &Topology,
     application_id: &str,
@@ -213,7 +215,7 @@ impl TopicPlan {
         names.filter(|name| self.readers.contains_key(*name)).cloned().collect()
     }
 
-    /// Returns the number of tasks of a sub-topology: the partitions of the widest topic it reads.
+    /// Returns the number of tasks of a sub-topology: the highest partition count of its source topics.
     pub(crate) fn tasks_of(&self, sub_topology: usize) -> i32 {
         let topics = self.readers.iter().filter(|(_, reader)| **reader == sub_topology);
         topics.filter_map(|(topic, _)| self.source_partitions.get(topic)).copied().max().unwrap_or(0)
@@ -254,18 +256,18 @@ fn changelog_configs(kind: StoreKind) -> Vec<(&'static str, String)> {
 /// Returns the partitions of those of the topology's source topics that exist.
 ///
 /// # Errors
-/// [`StartError::Admin`] if the cluster does not answer.
+/// [`StartError::Admin`] if the cluster does not respond.
 pub(crate) fn partitions_of_sources(
     admin: &BlockingAdmin,
     topics: &[String],
 ) -> Result<HashMap<String, i32>, StartError> {
-    wait_until_known(admin, topics, MAX_LOOKS_AT_SOURCES)
+    wait_until_known(admin, topics, MAX_SOURCE_METADATA_POLLS)
 }
 
 /// Returns the partitions of those of `topics` that exist.
 ///
 /// # Errors
-/// [`StartError::Admin`] if the cluster does not answer.
+/// [`StartError::Admin`] if the cluster does not respond.
 fn partitions_of(admin: &BlockingAdmin, topics: &[String]) -> Result<HashMap<String, i32>, StartError> {
     let names: Vec<&str> = topics.iter().map(String::as_str).collect();
     let mut partitions = HashMap::new();
@@ -311,7 +313,7 @@ fn create(admin: &BlockingAdmin, topics: &[NewTopic]) -> Result<Vec<Result<(), A
 ///
 /// # Errors
 /// [`StartError::InternalTopic`] or [`StartError::ShortRetention`] if an existing topic does not fit, [`StartError::Admin`] if
-/// the cluster refuses.
+/// an admin request fails.
 pub(crate) fn ensure(
     admin: &BlockingAdmin,
     topics: &[InternalTopic],
@@ -331,7 +333,7 @@ pub(crate) fn ensure(
         let created = create(admin, &new_topics).map_err(StartError::admin("create internal topics"))?;
         for result in created {
             match result {
-                // Another instance was faster.
+                // Another instance created it first.
                 Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {}
                 Err(source) => {
                     return Err(StartError::admin("create internal topics")(source));
@@ -339,31 +341,32 @@ pub(crate) fn ensure(
                 Ok(()) => {}
             }
         }
-        existing = wait_until_known(admin, &names, MAX_LOOKS)?;
+        existing = wait_until_known(admin, &names, MAX_METADATA_POLLS)?;
     }
     for topic in topics {
         if let Some(found) = existing.get(&topic.name)
             && *found != topic.partitions
         {
-            let mismatch = format!("it has {found} partitions, {} are needed", topic.partitions);
+            let mismatch = format!("it has {found} partitions, expected {}", topic.partitions);
             return Err(StartError::InternalTopic { topic: topic.name.clone(), mismatch });
         }
     }
     validation::check(admin, topics, settings)
 }
 
-/// Returns the partitions of topics that were created a moment ago: the controller knows them before the brokers do.
+/// Returns the partition counts of topics, waiting for new ones: the controller knows them before the brokers
+/// do.
 fn wait_until_known(
     admin: &BlockingAdmin,
     names: &[String],
-    max_looks: u32,
+    max_polls: u32,
 ) -> Result<HashMap<String, i32>, StartError> {
-    for _ in 0..max_looks {
+    for _ in 0..max_polls {
         let known = partitions_of(admin, names)?;
         if known.len() == names.len() {
             return Ok(known);
         }
-        std::thread::sleep(TIME_BETWEEN_LOOKS);
+        std::thread::sleep(METADATA_POLL_INTERVAL);
     }
     partitions_of(admin, names)
 }

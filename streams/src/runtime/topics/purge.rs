@@ -1,11 +1,11 @@
-//! Deletes what was processed of repartition topics, which keep their records without limit of time.
+//! Deletes processed records from repartition topics, which have unlimited retention.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use tidemill_client::{BlockingAdmin, TopicPartition};
 
-/// See the module. Each thread deletes what its own tasks have committed.
+/// The purge schedule of one thread, which deletes only records that its own tasks have committed.
 pub(crate) struct Purge {
     admin: BlockingAdmin,
     topics: BTreeSet<String>,
@@ -14,7 +14,7 @@ pub(crate) struct Purge {
 }
 
 impl Purge {
-    /// Makes a purge of `topics` that is due for the first time an interval after `now`.
+    /// Creates a purge of `topics` that is due for the first time an interval after `now`.
     pub(crate) fn new(
         admin: BlockingAdmin,
         topics: BTreeSet<String>,
@@ -24,7 +24,8 @@ impl Purge {
         Self { admin, topics, interval, due: now.saturating_add(interval) }
     }
 
-    /// Deletes everything in front of the committed offsets, if it is time. What cannot be deleted now is deleted later.
+    /// Deletes the records before the committed offsets if a purge is due. Failures are retried at the next
+    /// purge.
     pub(crate) fn run(&mut self, now: Duration, committed: &HashMap<TopicPartition, i64>) {
         if now < self.due {
             return;
@@ -44,10 +45,10 @@ impl Purge {
                 for (partition, error) in
                     results.into_iter().filter_map(|(partition, result)| Some((partition, result.err()?)))
                 {
-                    tracing::debug!(%partition, %error, "committed records are not deleted for now");
+                    tracing::debug!(%partition, %error, "cannot purge repartition records; will retry");
                 }
             }
-            Err(error) => tracing::debug!(%error, "committed records are not deleted for now"),
+            Err(error) => tracing::debug!(%error, "cannot purge repartition records; will retry"),
         }
     }
 }

@@ -1,7 +1,8 @@
-//! The topics that an application reads: those that its sources name, and those that match a pattern.
+//! Resolves the source topics of an application, given by name or by pattern.
 //!
-//! The latter come and go while it runs. Whoever leads the group looks for them with every rebalance; members take what they
-//! are given. The application's own topics stay as they were planned at the start, and so does the number of tasks that use them.
+//! Topics that match a pattern can be created and deleted at run time. The group leader resolves them at
+//! every rebalance, and members accept their assignment. Internal topics, and the number of tasks that use
+//! them, stay as planned at startup.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -16,17 +17,17 @@ use crate::runtime::errors::kinds::{StartError, ThreadError};
 use crate::task_id::TaskId;
 use crate::topology::{NodeRole, SubTopology, TopicName, Topology};
 
-/// See the module.
+/// The source topics of a topology and their partition counts at startup.
 pub(crate) struct SourceTopics {
     topology: Topology,
     application_id: String,
-    /// The partitions of the user's topics that sources name, when the application started.
+    /// The partition counts of the explicitly named source topics at startup.
     named: HashMap<String, i32>,
-    /// The number of tasks of each sub-topology, where something depends on it.
+    /// The task count of each sub-topology whose internal topics depend on it.
     fixed_tasks: BTreeMap<usize, i32>,
 }
 
-/// Who reads a partition.
+/// The task and source node that read a partition.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reader {
     pub(crate) task: TaskId,
@@ -35,10 +36,10 @@ pub(crate) struct Reader {
 }
 
 impl SourceTopics {
-    /// Looks for the topics of `topology` and plans the application's own by them.
+    /// Looks up the source topics of `topology` and plans the internal topics from them.
     ///
     /// # Errors
-    /// [`StartError`] if topics are missing or do not fit together.
+    /// [`StartError`] if topics are missing or not co-partitioned.
     pub(crate) fn look_up(
         topology: &Topology,
         application_id: &str,
@@ -58,7 +59,7 @@ impl SourceTopics {
         };
         let plan = found.plan(all.iter())?;
         found.fixed_tasks = fixed_tasks(topology, &plan);
-        // Internal topics need a number of partitions.
+        // An internal topic cannot be sized if its sub-topology matches no topic.
         let idle = found.fixed_tasks.iter().filter(|(_, tasks)| **tasks == 0);
         let sources = idle.flat_map(|(number, _)| &topology.sub_topologies()[*number].sources);
         let patterns = sources.filter_map(|source| topology.nodes()[*source].role.pattern());
@@ -70,14 +71,14 @@ impl SourceTopics {
         }
     }
 
-    /// Plans for the topics as they are now that the application runs.
+    /// Recomputes the plan from current metadata, during a rebalance.
     ///
     /// # Errors
-    /// [`ThreadError::Sources`] if they do not fit together any more, [`ThreadError::NewPartition`] if something depends on the
-    /// number of tasks and there are to be more.
+    /// [`ThreadError::Sources`] if the topics are now incompatible, [`ThreadError::NewPartition`] if a
+    /// sub-topology with a fixed task count would need more tasks.
     pub(crate) fn plan_again(&self, metadata: &Metadata) -> Result<TopicPlan, ThreadError> {
-        let plan = self.plan(metadata.topics.values()).map_err(refused)?;
-        // Their partitions follow from those of the others.
+        let plan = self.plan(metadata.topics.values()).map_err(sources_error)?;
+        // Skip repartition topics, whose partition counts derive from the other topics.
         let own = plan.repartition_topics();
         for (topic, partitions) in plan.source_partitions.iter().filter(|(topic, _)| !own.contains(*topic)) {
             let tasks = plan.readers.get(topic).and_then(|reader| self.fixed_tasks.get(reader));
@@ -109,15 +110,15 @@ impl SourceTopics {
         self.named.get(topic).copied().unwrap_or(0)
     }
 
-    /// Says whether topics may come and go.
+    /// Returns whether any source subscribes by pattern.
     pub(crate) fn has_patterns(&self) -> bool {
         self.topology.patterns().next().is_some()
     }
 
-    /// Subscribes a member of the application's group to all topics, those to come included.
+    /// Subscribes the main consumer to all source topics and patterns.
     ///
     /// # Errors
-    /// What the consumer says.
+    /// The consumer's error.
     pub(crate) fn subscribe(
         &self,
         consumer: &BlockingConsumer,
@@ -135,13 +136,13 @@ impl SourceTopics {
         consumer.subscribe_with(&names.iter().map(String::as_str).collect::<Vec<_>>(), listener)
     }
 
-    /// Returns who reads a partition; nothing if no source does.
+    /// Returns the reader of a partition, or `None` if no source matches its topic.
     ///
     /// # Errors
-    /// [`ThreadError::Sources`] if two would.
+    /// [`ThreadError::Sources`] if two sources match it.
     pub(crate) fn reader_of(&self, partition: &TopicPartition) -> Result<Option<Reader>, ThreadError> {
         let source = self.topology.source_of(&self.application_id, &partition.topic);
-        let Some(source) = source.map_err(|error| refused(StartError::Topology(error)))? else {
+        let Some(source) = source.map_err(|error| sources_error(StartError::Topology(error)))? else {
             return Ok(None);
         };
         let sub_topology =
@@ -152,12 +153,12 @@ impl SourceTopics {
     }
 }
 
-fn refused(error: StartError) -> ThreadError {
+fn sources_error(error: StartError) -> ThreadError {
     ThreadError::Sources(Box::new(error))
 }
 
-/// Returns the number of tasks of each sub-topology that has stores or writes for others: changelogs and repartition topics have
-/// as many partitions.
+/// Returns the task count of each sub-topology that has stores or writes a repartition topic, since those
+/// internal topics have one partition per task.
 fn fixed_tasks(topology: &Topology, plan: &TopicPlan) -> BTreeMap<usize, i32> {
     let writes_as_many = |node: &usize| {
         let role = &topology.nodes()[*node].role;

@@ -1,4 +1,4 @@
-//! Whether topics that exist already are configured as stores need them, as Kafka Streams' `InternalTopicManager` checks it.
+//! Validates the configuration of existing internal topics, like Kafka Streams' `InternalTopicManager`.
 
 use tidemill_client::{AdminError, BlockingAdmin, ConfigDescription, ConfigResource, ErrorCode};
 use tidemill_config::Settings;
@@ -10,7 +10,7 @@ use crate::topology::Topology;
 const CLEANUP_POLICY: &str = "cleanup.policy";
 const RETENTION_MS: &str = "retention.ms";
 
-/// Checks the configurations of internal topics, whoever created them.
+/// Checks the configurations of internal topics, including pre-existing ones.
 ///
 /// # Errors
 /// [`StartError::InternalTopic`] or [`StartError::ShortRetention`] names the first topic that does not fit.
@@ -42,10 +42,10 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Warns of tables that are restored from their source topics, if those forget rows.
+/// Warns about tables that are restored from a source topic whose retention can delete rows.
 ///
 /// # Errors
-/// [`StartError::Admin`] if the cluster does not answer.
+/// [`StartError::Admin`] if the cluster does not respond.
 pub(crate) fn check_source_changelogs(admin: &BlockingAdmin, topology: &Topology) -> Result<(), StartError> {
     let sources = topology.stores().iter().filter_map(|store| store.source.as_ref());
     for (topic, found) in describe(admin, sources.map(|source| source.topic.to_string()))? {
@@ -54,8 +54,8 @@ pub(crate) fn check_source_changelogs(admin: &BlockingAdmin, topology: &Topology
             tracing::warn!(
                 topic,
                 policy,
-                "a table is restored from a topic that forgets rows: set its cleanup.policy to compact, or build the \
-                 topology without reuse.ktable.source.topics"
+                "a table is restored from a source topic whose retention can delete rows: set its \
+                 cleanup.policy to compact, or build the topology without reuse.ktable.source.topics"
             );
         }
     }
@@ -76,7 +76,7 @@ fn describe(
     {
         let description: Result<_, AdminError> = description;
         match description {
-            // Created a moment ago, by the same plan.
+            // Just created from the same plan, so it needs no check.
             Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {}
             Err(source) => return Err(StartError::admin("describe topics")(source)),
             Ok(description) => described.push((resource.name, description)),
@@ -91,7 +91,7 @@ fn check_cleanup_policy(topic: &InternalTopic, found: Option<&str>) -> Result<()
         return Ok(());
     }
     let (found, wanted) = (found.unwrap_or("unset"), wanted.unwrap_or("unset"));
-    let mismatch = format!("its cleanup.policy is {found}, {wanted} is needed");
+    let mismatch = format!("its cleanup.policy is {found}, expected {wanted}");
     Err(StartError::InternalTopic { topic: topic.name.clone(), mismatch })
 }
 
@@ -101,13 +101,14 @@ fn sorted_policies(list: Option<&str>) -> Vec<&str> {
     policies
 }
 
-/// A changelog of windows is made to keep them a day longer than their store; as long is enough.
+/// Checks that a window changelog retains records at least as long as its store. The additional day is
+/// optional.
 fn check_retention(topic: &InternalTopic, found: Option<&str>) -> Result<(), StartError> {
     let milliseconds = |text: Option<&str>| text.and_then(|text| text.parse::<i64>().ok());
     let needed_ms =
         milliseconds(topic.config(RETENTION_MS)).map(|wanted_ms| wanted_ms - ADDITIONAL_RETENTION_MS);
     match (milliseconds(found), needed_ms) {
-        // -1 is for ever.
+        // -1 means unlimited retention.
         (Some(found_ms), Some(needed_ms)) if (0..needed_ms).contains(&found_ms) => {
             Err(StartError::ShortRetention { topic: topic.name.clone(), found_ms, needed_ms })
         }
@@ -146,6 +147,6 @@ mod tests {
         };
         assert!(check_cleanup_policy(&topic, Some("delete, compact")).is_ok());
         let refused = check_cleanup_policy(&topic, Some("delete")).unwrap_err().to_string();
-        assert!(refused.contains("its cleanup.policy is delete, compact,delete is needed"), "{refused}");
+        assert!(refused.contains("its cleanup.policy is delete, expected compact,delete"), "{refused}");
     }
 }

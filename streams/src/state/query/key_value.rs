@@ -1,4 +1,4 @@
-//! The latest value of each key.
+//! Read-only access to the committed state of a key-value store.
 
 use std::ops::ControlFlow;
 
@@ -10,15 +10,22 @@ use crate::state::key_value_store::end_of_prefix;
 pub struct ReadOnlyKeyValueStore<K, V>(pub(crate) StoreReader<K, V>);
 
 impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
-    /// Reads partitions as well that are here without being in use, because they are followed or still restored (Kafka Streams:
-    /// `enableStaleStores`). [`Application::copy_lags`](crate::Application::copy_lags) says how much they lack.
+    /// Also reads partitions that are standbys or still restoring (Kafka Streams: `enableStaleStores`).
+    /// [`Application::standby_lags`](crate::Application::standby_lags) returns their lag.
     #[must_use]
-    pub fn with_copies(self) -> Self {
-        Self(self.0.with_copies())
+    pub fn with_stale_stores(self) -> Self {
+        Self(self.0.with_stale_stores())
     }
 
-    /// Reads one partition alone (Kafka Streams: `withPartition`). [`Application::open_partitions`](crate::Application::open_partitions)
-    /// says which are here.
+    /// Alias of [`with_stale_stores`](Self::with_stale_stores).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_copies(self) -> Self {
+        self.with_stale_stores()
+    }
+
+    /// Reads only one partition (Kafka Streams: `withPartition`).
+    /// [`Application::open_partitions`](crate::Application::open_partitions) lists the local ones.
     #[must_use]
     pub fn with_partition(self, partition: i32) -> Self {
         Self(self.0.with_partition(partition))
@@ -31,7 +38,7 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
     pub fn get(&self, key: &K) -> Result<Option<StoreEntry<K, V>>, StateError> {
         let bytes = self.0.key_bytes(key)?;
         let mut found = None;
-        self.0.state.each(&self.0.name, self.0.partition, self.0.with_copies, |_, store| {
+        self.0.state.each(&self.0.name, self.0.partition, self.0.with_stale_stores, |_, store| {
             if let (Some(bytes), None) = (&bytes, &found) {
                 found = store.backend.get(store.index, bytes)?;
             }
@@ -42,7 +49,7 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
         Ok(Some(StoreEntry { key: key.clone(), value, timestamp }))
     }
 
-    /// Returns at most `limit` entries, partition by partition, each in the order of its serialised keys.
+    /// Returns at most `limit` entries, partition by partition, each in the order of its serialized keys.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -50,7 +57,7 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
         self.between(&[], None, limit)
     }
 
-    /// Returns at most `limit` entries with `min <= key <= last` in the order of serialised keys, partition by
+    /// Returns at most `limit` entries with `min <= key <= last` in the order of serialized keys, partition by
     /// partition.
     ///
     /// # Errors
@@ -58,12 +65,12 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
     pub fn range(&self, min: &K, last: &K, limit: usize) -> Result<Vec<StoreEntry<K, V>>, StateError> {
         let (min, last) = (self.0.key_bytes(min)?, self.0.key_bytes(last)?);
         let mut end = last.unwrap_or_default();
-        // The least byte string after the last key.
+        // The smallest byte string after the last key.
         end.push(0);
         self.between(&min.unwrap_or_default(), Some(&end), limit)
     }
 
-    /// Returns at most `limit` entries whose serialised keys begin with `prefix`, in their order, partition by partition.
+    /// Returns at most `limit` entries whose serialized keys begin with `prefix`, in their order, partition by partition.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -71,7 +78,8 @@ impl<K: Data, V: Data> ReadOnlyKeyValueStore<K, V> {
         self.between(prefix, end_of_prefix(prefix).as_deref(), limit)
     }
 
-    /// Begins to read the entries with `min <= serialised key < end`, up to the last key without an `end`, however many there are.
+    /// Returns an iterator over a snapshot of the entries with `min <= serialized key < end`. `None` means no
+    /// upper bound.
     ///
     /// # Errors
     /// As [`get`](Self::get).

@@ -1,10 +1,10 @@
-//! Reading committed state from other threads.
+//! Local interactive queries: read committed state from other threads.
 //!
-//! A handle sees what the last commit of each task wrote, never the uncommitted changes of a running one. It covers the
-//! partitions that are open in this process; answers are bounded by the caller's limit. A task that closes waits for
-//! the reads in progress and takes its stores out of sight. What is too large to be read at once is read by a `scan`.
+//! A handle sees each task's last commit, never uncommitted changes. It covers the partitions that are open
+//! in this process. Results are bounded by the caller's limit; `scan` iterates over larger ranges. A closing
+//! task waits for reads in progress and then withdraws its stores.
 //!
-//! Copies that are only followed or restored here lack some of their changelog: they are read when that is asked for.
+//! Standby and restoring stores lag behind their changelogs, and are only read with `with_stale_stores`.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -47,10 +47,10 @@ pub struct StoreEntry<K, V> {
     pub timestamp: i64,
 }
 
-/// The bytes of rows after which no more are read for one answer.
-const MAX_ANSWER_BYTES: usize = 4 * 1024 * 1024;
+/// A response stops adding rows once it has reached this size.
+const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
 
-/// The rows of a serialised key with `min_ms <= time <= last_ms`, at most `limit`.
+/// The rows of a serialized key with `min_ms <= time <= last_ms`, at most `limit`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct KeySpan<'a> {
     pub(crate) key: &'a [u8],
@@ -67,20 +67,20 @@ pub(crate) struct PublishedStore {
     pub(crate) backend: Arc<dyn StateBackend>,
     /// Its expiry, if it is a window store.
     pub(crate) expiry: Option<Arc<Expiry>>,
-    /// How many records of its changelog it lacks, if it is a copy that no task uses here.
+    /// Its changelog lag in records, if it is a standby or restoring.
     pub(crate) lag: Option<Arc<AtomicI64>>,
-    /// What scans of it read.
+    /// The snapshots of its open scans.
     pub(crate) views: Views,
 }
 
-/// Copies that readers see until this is dropped.
-pub(crate) struct PublishedCopies {
+/// Keeps standby or restoring stores visible to queries until it is dropped.
+pub(crate) struct PublishedStaleStores {
     state: Arc<PublishedState>,
     names: Vec<Arc<str>>,
     partition: i32,
 }
 
-impl Drop for PublishedCopies {
+impl Drop for PublishedStaleStores {
     fn drop(&mut self) {
         self.names.iter().for_each(|name| self.state.withdraw(name, self.partition));
     }
@@ -98,18 +98,18 @@ impl PublishedState {
         self.stores.write().insert((name.to_owned(), partition), store);
     }
 
-    /// Lets readers who ask for copies see these of one partition.
-    pub(crate) fn publish_copies(
+    /// Publishes the stale stores of one partition, for readers that accept them.
+    pub(crate) fn publish_stale_stores(
         self: &Arc<Self>,
         partition: i32,
         copies: Vec<(Arc<str>, PublishedStore)>,
-    ) -> PublishedCopies {
+    ) -> PublishedStaleStores {
         let names = copies.iter().map(|(name, _)| Arc::clone(name)).collect();
         copies.into_iter().for_each(|(name, copy)| self.publish(&name, partition, copy));
-        PublishedCopies { state: Arc::clone(self), names, partition }
+        PublishedStaleStores { state: Arc::clone(self), names, partition }
     }
 
-    /// Returns how many records of its changelog each copy of a store lacks, by partition.
+    /// Returns the changelog lag of each stale partition of a store.
     pub(crate) fn lags(&self, name: &str) -> BTreeMap<i32, i64> {
         let stores = self.stores.read();
         let lag = |((other, partition), store): (&(String, i32), &PublishedStore)| {
@@ -119,19 +119,19 @@ impl PublishedState {
         stores.iter().filter_map(lag).collect()
     }
 
-    /// Returns the partitions of a store that are in use here.
+    /// Returns the active partitions of a store.
     pub(crate) fn open_partitions(&self, name: &str) -> Vec<i32> {
         let stores = self.stores.read();
         let open = stores.iter().filter(|((other, _), store)| other == name && store.is_in_use());
         open.map(|((_, partition), _)| *partition).collect()
     }
 
-    /// Takes a store out of sight; returns when no read of it is in progress.
+    /// Hides a store from readers, waiting for reads in progress.
     pub(crate) fn withdraw(&self, name: &str, partition: i32) {
         self.stores.write().remove(&(name.to_owned(), partition));
     }
 
-    /// Returns the figures of each open partition of each store.
+    /// Returns the backend metrics of each open partition of each store.
     pub(crate) fn properties(&self) -> Vec<(String, i32, Properties)> {
         let stores = self.stores.read();
         let properties = |((name, partition), store): (&(String, i32), &PublishedStore)| {
@@ -151,8 +151,8 @@ impl PublishedState {
         store.backend.get(store.index, key)
     }
 
-    /// Returns the first live rows of a key in one partition, in the order of time: when, timestamp and value as stored. There
-    /// are fewer than asked for if they are large.
+    /// Returns the earliest unexpired rows of a key in one partition, each as its row time and stored value.
+    /// Large rows can make the result shorter than the limit.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -168,10 +168,10 @@ impl PublishedState {
         let (min, end) = format.span(span.key, span.min_ms, span.last_ms);
         let (mut rows, mut size_bytes) = (Vec::new(), 0);
         store.backend.scan(store.index, &min, Some(&end), &mut |stored_key, stored| {
-            if rows.len() >= span.limit || size_bytes >= MAX_ANSWER_BYTES {
+            if rows.len() >= span.limit || size_bytes >= MAX_RESPONSE_BYTES {
                 return ControlFlow::Break(());
             }
-            // Longer keys that begin with this one lie between its rows.
+            // Longer keys with this key as prefix can sort between its rows.
             if let Some((_, row)) = format.read(stored_key).filter(|(key, _)| *key == span.key)
                 && !store.is_expired(stored_key)
             {
@@ -183,13 +183,13 @@ impl PublishedState {
         Ok(rows)
     }
 
-    /// Calls `read` for each open partition of a store until it breaks, or for one of them; be it a copy if `with_copies` is set.
-    /// Stores cannot be withdrawn meanwhile.
+    /// Calls `read` for each open partition of a store, or only for `partition`, until it breaks. Stale
+    /// partitions are included if `with_stale_stores` is set. No store can be withdrawn during the call.
     fn each<F>(
         &self,
         name: &str,
         partition: Option<i32>,
-        with_copies: bool,
+        with_stale_stores: bool,
         mut read: F,
     ) -> Result<(), StateError>
     where
@@ -200,7 +200,7 @@ impl PublishedState {
         let partitions = stores.range(first..).take_while(|((other, _), _)| other == name);
         let mut partitions = partitions
             .filter(|((_, number), store)| {
-                partition.is_none_or(|only| only == *number) && (with_copies || store.is_in_use())
+                partition.is_none_or(|only| only == *number) && (with_stale_stores || store.is_in_use())
             })
             .peekable();
         if partitions.peek().is_none() {
@@ -216,29 +216,29 @@ impl PublishedState {
 }
 
 impl PublishedStore {
-    /// Says whether a task uses it here.
+    /// Returns whether it belongs to an active task.
     fn is_in_use(&self) -> bool {
         self.lag.is_none()
     }
 
-    /// Says whether an entry is older than the store keeps.
+    /// Returns whether an entry is past the store's retention.
     fn is_expired(&self, stored_key: &[u8]) -> bool {
         self.expiry.as_ref().is_some_and(|expiry| expiry.is_expired(stored_key))
     }
 }
 
-/// A store by its name, and how its bytes are read.
+/// The common part of all read-only store handles.
 pub(crate) struct StoreReader<K, V> {
     /// Its name.
     pub(crate) name: String,
-    /// Where its partitions are.
+    /// The registry of open stores.
     pub(crate) state: Arc<PublishedState>,
     /// Its serdes.
     pub(crate) serdes: StoreSerdes<K, V>,
     /// The partition that is read, if it is only one.
     partition: Option<i32>,
-    /// Whether copies are read that no task uses here.
-    with_copies: bool,
+    /// Whether standby and restoring partitions are read too.
+    with_stale_stores: bool,
 }
 
 impl<K, V> Clone for StoreReader<K, V> {
@@ -249,26 +249,24 @@ impl<K, V> Clone for StoreReader<K, V> {
 }
 
 impl<K: Data, V: Data> StoreReader<K, V> {
-    /// Makes a reader of what is in use here of the store `name`.
+    /// Creates a reader of the active partitions of the store `name`.
     pub(crate) fn new(name: &str, state: Arc<PublishedState>, serdes: StoreSerdes<K, V>) -> Self {
-        Self { name: name.to_owned(), state, serdes, partition: None, with_copies: false }
+        Self { name: name.to_owned(), state, serdes, partition: None, with_stale_stores: false }
     }
 
-    /// Has one partition read.
     fn with_partition(self, partition: i32) -> Self {
         Self { partition: Some(partition), ..self }
     }
 
-    /// Has copies read too.
-    fn with_copies(self) -> Self {
-        Self { with_copies: true, ..self }
+    fn with_stale_stores(self) -> Self {
+        Self { with_stale_stores: true, ..self }
     }
 
     fn serde_error(&self, source: SerdeError) -> StateError {
         StateError::Serde { store: self.name.clone(), source }
     }
 
-    /// Returns a key as it is serialised; nothing for null.
+    /// Returns a key as it is serialized; `None` for null.
     fn key_bytes(&self, key: &K) -> Result<Option<Vec<u8>>, StateError> {
         let mut bytes = Vec::new();
         let presence =
@@ -289,7 +287,7 @@ impl<K: Data, V: Data> StoreReader<K, V> {
         Ok(StoreEntry { key: self.key(key)?, value, timestamp })
     }
 
-    /// Reads the row of a window or session; nothing if it is expired, or of another key than `key`.
+    /// Decodes a window or session row; `None` if it has expired or belongs to a key other than `key`.
     fn live_row(
         &self,
         (format, size_ms): (RowFormat, i64),
@@ -298,10 +296,10 @@ impl<K: Data, V: Data> StoreReader<K, V> {
         (stored_key, stored): (&[u8], &[u8]),
     ) -> Result<Option<StoreEntry<Windowed<K>, V>>, StateError> {
         let Some((found, row)) = format.read(stored_key) else {
-            let reason = format!("a window key of {} bytes", stored_key.len());
+            let reason = format!("a window key of {} bytes is too short", stored_key.len());
             return Err(StateError::Corrupt { store: self.name.clone(), reason });
         };
-        // Longer keys that begin with this one lie between its rows.
+        // Longer keys with this key as prefix can sort between its rows.
         if key.is_some_and(|key| key != found) || store.is_expired(stored_key) {
             return Ok(None);
         }
@@ -322,7 +320,7 @@ impl<K: Data, V: Data> StoreReader<K, V> {
         })
     }
 
-    /// Begins to read the live rows with `min <= stored key < end`, of all keys.
+    /// Starts a scan of the unexpired rows with `min <= stored key < end`.
     fn scan_rows(
         &self,
         format: (RowFormat, i64),
@@ -334,7 +332,7 @@ impl<K: Data, V: Data> StoreReader<K, V> {
         })
     }
 
-    /// Begins to read the live rows of a key, windows that start or sessions that end within `times`.
+    /// Starts a scan of a key's unexpired windows that start, or sessions that end, within the time range.
     fn scan_key(
         &self,
         format: (RowFormat, i64),
@@ -343,14 +341,15 @@ impl<K: Data, V: Data> StoreReader<K, V> {
     ) -> Result<StoreScan<StoreEntry<Windowed<K>, V>>, StateError> {
         let reader = self.clone();
         let key = self.key_bytes(key)?.filter(|_| last_ms >= 0);
-        // No key has no rows.
+        // A null key yields an empty range.
         let (min, end) = key.as_ref().map_or((vec![0], vec![0]), |key| format.0.span(key, min_ms, last_ms));
         StoreScan::new(self, (&min, Some(&end)), move |store, stored_key, stored| {
             reader.live_row(format, key.as_deref(), store, (stored_key, stored))
         })
     }
 
-    /// Returns at most `limit` of what `read` makes of the entries with `min <= key < end`, partition by partition.
+    /// Returns at most `limit` results of `read` for the entries with `min <= key < end`, partition by
+    /// partition.
     fn read<E>(
         &self,
         (min, end): (&[u8], Option<&[u8]>),
@@ -358,7 +357,7 @@ impl<K: Data, V: Data> StoreReader<K, V> {
         mut read: impl FnMut(&PublishedStore, &[u8], &[u8]) -> Result<Option<E>, StateError>,
     ) -> Result<Vec<E>, StateError> {
         let mut entries = Vec::new();
-        self.state.each(&self.name, self.partition, self.with_copies, |_, store| {
+        self.state.each(&self.name, self.partition, self.with_stale_stores, |_, store| {
             if entries.len() >= limit {
                 return Ok(ControlFlow::Break(()));
             }

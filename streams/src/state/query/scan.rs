@@ -1,4 +1,4 @@
-//! Reads a range bit by bit, as it was when that began, while commits go on.
+//! Iterates in chunks over a snapshot of a store, while commits continue.
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
@@ -10,10 +10,11 @@ use super::{PublishedState, PublishedStore, StateError, StoreReader};
 use crate::record::Data;
 use crate::state::backend::StateView;
 
-/// Entries that are read together: a task that closes waits for so many.
+/// The number of entries per chunk. A closing task waits for at most one chunk.
 const PORTION: usize = 1_024;
 
-/// The views of a store that scans read. They go away with the store: a database that has one left cannot be opened by its next owner.
+/// The snapshots of a store's open scans. They are dropped with the store, because a remaining one would keep
+/// the next owner from opening the database.
 #[derive(Default)]
 pub(crate) struct Views(Mutex<Vec<Arc<dyn StateView>>>);
 
@@ -29,32 +30,33 @@ impl Views {
     }
 }
 
-/// Makes an entry of a stored key and value, if there is to be one.
+/// Decodes a stored key and value; `None` skips the entry.
 type ReadEntry<E> = Box<dyn Fn(&PublishedStore, &[u8], &[u8]) -> Result<Option<E>, StateError> + Send>;
 
-/// The entries of a range as they were when this was made, partition by partition, each in the order of its stored keys. While it is there,
-/// so is on the disk what has been replaced since. An error is the last item: it is [`StateError::NotOpen`] if a partition was
-/// closed meanwhile.
+/// An iterator over a snapshot of a key range, partition by partition, each in stored key order.
+///
+/// While it exists, overwritten data cannot be removed from disk. An error ends the iteration; it is
+/// [`StateError::NotOpen`] if a partition was closed in the meantime.
 pub struct StoreScan<E> {
     store: String,
     state: Arc<PublishedState>,
     range: (Vec<u8>, Option<Vec<u8>>),
     partitions: VecDeque<(i32, Weak<dyn StateView>)>,
-    /// Where the next portion of the first partition begins.
+    /// The first key of the next chunk of the current partition.
     next_min: Vec<u8>,
     read: ReadEntry<E>,
     entries: VecDeque<E>,
 }
 
 impl<E> StoreScan<E> {
-    /// Begins to read `min <= stored key < end` in the partitions that a reader sees.
+    /// Takes snapshots of `min <= stored key < end` in the partitions that `reader` covers.
     pub(super) fn new<K: Data, V: Data>(
         reader: &StoreReader<K, V>,
         (min, end): (&[u8], Option<&[u8]>),
         read: impl Fn(&PublishedStore, &[u8], &[u8]) -> Result<Option<E>, StateError> + Send + 'static,
     ) -> Result<Self, StateError> {
         let mut partitions = VecDeque::new();
-        reader.state.each(&reader.name, reader.partition, reader.with_copies, |partition, store| {
+        reader.state.each(&reader.name, reader.partition, reader.with_stale_stores, |partition, store| {
             let view = store.backend.view(store.index, min, end);
             partitions.push_back((partition, store.views.hold(view)));
             Ok(ControlFlow::Continue(()))
@@ -73,7 +75,7 @@ impl<E> StoreScan<E> {
     fn read_portion(&mut self) -> Result<(), StateError> {
         let Self { store: name, state, range: (min, end), partitions, next_min, read, entries } = self;
         let Some((partition, view)) = partitions.front() else { return Ok(()) };
-        // Nobody takes the store out of sight before this is over.
+        // The read lock keeps the store from being withdrawn during this chunk.
         let stores = state.stores.read();
         let store = stores.get(&(name.clone(), *partition));
         let held = store.and_then(|store| Some((store, view.upgrade()?)));
@@ -95,7 +97,7 @@ impl<E> StoreScan<E> {
             return Err(error);
         }
         if let Some(mut last) = last {
-            // The least key after it.
+            // The smallest key after it.
             last.push(0);
             *next_min = last;
         } else {
@@ -177,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scan_has_what_was_committed_when_it_began_and_leaves_nothing_behind() {
+    fn scan_reads_a_snapshot_and_releases_it() {
         let folder = tempfile::tempdir().unwrap();
         let memory: Arc<dyn StateBackend> = Arc::new(MemoryBackend::new(Vec::new()));
         for backend in [memory, database(folder.path())] {

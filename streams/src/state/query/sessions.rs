@@ -1,21 +1,28 @@
-//! The value of each key and session.
+//! Read-only access to the committed state of a session store.
 
 use super::{StateError, StoreEntry, StoreReader, StoreScan};
 use crate::record::Data;
 use crate::state::row::RowFormat;
 use crate::windows::Windowed;
 
-/// Sessions have no size in common.
+/// Sessions have no fixed size.
 const FORMAT: (RowFormat, i64) = (RowFormat::Session, 0);
 
 /// The local, committed part of a session store.
 pub struct ReadOnlySessionStore<K, V>(pub(crate) StoreReader<K, V>);
 
 impl<K: Data, V: Data> ReadOnlySessionStore<K, V> {
-    /// See [`ReadOnlyKeyValueStore::with_copies`](crate::ReadOnlyKeyValueStore::with_copies).
+    /// See [`ReadOnlyKeyValueStore::with_stale_stores`](crate::ReadOnlyKeyValueStore::with_stale_stores).
+    #[must_use]
+    pub fn with_stale_stores(self) -> Self {
+        Self(self.0.with_stale_stores())
+    }
+
+    /// Alias of [`with_stale_stores`](Self::with_stale_stores).
+    #[doc(hidden)]
     #[must_use]
     pub fn with_copies(self) -> Self {
-        Self(self.0.with_copies())
+        self.with_stale_stores()
     }
 
     /// See [`ReadOnlyKeyValueStore::with_partition`](crate::ReadOnlyKeyValueStore::with_partition).
@@ -24,7 +31,7 @@ impl<K: Data, V: Data> ReadOnlySessionStore<K, V> {
         Self(self.0.with_partition(partition))
     }
 
-    /// Returns the sessions of `key`, the one that ended first first, at most `limit`.
+    /// Returns at most `limit` sessions of `key`, ordered by end time.
     ///
     /// # Errors
     /// [`StateError::NotOpen`] if no partition of the store is open here; others if it cannot be read.
@@ -42,8 +49,9 @@ impl<K: Data, V: Data> ReadOnlySessionStore<K, V> {
         self.0.live_rows(FORMAT, None, (&[], None), limit)
     }
 
-    /// Begins to read the live sessions with `min <= stored key < end`, up to the last one without an `end`, however many there are.
-    /// A stored key is the serialised key, then the last and the first milliseconds, each as 8 bytes.
+    /// Returns an iterator over a snapshot of the unexpired sessions with `min <= stored key < end`. `None`
+    /// means no upper bound. A stored key is the serialized key, then the session's end and start in
+    /// milliseconds, 8 bytes each.
     ///
     /// # Errors
     /// As [`fetch`](Self::fetch).
@@ -55,7 +63,7 @@ impl<K: Data, V: Data> ReadOnlySessionStore<K, V> {
         self.0.scan_rows(FORMAT, (min, end))
     }
 
-    /// Begins to read the sessions of `key`, however many there are.
+    /// Returns an iterator over a snapshot of all sessions of `key`.
     ///
     /// # Errors
     /// As [`fetch`](Self::fetch).

@@ -1,4 +1,4 @@
-//! The values that each key has had.
+//! Read-only access to the committed state of a versioned store.
 
 use super::{StateError, StoreEntry, StoreReader};
 use crate::record::Data;
@@ -9,10 +9,17 @@ use crate::state::versioned_store::read_version;
 pub struct ReadOnlyVersionedStore<K, V>(pub(crate) StoreReader<K, V>);
 
 impl<K: Data, V: Data> ReadOnlyVersionedStore<K, V> {
-    /// See [`ReadOnlyKeyValueStore::with_copies`](crate::ReadOnlyKeyValueStore::with_copies).
+    /// See [`ReadOnlyKeyValueStore::with_stale_stores`](crate::ReadOnlyKeyValueStore::with_stale_stores).
+    #[must_use]
+    pub fn with_stale_stores(self) -> Self {
+        Self(self.0.with_stale_stores())
+    }
+
+    /// Alias of [`with_stale_stores`](Self::with_stale_stores).
+    #[doc(hidden)]
     #[must_use]
     pub fn with_copies(self) -> Self {
-        Self(self.0.with_copies())
+        self.with_stale_stores()
     }
 
     /// See [`ReadOnlyKeyValueStore::with_partition`](crate::ReadOnlyKeyValueStore::with_partition).
@@ -29,7 +36,8 @@ impl<K: Data, V: Data> ReadOnlyVersionedStore<K, V> {
         self.get_as_of(key, i64::MAX)
     }
 
-    /// Returns what `key` was at a time; its timestamp says since when. What is older than the history may be gone.
+    /// Returns the version of `key` that was valid at `as_of_ms`; its timestamp is the start of its validity.
+    /// Versions older than the history retention may have been removed.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -45,7 +53,7 @@ impl<K: Data, V: Data> ReadOnlyVersionedStore<K, V> {
         let (min, end) = (bound(0), bound(as_of_ms.saturating_add(1)));
         let mut latest = None;
         self.0.read::<()>((&min, Some(&end)), usize::MAX, |_, stored_key, stored| {
-            // Longer keys that begin with this one lie between its versions.
+            // Longer keys with this key as prefix can sort between its versions.
             if RowFormat::Version.read(stored_key).is_some_and(|(other, _)| other == key_bytes) {
                 latest = Some(stored.to_vec());
             }

@@ -1,4 +1,4 @@
-//! The value of each key and window.
+//! Read-only access to the committed state of a window store.
 
 use super::{StateError, StoreEntry, StoreReader, StoreScan};
 use crate::record::Data;
@@ -12,15 +12,22 @@ pub struct ReadOnlyWindowStore<K, V> {
 }
 
 impl<K: Data, V: Data> ReadOnlyWindowStore<K, V> {
-    /// Makes a handle on a store whose windows have `size_ms`.
+    /// Creates a handle on a store whose windows have `size_ms`.
     pub(crate) fn new(reader: StoreReader<K, V>, size_ms: i64) -> Self {
         Self { reader, size_ms }
     }
 
-    /// See [`ReadOnlyKeyValueStore::with_copies`](crate::ReadOnlyKeyValueStore::with_copies).
+    /// See [`ReadOnlyKeyValueStore::with_stale_stores`](crate::ReadOnlyKeyValueStore::with_stale_stores).
+    #[must_use]
+    pub fn with_stale_stores(self) -> Self {
+        Self { reader: self.reader.with_stale_stores(), ..self }
+    }
+
+    /// Alias of [`with_stale_stores`](Self::with_stale_stores).
+    #[doc(hidden)]
     #[must_use]
     pub fn with_copies(self) -> Self {
-        Self { reader: self.reader.with_copies(), ..self }
+        self.with_stale_stores()
     }
 
     /// See [`ReadOnlyKeyValueStore::with_partition`](crate::ReadOnlyKeyValueStore::with_partition).
@@ -55,8 +62,9 @@ impl<K: Data, V: Data> ReadOnlyWindowStore<K, V> {
         self.reader.live_rows(self.format(), None, (&[], None), limit)
     }
 
-    /// Begins to read the live windows with `min <= stored key < end`, up to the last one without an `end`, however many there are.
-    /// A stored key is the serialised key, then the start of the window as 8 bytes, then 4 more.
+    /// Returns an iterator over a snapshot of the unexpired windows with `min <= stored key < end`. `None`
+    /// means no upper bound. A stored key is the serialized key, then the window start as 8 bytes and a
+    /// sequence number as 4 bytes.
     ///
     /// # Errors
     /// As [`fetch`](Self::fetch).
@@ -68,7 +76,8 @@ impl<K: Data, V: Data> ReadOnlyWindowStore<K, V> {
         self.reader.scan_rows(self.format(), (min, end))
     }
 
-    /// Begins to read the windows of `key` that start within `min_start_ms..=last_start_ms`, however many there are.
+    /// Returns an iterator over a snapshot of the windows of `key` that start within
+    /// `min_start_ms..=last_start_ms`.
     ///
     /// # Errors
     /// As [`fetch`](Self::fetch).

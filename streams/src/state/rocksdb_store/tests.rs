@@ -1,4 +1,4 @@
-//! What the database keeps, loses and forgets.
+//! Tests durability, scans, compaction and expiry of the RocksDB backend.
 
 use std::ops::ControlFlow;
 
@@ -57,7 +57,7 @@ fn a_flushed_commit_is_there_after_reopening_with_its_checkpoint() {
 }
 
 #[test]
-fn what_was_not_flushed_is_lost_together_with_its_checkpoint() {
+fn unflushed_commit_is_lost_together_with_its_checkpoint() {
     let folder = tempfile::tempdir().unwrap();
     let crashed = tempfile::tempdir().unwrap();
     let backend = open(folder.path());
@@ -86,7 +86,7 @@ fn a_flush_waits_for_the_one_that_began_before() {
 }
 
 #[test]
-fn files_are_not_merged_while_a_long_restore_goes_on() {
+fn long_restore_defers_compaction() {
     let folder = tempfile::tempdir().unwrap();
     let backend = open(folder.path());
     backend.note_restore(true);
@@ -101,7 +101,7 @@ fn files_are_not_merged_while_a_long_restore_goes_on() {
 }
 
 #[test]
-fn rows_are_found_and_missed_where_the_filter_of_a_file_is_in_pieces() {
+fn lookups_work_with_partitioned_filters() {
     let folder = tempfile::tempdir().unwrap();
     let backend = open(folder.path());
     let mut changes = Changes::default();
@@ -116,7 +116,7 @@ fn rows_are_found_and_missed_where_the_filter_of_a_file_is_in_pieces() {
     }
     let mut files = std::fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().path());
     let file = files.find(|path| path.extension().is_some_and(|extension| extension == "sst")).unwrap();
-    // In the file, RocksDB calls a filter in pieces so.
+    // RocksDB's name for a partitioned filter block.
     assert!(String::from_utf8_lossy(&std::fs::read(file).unwrap()).contains("partitionedfilter."));
 }
 

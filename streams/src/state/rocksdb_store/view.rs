@@ -1,4 +1,4 @@
-//! What a database had at a moment: a snapshot that is read later.
+//! A RocksDB snapshot that owns its database, for scans that outlive a call.
 
 use std::sync::Arc;
 
@@ -17,14 +17,14 @@ self_cell!(
     }
 );
 
-/// See the module.
+/// A snapshot of one store.
 pub(super) struct RocksDbView {
     snapshot: HeldSnapshot,
     store: Arc<str>,
 }
 
 impl RocksDbView {
-    /// Makes a view of what a store has now.
+    /// Takes a snapshot of a store.
     pub(super) fn new(database: &Arc<DB>, store: &Arc<str>) -> Self {
         let snapshot = HeldSnapshot::new(Arc::clone(database), |database| database.snapshot());
         Self { snapshot, store: Arc::clone(store) }
@@ -42,7 +42,7 @@ impl StateView for RocksDbView {
     }
 }
 
-/// Has an iterator end before a key.
+/// Returns read options with an exclusive upper bound.
 pub(super) fn range_options(end: Option<&[u8]>) -> ReadOptions {
     let mut options = ReadOptions::default();
     end.into_iter().for_each(|end| options.set_iterate_upper_bound(end));

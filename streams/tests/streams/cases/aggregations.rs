@@ -1,4 +1,4 @@
-//! The topologies of `aggregations.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `aggregations.json`.
 
 use tidemill_streams::{Grouped, Materialized, StreamsBuilder};
 
@@ -6,7 +6,7 @@ use super::case::Params;
 use super::functions::{AsText, add, characters, empty, letter, subtract};
 use super::shorthand::{aggregated, by_letter, out_table, stream, table, texts};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, _params: &Params, builder: &StreamsBuilder) -> bool {
     let by_key = || stream(builder, "input").group_by_key(Grouped::inherited());
     let stream_by_letter =

@@ -1,4 +1,4 @@
-//! Reads the cases; `tests/cases/README.md` describes their format.
+//! Parses the recorded Kafka Streams cases; `tests/cases/README.md` describes their format.
 
 use std::fmt;
 use std::fs;
@@ -10,7 +10,7 @@ use tidemill_streams::Emission;
 
 use super::functions::Text;
 
-/// A topology, the records that are sent through it, and what Kafka Streams answered.
+/// A topology, its input records, and the output that Kafka Streams produced.
 #[derive(Clone)]
 pub(super) struct Case {
     pub(super) name: String,
@@ -18,14 +18,14 @@ pub(super) struct Case {
     pub(super) params: Params,
     pub(super) emission: Emission,
     pub(super) input: Vec<TextRecord>,
-    /// What came out after each record.
-    pub(super) expected: Vec<Answer>,
+    /// The expected outcome after each record.
+    pub(super) expected: Vec<Outcome>,
 }
 
-/// What came out after a record, or why that ended the application.
-pub(super) type Answer = Result<Vec<TextRecord>, String>;
+/// The output after a record, or the error with which the application failed.
+pub(super) type Outcome = Result<Vec<TextRecord>, String>;
 
-/// A record of text in a topic.
+/// A record with a nullable string key and value.
 #[derive(Clone, PartialEq)]
 pub(super) struct TextRecord {
     pub(super) topic: String,
@@ -53,7 +53,7 @@ impl Params {
         self.0[name].as_u64().unwrap_or_else(|| panic!("the case has no number {name}"))
     }
 
-    /// Returns a parameter that is a number, or less than nothing.
+    /// Returns a numeric parameter that may be negative.
     pub(super) fn signed(&self, name: &str) -> i64 {
         self.0[name].as_i64().unwrap_or_else(|| panic!("the case has no number {name}"))
     }
@@ -63,12 +63,12 @@ impl Params {
         Duration::from_millis(self.number(name))
     }
 
-    /// Says whether a parameter is there and is this word.
+    /// Returns whether a parameter exists and equals this string.
     pub(super) fn is(&self, name: &str, word: &str) -> bool {
         self.0[name].as_str() == Some(word)
     }
 
-    /// Returns a parameter that is a word.
+    /// Returns a string parameter.
     pub(super) fn word(&self, name: &str) -> &str {
         self.0[name].as_str().unwrap_or_else(|| panic!("the case has no word {name}"))
     }
@@ -91,9 +91,9 @@ pub(super) fn read(area: &str) -> Vec<Case> {
     list(&file["cases"]).iter().flat_map(cases).collect()
 }
 
-/// Returns the case and, if it says that caching changes nothing, the one with caching.
+/// Returns the case, and a variant with caching if it is marked `same_with_caching`.
 fn cases(case: &Value) -> Vec<Case> {
-    let mut expected: Vec<Answer> =
+    let mut expected: Vec<Outcome> =
         list(&case["expected"]).iter().map(|answer| Ok(records(answer))).collect();
     expected.extend(case["fails"].as_str().map(|failure| Err(failure.to_owned())));
     let is_cached = case["caching"].as_bool().unwrap();

@@ -1,4 +1,4 @@
-//! The topologies of `cogroup.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `cogroup.json`.
 
 use tidemill_streams::{CogroupedKStream, Grouped, KGroupedStream, Materialized, StreamsBuilder};
 
@@ -6,7 +6,7 @@ use super::case::Params;
 use super::functions::{Text, add, empty, letter, merge, wrap};
 use super::shorthand::{out_table, session_windows, sliding_windows, store, stream, texts, time_windows};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
     let cogrouped = || with_right(&stream(builder, "left").group_by_key(Grouped::inherited()), builder);
     match name {

@@ -1,4 +1,4 @@
-//! Replays cases on the test driver, one record at a time, and compares what comes out after each.
+//! Replays cases on the test driver, one record at a time, and compares the output after each.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use tidemill_streams::{CommitRule, StreamsBuilder, TestDriverError, TestDriverOptions, TopologyTestDriver};
 
-use super::case::{Answer, Case, Params, TextRecord, read};
+use super::case::{Outcome, Case, Params, TextRecord, read};
 use super::exceptions::{has_counterpart, reason_to_differ};
 use super::shorthand::texts;
 
@@ -16,14 +16,14 @@ const SHOWN_CASES: usize = 10;
 /// How many differences it shows of each.
 const SHOWN_DIFFERENCES: usize = 3;
 
-/// Adds the topology of this name, or says that it does not know it.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) type Build = fn(&str, &Params, &StreamsBuilder) -> bool;
 
-/// The name of a case, and what differs.
+/// The name of a case and its differences.
 type Failure<'a> = (&'a str, Vec<String>);
 
-/// Replays all cases of a file and fails if any is not answered as expected.
-pub(super) fn assert_same_answers(area: &str, build: Build) {
+/// Replays all cases of a file and fails if any output differs from that of Kafka Streams.
+pub(super) fn assert_same_output(area: &str, build: Build) {
     let cases = read(area);
     let (compared, skipped): (Vec<&Case>, Vec<&Case>) =
         cases.iter().partition(|case| has_counterpart(&case.name));
@@ -32,7 +32,7 @@ pub(super) fn assert_same_answers(area: &str, build: Build) {
     let topics: BTreeSet<&str> = written.map(|record| record.topic.as_str()).chain(["output"]).collect();
     let mut failures: Vec<Failure<'_>> = Vec::new();
     for case in &compared {
-        // A panic is the failure of one case, not the end of all.
+        // A panic fails only this case.
         let replayed = catch_unwind(AssertUnwindSafe(|| differences(case, build, &topics)));
         let found = replayed.unwrap_or_else(|_| vec!["it panicked".to_owned()]);
         match (reason_to_differ(&case.name), found.is_empty()) {
@@ -47,7 +47,7 @@ pub(super) fn assert_same_answers(area: &str, build: Build) {
 }
 
 fn summary(failures: &[Failure<'_>]) -> String {
-    let mut text = format!("{} are not answered as by Kafka Streams", failures.len());
+    let mut text = format!("{} differ from Kafka Streams", failures.len());
     for (case, differences) in failures {
         let _ = write!(text, "\n  {case} ({})", differences.len());
     }
@@ -58,7 +58,7 @@ fn summary(failures: &[Failure<'_>]) -> String {
     text
 }
 
-/// Returns what differs, record by record.
+/// Returns the differences, record by record.
 fn differences(case: &Case, build: Build, topics: &BTreeSet<&str>) -> Vec<String> {
     let driver = match drive(case, build) {
         Ok(driver) => driver,
@@ -88,7 +88,7 @@ fn drive(case: &Case, build: Build) -> Result<TopologyTestDriver, Box<dyn Error>
     let is_optimized = case.params.is("optimization", "all");
     let builder = if is_optimized { StreamsBuilder::optimized() } else { StreamsBuilder::new() };
     if !build(&case.topology, &case.params, &builder) {
-        return Err(format!("nobody builds {}", case.topology).into());
+        return Err(format!("unknown topology {}", case.topology).into());
     }
     let options = TestDriverOptions {
         emission: case.emission,
@@ -99,7 +99,7 @@ fn drive(case: &Case, build: Build) -> Result<TopologyTestDriver, Box<dyn Error>
     Ok(TopologyTestDriver::with_options(&builder.build()?, options)?)
 }
 
-/// Sends a record and returns what came out, topic by topic.
+/// Pipes a record and returns the output, topic by topic.
 fn pipe(
     driver: &TopologyTestDriver,
     record: &TextRecord,
@@ -120,7 +120,7 @@ fn pipe(
     Ok(written)
 }
 
-fn shown(answer: &Answer) -> String {
+fn shown(answer: &Outcome) -> String {
     match answer {
         Ok(records) if records.is_empty() => "nothing".to_owned(),
         Ok(records) => records.iter().map(ToString::to_string).collect::<Vec<String>>().join(" "),

@@ -1,9 +1,8 @@
-//! The cases that are not answered as Kafka Streams answers them, on purpose.
+//! Lists the cases whose output intentionally differs from Kafka Streams, or that cannot be expressed.
 
 use super::case::{Case, areas, read};
 
-/// Cases that are answered differently, each with the reason. A name that ends with `*` stands for all that
-/// begin so.
+/// Cases with different output, each with the reason. A name that ends with `*` matches by prefix.
 const DIFFERENT: &[(&str, &str)] = &[
     ("foreign_key_join_then_group: edges, cached", COMMITS_BETWEEN),
     ("foreign_key_join_then_group: random, cached", COMMITS_BETWEEN),
@@ -24,19 +23,19 @@ const FAILS_WITHOUT_KEY: &str =
 const FORGETS_WINDOWS: &str = "the store of Kafka Streams drops windows that are still open when it keeps them no \
                                longer than their size and grace";
 
-/// Topologies that cannot be written, each with the reason. Where only some parameters are to blame, they
+/// Topologies that the DSL cannot express, each with the reason. If only some parameters are affected, they
 /// follow the name.
 const WITHOUT_COUNTERPART: &[(&str, &str)] = &[
-    ("punctuate_from", "a punctuation cannot be told when to begin"),
+    ("punctuate_from", "a punctuation has no start time"),
     ("unlimited_window_count start=20", "an unlimited window begins at zero"),
 ];
 
-/// Returns why a case is answered differently.
+/// Returns why the output of a case differs.
 pub(super) fn reason_to_differ(case: &str) -> Option<&'static str> {
     DIFFERENT.iter().find(|(listed, _)| is_named(listed, case)).map(|(_, reason)| *reason)
 }
 
-/// Says whether the topology of a case can be written.
+/// Returns whether the topology of a case can be written.
 pub(super) fn has_counterpart(case: &str) -> bool {
     !WITHOUT_COUNTERPART.iter().any(|(listed, _)| is_variant(listed, case))
 }
@@ -45,14 +44,14 @@ fn is_named(listed: &str, case: &str) -> bool {
     listed.strip_suffix('*').map_or(listed == case, |beginning| case.starts_with(beginning))
 }
 
-/// Says whether a case has the topology and the parameters of `listed`. Its name has them before the colon.
+/// Returns whether a case has the topology and the parameters of `listed`. Its name has them before the colon.
 fn is_variant(listed: &str, case: &str) -> bool {
     let (variant, _) = case.split_once(':').unwrap_or((case, ""));
     listed.split(' ').all(|word| variant.split(' ').any(|part| part == word))
 }
 
 #[test]
-fn every_exception_is_one_of_a_case() {
+fn every_listed_exception_matches_a_case() {
     let cases: Vec<Case> = areas().iter().flat_map(|area| read(area)).collect();
     let is_used =
         |listed: &str, covers: fn(&str, &str) -> bool| cases.iter().any(|case| covers(listed, &case.name));

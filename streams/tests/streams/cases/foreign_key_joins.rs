@@ -1,4 +1,4 @@
-//! The topologies of `foreign_key_joins.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `foreign_key_joins.json`.
 
 use tidemill_streams::serde::string;
 use tidemill_streams::{Grouped, Materialized, StreamsBuilder};
@@ -7,7 +7,7 @@ use super::case::Params;
 use super::functions::{AsText, Text, letter, pair};
 use super::shorthand::{aggregated, out_table, table, texts, versioned_table};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
     let (left, right) = (|| table(builder, "left"), || table(builder, "right"));
     let versioned = |topic: &str| versioned_table(builder, topic, params);

@@ -1,11 +1,11 @@
-//! What the topologies do to the text that flows through them.
+//! The mappers, joiners and aggregators that the case topologies apply to string keys and values.
 
 use tidemill_streams::Windowed;
 
 /// Java's string, which may be null.
 pub(super) type Text = Option<String>;
 
-/// What can be written as text, or is null.
+/// Converts a value to a nullable string.
 pub(super) trait AsText {
     /// Returns the text.
     fn text(&self) -> Text;
@@ -42,12 +42,12 @@ impl<K: AsText> AsText for Windowed<K> {
     }
 }
 
-/// Returns what Java appends to a string.
+/// Formats a value as Java's string concatenation does.
 fn printed(value: impl AsText) -> String {
     value.text().unwrap_or_else(|| "null".to_owned())
 }
 
-/// Says whether the last character is an even digit.
+/// Returns whether the last character is an even digit.
 pub(super) fn even(value: impl AsText) -> bool {
     value.text().is_some_and(|text| text.ends_with(['0', '2', '4', '6', '8']))
 }

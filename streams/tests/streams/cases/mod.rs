@@ -1,8 +1,8 @@
-//! The cases of `tests/cases`: topologies that must answer as Kafka Streams did.
+//! Compares topologies with the output recorded from Kafka Streams in `tests/cases`.
 //!
-//! `case` reads them, `comparison` replays them, `exceptions` names those that may differ. `functions` and
-//! `shorthand` are what the topologies share; `tests/cases/README.md` has the same in Java. The other
-//! files build the topologies, one for each file of cases.
+//! `case` parses the cases, `comparison` replays them, and `exceptions` lists those that may differ.
+//! `functions` and `shorthand` are shared helpers; `tests/cases/README.md` shows their Java equivalents. Each
+//! other file builds the topologies of one case file.
 
 mod case;
 mod comparison;
@@ -25,82 +25,82 @@ mod tables;
 mod time_windows;
 mod versioned_tables;
 
-use self::comparison::assert_same_answers;
+use self::comparison::assert_same_output;
 
 #[test]
-fn stateless_operators_answer_as_kafka_streams() {
-    assert_same_answers("stateless", stateless::build);
+fn stateless_operators_match_kafka_streams() {
+    assert_same_output("stateless", stateless::build);
 }
 
 #[test]
-fn aggregations_answer_as_kafka_streams() {
-    assert_same_answers("aggregations", aggregations::build);
+fn aggregations_match_kafka_streams() {
+    assert_same_output("aggregations", aggregations::build);
 }
 
 #[test]
-fn time_windows_answer_as_kafka_streams() {
-    assert_same_answers("time_windows", time_windows::build);
+fn time_windows_match_kafka_streams() {
+    assert_same_output("time_windows", time_windows::build);
 }
 
 #[test]
-fn sliding_windows_answer_as_kafka_streams() {
-    assert_same_answers("sliding_windows", sliding_windows::build);
+fn sliding_windows_match_kafka_streams() {
+    assert_same_output("sliding_windows", sliding_windows::build);
 }
 
 #[test]
-fn session_windows_answer_as_kafka_streams() {
-    assert_same_answers("session_windows", session_windows::build);
+fn session_windows_match_kafka_streams() {
+    assert_same_output("session_windows", session_windows::build);
 }
 
 #[test]
-fn suppressed_tables_answer_as_kafka_streams() {
-    assert_same_answers("suppress", suppress::build);
+fn suppressed_tables_match_kafka_streams() {
+    assert_same_output("suppress", suppress::build);
 }
 
 #[test]
-fn cogrouped_streams_answer_as_kafka_streams() {
-    assert_same_answers("cogroup", cogroup::build);
+fn cogrouped_streams_match_kafka_streams() {
+    assert_same_output("cogroup", cogroup::build);
 }
 
 #[test]
 fn joins_of_streams_answer_as_kafka_streams() {
-    assert_same_answers("stream_joins", stream_joins::build);
+    assert_same_output("stream_joins", stream_joins::build);
 }
 
 #[test]
-fn joins_of_streams_with_tables_answer_as_kafka_streams() {
-    assert_same_answers("stream_table_joins", stream_table_joins::build);
+fn joins_of_streams_with_tables_match_kafka_streams() {
+    assert_same_output("stream_table_joins", stream_table_joins::build);
 }
 
 #[test]
-fn joins_of_tables_answer_as_kafka_streams() {
-    assert_same_answers("table_joins", table_joins::build);
+fn joins_of_tables_match_kafka_streams() {
+    assert_same_output("table_joins", table_joins::build);
 }
 
 #[test]
-fn joins_by_foreign_keys_answer_as_kafka_streams() {
-    assert_same_answers("foreign_key_joins", foreign_key_joins::build);
+fn joins_by_foreign_keys_match_kafka_streams() {
+    assert_same_output("foreign_key_joins", foreign_key_joins::build);
 }
 
 #[test]
-fn tables_answer_as_kafka_streams() {
-    assert_same_answers("tables", tables::build);
+fn tables_match_kafka_streams() {
+    assert_same_output("tables", tables::build);
 }
 
 #[test]
-fn versioned_tables_answer_as_kafka_streams() {
-    assert_same_answers("versioned_tables", versioned_tables::build);
+fn versioned_tables_match_kafka_streams() {
+    assert_same_output("versioned_tables", versioned_tables::build);
 }
 
 #[test]
-fn processors_answer_as_kafka_streams() {
-    assert_same_answers("punctuation", punctuation::build);
+fn processors_match_kafka_streams() {
+    assert_same_output("punctuation", punctuation::build);
 }
 
 #[test]
 fn every_file_of_cases_has_a_test() {
     let is_tested =
-        |area: &String| include_str!("mod.rs").contains(&format!("assert_same_answers(\"{area}\", "));
+        |area: &String| include_str!("mod.rs").contains(&format!("assert_same_output(\"{area}\", "));
     let untested: Vec<String> = case::areas().into_iter().filter(|area| !is_tested(area)).collect();
     assert!(untested.is_empty(), "no test compares {untested:?}");
 }

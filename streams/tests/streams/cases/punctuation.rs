@@ -1,4 +1,4 @@
-//! The topologies of `punctuation.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `punctuation.json`.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::case::Params;
 use super::functions::{Text, pair};
 use super::shorthand::{out, stream, texts};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
     let input = stream(builder, "input");
     let plan = match name {

@@ -1,4 +1,4 @@
-//! What the topologies would otherwise repeat: sources and sinks of text, windows and stores by a case's
+//! Helpers for the case topologies: string sources and sinks, and windows and stores built from case
 //! parameters.
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The topologies of `sliding_windows.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `sliding_windows.json`.
 
 use tidemill_streams::{Grouped, StreamsBuilder};
 
@@ -6,7 +6,7 @@ use super::case::Params;
 use super::functions::{add, empty};
 use super::shorthand::{emit, out_table, sliding_windows, store, stream, texts};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
     let windowed = stream(builder, "input")
         .group_by_key(Grouped::inherited())

@@ -1,4 +1,4 @@
-//! The topologies of `stateless.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `stateless.json`.
 
 use tidemill_streams::{
     KStream, ProcessError, Processor, ProcessorContext, Produced, Record, Repartitioned, StreamsBuilder,
@@ -8,7 +8,7 @@ use super::case::Params;
 use super::functions::{Text, characters, even, letter, pair, wrap};
 use super::shorthand::{out, stream, texts};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, _params: &Params, builder: &StreamsBuilder) -> bool {
     let input = || stream(builder, "input");
     match name {
@@ -30,7 +30,7 @@ pub(super) fn build(name: &str, _params: &Params, builder: &StreamsBuilder) -> b
         "merge" => out(&stream(builder, "left").merge(&stream(builder, "right"))),
         "split" => split(&input()),
         "split_without_default" => split_without_default(&input()),
-        "to_chosen_topic" => input().to_chosen(
+        "to_chosen_topic" => input().to_dynamic(
             |_, value| if even(value) { "even".to_owned() } else { "odd".to_owned() },
             Produced::inherited(),
         ),

@@ -1,4 +1,4 @@
-//! The topologies of `stream_joins.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `stream_joins.json`.
 
 use tidemill_streams::{StreamJoined, StreamsBuilder};
 
@@ -6,7 +6,7 @@ use super::case::Params;
 use super::functions::{letter, pair};
 use super::shorthand::{join_windows, out, stream, texts};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
     let (left, right) = (|| stream(builder, "left"), || stream(builder, "right"));
     let windows = join_windows(params);

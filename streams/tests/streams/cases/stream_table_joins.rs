@@ -1,4 +1,4 @@
-//! The topologies of `stream_table_joins.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `stream_table_joins.json`.
 
 use tidemill_streams::serde::string;
 use tidemill_streams::{Consumed, Grouped, Joined, Materialized, StreamsBuilder};
@@ -7,7 +7,7 @@ use super::case::Params;
 use super::functions::{add, empty, even, letter, pair};
 use super::shorthand::{out, stream, table, texts, versioned_table};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
     let input = || stream(builder, "input");
     match name {

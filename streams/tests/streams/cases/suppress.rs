@@ -1,4 +1,4 @@
-//! The topologies of `suppress.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `suppress.json`.
 
 use tidemill_streams::{
     BufferConfig, Data, Grouped, KGroupedStream, KTable, Materialized, StreamsBuilder, Windowed,
@@ -11,7 +11,7 @@ use super::shorthand::{
     time_windows,
 };
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
     let grouped = || stream(builder, "input").group_by_key(Grouped::inherited());
     let rows = || until_time_limit(&table(builder, "input"), params);

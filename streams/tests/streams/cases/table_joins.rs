@@ -1,4 +1,4 @@
-//! The topologies of `table_joins.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `table_joins.json`.
 
 use tidemill_streams::serde::string;
 use tidemill_streams::{Materialized, StreamsBuilder};
@@ -7,7 +7,7 @@ use super::case::Params;
 use super::functions::{even, pair};
 use super::shorthand::{aggregated, by_letter, out_table, table};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, _params: &Params, builder: &StreamsBuilder) -> bool {
     let (left, right) = (|| table(builder, "left"), || table(builder, "right"));
     let store = || Materialized::named("store").value_serde(string());

@@ -1,4 +1,4 @@
-//! The topologies of `tables.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `tables.json`.
 
 use tidemill_streams::serde::string;
 use tidemill_streams::{Consumed, Materialized, StreamsBuilder};
@@ -7,7 +7,7 @@ use super::case::Params;
 use super::functions::{even, letter, pair, wrap};
 use super::shorthand::{aggregated, by_letter, out, out_table, stream, table, texts};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, _params: &Params, builder: &StreamsBuilder) -> bool {
     let input = || table(builder, "input");
     let store = || Materialized::named("store").value_serde(string());
@@ -42,7 +42,7 @@ pub(super) fn build(name: &str, _params: &Params, builder: &StreamsBuilder) -> b
             out_table(&input().map_values_materialized(|_, value| wrap(value), store()));
         }
         "table_map_values_to_null" => out_table(&input().map_values(letter)),
-        // Java's makes text of null as well.
+        // The Java transformer also wraps null.
         "table_transform_values" => out_table(&input().transform_values(|_, value| Some(wrap(value)))),
         "table_transform_values_materialized" => {
             out_table(&input().transform_values_materialized(|_, value| Some(wrap(value)), store()));

@@ -1,4 +1,4 @@
-//! The topologies of `time_windows.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `time_windows.json`.
 
 use tidemill_streams::{Grouped, Materialized, StreamsBuilder, TimeWindows};
 
@@ -6,7 +6,7 @@ use super::case::Params;
 use super::functions::{add, characters, empty, letter};
 use super::shorthand::{emit, out_table, store, stream, texts, time_windows};
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
     let by_key = || stream(builder, "input").group_by_key(Grouped::inherited());
     let windowed = || by_key().windowed_by(time_windows(params)).emit_strategy(emit(params));

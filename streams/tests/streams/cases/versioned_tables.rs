@@ -1,4 +1,4 @@
-//! The topologies of `versioned_tables.json`.
+//! Builds the topologies for the recorded Kafka Streams cases in `versioned_tables.json`.
 
 use tidemill_streams::{Materialized, ProcessError, Processor, ProcessorContext, Record, StreamsBuilder};
 
@@ -6,7 +6,7 @@ use super::case::Params;
 use super::functions::{Text, even, pair, wrap};
 use super::shorthand::{aggregated, by_letter, out, out_table, stream, table, versioned_table};
 
-/// Answers a time with what the table had then, and since when.
+/// Looks up the key as of the timestamp in the record's value, and forwards that version.
 struct History;
 
 impl Processor<Text, Text, Text, Text> for History {
@@ -25,7 +25,7 @@ impl Processor<Text, Text, Text, Text> for History {
     }
 }
 
-/// Adds the topology of this name, or says that it is not one of these.
+/// Adds the named topology, or returns false if the name is unknown.
 pub(super) fn build(name: &str, params: &Params, builder: &StreamsBuilder) -> bool {
     let input = versioned_table(builder, "input", params);
     let right = || versioned_table(builder, "right", params);

@@ -1,4 +1,4 @@
-//! Descriptions of operators of streams.
+//! The stream topologies whose descriptions are compared with Kafka Streams.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::{Dsl, Idle, consumed, my_store, stream, table, table_to_z, to_z};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// The names of the files and what they describe.
+/// The name of each description file, and its topology.
 pub(super) const DESCRIBED: &[(&str, Dsl)] = &[
     ("source_and_sink", |b| to_z(&stream(b, "a"))),
     ("source_and_sink_named", |b| {

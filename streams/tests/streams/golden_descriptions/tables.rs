@@ -1,4 +1,4 @@
-//! Descriptions of tables, groups and aggregates.
+//! The table and aggregation topologies whose descriptions are compared with Kafka Streams.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ impl Processor<String, String, (), ()> for Absorb {
     }
 }
 
-/// The names of the files and what they describe.
+/// The name of each description file, and its topology.
 pub(super) const DESCRIBED: &[(&str, Dsl)] = &[
     ("table", |b| table_to_z(&table(b, "a"))),
     ("table_unused", |b| drop(table(b, "a"))),

@@ -1,6 +1,6 @@
-//! The header in which a response names the foreign key that it answers (decision 0016).
+//! The record header in which a foreign-key join response carries its foreign key (decision 0016).
 //!
-//! Kafka Streams recognises a current response by a hash of the serialised left value. That hash changes although the value
+//! Kafka Streams recognises a current response by a hash of the serialized left value. That hash changes although the value
 //! has not if the serde is not deterministic, as with a `HashMap`. The foreign key does not depend on the value's bytes.
 
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use crate::serde::{Presence, Serde};
 
 const NAME: &str = "__tidemill.foreign.key";
 
-/// Returns the serialised key; nothing for a missing or null key.
+/// Returns the serialized key; `None` for a missing or null key.
 pub(super) fn key_bytes<KO: 'static>(
     serde: &dyn Serde<KO>,
     key: Option<&KO>,

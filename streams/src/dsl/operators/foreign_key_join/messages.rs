@@ -1,12 +1,12 @@
-//! What the tasks of a foreign-key join tell each other, in the bytes of Kafka Streams.
+//! The subscription and response records of a foreign-key join, in the wire format of Kafka Streams.
 //!
 //! ```text
-//! subscription   u8 version 1, first bit: no hash | u8 instruction | 16 hash | own key | i32 partition of the row
-//! response       u8 version 0, first bit: no hash | 16 hash | value, none if there is no row
-//! stored key     i32 length | foreign key | own key
+//! subscription   u8 version 1, high bit: no hash | u8 instruction | 16-byte hash | left key | i32 left partition
+//! response       u8 version 0, high bit: no hash | 16-byte hash | right value, absent if there is no row
+//! stored key     i32 length | foreign key | left key
 //! ```
 //!
-//! The hash is murmur3 (128 bits) of the row's serialised value. Numbers are big-endian.
+//! The hash is the 128-bit murmur3 of the serialized left value. Numbers are big-endian.
 
 use std::sync::Arc;
 
@@ -17,55 +17,55 @@ const SUBSCRIPTION_VERSION: u8 = 1;
 const RESPONSE_VERSION: u8 = 0;
 const NO_HASH: u8 = 0x80;
 const HASH_BYTES: usize = 16;
-/// As Kafka Streams seeds it.
+/// The seed that Kafka Streams uses.
 const HASH_SEED: u32 = 104_729;
 
-/// Which value of a row a message is about.
+/// Identifies the left value that a message refers to.
 pub(super) type ValueHash = [u8; HASH_BYTES];
 
-/// Hashes a serialised value.
+/// Hashes a serialized value.
 pub(super) fn hash_of(mut value: &[u8]) -> ValueHash {
-    let hash = murmur3::murmur3_x64_128(&mut value, HASH_SEED).expect("bytes in memory can be read");
+    let hash = murmur3::murmur3_x64_128(&mut value, HASH_SEED).expect("reading a slice cannot fail");
     // Two numbers of 64 bits, the first one in the lower half.
     hash.rotate_left(64).to_be_bytes()
 }
 
-/// What the right side is to do with a subscription.
+/// How the right side handles a subscription.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Instruction {
-    /// Forget it.
+    /// Delete the subscription (`DELETE_KEY_NO_PROPAGATE`).
     Delete,
-    /// Forget it and say that there is no row.
-    DeleteAndTell,
-    /// Answer, even if there is no row.
-    AnswerAlways,
-    /// Answer if there is a row.
-    AnswerIfFound,
+    /// Delete the subscription and respond with no row (`DELETE_KEY_AND_PROPAGATE`).
+    DeleteAndPropagate,
+    /// Respond even if there is no right row (`PROPAGATE_NULL_IF_NO_FK_VAL_AVAILABLE`).
+    PropagateAlways,
+    /// Respond only if there is a right row (`PROPAGATE_ONLY_IF_FK_VAL_AVAILABLE`).
+    PropagateIfFound,
 }
 
 impl Instruction {
-    const ALL: [Self; 4] = [Self::Delete, Self::DeleteAndTell, Self::AnswerAlways, Self::AnswerIfFound];
+    const ALL: [Self; 4] = [Self::Delete, Self::DeleteAndPropagate, Self::PropagateAlways, Self::PropagateIfFound];
 }
 
-/// A row's wish to know about the row it refers to.
+/// A left row's subscription to the right row that it references.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Subscription<K> {
-    /// The value that refers; nothing if the row was deleted.
+    /// The hash of the left value; `None` if the row was deleted.
     pub(super) hash: Option<ValueHash>,
     pub(super) instruction: Instruction,
-    /// The key of the row that refers.
+    /// The key of the left row.
     pub(super) key: K,
     /// Its partition.
     pub(super) partition: i32,
 }
 
-/// What a row refers to.
+/// The referenced right row, sent back to a subscriber.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Response<VO> {
-    /// The value that the answer is for.
+    /// The hash of the left value that subscribed.
     pub(super) hash: Option<ValueHash>,
     pub(super) value: Option<VO>,
-    /// Where the answer goes; not part of it.
+    /// The destination partition; it is not serialized.
     pub(super) partition: i32,
 }
 
@@ -142,10 +142,10 @@ fn read_hash(version: u8, bytes: &[u8]) -> Option<(Option<ValueHash>, &[u8])> {
 }
 
 fn unknown(type_name: &'static str) -> SerdeError {
-    SerdeError::Invalid { type_name, reason: "cut short, or of another version".to_owned() }
+    SerdeError::Invalid { type_name, reason: "truncated, or an unsupported version".to_owned() }
 }
 
-/// The serde of stored subscriptions' keys: those of one foreign key are together.
+/// The key serde of the subscription store. Subscriptions to the same foreign key share a prefix.
 pub(super) struct CombinedKeySerde<KO, K> {
     pub(super) foreign: Arc<dyn Serde<KO>>,
     pub(super) own: Arc<dyn Serde<K>>,
@@ -158,7 +158,7 @@ impl<KO, K> Clone for CombinedKeySerde<KO, K> {
 }
 
 impl<KO: Data, K: Data> CombinedKeySerde<KO, K> {
-    /// Appends what the keys of all subscriptions to `foreign` begin with.
+    /// Appends the key prefix of all subscriptions to `foreign`.
     pub(super) fn write_prefix(&self, foreign: &KO, output: &mut Vec<u8>) -> Result<(), SerdeError> {
         let start = output.len();
         output.extend_from_slice(&[0; 4]);
@@ -204,7 +204,7 @@ mod tests {
         for hash in [None, Some([7; 16])] {
             let subscription = Subscription {
                 hash,
-                instruction: Instruction::AnswerAlways,
+                instruction: Instruction::PropagateAlways,
                 key: "k".to_owned(),
                 partition: 3,
             };

@@ -1,14 +1,15 @@
-//! `join_by_foreign_key`: each row of a table with the row of another that it refers to (KIP-213).
+//! `join_by_foreign_key`: joins each row of a table with the row that it references in another table
+//! (KIP-213).
 //!
 //! ```text
-//! left table -> send --(subscriptions, by foreign key)--> receive -> answer \
-//!                                                                            --(responses, by own key)--> resolve -> result
-//!                                              right table -> tell referrers /
+//! left table -> send --(subscriptions, by foreign key)--> receive -> subscription join \
+//!                                                                                       --(responses, by left key)--> resolve
+//!                                                    right table -> foreign table join /
 //! ```
 //!
-//! A row subscribes to the row it refers to, which may be in another task. Responses name the left value by
-//! its hash (`messages`) and the foreign key (`key_header`), so that outdated ones are dropped. `subscribers` runs
-//! where the right table is, `referrer` where the left one is.
+//! A left row subscribes to the right row that it references, which may be in another task. Responses carry
+//! the hash of the left value (`messages`) and the foreign key (`key_header`), so that outdated ones can be
+//! dropped. `subscribers` runs in the tasks of the right table, `referrer` in those of the left table.
 
 mod key_header;
 mod messages;
@@ -22,7 +23,7 @@ use std::sync::Arc;
 
 use self::messages::{CombinedKeySerde, Response, ResponseSerde, Subscription, SubscriptionSerde};
 use self::referrer::{Resolve, Subscribe};
-use self::subscribers::{Answer, Receive, TellReferrers};
+use self::subscribers::{SubscriptionJoin, Receive, ForeignTableJoin};
 use super::add_table_source;
 use crate::dsl::operators::Sink;
 use crate::dsl::roles::{operator_role, source_role};
@@ -34,23 +35,23 @@ use crate::serde::{Serde, nullable};
 use crate::state::{KeyValueStore, StoreKind, StoreSerdes};
 use crate::topology::{NodeRole, NodeSetup, StoreSpec, TopicName, TopologyError, TopologyGraph};
 
-/// Makes the result of a row and what it refers to; nothing if there is none.
+/// Joins a left value with the referenced right value; `None` if there is no result.
 type Joiner<V, VO, R> = Arc<dyn Fn(&V, Option<&VO>) -> Option<R> + Send + Sync>;
 
-/// Finds the foreign key in a row.
+/// Extracts the foreign key from a left row.
 type Extractor<K, V, KO> = Arc<dyn Fn(&K, &V) -> Option<KO> + Send + Sync>;
 
-/// How rows refer to others, and what is made of both.
-struct Referral<K, V, KO, VO, R> {
+/// The user functions and type of a foreign-key join.
+struct JoinSpec<K, V, KO, VO, R> {
     extractor: Extractor<K, V, KO>,
     joiner: Joiner<V, VO, R>,
-    /// Whether a row that refers to nothing has a result.
+    /// Whether a left row without a match has a result.
     is_left: bool,
 }
 
 impl<K: Data, V: Data> KTable<K, V> {
-    /// Makes a table of the rows that refer to an existing row of `other`, each with it. `extractor` finds the foreign key;
-    /// a row without one is in no result.
+    /// Inner-joins each row with the row of `other` that it references. `extractor` returns the foreign key;
+    /// a row without one has no result.
     ///
     /// ```
     /// # use tidemill_streams::{Consumed, Materialized, Produced, StreamsBuilder, TopologyTestDriver};
@@ -91,12 +92,13 @@ impl<K: Data, V: Data> KTable<K, V> {
         let joiner = Arc::new(move |value: &V, row: Option<&VO>| row.map(|row| joiner(value, row)));
         self.join_referred(
             other,
-            Referral { extractor: Arc::new(extractor), joiner, is_left: false },
+            JoinSpec { extractor: Arc::new(extractor), joiner, is_left: false },
             materialized,
         )
     }
 
-    /// Makes a table of all rows, each with the row of `other` it refers to, if there is one.
+    /// Left-joins each row with the row of `other` that it references. Rows without a match are joined with
+    /// `None`.
     #[must_use]
     pub fn left_join_by_foreign_key<KO, VO, R, E, J>(
         &self,
@@ -115,7 +117,7 @@ impl<K: Data, V: Data> KTable<K, V> {
         let joiner = Arc::new(move |value: &V, row: Option<&VO>| Some(joiner(value, row)));
         self.join_referred(
             other,
-            Referral { extractor: Arc::new(extractor), joiner, is_left: true },
+            JoinSpec { extractor: Arc::new(extractor), joiner, is_left: true },
             materialized,
         )
     }
@@ -123,7 +125,7 @@ impl<K: Data, V: Data> KTable<K, V> {
     fn join_referred<KO: Data, VO: Data, R: Data>(
         &self,
         other: &KTable<KO, VO>,
-        referral: Referral<K, V, KO, VO, R>,
+        spec: JoinSpec<K, V, KO, VO, R>,
         materialized: Materialized<R>,
     ) -> KTable<K, R> {
         other.view.send_old_values(true);
@@ -137,11 +139,11 @@ impl<K: Data, V: Data> KTable<K, V> {
             return add_table_source(&self.graph, place, names.store, materialized, (None, None));
         };
         drop(graph);
-        let Referral { extractor, joiner, is_left } = referral;
-        let subscriptions = self.add_subscribing(&names, &serdes, Arc::clone(&extractor), is_left);
-        let responses = other.add_answering(&names, &serdes, subscriptions);
+        let JoinSpec { extractor, joiner, is_left } = spec;
+        let subscriptions = self.add_left_side(&names, &serdes, Arc::clone(&extractor), is_left);
+        let responses = other.add_right_side(&names, &serdes, subscriptions);
 
-        // Back where the left table is.
+        // The responses are resolved in the tasks of the left table.
         let TableValues { stores, lookup } = self.view.values();
         let mut graph = self.graph.borrow_mut();
         let mut sources: BTreeSet<usize> = self.sources.as_ref().clone();
@@ -162,8 +164,8 @@ impl<K: Data, V: Data> KTable<K, V> {
         add_table_source(&self.graph, place, names.store, materialized, serdes)
     }
 
-    /// Adds what tells the other table to whose rows this one refers; returns the source of the subscriptions.
-    fn add_subscribing<KO: Data, VO: Data>(
+    /// Adds the node that sends subscriptions, and their topic; returns the source of that topic.
+    fn add_left_side<KO: Data, VO: Data>(
         &self,
         names: &Names,
         serdes: &Serdes<K, V, KO, VO>,
@@ -183,9 +185,9 @@ impl<K: Data, V: Data> KTable<K, V> {
         add_subscription_topic(&mut graph, names, send, serdes)
     }
 
-    /// Adds, to the table that is referred to, what answers subscriptions and tells of updates; returns the source of the
-    /// responses.
-    fn add_answering<KL: Data, VL: Data>(
+    /// Adds the right table's nodes, which respond to subscriptions and propagate updates; returns the source
+    /// of the response topic.
+    fn add_right_side<KL: Data, VL: Data>(
         &self,
         names: &Names,
         serdes: &Serdes<KL, VL, K, V>,
@@ -197,25 +199,25 @@ impl<K: Data, V: Data> KTable<K, V> {
         let receive = Receive { store, types: PhantomData::<fn(K, KL)> };
         let role = operator_role(vec![store], move |_| receive.clone());
         let receive = graph.add_node(names.receive.clone(), role, &[subscriptions]);
-        let answer = Answer {
+        let subscription_join = SubscriptionJoin {
             table: lookup,
             foreign_keys: Arc::clone(&serdes.foreign_key),
             types: PhantomData::<fn(KL)>,
         };
-        let role = operator_role(stores, move |_| answer.clone());
-        let answer = graph.add_node(names.answer.clone(), role, &[receive]);
-        let tell = TellReferrers::<K, KL, V> {
+        let role = operator_role(stores, move |_| subscription_join.clone());
+        let subscription_join = graph.add_node(names.subscription_join.clone(), role, &[receive]);
+        let foreign_join = ForeignTableJoin::<K, KL, V> {
             store,
             keys: serdes.combined_key(),
             is_versioned: self.view.is_versioned(),
             types: PhantomData,
         };
-        let role = operator_role(vec![store], move |_| tell.clone());
-        let tell = graph.add_node(names.tell.clone(), role, &[self.node]);
+        let role = operator_role(vec![store], move |_| foreign_join.clone());
+        let foreign_join = graph.add_node(names.foreign_join.clone(), role, &[self.node]);
         let mut together: BTreeSet<usize> = self.sources.as_ref().clone();
         together.insert(subscriptions);
         graph.copartition(together);
-        add_response_topic(&mut graph, names, &[answer, tell], serdes)
+        add_response_topic(&mut graph, names, &[subscription_join, foreign_join], serdes)
     }
 }
 
@@ -291,7 +293,7 @@ fn add_response_topic<K: Data, V: Data, KO: Data, VO: Data>(
     graph.add_node(names.response_source.clone(), source_role(vec![topic], serdes), &[])
 }
 
-/// The names of a join's nodes, topics and stores, those of Kafka Streams.
+/// The names of a join's nodes, topics and stores, identical to those of Kafka Streams.
 struct Names {
     subscription_topic: String,
     send: String,
@@ -299,8 +301,8 @@ struct Names {
     subscription_source: String,
     subscription_store: String,
     receive: String,
-    answer: String,
-    tell: String,
+    subscription_join: String,
+    foreign_join: String,
     response_topic: String,
     response_sink: String,
     response_source: String,
@@ -320,8 +322,8 @@ impl Names {
         let subscription_source = next("-subscription-registration-source", "KTABLE-SOURCE-");
         let subscription_store = next("-subscription-store", &join("SUBSCRIPTION-STATE-STORE-"));
         let receive = next("-subscription-receive", &join("SUBSCRIPTION-PROCESSOR-"));
-        let answer = next("-subscription-join-foreign", &join("SUBSCRIPTION-PROCESSOR-"));
-        let tell = next("-foreign-join-subscription", &join("SUBSCRIPTION-PROCESSOR-"));
+        let subscription_join = next("-subscription-join-foreign", &join("SUBSCRIPTION-PROCESSOR-"));
+        let foreign_join = next("-foreign-join-subscription", &join("SUBSCRIPTION-PROCESSOR-"));
         let response_topic = next("-subscription-response", &join("SUBSCRIPTION-RESPONSE-")) + "-topic";
         let response_sink = next("-subscription-response-sink", "KTABLE-SINK-");
         let response_source = next("-subscription-response-source", "KTABLE-SOURCE-");
@@ -336,8 +338,8 @@ impl Names {
             subscription_source,
             subscription_store,
             receive,
-            answer,
-            tell,
+            subscription_join,
+            foreign_join,
             response_topic,
             response_sink,
             response_source,

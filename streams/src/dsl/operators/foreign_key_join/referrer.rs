@@ -1,4 +1,4 @@
-//! The left side of a foreign-key join: it subscribes, and makes results of the responses.
+//! The left side of a foreign-key join: sends subscriptions, and resolves the responses into join results.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ impl<K, V, KO> Clone for Subscribe<K, V, KO> {
     }
 }
 
-/// Whom to tell what: foreign key and instruction.
+/// The subscriptions to send: foreign key and instruction.
 type Instructions<KO> = Vec<(Option<KO>, Instruction)>;
 
 /// Returns the hash of a value.
@@ -56,7 +56,7 @@ impl<K: Data, V: Data, KO: Data> Subscribe<K, V, KO> {
         Ok(key_bytes(&*self.foreign_keys, one)? == key_bytes(&*self.foreign_keys, other)?)
     }
 
-    /// Returns whom to tell what, and whether a foreign key is missing that must be there.
+    /// Returns the subscriptions to send for a change, and whether a required foreign key is missing.
     fn instructions(&self, key: &K, change: &Change<V>) -> Result<(Instructions<KO>, bool), ProcessError> {
         let foreign_key = |value: Option<&V>| value.and_then(|value| (self.extractor)(key, value));
         let (old_key, new_key) = (foreign_key(change.old.as_ref()), foreign_key(change.new.as_ref()));
@@ -67,20 +67,20 @@ impl<K: Data, V: Data, KO: Data> Subscribe<K, V, KO> {
                 instructions.push((old_key, Instruction::Delete));
             }
             if change.old.is_some() || change.new.is_some() {
-                // The answer makes the result, or deletes it, even if there is nothing to refer to.
-                instructions.push((new_key, Instruction::AnswerAlways));
+                // The response creates or deletes the result, even without a foreign key.
+                instructions.push((new_key, Instruction::PropagateAlways));
             }
             return Ok((instructions, false));
         }
         let misses_key = change.new.is_some() && new_key.is_none();
         let instructions = match (old_key, new_key) {
             (None, None) => Vec::new(),
-            (old_key, None) => vec![(old_key, Instruction::DeleteAndTell)],
-            // What the old one led to must go.
+            (old_key, None) => vec![(old_key, Instruction::DeleteAndPropagate)],
+            // Always respond, so that the result for the old foreign key is replaced or deleted.
             (old_key, new_key) if moves => {
-                vec![(old_key, Instruction::Delete), (new_key, Instruction::AnswerAlways)]
+                vec![(old_key, Instruction::Delete), (new_key, Instruction::PropagateAlways)]
             }
-            (_, new_key) => vec![(new_key, Instruction::AnswerIfFound)],
+            (_, new_key) => vec![(new_key, Instruction::PropagateIfFound)],
         };
         Ok((instructions, misses_key))
     }
@@ -118,7 +118,8 @@ impl<K: Data, V: Data, KO: Data> Operator for Subscribe<K, V, KO> {
     }
 }
 
-/// Makes results of responses, unless the row has been deleted or refers to another key by now.
+/// Joins responses with the left rows, dropping those whose row has since been deleted or changed its foreign
+/// key.
 pub(super) struct Resolve<K, V, KO, VO, R> {
     pub(super) table: Arc<dyn Lookup<K, V>>,
     pub(super) values: Arc<dyn Serde<V>>,
@@ -151,12 +152,12 @@ impl<K: Data, V: Data, KO: Data, VO: Data, R: Data> Operator for Resolve<K, V, K
         self.table.prefetch(context.stores, &mut run.iter().map(|record| &record.key))?;
         let mut results = Vec::with_capacity(run.len());
         for mut record in run {
-            let answered_key = take_foreign_key(&mut record.headers);
+            let response_key = take_foreign_key(&mut record.headers);
             let current = self.table.get(context.stores, &record.key)?.map(|(value, _)| value);
-            let is_for_current_key = match (&current, answered_key) {
-                (Some(value), Some(answered)) if record.value.hash.is_some() => {
+            let is_for_current_key = match (&current, response_key) {
+                (Some(value), Some(header)) if record.value.hash.is_some() => {
                     let foreign_key = (self.extractor)(&record.key, value);
-                    key_bytes(&*self.foreign_keys, foreign_key.as_ref())? == answered.value
+                    key_bytes(&*self.foreign_keys, foreign_key.as_ref())? == header.value
                 }
                 _ => false,
             };

@@ -1,4 +1,5 @@
-//! The right side of a foreign-key join: it knows who refers to each row, and tells them what it is.
+//! The right side of a foreign-key join: stores subscriptions, and sends the referenced rows to their
+//! subscribers.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use crate::record::{Change, Data, Origin, Record};
 use crate::serde::Serde;
 use crate::state::KeyValueStore;
 
-/// Keeps the subscriptions.
+/// Maintains the subscription store.
 pub(super) struct Receive<KO, K> {
     pub(super) store: usize,
     pub(super) types: PhantomData<fn(KO, K)>,
@@ -34,9 +35,9 @@ impl<KO: Data, K: Data> Operator for Receive<KO, K> {
         mut run: Vec<Record<Option<KO>, Subscription<K>>>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        // Without a foreign key there is nothing to subscribe to, but a left join must hear that.
+        // A null foreign key is not stored, but a left join still needs a response.
         context.drop_records(&mut run, &DropReason::NullForeignKey, |record| {
-            record.key.is_none() && record.value.instruction != Instruction::AnswerAlways
+            record.key.is_none() && record.value.instruction != Instruction::PropagateAlways
         });
         let store = context.stores.get::<KeyValueStore<(KO, K), Subscription<K>>>(self.store);
         for record in &run {
@@ -46,7 +47,7 @@ impl<KO: Data, K: Data> Operator for Receive<KO, K> {
             let (subscription, timestamp) = (&record.value, record.timestamp);
             if let Some(place) = store.place(&(foreign_key, subscription.key.clone()))? {
                 let is_deletion =
-                    matches!(subscription.instruction, Instruction::Delete | Instruction::DeleteAndTell);
+                    matches!(subscription.instruction, Instruction::Delete | Instruction::DeleteAndPropagate);
                 let kept = (!is_deletion).then(|| subscription.clone());
                 store.update(place, &Origin::default(), |_, _| (kept, timestamp));
             }
@@ -56,14 +57,14 @@ impl<KO: Data, K: Data> Operator for Receive<KO, K> {
     }
 }
 
-/// Answers subscriptions.
-pub(super) struct Answer<KO, K, VO> {
+/// Responds to a subscription with the current right row.
+pub(super) struct SubscriptionJoin<KO, K, VO> {
     pub(super) table: Arc<dyn Lookup<KO, VO>>,
     pub(super) foreign_keys: Arc<dyn Serde<KO>>,
     pub(super) types: PhantomData<fn(K)>,
 }
 
-impl<KO, K, VO> Clone for Answer<KO, K, VO> {
+impl<KO, K, VO> Clone for SubscriptionJoin<KO, K, VO> {
     fn clone(&self) -> Self {
         Self {
             table: Arc::clone(&self.table),
@@ -73,7 +74,7 @@ impl<KO, K, VO> Clone for Answer<KO, K, VO> {
     }
 }
 
-impl<KO: Data, K: Data, VO: Data> Operator for Answer<KO, K, VO> {
+impl<KO: Data, K: Data, VO: Data> Operator for SubscriptionJoin<KO, K, VO> {
     type InKey = Option<KO>;
     type InValue = Subscription<K>;
 
@@ -92,13 +93,13 @@ impl<KO: Data, K: Data, VO: Data> Operator for Answer<KO, K, VO> {
             };
             let latest = row.as_ref().map_or(timestamp, |row| timestamp.max(row.1));
             let value = match (subscription.instruction, row) {
-                (Instruction::Delete, _) | (Instruction::AnswerIfFound, None) => continue,
-                (Instruction::DeleteAndTell, _) => None,
-                (Instruction::AnswerAlways | Instruction::AnswerIfFound, row) => row.map(|(value, _)| value),
+                (Instruction::Delete, _) | (Instruction::PropagateIfFound, None) => continue,
+                (Instruction::DeleteAndPropagate, _) => None,
+                (Instruction::PropagateAlways | Instruction::PropagateIfFound, row) => row.map(|(value, _)| value),
             };
             // That instruction is sent to the previous foreign key of a row that has none now.
             let referred =
-                foreign_key.as_ref().filter(|_| subscription.instruction != Instruction::DeleteAndTell);
+                foreign_key.as_ref().filter(|_| subscription.instruction != Instruction::DeleteAndPropagate);
             origin.headers = with_foreign_key(&origin.headers, key_bytes(&*self.foreign_keys, referred)?);
             let response = Response { hash: subscription.hash, value, partition: subscription.partition };
             responses.push(Record::caused_by(origin, subscription.key, response, latest));
@@ -108,15 +109,15 @@ impl<KO: Data, K: Data, VO: Data> Operator for Answer<KO, K, VO> {
     }
 }
 
-/// Tells everybody who refers to a row that it changed.
-pub(super) struct TellReferrers<KO, K, VO> {
+/// Sends each update of a right row to all its subscribers.
+pub(super) struct ForeignTableJoin<KO, K, VO> {
     pub(super) store: usize,
     pub(super) keys: CombinedKeySerde<KO, K>,
     pub(super) is_versioned: bool,
     pub(super) types: PhantomData<fn(VO)>,
 }
 
-impl<KO, K, VO> Clone for TellReferrers<KO, K, VO> {
+impl<KO, K, VO> Clone for ForeignTableJoin<KO, K, VO> {
     fn clone(&self) -> Self {
         Self {
             store: self.store,
@@ -127,7 +128,7 @@ impl<KO, K, VO> Clone for TellReferrers<KO, K, VO> {
     }
 }
 
-impl<KO: Data, K: Data, VO: Data> Operator for TellReferrers<KO, K, VO> {
+impl<KO: Data, K: Data, VO: Data> Operator for ForeignTableJoin<KO, K, VO> {
     type InKey = KO;
     type InValue = Change<VO>;
 

@@ -1,26 +1,27 @@
-//! How records become an aggregate: what all aggregations of streams have in common.
+//! The initializer and aggregator that implement `aggregate`, `reduce` and `count` for all kinds of grouped
+//! streams.
 
 use std::sync::Arc;
 
 use crate::record::Data;
 use crate::serde::Serde;
 
-/// Makes the aggregate to begin with.
+/// Creates the initial aggregate.
 pub(super) type Initializer<A> = Arc<dyn Fn() -> A + Send + Sync>;
 
-/// Makes the new aggregate of key, value and old aggregate.
+/// Computes the new aggregate from the key, the value and the old aggregate.
 pub(super) type Aggregator<K, V, A> = Arc<dyn Fn(&K, &V, Option<A>) -> A + Send + Sync>;
 
-/// See the module.
-pub(super) struct Fold<K, V, A> {
-    /// Nothing where the first value is the first aggregate.
+/// The functions of one stream aggregation.
+pub(super) struct Aggregation<K, V, A> {
+    /// `None` for a reduce, where the first value is the first aggregate.
     pub(super) initializer: Option<Initializer<A>>,
     pub(super) aggregator: Aggregator<K, V, A>,
-    /// The serde of the values, which knows null.
+    /// The value serde, which recognizes null values.
     pub(super) values: Option<Arc<dyn Serde<V>>>,
 }
 
-impl<K, V, A> Clone for Fold<K, V, A> {
+impl<K, V, A> Clone for Aggregation<K, V, A> {
     fn clone(&self) -> Self {
         Self {
             initializer: self.initializer.clone(),
@@ -30,8 +31,8 @@ impl<K, V, A> Clone for Fold<K, V, A> {
     }
 }
 
-impl<K: Data, V: Data, A: Data> Fold<K, V, A> {
-    /// Folds by `aggregator`, beginning with what `initializer` makes.
+impl<K: Data, V: Data, A: Data> Aggregation<K, V, A> {
+    /// Aggregates with `aggregator`, starting from the result of `initializer`.
     pub(super) fn aggregate<I, F>(initializer: I, aggregator: F) -> Self
     where
         I: Fn() -> A + Send + Sync + 'static,
@@ -44,31 +45,30 @@ impl<K: Data, V: Data, A: Data> Fold<K, V, A> {
         Self { initializer: Some(initializer), aggregator: Arc::new(step), values: None }
     }
 
-    /// Returns this fold with the serde that knows null values.
+    /// Sets the value serde.
     pub(super) fn over(self, values: Option<Arc<dyn Serde<V>>>) -> Self {
         Self { values, ..self }
     }
 
-    /// Says whether a value is null.
+    /// Returns whether a value is null.
     pub(super) fn is_null(&self, value: &V) -> bool {
         self.values.as_ref().is_some_and(|serde| serde.is_null(value))
     }
 
-    /// Returns the aggregate to begin with.
+    /// Returns the initial aggregate.
     pub(super) fn initial(&self) -> Option<A> {
         self.initializer.as_ref().map(|initializer| initializer())
     }
 }
 
-impl<K: Data, V: Data> Fold<K, V, i64> {
-    /// Counts.
+impl<K: Data, V: Data> Aggregation<K, V, i64> {
     pub(super) fn count() -> Self {
         Self::aggregate(|| 0, |_, _, count| count + 1)
     }
 }
 
-impl<K: Data, V: Data> Fold<K, V, V> {
-    /// Folds by `reducer`; the first value stands as it is.
+impl<K: Data, V: Data> Aggregation<K, V, V> {
+    /// Reduces with `reducer`; the first value becomes the aggregate.
     pub(super) fn reduce<F>(reducer: F) -> Self
     where
         F: Fn(V, &V) -> V + Send + Sync + 'static,
