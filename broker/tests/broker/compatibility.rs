@@ -1,4 +1,4 @@
-//! `docs/compatibility.md` matches the APIs, versions and KIPs of the broker.
+//! `docs/compatibility/broker.md` matches the APIs, versions and KIPs of the broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -9,17 +9,17 @@ use tidemill_protocol::messages::api_versions::ApiVersionsRequest;
 
 use crate::wire::TestBroker;
 
-const STATES: [&str; 3] = ["works", "partly", "not"];
+const STATES: [&str; 4] = ["supported", "partial", "not applicable", "unsupported"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
 }
 
 fn page() -> String {
-    fs::read_to_string(root().join("docs/compatibility.md")).unwrap()
+    fs::read_to_string(root().join("docs/compatibility/broker.md")).unwrap()
 }
 
-/// The cells of the table under `heading`, without its two head lines.
+/// Returns the cells of the first table under `heading`, without its header.
 fn table(page: &str, heading: &str) -> Vec<Vec<String>> {
     let (_, section) = page.split_once(&format!("\n{heading}\n")).unwrap();
     let lines =
@@ -30,9 +30,9 @@ fn table(page: &str, heading: &str) -> Vec<Vec<String>> {
         .collect()
 }
 
-/// API names and version ranges as the page tells them; no range for what is not served.
-fn told_apis(page: &str) -> BTreeMap<String, Option<(i16, i16)>> {
-    let mut told = BTreeMap::new();
+/// Returns the documented APIs and their version ranges; an unsupported API has no range.
+fn documented_apis(page: &str) -> BTreeMap<String, Option<(i16, i16)>> {
+    let mut documented = BTreeMap::new();
     for row in table(page, "## Kafka APIs") {
         let names: Vec<&str> = row[0].split(", ").collect();
         let ranges: Vec<Option<(i16, i16)>> = match row[1].as_str() {
@@ -41,12 +41,12 @@ fn told_apis(page: &str) -> BTreeMap<String, Option<(i16, i16)>> {
         };
         assert_eq!(names.len(), ranges.len(), "as many version ranges as names: {}", row[0]);
         assert!(STATES.contains(&row[2].as_str()), "the state of {} is one of {STATES:?}", row[0]);
-        assert_eq!(row[1] == "-", row[2] == "not", "what is served is not `not`: {}", row[0]);
+        assert_eq!(row[1] == "-", row[2] == "unsupported", "only unsupported APIs lack versions: {}", row[0]);
         for (name, range) in names.into_iter().zip(ranges) {
-            assert!(told.insert(name.to_owned(), range).is_none(), "{name} has two rows");
+            assert!(documented.insert(name.to_owned(), range).is_none(), "{name} has two rows");
         }
     }
-    told
+    documented
 }
 
 fn range(text: &str) -> (i16, i16) {
@@ -55,7 +55,7 @@ fn range(text: &str) -> (i16, i16) {
 }
 
 #[test]
-fn the_page_tells_every_api_with_the_versions_that_the_broker_advertises() {
+fn page_lists_every_api_with_its_advertised_versions() {
     let broker = TestBroker::start();
     let request = ApiVersionsRequest {
         client_software_name: "compatibility-test".into(),
@@ -68,15 +68,15 @@ fn the_page_tells_every_api_with_the_versions_that_the_broker_advertises() {
     let served: BTreeMap<String, Option<(i16, i16)>> =
         ApiKey::ALL.iter().map(|key| (format!("{key:?}"), advertised.get(&key.code()).copied())).collect();
     assert_eq!(advertised.len(), served.values().flatten().count(), "an API without a name is advertised");
-    let told = told_apis(&page());
+    let documented = documented_apis(&page());
     for (name, versions) in &served {
-        assert_eq!(told.get(name), Some(versions), "{name} in docs/compatibility.md");
+        assert_eq!(documented.get(name), Some(versions), "{name} in docs/compatibility/broker.md");
     }
-    let invented: Vec<&String> = told.keys().filter(|name| !served.contains_key(*name)).collect();
-    assert!(invented.is_empty(), "these are no APIs: {invented:?}");
+    let invented: Vec<&String> = documented.keys().filter(|name| !served.contains_key(*name)).collect();
+    assert!(invented.is_empty(), "unknown APIs: {invented:?}");
 }
 
-/// The numbers of the KIPs that a text names.
+/// Returns the KIP numbers mentioned in `text`.
 fn kips(text: &str) -> BTreeSet<u32> {
     let number = |rest: &str| rest.chars().take_while(char::is_ascii_digit).collect::<String>().parse().ok();
     text.split("KIP-").skip(1).filter_map(number).collect()
@@ -95,13 +95,13 @@ fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
 
 #[test]
 fn the_page_has_a_row_for_every_kip_that_the_code_names() {
-    let mut told = BTreeSet::new();
+    let mut documented = BTreeSet::new();
     let mut last = 0;
     for row in table(&page(), "## KIPs") {
         let number = *kips(&row[0]).first().unwrap();
         assert!(number > last, "KIP-{number} is out of order");
         assert!(STATES.contains(&row[2].as_str()), "the state of KIP-{number} is one of {STATES:?}");
-        told.insert(number);
+        documented.insert(number);
         last = number;
     }
     let mut files = Vec::new();
@@ -111,6 +111,6 @@ fn the_page_has_a_row_for_every_kip_that_the_code_names() {
     assert!(files.len() > 100, "{} files", files.len());
     let named: BTreeSet<u32> =
         files.iter().flat_map(|file| kips(&fs::read_to_string(file).unwrap())).collect();
-    let missing: Vec<&u32> = named.difference(&told).collect();
-    assert!(missing.is_empty(), "add rows for these KIPs to docs/compatibility.md: {missing:?}");
+    let missing: Vec<&u32> = named.difference(&documented).collect();
+    assert!(missing.is_empty(), "add rows for these KIPs to docs/compatibility/broker.md: {missing:?}");
 }

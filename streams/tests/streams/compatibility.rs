@@ -1,19 +1,19 @@
-//! `docs/compatibility.md` says of every method of Kafka Streams whether it is here, the guide what to write instead.
+//! `docs/compatibility/streams.md` and the guide cover every public method of Kafka Streams.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// What every class of Java has.
+/// Methods that Java provides for every class or enum.
 const OF_EVERY_CLASS: [&str; 5] = ["equals", "hashCode", "toString", "values", "valueOf"];
-/// The parts of a description, which is a text here.
+/// The prefix of the description classes; `describe` returns a string instead.
 const DESCRIPTION: &str = "TopologyDescription";
 
 fn read(path: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap()
 }
 
-/// Returns the public methods of Kafka Streams that are not among those that are `listed` of their class.
+/// Returns the public methods of Kafka Streams that are absent from the `listed` text of their class.
 fn missing(listed: &BTreeMap<&str, &str>) -> Vec<String> {
     let methods = read("tests/java_dsl_methods.txt");
     let is_missing = |name: &&str| {
@@ -31,9 +31,9 @@ fn missing(listed: &BTreeMap<&str, &str>) -> Vec<String> {
 
 #[test]
 fn every_method_of_kafka_streams_is_in_the_documentation() {
-    let documentation = read("../docs/compatibility.md");
+    let documentation = read("../docs/compatibility/streams.md");
     let rows = documentation.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
-    assert_eq!(missing(&rows.collect()), [] as [&str; 0], "not in docs/compatibility.md");
+    assert_eq!(missing(&rows.collect()), [] as [&str; 0], "not in docs/compatibility/streams.md");
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn every_method_of_kafka_streams_is_in_the_guide() {
     let guide = read("src/guide.md");
     let mut sections: BTreeMap<&str, &str> =
         guide.split("\n### ").filter_map(|section| section.split_once('\n')).collect();
-    // There they are described as one.
+    // The guide has one section for all three.
     for kind in ["Suppressed.EagerBufferConfig", "Suppressed.StrictBufferConfig"] {
         sections.insert(kind, sections["Suppressed.BufferConfig"]);
     }

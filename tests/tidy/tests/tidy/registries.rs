@@ -1,4 +1,4 @@
-//! What lies in a folder of one-file-each is registered in the folder's list.
+//! Every file in a registry folder is declared in its `mod.rs`, and every Kafka API is handled or documented.
 
 use super::tree;
 
@@ -32,7 +32,7 @@ fn every_file_of_a_registry_is_registered() {
 
 #[test]
 fn every_kafka_api_has_a_handler_or_is_declared_unserved() {
-    let compatibility = tree::read("docs/compatibility.md");
+    let compatibility = tree::read("docs/compatibility/broker.md");
     let handlers = tree::read("broker/src/handlers/mod.rs");
     let keys = tree::read("broker/protocol/src/api_key.rs");
     let mut findings = Vec::new();
@@ -49,5 +49,5 @@ fn every_kafka_api_has_a_handler_or_is_declared_unserved() {
             findings.push(name.to_owned());
         }
     }
-    tree::assert_none(&findings, "serve these APIs or name them in docs/compatibility.md");
+    tree::assert_none(&findings, "serve these APIs or name them in docs/compatibility/broker.md");
 }
