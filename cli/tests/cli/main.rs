@@ -20,6 +20,7 @@
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
 mod applications;
+mod cdc_kills;
 mod compaction;
 mod configuration;
 mod configuration_page;

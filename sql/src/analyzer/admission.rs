@@ -26,7 +26,7 @@ pub(crate) fn admit_statement(statement: &Statement, catalog: &Catalog) -> Resul
     let timestamp = properties.iter().find(|(name, _)| name.eq_ignore_ascii_case("TIMESTAMP"));
     match (catalog.source(name), timestamp) {
         (Some(source), Some((_, column))) => {
-            check_timestamp(source).map_err(|message| AnalysisError::at(column.span, message))
+            check_timestamp(source).map_err(|error| error.or_at(column.span))
         }
         _ => Ok(()),
     }
@@ -38,7 +38,7 @@ pub(crate) fn admit_statement(statement: &Statement, catalog: &Catalog) -> Resul
 /// As [`admit_statement`].
 pub(crate) fn admit_query(query: &Query) -> Result<(), AnalysisError> {
     if let Some(window) = query.window {
-        windows_per_record(window).map_err(|message| AnalysisError::at(query.window_span, message))?;
+        windows_per_record(window).map_err(|error| error.or_at(query.window_span))?;
     }
     let selected = query.select.iter().filter_map(|item| match item {
         SelectItem::Expression { expression, .. } | SelectItem::AllFields(expression) => Some(expression),
@@ -77,23 +77,23 @@ pub(crate) fn admit_expression(expression: &Expression) -> Result<(), AnalysisEr
 ///
 /// # Errors
 /// A message if they are too many to hold in memory.
-pub(crate) fn windows_per_record(window: WindowClause) -> Result<u128, String> {
+pub(crate) fn windows_per_record(window: WindowClause) -> Result<u128, AnalysisError> {
     let WindowKind::Hopping { size, advance } = window.kind else { return Ok(1) };
     match size.as_millis().div_ceil(advance.as_millis().max(1)) {
         count @ ..=MAX_WINDOWS_PER_RECORD => Ok(count),
-        count => Err(format!(
+        count => Err(AnalysisError::new(format!(
             "Each record would update {count} hopping windows; the limit is {MAX_WINDOWS_PER_RECORD}. Use a smaller SIZE or a larger ADVANCE BY."
-        )),
+        ))),
     }
 }
 
-fn check_timestamp(source: &Source) -> Result<(), String> {
+fn check_timestamp(source: &Source) -> Result<(), AnalysisError> {
     let Some(timestamp) = &source.timestamp else { return Ok(()) };
     match source.schema.find(&timestamp.name).map(|column| &column.kind) {
         None | Some(SqlType::Bigint | SqlType::Timestamp | SqlType::String) => Ok(()),
-        Some(kind) => Err(format!(
+        Some(kind) => Err(AnalysisError::new(format!(
             "Timestamp column, `{}`, should be LONG(INT64), TIMESTAMP, or a String with a timestamp_format specified. It is {kind}.",
             timestamp.name
-        )),
+        ))),
     }
 }

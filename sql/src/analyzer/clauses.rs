@@ -52,7 +52,7 @@ fn with_moments(condition: &Expression) -> Result<Expression, AnalysisError> {
         let ExpressionKind::Column { name, .. } = &side.kind else { return false };
         [ROWTIME, WINDOW_START, WINDOW_END].iter().any(|known| name.ends_with(known))
     };
-    let number = |side: &mut Expression| {
+    let number = |side: &mut Expression| -> Result<(), AnalysisError> {
         let ExpressionKind::String(text) = &side.kind else { return Ok(()) };
         let moment = parse_time_text(text.trim(), &SqlType::Timestamp);
         let moment = moment.map_err(|error| AnalysisError::at(side.span, error.to_string()))?;

@@ -97,7 +97,9 @@ fn headers_type() -> SqlType {
 
 fn schema(statement: &CreateSource) -> Result<Schema, AnalysisError> {
     if statement.columns.is_empty() {
-        return Err(AnalysisError::new("The statement does not define any columns."));
+        return Err(AnalysisError::new(
+            "The statement does not define any columns. Only DEBEZIUM_JSON infers columns; Schema Registry formats are not supported.",
+        ));
     }
     let mut names = BTreeSet::new();
     let mut columns = Vec::with_capacity(statement.columns.len());

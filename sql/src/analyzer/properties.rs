@@ -91,8 +91,7 @@ impl With {
         }
         for key in ["KEY_DELIMITER", "VALUE_DELIMITER"] {
             if let Some(delimiter) = with.get(key) {
-                check_delimiter(key, delimiter)
-                    .map_err(|message| AnalysisError::at(with.span(key), message))?;
+                check_delimiter(key, delimiter).map_err(|error| error.or_at(with.span(key)))?;
             }
         }
         Ok(with)
@@ -127,7 +126,7 @@ impl With {
         let Some(name) = named.or_else(|| inherited.map(|format| format.name.to_string())) else {
             return Ok(None);
         };
-        formats::find(&name).map_err(|message| self.wrong_format(side, message))?;
+        formats::find(&name).map_err(|error| self.wrong_format(side, error.to_string()))?;
         let mut properties = match inherited {
             Some(inherited) if *inherited.name == *name => inherited.properties.clone(),
             _ => BTreeMap::new(),
@@ -225,7 +224,7 @@ impl With {
         if *value.info.name != *debezium::NAME {
             return Err(invalid(format!("only the format {} writes types", debezium::NAME)));
         }
-        let types = debezium::read_column_types(text).map_err(invalid)?;
+        let types = debezium::read_column_types(text).map_err(|error| invalid(error.to_string()))?;
         match types.iter().find(|(name, logical)| {
             !schema.find(name).is_some_and(|column| debezium::fits(**logical, &column.kind))
         }) {
@@ -239,7 +238,7 @@ impl With {
     /// Returns the windows that keys name.
     pub(super) fn window(&self) -> Result<Option<WindowInfo>, AnalysisError> {
         let size = self.get("WINDOW_SIZE").map(duration).transpose();
-        let size = size.map_err(|message| AnalysisError::at(self.span("WINDOW_SIZE"), message))?;
+        let size = size.map_err(|error| error.or_at(self.span("WINDOW_SIZE")))?;
         let Some(name) = self.get("WINDOW_TYPE") else { return Ok(None) };
         let refused = |message: String| Err(AnalysisError::at(self.span("WINDOW_TYPE"), message));
         let kind = match name.to_ascii_uppercase().as_str() {
@@ -267,7 +266,7 @@ impl With {
     }
 }
 
-fn check_delimiter(key: &str, delimiter: &str) -> Result<(), String> {
+fn check_delimiter(key: &str, delimiter: &str) -> Result<(), AnalysisError> {
     let is_named = ["TAB", "SPACE"].iter().any(|name| delimiter.eq_ignore_ascii_case(name));
     let problem = match delimiter.trim() {
         "" => {
@@ -277,9 +276,9 @@ fn check_delimiter(key: &str, delimiter: &str) -> Result<(), String> {
         text if text.chars().count() > 1 && !is_named => "Only single characters are supported.",
         _ => return Ok(()),
     };
-    Err(format!(
+    Err(AnalysisError::new(format!(
         "Failed to prepare statement: Configuration {key} is invalid: {problem}\nExample valid value: ';'"
-    ))
+    )))
 }
 
 /// A name in a text: in upper case, unless it is quoted.
@@ -290,7 +289,7 @@ fn column_name(text: &str) -> String {
 }
 
 /// Reads `10 SECONDS`.
-fn duration(text: &str) -> Result<Duration, String> {
+fn duration(text: &str) -> Result<Duration, AnalysisError> {
     let read = || {
         let (number, unit) = text.trim().split_once(' ')?;
         let number: u64 = number.parse().ok()?;
@@ -305,9 +304,9 @@ fn duration(text: &str) -> Result<Duration, String> {
         number.checked_mul(milliseconds).map(Duration::from_millis)
     };
     read().ok_or_else(|| {
-        format!(
+        AnalysisError::new(format!(
             "Error in WITH clause property 'WINDOW_SIZE': Invalid duration: '{text}'\nExample valid value: '10 SECONDS'"
-        )
+        ))
     })
 }
 
@@ -327,8 +326,8 @@ pub(super) fn check_formats(
         |columns: Vec<Column>, info: &FormatInfo, wrapping| formats::rows(&columns, info, wrapping).map(drop);
     let keys: Vec<Column> = schema.key().cloned().collect();
     if !keys.is_empty() {
-        check(keys, &key.info, key.wrapping).map_err(|message| with.wrong_format("KEY", message))?;
+        check(keys, &key.info, key.wrapping).map_err(|error| with.wrong_format("KEY", error.to_string()))?;
     }
     check(schema.value().cloned().collect(), &value.info, value.wrapping)
-        .map_err(|message| with.wrong_format("VALUE", message))
+        .map_err(|error| with.wrong_format("VALUE", error.to_string()))
 }

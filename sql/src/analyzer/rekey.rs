@@ -84,7 +84,7 @@ pub(super) fn force_rekey(input: Node, keys: Vec<Expression>) -> Result<Node, An
     }
     let kinds: Vec<SqlType> = columns.iter().map(|column| column.kind.clone()).collect();
     let key_format = fitting_format(&input.key_format, &kinds);
-    formats::rows(&columns, &key_format.info, key_format.wrapping).map_err(AnalysisError::new)?;
+    formats::rows(&columns, &key_format.info, key_format.wrapping)?;
     let new = appended
         .iter()
         .map(|index| Column::value(Arc::clone(&columns[*index].name), columns[*index].kind.clone()));

@@ -32,7 +32,7 @@ use super::statement::StandardQuery;
 use super::{bounded, ksql_aggregates};
 use crate::analyzer::SelectedColumn;
 use crate::catalog::{Catalog, ROWOFFSET};
-use crate::engine::{AnswerRow, Tally};
+use crate::engine::{AnswerRow, QueryError, Tally};
 use crate::schema::SqlType;
 use crate::value::memory_bytes;
 
@@ -82,7 +82,7 @@ impl History {
 
     /// Returns what takes memory for rows that are read before the query that needs them: it is told how many bytes they take by now, and
     /// gives them back when it is dropped.
-    pub(crate) fn memory(&self) -> impl Fn(usize) -> Result<(), String> + Send + use<> {
+    pub(crate) fn memory(&self) -> impl Fn(usize) -> Result<(), QueryError> + Send + use<> {
         let (limits, pool) = (self.limits, &self.environment.memory_pool);
         let taken = MemoryConsumer::new("rows").register(pool);
         move |bytes| taken.try_resize(bytes).map_err(|error| limits.explain(&error))
@@ -92,7 +92,10 @@ impl History {
     ///
     /// # Errors
     /// That it takes longer, or what went wrong.
-    pub(crate) fn wait_for<T>(&self, rows: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    pub(crate) fn wait_for<T>(
+        &self,
+        rows: impl Future<Output = Result<T, QueryError>>,
+    ) -> Result<T, QueryError> {
         let limited = async { timeout(self.limits.timeout, rows).await };
         block_in_place(|| self.threads.block_on(limited)).map_err(|_| self.limits.exceeded())?
     }
@@ -107,7 +110,7 @@ impl History {
         catalog: &Catalog,
         reader: &Arc<dyn SourceReader>,
         tally: &Arc<Tally>,
-    ) -> Result<HistoryAnswer, String> {
+    ) -> Result<HistoryAnswer, QueryError> {
         let limits = self.limits;
         let config = config().with_round_robin_repartition(!query.is_ordered);
         let mut context = SessionContext::new_with_config_rt(config, Arc::clone(&self.environment));
@@ -132,7 +135,7 @@ impl History {
                 () = sender.closed() => return,
             };
             // Nobody may listen any more.
-            let _ = sender.send(AnswerRow::failed(&failure)).await;
+            let _ = sender.send(AnswerRow::failed(&failure.to_string())).await;
         });
         Ok(HistoryAnswer { columns, rows: received })
     }
@@ -155,11 +158,11 @@ fn prepared(
     catalog: &Catalog,
     context: &SessionContext,
     reader: &Arc<dyn SourceReader>,
-) -> Result<Statement, String> {
-    let failed = |error: DataFusionError| error.message().into_owned();
+) -> Result<Statement, QueryError> {
+    let failed = |error: DataFusionError| QueryError::DataFusion { message: error.message().into_owned() };
     let mut hidden = BTreeMap::new();
     for name in &query.sources {
-        let source = catalog.source(name).ok_or_else(|| format!("{name} does not exist."))?;
+        let source = catalog.source(name).ok_or_else(|| QueryError::UnknownSource { name: name.clone() })?;
         let table = SourceTable::new(source, &query.provenance, reader)?;
         hidden.insert(name.clone(), table.provenance());
         context.register_table(TableReference::bare(name.as_str()), Arc::new(table)).map_err(failed)?;
@@ -227,21 +230,18 @@ async fn send(begun: Begun, sender: &mpsc::Sender<AnswerRow>) -> Result<()> {
 }
 
 impl HistoryLimits {
-    fn exceeded(self) -> String {
+    fn exceeded(self) -> QueryError {
         let timeout_ms = self.timeout.as_millis();
-        format!("it takes longer than {timeout_ms} ms (tidemill.history.timeout.ms)")
+        QueryError::Timeout { timeout_ms }
     }
 
     /// Says in the words of users what is wrong.
-    fn explain(self, error: &DataFusionError) -> String {
+    fn explain(self, error: &DataFusionError) -> QueryError {
         let error = error.find_root();
         match error {
             DataFusionError::ResourcesExhausted(_) => {
                 let memory_bytes = self.memory_bytes;
-                format!(
-                    "it needs more memory than there is for such queries, {memory_bytes} bytes (tidemill.history.memory.bytes): ask for \
-                     less at once"
-                )
+                QueryError::MemoryLimit { memory_bytes }
             }
             DataFusionError::SchemaError(problem, _) => match &**problem {
                 SchemaError::FieldNotFound { field, valid_fields } => {
@@ -251,11 +251,11 @@ impl HistoryLimits {
                     } else {
                         ""
                     };
-                    format!("there is no column {} among {}{hint}", field.flat_name(), known.join(", "))
+                    QueryError::UnknownColumn { name: field.flat_name(), known: known.join(", "), hint }
                 }
-                problem => problem.to_string(),
+                problem => QueryError::DataFusion { message: problem.to_string() },
             },
-            _ => error.message().into_owned(),
+            _ => QueryError::DataFusion { message: error.message().into_owned() },
         }
     }
 }

@@ -21,7 +21,7 @@ use super::reader::{Offsets, SourceReader};
 use super::{columns, table_state, topic_scan};
 use crate::ast::SourceKind;
 use crate::catalog::{ROWOFFSET, Source, extended, is_pseudo, starred};
-use crate::engine::AnswerRow;
+use crate::engine::{AnswerRow, QueryError};
 use crate::schema::{Column, SqlType};
 
 /// How many rows make a batch, if they are there.
@@ -52,7 +52,7 @@ impl SourceTable {
         source: &Arc<Source>,
         provenance: &BTreeSet<String>,
         reader: &Arc<dyn SourceReader>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, QueryError> {
         let is_stream = source.kind == SourceKind::Stream;
         let all = extended(&source.schema, source.topic.key.window.is_some());
         // Of the rows of a table it is not kept which record made them.
@@ -142,7 +142,7 @@ struct SourceScan {
 
 impl SourceScan {
     /// Begins to read. It blocks.
-    fn begin(&self) -> Result<mpsc::Receiver<AnswerRow>, String> {
+    fn begin(&self) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         if self.source.kind == SourceKind::Table {
             return self.reader.table_rows(&self.query);
         }
@@ -152,13 +152,13 @@ impl SourceScan {
 
     fn batch(&self, rows: Vec<AnswerRow>) -> Result<RecordBatch> {
         let rows = rows.into_iter().filter_map(|row| table_state::values(row, &self.kinds).transpose());
-        let rows = rows.collect::<Result<Vec<_>, String>>().map_err(failed)?;
+        let rows = rows.collect::<Result<Vec<_>, QueryError>>().map_err(failed)?;
         Ok(columns::batch(&self.schema, &self.kinds, &rows)?)
     }
 }
 
-fn failed(message: String) -> DataFusionError {
-    DataFusionError::External(message.into())
+fn failed(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> DataFusionError {
+    DataFusionError::External(error.into())
 }
 
 impl PartitionStream for SourceScan {

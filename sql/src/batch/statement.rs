@@ -71,7 +71,7 @@ impl StandardQuery {
         if tokens.len() > MAX_TOKENS {
             return Err(Unread::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
         }
-        let tokens = named(with_templates(&tokens).map_err(Unread::Syntax)?);
+        let tokens = named(with_templates(&tokens).map_err(|error| Unread::Syntax(error.message))?);
         let provenance = tokens.iter().filter_map(|token| match &token.token {
             Token::Word(word) if is_pseudo(&word.value) => Some(word.value.clone()),
             _ => None,
@@ -85,7 +85,7 @@ impl StandardQuery {
             .expect_token(&Token::SemiColon)
             .and_then(|_| parser.expect_token(&Token::EOF))
             .map_err(Unread::syntax)?;
-        check_size(&query).map_err(Unread::Invalid)?;
+        check_size(&query).map_err(|error| Unread::Invalid(error.message))?;
         if let ControlFlow::Break(reason) = ast::visit_expressions_mut(&mut query, standardize) {
             return Err(Unread::Invalid(reason));
         }

@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 
+use crate::expressions::AnalysisError;
 use datafusion::sql::sqlparser::ast::{Expr, Query, Select, TableFactor, Visit, Visitor};
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
@@ -72,7 +73,7 @@ impl Dialect {
 ///
 /// # Errors
 /// A message that states the limit.
-pub(super) fn check_size(query: &Query) -> Result<(), String> {
+pub(super) fn check_size(query: &Query) -> Result<(), AnalysisError> {
     query.visit(&mut Size::default()).break_value().map_or(Ok(()), Err)
 }
 
@@ -83,38 +84,40 @@ struct Size {
 }
 
 impl Size {
-    fn add_relation(&mut self) -> ControlFlow<String> {
+    fn add_relation(&mut self) -> ControlFlow<AnalysisError> {
         self.relations += 1;
         if self.relations > MAX_RELATIONS {
-            return ControlFlow::Break(format!("the query has more than {MAX_RELATIONS} SELECTs and tables"));
+            return ControlFlow::Break(AnalysisError::new(format!(
+                "the query has more than {MAX_RELATIONS} SELECTs and tables"
+            )));
         }
         ControlFlow::Continue(())
     }
 }
 
 impl Visitor for Size {
-    type Break = String;
+    type Break = AnalysisError;
 
-    fn pre_visit_expr(&mut self, _: &Expr) -> ControlFlow<String> {
+    fn pre_visit_expr(&mut self, _: &Expr) -> ControlFlow<AnalysisError> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return ControlFlow::Break(format!(
+            return ControlFlow::Break(AnalysisError::new(format!(
                 "an expression has more than {MAX_DEPTH} levels or terms; use IN for a long list of values"
-            ));
+            )));
         }
         ControlFlow::Continue(())
     }
 
-    fn post_visit_expr(&mut self, _: &Expr) -> ControlFlow<String> {
+    fn post_visit_expr(&mut self, _: &Expr) -> ControlFlow<AnalysisError> {
         self.depth -= 1;
         ControlFlow::Continue(())
     }
 
-    fn pre_visit_select(&mut self, _: &Select) -> ControlFlow<String> {
+    fn pre_visit_select(&mut self, _: &Select) -> ControlFlow<AnalysisError> {
         self.add_relation()
     }
 
-    fn pre_visit_table_factor(&mut self, _: &TableFactor) -> ControlFlow<String> {
+    fn pre_visit_table_factor(&mut self, _: &TableFactor) -> ControlFlow<AnalysisError> {
         self.add_relation()
     }
 }

@@ -8,7 +8,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::value::RawValue;
 
-use crate::engine::AnswerRow;
+use crate::engine::{AnswerRow, QueryError};
+use crate::formats::FormatError;
 use crate::schema::SqlType;
 use crate::value::{Decimal, Row, Value, parse_time_text};
 
@@ -16,31 +17,31 @@ use crate::value::{Decimal, Row, Value, parse_time_text};
 ///
 /// # Errors
 /// What is wrong with a row of another server.
-pub(super) fn values(row: AnswerRow, kinds: &[SqlType]) -> Result<Option<Row>, String> {
+pub(super) fn values(row: AnswerRow, kinds: &[SqlType]) -> Result<Option<Row>, QueryError> {
     match row {
         AnswerRow::Values(values) => Ok(Some(values)),
         AnswerRow::Tombstone(_) => Ok(None),
         AnswerRow::Written(text) => written(&text, kinds)
             .map(Some)
-            .map_err(|error| format!("another server has answered with {text}: {error}")),
-        AnswerRow::Failed(error) => Err(error),
+            .map_err(|error| QueryError::InvalidRemoteRow { text: text.clone(), error }),
+        AnswerRow::Failed(entity) => Err(QueryError::Upstream { entity }),
     }
 }
 
-fn written(text: &str, kinds: &[SqlType]) -> Result<Row, String> {
+fn written(text: &str, kinds: &[SqlType]) -> Result<Row, FormatError> {
     let parts: Vec<&RawValue> = json(text)?;
     if parts.len() != kinds.len() {
-        return Err(format!("{} columns were expected", kinds.len()));
+        return Err(FormatError::ColumnCount { expected: kinds.len() });
     }
     parts.iter().zip(kinds).map(|(part, kind)| value(part.get(), kind)).collect()
 }
 
-fn json<'a, T: serde::Deserialize<'a>>(text: &'a str) -> Result<T, String> {
-    serde_json::from_str(text).map_err(|error| error.to_string())
+fn json<'a, T: serde::Deserialize<'a>>(text: &'a str) -> Result<T, FormatError> {
+    serde_json::from_str(text).map_err(|error| FormatError::Data(error.to_string()))
 }
 
 /// Reads a value as answers have it.
-fn value(text: &str, kind: &SqlType) -> Result<Value, String> {
+fn value(text: &str, kind: &SqlType) -> Result<Value, FormatError> {
     if text == "null" {
         return Ok(Value::Null);
     }
@@ -51,18 +52,21 @@ fn value(text: &str, kind: &SqlType) -> Result<Value, String> {
         // What is no number is a text: "NaN".
         SqlType::Double => {
             let number = text.trim_matches('"').parse::<f64>();
-            Value::Double(number.map_err(|error| error.to_string())?)
+            Value::Double(number.map_err(|error| FormatError::Data(error.to_string()))?)
         }
         SqlType::Decimal { .. } => {
-            Value::Decimal(text.parse::<Decimal>().map_err(|error| error.to_string())?)
+            Value::Decimal(text.parse::<Decimal>().map_err(|error| FormatError::Data(error.to_string()))?)
         }
         SqlType::String => Value::text(json::<String>(text)?),
         SqlType::Bytes => {
-            let bytes = STANDARD.decode(json::<String>(text)?).map_err(|error| error.to_string())?;
+            let bytes = STANDARD
+                .decode(json::<String>(text)?)
+                .map_err(|error| FormatError::Data(error.to_string()))?;
             Value::Bytes(bytes.into())
         }
         SqlType::Time | SqlType::Date | SqlType::Timestamp => {
-            parse_time_text(&json::<String>(text)?, kind).map_err(|error| error.to_string())?
+            parse_time_text(&json::<String>(text)?, kind)
+                .map_err(|error| FormatError::Data(error.to_string()))?
         }
         SqlType::Array(kind) => {
             let elements: Vec<&RawValue> = json(text)?;
@@ -71,7 +75,7 @@ fn value(text: &str, kind: &SqlType) -> Result<Value, String> {
         }
         SqlType::Map(key, kind) => {
             let entries: BTreeMap<String, &RawValue> = json(text)?;
-            let entry = |(name, mapped): (&String, &&RawValue)| -> Result<(Value, Value), String> {
+            let entry = |(name, mapped): (&String, &&RawValue)| -> Result<(Value, Value), FormatError> {
                 let name =
                     if **key == SqlType::String { Value::text(name.as_str()) } else { value(name, key)? };
                 Ok((name, value(mapped.get(), kind)?))

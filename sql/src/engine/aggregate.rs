@@ -8,6 +8,7 @@ use tidemill_streams::{
     SessionWindows, TimeWindows, Windowed,
 };
 
+use super::LoweringError;
 use super::early_fold::EarlyFold;
 use super::join::keyed_rows;
 use super::kept_table::{KeptTable, STORE};
@@ -114,13 +115,13 @@ impl Folding {
 }
 
 /// Adds the steps of an aggregation.
-pub(super) fn aggregate(lowering: &Lowering, node: &Node, step: &Aggregation) -> Result<Flow, String> {
+pub(super) fn aggregate(lowering: &Lowering, node: &Node, step: &Aggregation) -> Result<Flow, LoweringError> {
     let columns: Vec<Column> = step.input.schema.value().cloned().collect();
     let position = |name: &Arc<str>| columns.iter().position(|column| column.name == *name);
     let bound = step.functions.iter().map(|call| bind_aggregate(call, &columns, &lowering.properties));
     let folding = Arc::new(Folding {
         columns: step.columns.iter().filter_map(position).collect(),
-        functions: bound.collect::<Result<_, _>>().map_err(|error| error.to_string())?,
+        functions: bound.collect::<Result<_, _>>()?,
         row_length: columns.len(),
         problems: lowering.problems.at(node),
     });
@@ -139,19 +140,19 @@ pub(super) fn aggregate(lowering: &Lowering, node: &Node, step: &Aggregation) ->
     match input {
         Flow::Stream(stream) => of_stream(stream, step, (keys, serde), folding, folds_early),
         Flow::Table(table) => Ok(Flow::Table(of_table(&table, keys, serde, folding))),
-        Flow::Windowed(_) => Err("a windowed table is not grouped".to_owned()),
+        Flow::Windowed(_) => Err(LoweringError::InvalidPlan("a windowed table cannot be grouped")),
     }
 }
 
 /// Returns the key of a row's group, or why the row is in none: a part of its key is null, or fails.
-fn group(keys: &[Compiled], row: &Row) -> Result<Key, String> {
+fn group(keys: &[Compiled], row: &Row) -> Result<Key, EvaluationError> {
     let mut columns: Row = nulls(keys.len());
     // Nobody else has them yet: nothing is copied.
     for (index, (key, place)) in keys.iter().zip(Arc::make_mut(&mut columns)).enumerate() {
         match key.evaluate(row) {
-            Ok(Value::Null) => return Err(format!("column {index} of GROUP BY is null")),
+            Ok(Value::Null) => return Err(EvaluationError(format!("column {index} of GROUP BY is null"))),
             Ok(value) => *place = value,
-            Err(error) => return Err(error.to_string()),
+            Err(error) => return Err(error),
         }
     }
     Ok(Key::new(columns))
@@ -210,7 +211,7 @@ fn of_stream(
     (keys, serde): (Vec<Compiled>, KeySerde),
     folding: Arc<Folding>,
     folds_early: bool,
-) -> Result<Flow, String> {
+) -> Result<Flow, LoweringError> {
     let grouped = Grouped::with(serde, RowSerde);
     let grouped = if step.is_keyed {
         let rows = keyed_rows(&stream, Some(folding.problems.clone()));

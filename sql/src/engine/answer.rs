@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 use super::key::Key;
 use super::lowering::open_topology;
 use super::problems::Problems;
+use super::{LoweringError, QueryError};
 use crate::analyzer::{KeyPart, SelectedColumn, TransientQuery};
 use crate::value::{Row, Value};
 
@@ -25,7 +26,7 @@ pub(crate) enum AnswerRow {
 }
 
 /// Rows that are read as they are taken, many at once. To read the next ones blocks.
-pub(crate) type Pages = Box<dyn Iterator<Item = Result<Vec<AnswerRow>, String>> + Send>;
+pub(crate) type Pages = Box<dyn Iterator<Item = Result<Vec<AnswerRow>, QueryError>> + Send>;
 
 impl AnswerRow {
     /// Makes the last row of an answer that fails behind others.
@@ -68,7 +69,7 @@ pub(crate) fn push_topology(
     query: &Arc<TransientQuery>,
     properties: &std::collections::BTreeMap<String, String>,
     rows: mpsc::Sender<AnswerRow>,
-) -> Result<Topology, String> {
+) -> Result<Topology, LoweringError> {
     let asked = Arc::clone(query);
     open_topology(problems.clone(), &query.plan, properties, move |key, row| {
         if let Some(row) =

@@ -1,5 +1,6 @@
 //! Translates values of topics for people and tools, who read and write JSON.
 
+use super::LoweringError;
 use super::session::SqlError;
 use crate::catalog::{FormatInfo, Source};
 use crate::formats::{self, RowFormat};
@@ -11,7 +12,7 @@ pub struct ValueCodec {
 }
 
 impl ValueCodec {
-    pub(super) fn new(source: &Source) -> Result<Self, String> {
+    pub(super) fn new(source: &Source) -> Result<Self, LoweringError> {
         let columns = super::source::columns(source);
         let format = &source.topic.value;
         Ok(Self {

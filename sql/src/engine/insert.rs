@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tidemill_streams::serde::{Presence, Serde};
+use tidemill_streams::serde::{Presence, Serde, SerdeError};
 
 use super::key::{Key, KeySerde};
 use super::lowering::is_in_value;
@@ -49,7 +49,7 @@ pub(crate) fn insert_object(
     let written = source.schema.columns.iter().filter(|column| is_in_value(column) || is_key(column));
     let columns: Vec<Column> =
         written.map(|column| Column::value(Arc::clone(&column.name), column.kind.clone())).collect();
-    let format = formats::rows(&columns, &FormatInfo::new("JSON"), None).map_err(AnalysisError::new)?;
+    let format = formats::rows(&columns, &FormatInfo::new("JSON"), None)?;
     let values =
         format.read(Some(object.as_bytes())).map_err(|error| AnalysisError::new(error.to_string()))?;
     let names = columns.into_iter().map(|column| column.name);
@@ -143,8 +143,8 @@ fn value_of(expression: &Expression, kind: &SqlType, name: &str) -> Result<Value
         return Err(failed(error));
     }
     let Some(own) = &compiled.kind else { return Ok(Value::Null) };
-    let cast =
-        caster(own, kind).map_err(failed)?(value.clone()).map_err(|error| failed(error.to_string()))?;
+    let cast = caster(own, kind).map_err(|error| failed(error.message))?(value.clone())
+        .map_err(|error| failed(error.to_string()))?;
     // A cast to a whole number cuts off what has no place in it: nobody means that here.
     let is_cut = own.is_number() && matches!(kind, SqlType::Integer | SqlType::Bigint) && !value.is_null();
     if is_cut && value.compare(&cast) != Some(Ordering::Equal) {
@@ -168,24 +168,24 @@ fn record(source: &Source, values: &Values) -> Result<InsertedRecord, AnalysisEr
             names.join(", ")
         )));
     }
-    let failed = |reason: String| {
+    let failed = |reason: &dyn std::fmt::Display| {
         AnalysisError::new(format!("Failed to insert values into '{}'. {reason}", source.name))
     };
     let key = if keys.is_empty() { Key::NULL } else { Key::new(keys) };
-    let key_serde = KeySerde::new(&source.schema, &source.topic.key).map_err(failed)?;
-    let value_serde = ValueSerde::new(&columns, &source.topic.value).map_err(failed)?;
+    let key_serde = KeySerde::new(&source.schema, &source.topic.key).map_err(|error| failed(&error))?;
+    let value_serde = ValueSerde::new(&columns, &source.topic.value).map_err(|error| failed(&error))?;
     let row: Option<Row> = Some(row.into());
     let timestamp = values.get(ROWTIME).and_then(Value::as_bigint);
     Ok(InsertedRecord {
         topic: source.topic.name.to_string(),
-        key: bytes(&key_serde, &key).map_err(failed)?,
-        value: bytes(&value_serde, &row).map_err(failed)?,
+        key: bytes(&key_serde, &key).map_err(|error| failed(&error))?,
+        value: bytes(&value_serde, &row).map_err(|error| failed(&error))?,
         timestamp,
     })
 }
 
-fn bytes<T>(serde: &impl Serde<T>, value: &T) -> Result<Option<Vec<u8>>, String> {
+fn bytes<T>(serde: &impl Serde<T>, value: &T) -> Result<Option<Vec<u8>>, SerdeError> {
     let mut output = Vec::new();
-    let presence = serde.serialize(value, &mut output).map_err(|error| error.to_string())?;
+    let presence = serde.serialize(value, &mut output)?;
     Ok((presence == Presence::Present).then_some(output))
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tidemill_streams::{JoinWindows, Joined, KStream, Materialized, StreamJoined};
 
+use super::LoweringError;
 use super::key::{Key, KeySerde};
 use super::lowering::{Flow, Lowering, Table};
 use super::problems::Problems;
@@ -36,7 +37,7 @@ impl Joiner {
 }
 
 /// Adds the steps of a join.
-pub(super) fn join(lowering: &Lowering, node: &Node, step: &Join) -> Result<Flow, String> {
+pub(super) fn join(lowering: &Lowering, node: &Node, step: &Join) -> Result<Flow, LoweringError> {
     let joiner = Joiner { left: step.left.schema.value().count(), right: step.right.schema.value().count() };
     let serde = KeySerde::new(&step.left.schema, &step.left.key_format)?;
     let rows = |stream: &Stream, outer: JoinKind| {
@@ -83,7 +84,7 @@ pub(super) fn join(lowering: &Lowering, node: &Node, step: &Join) -> Result<Flow
                 left.left_join_by_foreign_key(&right, extract, one, stored)
             })
         }
-        _ => return Err("a join has sides of other kinds than planned".to_owned()),
+        _ => return Err(LoweringError::InvalidPlan("the inputs of a join do not match its method")),
     };
     Ok(if step.appends_key { with_key(joined) } else { joined }
         .keyed(KeySerde::new(&node.schema, &node.key_format)?))

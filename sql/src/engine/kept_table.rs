@@ -11,6 +11,7 @@ use tidemill_streams::{
     Application, Data, ReadOnlyKeyValueStore, StateError, StoreEntry, StoreScan, Window, Windowed,
 };
 
+use super::QueryError;
 use super::key::{Key, KeySerde};
 use super::ranges::{KeyRange, OrderedKey};
 use crate::ast::{Expression, WindowClause, WindowKind};
@@ -113,7 +114,7 @@ pub(super) struct KeptRows {
 }
 
 impl Iterator for KeptRows {
-    type Item = Result<Vec<KeptRow>, String>;
+    type Item = Result<Vec<KeptRow>, QueryError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.entries.peek()?;
@@ -122,11 +123,8 @@ impl Iterator for KeptRows {
             self.count += 1;
             let found = match entry {
                 Ok(found) => found,
-                Err(StateError::NotOpen { .. }) => {
-                    let reason = "a part of the table has gone to another server, or away: ask again";
-                    return Some(Err(reason.to_owned()));
-                }
-                Err(error) => return Some(Err(error.to_string())),
+                Err(StateError::NotOpen { .. }) => return Some(Err(QueryError::PartitionMoved)),
+                Err(error) => return Some(Err(error.into())),
             };
             let row = self.steps.iter().try_fold(found.row, |row, step| step(row));
             page.extend(row.map(|row| KeptRow { row, ..found }));
@@ -176,7 +174,7 @@ impl KeptTable {
         application: &Application,
         wanted: &Wanted,
         copies: &BTreeSet<i32>,
-    ) -> Result<KeptRows, String> {
+    ) -> Result<KeptRows, QueryError> {
         let is_copy = !copies.is_empty();
         let asked: Vec<i32> =
             if is_copy { copies.iter().copied().collect() } else { application.open_partitions(STORE) };
@@ -186,7 +184,7 @@ impl KeptTable {
                 // Another server has it since a moment ago.
                 Err(StateError::NotOpen { .. }) if !is_copy => {}
                 found => {
-                    parts.push(found.map_err(|error| error.to_string())?);
+                    parts.push(found?);
                     partitions.push(partition);
                 }
             }
@@ -204,7 +202,7 @@ impl KeptTable {
         application: &Application,
         wanted: &Wanted,
         found: &KeptRows,
-    ) -> Result<Rest, String> {
+    ) -> Result<Rest, QueryError> {
         let read = found.partitions.clone();
         let Wanted::Keys { keys, .. } = wanted else {
             return Ok(Rest { whole: usize::MAX, owners: BTreeSet::new(), read });
@@ -215,12 +213,12 @@ impl KeptTable {
         if found.count >= whole {
             return Ok(Rest { whole: 0, owners: BTreeSet::new(), read });
         }
-        let locations = application.store_locations(STORE).map_err(|error| error.to_string())?;
+        let locations = application.store_locations(STORE)?;
         let count = i32::try_from(locations.len()).unwrap_or(i32::MAX);
         let mut missing = BTreeSet::new();
         for key in keys {
             let mut bytes = Vec::new();
-            self.keys.serialize(key, &mut bytes).map_err(|error| error.to_string())?;
+            self.keys.serialize(key, &mut bytes)?;
             let partition = murmur2_partition(&bytes, count);
             if !found.partitions.contains(&partition) {
                 missing.insert(partition);

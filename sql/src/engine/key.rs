@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tidemill_streams::serde::{Presence, Serde, SerdeError};
 use tidemill_streams::{Window, Windowed};
 
+use super::LoweringError;
 use crate::catalog::{FormatInfo, KeyFormat, WINDOW_END, WINDOW_START, WindowType};
 use crate::formats::{self, ByteOrder, RowFormat};
 use crate::schema::{Column, Schema, SqlType};
@@ -55,7 +56,7 @@ const BOUND_BYTES: usize = size_of::<i64>();
 
 impl KeySerde {
     /// Makes the serde for the key of a schema.
-    pub(super) fn new(schema: &Schema, format: &KeyFormat) -> Result<Self, String> {
+    pub(super) fn new(schema: &Schema, format: &KeyFormat) -> Result<Self, LoweringError> {
         let mut columns: Vec<_> = schema.key().cloned().collect();
         let has_bound_fields = format.window.is_some() && *format.info.name == *formats::debezium::NAME;
         if has_bound_fields {

@@ -6,7 +6,7 @@
 
 use crate::ast::{ComparisonOperator, Expression, ExpressionKind, LogicalOperator};
 use crate::catalog::is_window_bound;
-use crate::expressions::{Scope, caster, compile};
+use crate::expressions::{AnalysisError, Scope, caster, compile};
 use crate::schema::{Column, Schema, SqlType};
 use crate::value::Value;
 
@@ -130,9 +130,9 @@ pub(super) fn check(
     condition: Option<&Expression>,
     columns: &[Column],
     allows_ranges: bool,
-) -> Result<(), String> {
+) -> Result<(), AnalysisError> {
     const SCAN: &str = "Query requires table scan to be enabled. Table scans can be enabled by setting ksql.query.pull.table.scan.enabled=true";
-    let condition = condition.ok_or("Missing WHERE clause.")?;
+    let condition = condition.ok_or_else(|| AnalysisError::new("Missing WHERE clause."))?;
     for parts in alternatives(condition) {
         let (mut known, mut ranges, mut is_clear) = (vec![false; columns.len()], 0, true);
         for part in &parts {
@@ -141,10 +141,12 @@ pub(super) fn check(
                 Bound::Range => ranges += 1,
                 Bound::NotEqual => {
                     let key = Schema { columns: columns.to_vec() };
-                    return Err(format!("Bound on key columns '[{key}]' must currently be '='. "));
+                    return Err(AnalysisError::new(format!(
+                        "Bound on key columns '[{key}]' must currently be '='. "
+                    )));
                 }
                 Bound::Indirect => {
-                    return Err("A comparison must directly reference a key column.".to_owned());
+                    return Err(AnalysisError::new("A comparison must directly reference a key column."));
                 }
                 Bound::Unclear => is_clear = false,
                 Bound::Window | Bound::Other => {}
@@ -152,22 +154,27 @@ pub(super) fn check(
         }
         let equal = known.iter().filter(|is_known| **is_known).count();
         if equal + ranges == 0 && !is_clear {
-            return Err(SCAN.to_owned());
+            return Err(AnalysisError::new(SCAN));
         }
         if equal + ranges == 0 {
             let parts: Vec<String> = parts.iter().map(ToString::to_string).collect();
-            return Err(format!("WHERE clause missing key column for disjunct: {}", parts.join(" AND ")));
+            return Err(AnalysisError::new(format!(
+                "WHERE clause missing key column for disjunct: {}",
+                parts.join(" AND ")
+            )));
         }
         if equal + ranges < columns.len() {
-            return Err("Multi-column sources must specify every key in the WHERE clause.".to_owned());
+            return Err(AnalysisError::new(
+                "Multi-column sources must specify every key in the WHERE clause.",
+            ));
         }
         if ranges > 0 && columns.len() == 1 && equal + ranges > 1 {
             let message = "A comparison condition on the key column cannot be combined with other comparisons such as an IN predicate";
-            return Err(message.to_owned());
+            return Err(AnalysisError::new(message));
         }
         let is_text = columns.iter().all(|column| column.kind == SqlType::String);
         if ranges > 0 && !(allows_ranges && columns.len() == 1 && is_text) {
-            return Err(SCAN.to_owned());
+            return Err(AnalysisError::new(SCAN));
         }
     }
     Ok(())
@@ -205,7 +212,10 @@ mod tests {
     fn without_scans_a_condition_must_name_keys() {
         let columns = [Column::key("ID", SqlType::String)];
         let check = |condition: &str| {
-            check(query(condition).filter.as_ref(), &columns, true).err().unwrap_or_default()
+            check(query(condition).filter.as_ref(), &columns, true)
+                .err()
+                .map(|error| error.message)
+                .unwrap_or_default()
         };
         for (condition, expected) in [
             ("ID = 'a' AND COUNT > 1", ""),

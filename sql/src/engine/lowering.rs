@@ -17,7 +17,7 @@ use super::row_serde::{RowSerde, ValueSerde};
 use super::row_steps::flat_map;
 use super::shared_rows::SharedRows;
 use super::source::{self, EventTime, Stream};
-use super::{aggregate, join, selection};
+use super::{LoweringError, aggregate, join, selection};
 use crate::analyzer::PersistentQuery;
 use crate::ast::{Expression, ExpressionKind, SourceKind};
 use crate::catalog::{Source, Topic};
@@ -66,11 +66,11 @@ pub(super) struct Lowering {
 ///
 /// # Errors
 /// What the analyser should have refused.
-pub(super) fn topology(id: &str, query: &PersistentQuery) -> Result<Topology, String> {
+pub(super) fn topology(id: &str, query: &PersistentQuery) -> Result<Topology, LoweringError> {
     let lowering = Lowering::new(Problems::of(id), &query.plan, &query.properties);
     let flow = lowering.lower(&query.plan)?;
     lowering.write(flow, &query.sink)?;
-    lowering.builder.build().map_err(|error| error.to_string())
+    lowering.builder.build().map_err(LoweringError::from)
 }
 
 /// Builds the topology of a query whose table others may ask for. One that only keeps it writes nothing. If it runs on a `server`, that has
@@ -83,7 +83,7 @@ pub(crate) fn asked_topology(
     query: &PersistentQuery,
     only_keeps: bool,
     server: Option<(&Arc<SharedRows>, bool)>,
-) -> Result<(Topology, Option<KeptTable>), String> {
+) -> Result<(Topology, Option<KeptTable>), LoweringError> {
     let mut lowering = Lowering::new(problems, &query.plan, &query.properties);
     if let Some((rows, folds_early)) = server {
         lowering.rows = Some(Arc::clone(rows));
@@ -102,7 +102,7 @@ pub(crate) fn asked_topology(
     if !only_keeps {
         lowering.write(flow, &query.sink)?;
     }
-    let topology = lowering.builder.build().map_err(|error| error.to_string())?;
+    let topology = lowering.builder.build()?;
     Ok((lowering.problems.watch(topology), lowering.kept.into_inner()))
 }
 
@@ -115,18 +115,14 @@ pub(super) fn open_topology(
     plan: &Node,
     properties: &BTreeMap<String, String>,
     output: impl Fn(Key, Option<Row>) + Send + Sync + 'static,
-) -> Result<Topology, String> {
+) -> Result<Topology, LoweringError> {
     let lowering = Lowering::new(problems, plan, properties);
     match lowering.lower(plan)? {
         Flow::Stream(stream) => stream.for_each(output),
         Flow::Table(table) => table.to_stream().for_each(output),
         Flow::Windowed(table) => table.to_stream().for_each(move |key, row| output(Key::windowed(key), row)),
     }
-    lowering
-        .builder
-        .build()
-        .map(|topology| lowering.problems.watch(topology))
-        .map_err(|error| error.to_string())
+    lowering.builder.build().map(|topology| lowering.problems.watch(topology)).map_err(LoweringError::from)
 }
 
 impl Lowering {
@@ -159,16 +155,16 @@ impl Lowering {
         &self,
         expressions: &[Expression],
         columns: &[Column],
-    ) -> Result<Vec<Compiled>, String> {
+    ) -> Result<Vec<Compiled>, LoweringError> {
         let scope = Scope::new(columns);
         expressions
             .iter()
-            .map(|expression| compile(expression, &scope).map_err(|error| error.to_string()))
+            .map(|expression| compile(expression, &scope).map_err(LoweringError::from))
             .collect()
     }
 
     /// Adds a step and all before it.
-    pub(super) fn lower(&self, node: &Node) -> Result<Flow, String> {
+    pub(super) fn lower(&self, node: &Node) -> Result<Flow, LoweringError> {
         match &node.step {
             Step::Source(source) => self.source(source),
             Step::Filter { input, condition } => self.filter(node, input, condition),
@@ -180,7 +176,7 @@ impl Lowering {
         }
     }
 
-    fn source(&self, source: &Source) -> Result<Flow, String> {
+    fn source(&self, source: &Source) -> Result<Flow, LoweringError> {
         let rows = (&self.needed, self.rows.as_ref());
         let stream = source::read(&self.builder, source, &self.problems, rows, &self.properties)?;
         Ok(match source.kind {
@@ -189,7 +185,7 @@ impl Lowering {
         })
     }
 
-    fn filter(&self, node: &Node, input: &Node, condition: &Expression) -> Result<Flow, String> {
+    fn filter(&self, node: &Node, input: &Node, condition: &Expression) -> Result<Flow, LoweringError> {
         let columns: Vec<Column> = input.schema.value().cloned().collect();
         let condition = self.compiled(std::slice::from_ref(condition), &columns)?;
         let problems = self.problems.at(node);
@@ -221,7 +217,7 @@ impl Lowering {
         node: &Node,
         input: &Node,
         (keys, appended): (&[Expression], &[usize]),
-    ) -> Result<Flow, String> {
+    ) -> Result<Flow, LoweringError> {
         let serde = KeySerde::new(&node.schema, &node.key_format)?;
         let stream = match self.lower(input)? {
             Flow::Stream(stream) => stream,
@@ -232,7 +228,9 @@ impl Lowering {
                     table.to_stream().repartition(repartitioned).to_table(Materialized::with(RowSerde));
                 return Ok(Flow::Table(table));
             }
-            Flow::Windowed(_) => return Err("the key of a windowed table stays as it is".to_owned()),
+            Flow::Windowed(_) => {
+                return Err(LoweringError::InvalidPlan("a windowed table cannot be rekeyed"));
+            }
         };
         let columns: Vec<Column> = input.schema.value().cloned().collect();
         let places = input.schema.key().map(|key| columns.iter().position(|column| column.name == key.name));
@@ -254,11 +252,11 @@ impl Lowering {
         Ok(Flow::Stream(stream.map(move |key, row| selector.select(&key, row)).key_serde(serde)))
     }
 
-    fn flat_map(&self, node: &Node, input: &Node, functions: &[Expression]) -> Result<Flow, String> {
+    fn flat_map(&self, node: &Node, input: &Node, functions: &[Expression]) -> Result<Flow, LoweringError> {
         let columns: Vec<Column> = input.schema.value().cloned().collect();
         let (functions, problems) = (self.compiled(functions, &columns)?, self.problems.at(node));
         let Flow::Stream(stream) = self.lower(input)? else {
-            return Err("table functions are for streams".to_owned());
+            return Err(LoweringError::InvalidPlan("table functions require a stream"));
         };
         let rows = move |row: Row| -> Vec<Option<Row>> {
             flat_map(&row, &functions, &problems).into_iter().map(Some).collect()
@@ -267,7 +265,7 @@ impl Lowering {
     }
 
     /// Writes the result of a query to the topic of its stream or table.
-    fn write(&self, flow: Flow, sink: &Source) -> Result<(), String> {
+    fn write(&self, flow: Flow, sink: &Source) -> Result<(), LoweringError> {
         let columns: Vec<Column> = sink.schema.value().cloned().collect();
         let Topic { key, value, .. } = sink.typed_topic();
         let key = KeySerde::new(&sink.schema, &key)?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tidemill_streams::Application;
 
+use super::QueryError;
 use super::answer::{AnswerRow, Pages};
 use super::kept_table::{KeptRow, KeptTable, Rest, Wanted};
 use super::lookup;
@@ -29,7 +30,7 @@ pub(crate) struct PullRules {
     pub(crate) allows_ranges: bool,
     /// `ksql.query.pull.limit.clause.enabled`
     pub(crate) allows_limits: bool,
-    /// `tidemill.history.enabled`: whether rows of tables have a `ROWPARTITION`, which ksqlDB does not give them.
+    /// `tidemill.batch.enabled`: whether rows of tables have a `ROWPARTITION`, which ksqlDB does not give them.
     pub(crate) has_partitions: bool,
     /// `ksql.query.pull.enable.standby.reads`: whether copies answer for a server that does not.
     pub(crate) reads_copies: bool,
@@ -136,9 +137,9 @@ pub(crate) fn pull(
     rules: PullRules,
     copies: &BTreeSet<i32>,
     tally: &Arc<Tally>,
-) -> Result<(Pages, Rest), String> {
+) -> Result<(Pages, Rest), QueryError> {
     let problems = Problems::pulled(tally);
-    let steps = RowSteps::of(&query.plan, &problems)?.ok_or("Pull queries don't support this.")?;
+    let steps = RowSteps::of(&query.plan, &problems)?.ok_or(QueryError::UnsupportedPull)?;
     let source = Arc::clone(query.plan.sources()[0]);
     let key_columns: Vec<Column> = source.schema.key().cloned().collect();
     if !rules.allows_scans {

@@ -11,9 +11,10 @@ use std::sync::Arc;
 
 use tidemill_streams::serde::{Presence, Serde, SerdeError};
 
+use super::LoweringError;
 use super::problems::Problems;
 use crate::catalog::ValueFormat;
-use crate::formats::{self, RowFormat};
+use crate::formats::{self, FormatError, RowFormat};
 use crate::schema::{Column, Needed};
 use crate::value::{Decimal, Row, Value, memory_bytes, nulls};
 
@@ -210,16 +211,20 @@ pub(super) struct ValueSerde {
 }
 
 /// The value of a record: a row, a null, or what is wrong with it. The query goes on.
-pub(super) type Read = Result<Option<Row>, String>;
+pub(super) type Read = Result<Option<Row>, FormatError>;
 
 impl ValueSerde {
     /// Makes the serde for columns of a value.
-    pub(super) fn new(columns: &[Column], format: &ValueFormat) -> Result<Self, String> {
+    pub(super) fn new(columns: &[Column], format: &ValueFormat) -> Result<Self, LoweringError> {
         Self::needing(&Needed::Whole, columns, format)
     }
 
     /// Makes one that may read what is not needed as nulls.
-    pub(super) fn needing(needed: &Needed, columns: &[Column], format: &ValueFormat) -> Result<Self, String> {
+    pub(super) fn needing(
+        needed: &Needed,
+        columns: &[Column],
+        format: &ValueFormat,
+    ) -> Result<Self, LoweringError> {
         let mut rows = formats::rows(columns, &format.info, format.wrapping)?;
         rows.need_only(needed);
         Ok(Self { format: rows.into(), places: columns.len(), writer: None })
@@ -240,7 +245,7 @@ impl ValueSerde {
         let mut row: Row = nulls(self.places);
         // Nobody else has it yet: nothing is copied.
         let read = self.format.read_into(bytes, Arc::make_mut(&mut row));
-        read.map(|is_there| is_there.then_some(row)).map_err(|error| error.to_string())
+        read.map(|is_there| is_there.then_some(row))
     }
 }
 
@@ -259,7 +264,10 @@ impl Serde<Option<Row>> for ValueSerde {
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Option<Row>, SerdeError> {
-        self.read(bytes).map_err(|reason| SerdeError::Invalid { type_name: "a value of the topic", reason })
+        self.read(bytes).map_err(|error| SerdeError::Invalid {
+            type_name: "a value of the topic",
+            reason: error.to_string(),
+        })
     }
 
     fn is_null(&self, row: &Option<Row>) -> bool {

@@ -1,5 +1,6 @@
 //! Does the steps of a plan with single rows, without a topology: what needs no other row.
 
+use super::LoweringError;
 use super::problems::Problems;
 use crate::expressions::{Compiled, Scope, compile};
 use crate::functions::check_size;
@@ -24,7 +25,7 @@ impl RowSteps {
     ///
     /// # Errors
     /// What the analyser should have refused.
-    pub(super) fn of(plan: &Node, problems: &Problems) -> Result<Option<Self>, String> {
+    pub(super) fn of(plan: &Node, problems: &Problems) -> Result<Option<Self>, LoweringError> {
         let (mut steps, mut node) = (Vec::new(), plan);
         loop {
             let input = match &node.step {
@@ -36,7 +37,7 @@ impl RowSteps {
             };
             let columns: Vec<Column> = input.schema.value().cloned().collect();
             let compiled =
-                |expression| compile(expression, &Scope::new(&columns)).map_err(|error| error.to_string());
+                |expression| compile(expression, &Scope::new(&columns)).map_err(LoweringError::from);
             let step = match &node.step {
                 Step::Filter { condition, .. } => RowStep::Filter(compiled(condition)?),
                 Step::Select { values, .. } => {

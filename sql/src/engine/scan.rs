@@ -16,6 +16,7 @@ use super::problems::Problems;
 use super::row_steps::RowSteps;
 use super::source::RecordReader;
 use super::unchanged_columns::fill;
+use super::{LoweringError, QueryError};
 use crate::analyzer::TransientQuery;
 use crate::value::{Row, memory_bytes};
 
@@ -51,7 +52,10 @@ impl TopicScan {
     ///
     /// # Errors
     /// What the analyser should have refused.
-    pub(crate) fn of(problems: &Problems, query: &Arc<TransientQuery>) -> Result<Option<Self>, String> {
+    pub(crate) fn of(
+        problems: &Problems,
+        query: &Arc<TransientQuery>,
+    ) -> Result<Option<Self>, LoweringError> {
         let Some(steps) = RowSteps::of(&query.plan, problems)? else { return Ok(None) };
         let source = query.plan.sources()[0];
         let reader = RecordReader::new(source, &query.plan.needed(), problems)?;
@@ -114,8 +118,8 @@ impl TopicScan {
         self,
         consumer: Consumer,
         mut ends: BTreeMap<TopicPartition, i64>,
-        take_memory: &impl Fn(usize) -> Result<(), String>,
-    ) -> Result<Vec<AnswerRow>, String> {
+        take_memory: &impl Fn(usize) -> Result<(), QueryError>,
+    ) -> Result<Vec<AnswerRow>, QueryError> {
         let mut latest: BTreeMap<(i32, Vec<u8>), Row> = BTreeMap::new();
         let mut bytes = 0;
         // A change event may need columns of the row before it.

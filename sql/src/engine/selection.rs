@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::LoweringError;
 use super::key::KeySerde;
 use super::lowering::{Flow, Lowering};
 use super::problems::Problems;
@@ -28,11 +29,10 @@ impl Selection {
         (condition, values): (Option<(&Expression, Problems)>, &[Expression]),
         columns: &[Column],
         problems: Problems,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, LoweringError> {
         let repeated = RepeatedCalls::of(condition.iter().map(|(condition, _)| *condition).chain(values));
         let scope = Scope::new(columns).with_repeated(&repeated);
-        let compiled =
-            |expression: &Expression| compile(expression, &scope).map_err(|error| error.to_string());
+        let compiled = |expression: &Expression| compile(expression, &scope).map_err(LoweringError::from);
         let condition = match condition {
             Some((condition, problems)) => Some((compiled(condition)?, problems)),
             None => None,
@@ -59,7 +59,7 @@ pub(super) fn select(
     node: &Node,
     input: &Node,
     values: &[Expression],
-) -> Result<Flow, String> {
+) -> Result<Flow, LoweringError> {
     // A table is filtered by a step of its own, which knows what rows were before.
     let (filter, source) = match &input.step {
         Step::Filter { input: source, condition } if input.kind == SourceKind::Stream => {

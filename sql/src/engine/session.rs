@@ -346,7 +346,7 @@ impl Session {
     pub fn value_codec(&self, source: &str) -> Result<ValueCodec, SqlError> {
         let source =
             self.catalog.source(source).ok_or_else(|| SqlError(format!("{source} does not exist.")))?;
-        ValueCodec::new(source).map_err(SqlError)
+        ValueCodec::new(source).map_err(|error| SqlError(error.to_string()))
     }
 
     /// Returns all queries that write in the order in which they were started.
@@ -363,7 +363,7 @@ impl Session {
                 id: id.to_string(),
                 inputs: started.query.sources.iter().filter_map(topic).collect(),
                 output: started.query.sink.topic.name.to_string(),
-                topology: topology(id, &started.query).map_err(SqlError)?,
+                topology: topology(id, &started.query).map_err(|error| SqlError(error.to_string()))?,
             })
         };
         queries.into_iter().map(query).collect()

@@ -12,6 +12,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use parking_lot::Mutex;
 use tidemill_streams::serde::{Presence, Serde, SerdeError};
 
+use super::LoweringError;
 use super::row_serde::{Read, ValueSerde};
 use super::source::{columns, places};
 use crate::catalog::{Source, ValueFormat};
@@ -122,7 +123,7 @@ impl SourceSerde {
         source: &Source,
         needed: &Needed,
         rows: Option<&Arc<SharedRows>>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, LoweringError> {
         let columns = columns(source);
         let needed = needed.among(columns.iter().map(|column| &column.name));
         let shared =

@@ -11,6 +11,7 @@ use tidemill_streams::{
     Consumed, Header, Headers, KStream, ProcessError, Processor, ProcessorContext, Record, StreamsBuilder,
 };
 
+use super::LoweringError;
 use super::key::{Key, KeySerde};
 use super::key_placement::KeyPlacement;
 use super::lowering::is_in_value;
@@ -39,7 +40,7 @@ pub(super) fn read(
     problems: &Problems,
     (needed, rows): (&Needed, Option<&Arc<SharedRows>>),
     properties: &BTreeMap<String, String>,
-) -> Result<Stream, String> {
+) -> Result<Stream, LoweringError> {
     let columns = columns(source);
     let value = SourceSerde::new(source, needed, rows)?;
     let key = KeySerde::new(&source.schema, &source.topic.key)?;
@@ -102,7 +103,7 @@ pub(super) struct RecordReader {
 
 impl RecordReader {
     /// Makes the reader for rows of which something is `needed`.
-    pub(super) fn new(source: &Source, needed: &Needed, problems: &Problems) -> Result<Self, String> {
+    pub(super) fn new(source: &Source, needed: &Needed, problems: &Problems) -> Result<Self, LoweringError> {
         let columns = columns(source);
         let time = source.timestamp.as_ref().map(|timestamp| EventTime::new(timestamp, source, &columns));
         let time = time.transpose()?.map(Arc::new);
@@ -115,9 +116,9 @@ impl RecordReader {
     }
 
     /// Returns the bytes that a key has if it is written as this source has it: they tell it from others.
-    pub(super) fn key_bytes(&self, key: &Key) -> Result<Vec<u8>, String> {
+    pub(super) fn key_bytes(&self, key: &Key) -> Result<Vec<u8>, SerdeError> {
         let mut bytes = Vec::new();
-        self.internal_key.serialize(key, &mut bytes).map_err(|error| error.to_string())?;
+        self.internal_key.serialize(key, &mut bytes)?;
         Ok(bytes)
     }
 
@@ -159,16 +160,17 @@ impl EventTime {
         timestamp: &TimestampColumn,
         source: &Source,
         columns: &[Column],
-    ) -> Result<Self, String> {
+    ) -> Result<Self, LoweringError> {
         let is_meant = |column: &Column| column.name == timestamp.name;
         let in_key = source.schema.key().position(is_meant).map(Place::Key);
         let place = in_key.or_else(|| columns.iter().position(is_meant).map(Place::Value));
-        let place = place.ok_or_else(|| format!("there is no column {}", timestamp.name))?;
+        let place = place
+            .ok_or_else(|| LoweringError::MissingTimestampColumn { name: timestamp.name.to_string() })?;
         let kind = source.schema.find(&timestamp.name).map(|column| &column.kind);
         let format = timestamp.format.as_deref();
         let format = format.filter(|_| kind == Some(&SqlType::String));
         let format = format.map(|pattern| DateFormat::new(pattern, Dialect::DateTimeFormatter));
-        let format = format.transpose().map_err(|error| error.to_string())?;
+        let format = format.transpose()?;
         Ok(Self { place, format })
     }
 

@@ -81,23 +81,23 @@ fn lambda_type<'a>(
     argument: &'a Expression,
     scope: &'a Scope<'_>,
     found: &'a RefCell<Option<Compiled>>,
-) -> impl Fn(&[SqlType]) -> Result<SqlType, String> + 'a {
+) -> impl Fn(&[SqlType]) -> Result<SqlType, AnalysisError> + 'a {
     move |kinds| {
         let ExpressionKind::Lambda { parameters, body } = &argument.kind else { return Ok(SqlType::String) };
         let mut inner = scope.clone();
         let kinds = kinds.iter().cloned().map(Some);
         inner.parameters.extend(parameters.iter().map(Arc::clone).zip(kinds));
-        let compiled = compile(body, &inner).map_err(|error| error.message)?;
+        let compiled = compile(body, &inner)?;
         let kind = compiled.kind.clone();
         found.replace(Some(compiled));
-        kind.ok_or_else(|| "the result of a lambda needs a type: cast its NULL to one".to_owned())
+        kind.ok_or_else(|| AnalysisError::new("the result of a lambda needs a type: cast its NULL to one"))
     }
 }
 
 /// Casts an argument to what the overload takes.
 pub(super) fn converted(argument: Compiled, kind: &SqlType) -> Result<Compiled, AnalysisError> {
     let Some(own) = argument.kind.as_ref().filter(|own| *own != kind) else { return Ok(argument) };
-    let cast = caster(own, kind).map_err(AnalysisError::new)?;
+    let cast = caster(own, kind)?;
     Ok(Compiled::new(kind.clone(), move |frame: &Frame<'_>| cast((argument.evaluate)(frame)?)))
 }
 

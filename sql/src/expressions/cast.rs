@@ -16,7 +16,7 @@ pub(crate) type Caster = Arc<dyn Fn(Value) -> Outcome + Send + Sync>;
 /// Compiles `CAST(operand AS target)`.
 pub(super) fn cast(operand: Compiled, target: &SqlType) -> Result<Compiled, AnalysisError> {
     let Some(kind) = &operand.kind else { return Ok(Compiled::constant(target.clone(), Value::Null)) };
-    let cast = caster(kind, target).map_err(AnalysisError::new)?;
+    let cast = caster(kind, target)?;
     Ok(Compiled::new(target.clone(), move |frame: &Frame<'_>| cast((operand.evaluate)(frame)?)))
 }
 
@@ -24,11 +24,11 @@ pub(super) fn cast(operand: Compiled, target: &SqlType) -> Result<Compiled, Anal
 ///
 /// # Errors
 /// What is to be said if that is not possible, whatever the value.
-pub(crate) fn caster(from: &SqlType, to: &SqlType) -> Result<Caster, String> {
+pub(crate) fn caster(from: &SqlType, to: &SqlType) -> Result<Caster, AnalysisError> {
     if from == to {
         return Ok(Arc::new(Ok));
     }
-    let unsupported = || format!("Cast of {from} to {to} is not supported");
+    let unsupported = || AnalysisError::new(format!("Cast of {from} to {to} is not supported"));
     let strict = |cast: fn(&Value) -> Outcome| -> Caster {
         Arc::new(move |value| if value.is_null() { Ok(value) } else { cast(&value) })
     };
@@ -190,12 +190,12 @@ fn map(key: Caster, value: Caster) -> Caster {
 }
 
 /// Fields keep their names; those that are new are null.
-fn structure(from: &[StructField], to: &[StructField]) -> Result<Caster, String> {
+fn structure(from: &[StructField], to: &[StructField]) -> Result<Caster, AnalysisError> {
     let field = |field: &StructField| {
         let position = from.iter().position(|known| known.name == field.name);
         position.map(|position| Ok((position, caster(&from[position].kind, &field.kind)?))).transpose()
     };
-    let fields = to.iter().map(field).collect::<Result<Vec<_>, String>>()?;
+    let fields = to.iter().map(field).collect::<Result<Vec<_>, AnalysisError>>()?;
     Ok(Arc::new(move |value| match value {
         Value::Struct(values) => {
             let cast = |field: &Option<(usize, Caster)>| match field {

@@ -83,7 +83,7 @@ fn converted(side: Compiled, other: &SqlType) -> Result<Compiled, AnalysisError>
     if !is_converted {
         return Ok(side);
     }
-    let cast = caster(&kind, other).map_err(AnalysisError::new)?;
+    let cast = caster(&kind, other)?;
     if let Some(constant) = side.constant {
         let value = cast(constant).map_err(|error| AnalysisError::new(error.to_string()))?;
         return Ok(Compiled::constant(other.clone(), value));

@@ -1,6 +1,6 @@
 //! Finds formats, and makes what reads and writes rows, with ksqlDB's words for what cannot be.
 
-use super::{ALL, Format, FormatOptions, RowFormat};
+use super::{ALL, Format, FormatOptions, RowFormat, SchemaError};
 use crate::ast::word_suggestion;
 use crate::catalog::{FormatInfo, Wrapping};
 use crate::schema::{Column, Namespace, Schema, SqlType, quoted};
@@ -9,12 +9,12 @@ use crate::schema::{Column, Namespace, Schema, SqlType, quoted};
 ///
 /// # Errors
 /// A message if there is none.
-pub(crate) fn find(name: &str) -> Result<&'static Format, String> {
+pub(crate) fn find(name: &str) -> Result<&'static Format, SchemaError> {
     let found = ALL.into_iter().find(|format| format.name.eq_ignore_ascii_case(name));
     found.ok_or_else(|| {
         let (name, known) = (name.to_uppercase(), ALL.map(|format| format.name));
         let meant = word_suggestion(&name, known);
-        format!("Unknown format: {name}.{meant} There are {}.", known.join(", "))
+        SchemaError::UnknownFormat { name, meant, known: known.join(", ") }
     })
 }
 
@@ -26,7 +26,7 @@ pub(crate) fn rows(
     columns: &[Column],
     info: &FormatInfo,
     wrapping: Option<Wrapping>,
-) -> Result<Box<dyn RowFormat>, String> {
+) -> Result<Box<dyn RowFormat>, SchemaError> {
     let properties = info.properties.clone();
     let options = FormatOptions { properties, is_unwrapped: wrapping == Some(Wrapping::Unwrapped) };
     create(find(&info.name)?, columns, &options)
@@ -40,36 +40,31 @@ pub(super) fn create(
     format: &Format,
     columns: &[Column],
     options: &FormatOptions,
-) -> Result<Box<dyn RowFormat>, String> {
+) -> Result<Box<dyn RowFormat>, SchemaError> {
     let is_unknown = |name: &&String| !format.properties.contains(&name.as_str());
     let unknown: Vec<&str> = options.properties.keys().filter(is_unknown).map(String::as_str).collect();
     if !unknown.is_empty() {
-        return Err(format!(
-            "{} does not support the following configs: [{}]",
-            format.name,
-            unknown.join(", ")
-        ));
+        return Err(SchemaError::UnsupportedProperties {
+            format: format.name,
+            properties: unknown.join(", "),
+        });
     }
     let is_key = columns.first().is_some_and(|column| column.namespace == Namespace::Key);
     if let Some(Column { name, kind, .. }) = columns.iter().find(|column| is_key && has_map(&column.kind)) {
-        return Err(format!(
-            "Map keys, including types that contain maps, are not supported as they may lead to unexpected behavior due to \
-             inconsistent serialization. Key column name: {}. Column type: {kind}. \
-             See https://github.com/confluentinc/ksql/issues/6621 for more.",
-            quoted(name)
-        ));
+        return Err(SchemaError::MapKey { column: quoted(name).to_string(), kind: kind.clone() });
     }
     (format.make)(columns, options).map_err(|reason| {
         let target = if is_key { "Key" } else { "Value" };
         // The others have no choice.
         let is_chosen = options.is_unwrapped && format.features.wraps_single;
         let features = if is_chosen { "UNWRAP_SINGLES" } else { "" };
-        format!(
-            "{target} format does not support schema.\nformat: {}\nschema: Persistence{{columns={}, features=[{features}]}}\n\
-             reason: {reason}",
-            format.name,
-            listed(columns)
-        )
+        SchemaError::UnsupportedSchema {
+            target,
+            format: format.name,
+            columns: listed(columns),
+            features,
+            reason: Box::new(reason),
+        }
     })
 }
 
@@ -92,7 +87,10 @@ mod tests {
     use super::*;
 
     fn problem(format: &str, columns: &[Column]) -> String {
-        create(find(format).unwrap(), columns, &FormatOptions::default()).err().unwrap_or_default()
+        create(find(format).unwrap(), columns, &FormatOptions::default())
+            .err()
+            .map(|error| error.to_string())
+            .unwrap_or_default()
     }
 
     #[test]
@@ -130,7 +128,7 @@ mod tests {
                  due to inconsistent serialization. Key column name: `K`. Column type: MAP<INTEGER, DOUBLE>.",
             ),
             (
-                find("jsn").err().unwrap(),
+                find("jsn").err().unwrap().to_string(),
                 "Unknown format: JSN. Did you mean JSON? There are DEBEZIUM_JSON, DELIMITED, JSON, KAFKA, NONE, PROTOBUF_NOSR.",
             ),
         ];
@@ -142,6 +140,6 @@ mod tests {
             is_unwrapped: false,
         };
         let problem = create(find("JSON").unwrap(), &[], &options).err().unwrap();
-        assert_eq!(problem, "JSON does not support the following configs: [fullSchemaName]");
+        assert_eq!(problem.to_string(), "JSON does not support the following configs: [fullSchemaName]");
     }
 }

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use base64::Engine;
 
 use super::scalar::{BASE64, from_text};
-use super::{Features, Format, FormatError, RowFormat};
+use super::{Features, Format, FormatError, RowFormat, SchemaError};
 use crate::schema::{Column, SqlType, quoted};
 use crate::value::{Value, simple_text};
 
@@ -23,7 +23,10 @@ pub(super) const FORMAT: Format = Format {
     check,
     make: |columns, options| {
         for column in columns {
-            check(&column.kind).map_err(|error| format!("{error}, column: {}", quoted(&column.name)))?;
+            check(&column.kind).map_err(|error| SchemaError::Column {
+                column: quoted(&column.name).to_string(),
+                reason: Box::new(error),
+            })?;
         }
         let delimiter = options.properties.get("delimiter").map_or(Ok(','), |text| delimiter(text))?;
         let kinds = columns.iter().map(|Column { kind, .. }| kind.clone()).collect();
@@ -31,10 +34,10 @@ pub(super) const FORMAT: Format = Format {
     },
 };
 
-fn check(kind: &SqlType) -> Result<(), String> {
+fn check(kind: &SqlType) -> Result<(), SchemaError> {
     match kind {
         SqlType::Array(_) | SqlType::Map(..) | SqlType::Struct(_) => {
-            Err(format!("The 'DELIMITED' format does not support type '{}'", kind.base_name()))
+            Err(SchemaError::UnsupportedType { format: "DELIMITED", kind: kind.base_name() })
         }
         _ => Ok(()),
     }
@@ -44,19 +47,14 @@ fn check(kind: &SqlType) -> Result<(), String> {
 ///
 /// # Errors
 /// A message if it is none.
-pub(crate) fn delimiter(text: &str) -> Result<char, String> {
-    let problem = match (text, text.chars().next()) {
-        ("TAB", _) => return Ok('\t'),
-        ("SPACE", _) => return Ok(' '),
-        (_, Some(only)) if text.chars().count() == 1 && !only.is_whitespace() => return Ok(only),
-        _ if text.trim().is_empty() => {
-            "Delimiter cannot be empty, if you meant to have a tab or space for delimiter, \
-                                        please use the special values 'TAB' or 'SPACE'"
-                .to_owned()
-        }
-        _ => format!("Invalid delimiter value: '{text}'. Delimiter must be a single character or TAB,SPACE"),
-    };
-    Err(format!("{problem}\nExample valid value: ';'"))
+pub(crate) fn delimiter(text: &str) -> Result<char, SchemaError> {
+    match (text, text.chars().next()) {
+        ("TAB", _) => Ok('\t'),
+        ("SPACE", _) => Ok(' '),
+        (_, Some(only)) if text.chars().count() == 1 && !only.is_whitespace() => Ok(only),
+        _ if text.trim().is_empty() => Err(SchemaError::EmptyDelimiter),
+        _ => Err(SchemaError::InvalidDelimiter { text: text.to_owned() }),
+    }
 }
 
 struct DelimitedRows {
@@ -69,8 +67,7 @@ impl RowFormat for DelimitedRows {
         let Some(bytes) = bytes else { return Ok(None) };
         let text = str::from_utf8(bytes)
             .map_err(|error| FormatError::Data(format!("the record is not UTF-8: {error}")))?;
-        let fields =
-            fields(text.trim_start_matches('\u{feff}'), self.delimiter).map_err(FormatError::Data)?;
+        let fields = fields(text.trim_start_matches('\u{feff}'), self.delimiter)?;
         let (expected, got) = (self.kinds.len(), fields.len());
         if expected != got {
             let message =
@@ -79,7 +76,7 @@ impl RowFormat for DelimitedRows {
         }
         let value = |(field, kind): (&Cow<'_, str>, &SqlType)| match kind {
             _ if field.is_empty() => Ok(Value::Null),
-            _ => from_text(kind, field).map_err(FormatError::Data),
+            _ => from_text(kind, field),
         };
         fields.iter().zip(&self.kinds).map(value).collect::<Result<_, _>>().map(Some)
     }
@@ -117,21 +114,21 @@ fn needs_quotes(text: &str, delimiter: char, is_first: bool) -> bool {
 }
 
 /// Splits the only line that is not empty.
-fn fields(text: &str, delimiter: char) -> Result<Vec<Cow<'_, str>>, String> {
+fn fields(text: &str, delimiter: char) -> Result<Vec<Cow<'_, str>>, FormatError> {
     let mut rest = text.trim_start_matches(['\r', '\n']);
     if rest.is_empty() {
-        return Err("No fields in record".to_owned());
+        return Err(FormatError::EmptyLine);
     }
     let mut fields = Vec::new();
     loop {
         let is_end = |c: char| c == delimiter || matches!(c, '\r' | '\n');
         let end = if let Some(quoted) = rest.strip_prefix('"') {
-            let length = quoted_length(quoted).ok_or("EOF reached before encapsulated token finished")?;
+            let length = quoted_length(quoted).ok_or(FormatError::UnclosedQuote)?;
             fields.push(Cow::Owned(quoted[..length].replace("\"\"", "\"")));
             rest = &quoted[length + 1..];
             let end = rest.find(is_end).unwrap_or(rest.len());
             if !rest[..end].trim().is_empty() {
-                return Err("invalid char between encapsulated token and delimiter".to_owned());
+                return Err(FormatError::TextAfterQuote);
             }
             end
         } else {
@@ -142,7 +139,7 @@ fn fields(text: &str, delimiter: char) -> Result<Vec<Cow<'_, str>>, String> {
         match rest[end..].strip_prefix(delimiter) {
             Some(next) => rest = next,
             None if rest[end..].trim().is_empty() => return Ok(fields),
-            None => return Err("the record has more than one line; produce each line as a record".to_owned()),
+            None => return Err(FormatError::SeveralLines),
         }
     }
 }
@@ -238,7 +235,7 @@ mod tests {
                 .contains("Cannot fit decimal '1.25' into DECIMAL(3, 1) without rounding")
         );
         assert!(problem(decimal, "100").contains("must round to an absolute value less than 10^2. Got 100"));
-        assert!(delimiter(" ").unwrap_err().starts_with("Delimiter cannot be empty"));
-        assert!(delimiter(",,").unwrap_err().starts_with("Invalid delimiter value: ',,'"));
+        assert!(delimiter(" ").unwrap_err().to_string().starts_with("Delimiter cannot be empty"));
+        assert!(delimiter(",,").unwrap_err().to_string().starts_with("Invalid delimiter value: ',,'"));
     }
 }

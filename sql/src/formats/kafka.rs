@@ -2,7 +2,7 @@
 
 use super::creation::listed;
 use super::none::NoColumns;
-use super::{ByteOrder, Features, Format, FormatError, RowFormat};
+use super::{ByteOrder, Features, Format, FormatError, RowFormat, SchemaError};
 use crate::schema::SqlType;
 use crate::value::Value;
 
@@ -24,14 +24,14 @@ pub(super) const FORMAT: Format = Format {
             check(&column.kind)?;
             Ok(Box::new(KafkaRows { kind: column.kind.clone() }))
         }
-        _ => Err(format!("The 'KAFKA' format only supports a single field. Got: {}", listed(columns))),
+        _ => Err(SchemaError::SeveralKafkaColumns { columns: listed(columns) }),
     },
 };
 
-fn check(kind: &SqlType) -> Result<(), String> {
+fn check(kind: &SqlType) -> Result<(), SchemaError> {
     match kind {
         SqlType::Integer | SqlType::Bigint | SqlType::Double | SqlType::String | SqlType::Bytes => Ok(()),
-        _ => Err(format!("The 'KAFKA' format does not support type '{}'", kind.base_name())),
+        _ => Err(SchemaError::UnsupportedType { format: "KAFKA", kind: kind.base_name() }),
     }
 }
 

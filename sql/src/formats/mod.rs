@@ -5,6 +5,7 @@
 mod creation;
 pub(crate) mod debezium;
 mod delimited;
+mod error;
 mod json;
 mod kafka;
 mod none;
@@ -19,19 +20,12 @@ use crate::value::Value;
 #[cfg(test)]
 use creation::create;
 pub(crate) use creation::{find, rows};
+pub(crate) use error::{FormatError, SchemaError};
 pub(crate) use protobuf::messages;
 
 /// All formats, by which statements name them.
 pub(crate) const ALL: [&Format; 6] =
     [&debezium::FORMAT, &delimited::FORMAT, &json::FORMAT, &kafka::FORMAT, &none::FORMAT, &protobuf::FORMAT];
-
-/// Why bytes are no row, or a row has no bytes. A record that cannot be read is skipped, and the processing log says so.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum FormatError {
-    /// The bytes are not of the format, or not of the schema.
-    #[error("{0}")]
-    Data(String),
-}
 
 /// What a format can do, which statements are checked against.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -56,7 +50,7 @@ pub(crate) struct FormatOptions {
 }
 
 /// Makes what reads and writes rows of these columns, or says why it cannot.
-type MakeRowFormat = fn(&[Column], &FormatOptions) -> Result<Box<dyn RowFormat>, String>;
+type MakeRowFormat = fn(&[Column], &FormatOptions) -> Result<Box<dyn RowFormat>, SchemaError>;
 
 /// A format.
 pub(crate) struct Format {
@@ -68,7 +62,7 @@ pub(crate) struct Format {
     /// Names of the properties that it has.
     pub(crate) properties: &'static [&'static str],
     /// Says what is wrong with a type, if it cannot be written.
-    pub(crate) check: fn(&SqlType) -> Result<(), String>,
+    pub(crate) check: fn(&SqlType) -> Result<(), SchemaError>,
     /// Makes what reads and writes rows of these columns.
     pub(crate) make: MakeRowFormat,
 }

@@ -1,10 +1,8 @@
 //! NONE: no bytes for no columns.
 
 use super::creation::listed;
-use super::{Features, Format, FormatError, RowFormat};
+use super::{Features, Format, FormatError, RowFormat, SchemaError};
 use crate::value::Value;
-
-const MESSAGE: &str = "The 'NONE' format can only be used when no columns are defined.";
 
 pub(super) const FORMAT: Format = Format {
     name: "NONE",
@@ -17,12 +15,12 @@ pub(super) const FORMAT: Format = Format {
         unwraps_single: false,
     },
     properties: &[],
-    check: |_| Err(MESSAGE.to_owned()),
+    check: |_| Err(SchemaError::NoneType),
     make: |columns, _| {
         if columns.is_empty() {
             Ok(Box::new(NoColumns))
         } else {
-            Err(format!("{MESSAGE} Got: {}", listed(columns)))
+            Err(SchemaError::NoneColumns { columns: listed(columns) })
         }
     },
 };

@@ -4,6 +4,7 @@ use base64::Engine;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use tidemill_connect_api::Moment;
 
+use super::FormatError;
 use crate::schema::SqlType;
 use crate::value::{Decimal, DecimalError, Rounding, Value};
 
@@ -16,7 +17,7 @@ pub(super) const BASE64: GeneralPurpose = GeneralPurpose::new(
 );
 
 /// Reads the text of a scalar value. Spaces around it count only in a `STRING`.
-pub(super) fn from_text(kind: &SqlType, text: &str) -> Result<Value, String> {
+pub(super) fn from_text(kind: &SqlType, text: &str) -> Result<Value, FormatError> {
     let text = if *kind == SqlType::String { text } else { text.trim() };
     let value = match kind {
         SqlType::String => Some(Value::text(text)),
@@ -24,7 +25,7 @@ pub(super) fn from_text(kind: &SqlType, text: &str) -> Result<Value, String> {
         SqlType::Double => text.parse().ok().map(Value::Double),
         SqlType::Decimal { precision, scale } => return decimal(text, *precision, *scale),
         SqlType::Bytes => {
-            let bytes = BASE64.decode(text).map_err(|_| "Value is not a valid Base64 encoded string")?;
+            let bytes = BASE64.decode(text).map_err(|_| FormatError::InvalidBase64)?;
             Some(Value::Bytes(bytes.into()))
         }
         SqlType::Integer | SqlType::Bigint | SqlType::Time | SqlType::Date | SqlType::Timestamp => {
@@ -40,7 +41,7 @@ pub(super) fn from_text(kind: &SqlType, text: &str) -> Result<Value, String> {
         }
         _ => None,
     };
-    value.ok_or_else(|| format!("Can't coerce string to type. targetType: {}", kind.base_name()))
+    value.ok_or_else(|| FormatError::InvalidString { kind: kind.base_name() })
 }
 
 fn boolean(text: &str) -> Option<bool> {
@@ -65,35 +66,28 @@ fn from_iso_text(kind: &SqlType, text: &str) -> Option<Value> {
 }
 
 /// Makes a value of a whole number.
-pub(super) fn from_bigint(kind: &SqlType, number: i64) -> Result<Value, String> {
-    let narrow = || {
-        i32::try_from(number)
-            .map_err(|_| format!("{number} is out of range for {kind}; declare the column as BIGINT"))
-    };
+pub(super) fn from_bigint(kind: &SqlType, number: i64) -> Result<Value, FormatError> {
+    let narrow = || i32::try_from(number).map_err(|_| FormatError::OutOfRange { number, kind: kind.clone() });
     Ok(match kind {
         SqlType::Integer => Value::Integer(narrow()?),
         SqlType::Bigint => Value::Bigint(number),
         SqlType::Date if (10_000_101..=99_991_231).contains(&number) => {
-            return Err(format!(
-                "{number} could be days since 1970 or yyyyMMdd; declare the column as STRING and use PARSE_DATE"
-            ));
+            return Err(FormatError::AmbiguousDate { number });
         }
         SqlType::Date => Value::Date(narrow()?),
         SqlType::Timestamp => Value::Timestamp(number),
         SqlType::Time if (0..=DAY_MS).contains(&number) => Value::Time(number as i32),
         SqlType::Time => {
-            let range = "greater than 0 and less than";
-            return Err(format!("Time values must use number of milliseconds {range} {DAY_MS}."));
+            return Err(FormatError::TimeOutOfRange { max_ms: DAY_MS });
         }
-        _ => return Err(format!("Can't convert type. sourceType: NUMBER, requiredType: {kind}")),
+        _ => return Err(FormatError::UnexpectedNumber { kind: kind.clone() }),
     })
 }
 
 /// Reads a decimal that fits as it is. Only the error of binary floating point is rounded away, as in 0.30000000000000004.
-pub(super) fn decimal(text: &str, precision: u32, scale: u32) -> Result<Value, String> {
-    let number = text
-        .parse::<Decimal>()
-        .map_err(|_| format!("'{text}' is not a decimal number of at most 38 digits"))?;
+pub(super) fn decimal(text: &str, precision: u32, scale: u32) -> Result<Value, FormatError> {
+    let number =
+        text.parse::<Decimal>().map_err(|_| FormatError::InvalidDecimal { text: text.to_owned() })?;
     let fitted = number.fit(precision, scale, Rounding::Unnecessary).or_else(|error| {
         let of_double = (16..=17).contains(&number.precision()).then(|| format!("{:.14e}", number.to_f64()));
         let shortened = of_double.and_then(|text| text.parse::<Decimal>().ok()).ok_or(error)?;
@@ -105,15 +99,18 @@ pub(super) fn decimal(text: &str, precision: u32, scale: u32) -> Result<Value, S
         is_noise.ok_or(error)
     });
     fitted.map(Value::Decimal).map_err(|error| match error {
-        DecimalError::Inexact => format!(
-            "Cannot fit decimal '{number}' into DECIMAL({precision}, {scale}) without rounding. (Requires {},{})",
-            number.precision(),
-            number.scale()
-        ),
-        _ => format!(
-            "Numeric field overflow: A field with precision {precision} and scale {scale} \
-             must round to an absolute value less than 10^{}. Got {number}",
-            precision - scale
-        ),
+        DecimalError::Inexact => FormatError::DecimalRounding {
+            number: number.to_string(),
+            precision,
+            scale,
+            needed_precision: number.precision(),
+            needed_scale: number.scale(),
+        },
+        _ => FormatError::DecimalOverflow {
+            number: number.to_string(),
+            precision,
+            scale,
+            digits: precision - scale,
+        },
     })
 }

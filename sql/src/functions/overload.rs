@@ -3,6 +3,7 @@
 use super::signature::{
     Body, CallTypes, EvaluationError, Made, Outcome, Overload, Parameter, ParameterKind, Returned,
 };
+use crate::expressions::AnalysisError;
 use crate::schema::SqlType;
 use crate::value::{DecimalError, Value};
 
@@ -71,8 +72,8 @@ pub(super) const fn generic(name: &'static str) -> Parameter {
 }
 
 /// `Returned::Of` of functions that return what they are given.
-pub(super) fn type_of_first(arguments: &[SqlType]) -> Result<SqlType, String> {
-    arguments.first().cloned().ok_or_else(|| "An argument is missing".to_owned())
+pub(super) fn type_of_first(arguments: &[SqlType]) -> Result<SqlType, AnalysisError> {
+    arguments.first().cloned().ok_or_else(|| AnalysisError::new("An argument is missing"))
 }
 
 pub(super) fn failure(reason: impl Into<String>) -> Outcome {

@@ -8,6 +8,7 @@ use tidemill_text::nearest;
 
 use super::parameter_kind::Bindings;
 use super::signature::{CallTypes, Function, Overload, Parameter, ParameterKind, Returned};
+use crate::expressions::AnalysisError;
 use crate::schema::SqlType;
 
 /// What is known about an argument before the call is resolved.
@@ -19,7 +20,7 @@ pub(crate) enum Argument<'a> {
     Lambda {
         parameters: usize,
         /// Returns the type of the body for the types of the parameters.
-        result: &'a dyn Fn(&[SqlType]) -> Result<SqlType, String>,
+        result: &'a dyn Fn(&[SqlType]) -> Result<SqlType, AnalysisError>,
     },
 }
 
@@ -39,8 +40,8 @@ pub(crate) enum ResolveError {
     )]
     Ambiguous(Call),
     /// The overload is found, but its types do not add up.
-    #[error("{0}")]
-    Types(String),
+    #[error(transparent)]
+    Types(AnalysisError),
 }
 
 const CAST: &str = "Use CAST() to explicitly cast your parameters to one of the supported function calls.";
@@ -177,7 +178,7 @@ fn accepts(kind: ParameterKind, argument: &Argument<'_>, casts: bool, bindings: 
     }
 }
 
-fn call_types(overload: &Overload, arguments: &[Argument<'_>]) -> Result<CallTypes, String> {
+fn call_types(overload: &Overload, arguments: &[Argument<'_>]) -> Result<CallTypes, AnalysisError> {
     let kinds = overload.signature().kinds(arguments.len()).unwrap_or_default();
     let mut bindings = Bindings::new();
     let mut types = Vec::with_capacity(arguments.len());
@@ -200,7 +201,7 @@ fn call_types(overload: &Overload, arguments: &[Argument<'_>]) -> Result<CallTyp
     let returned = match &overload.returned {
         Returned::Kind(kind) => kind
             .type_with(&bindings)
-            .ok_or_else(|| format!("Could not find mapping for generic type: {kind}"))?,
+            .ok_or_else(|| AnalysisError::new(format!("Could not find mapping for generic type: {kind}")))?,
         Returned::Of(returned) => returned(&arguments)?,
     };
     Ok(CallTypes { arguments, returned })
@@ -209,22 +210,27 @@ fn call_types(overload: &Overload, arguments: &[Argument<'_>]) -> Result<CallTyp
 /// Returns the type of a lambda's result, which may give a letter its meaning.
 fn lambda_type(
     kind: ParameterKind,
-    result: &dyn Fn(&[SqlType]) -> Result<SqlType, String>,
+    result: &dyn Fn(&[SqlType]) -> Result<SqlType, AnalysisError>,
     bindings: &mut Bindings,
-) -> Result<SqlType, String> {
+) -> Result<SqlType, AnalysisError> {
     let ParameterKind::Lambda(inputs, returned) = kind else {
-        return Err(format!("Unexpected lambda for {kind}"));
+        return Err(AnalysisError::new(format!("Unexpected lambda for {kind}")));
     };
     let input = |input: &ParameterKind| {
-        input.type_with(bindings).ok_or_else(|| format!("Could not resolve type for generic {input}."))
+        input
+            .type_with(bindings)
+            .ok_or_else(|| AnalysisError::new(format!("Could not resolve type for generic {input}.")))
     };
-    let inputs = inputs.iter().map(input).collect::<Result<Vec<SqlType>, String>>()?;
+    let inputs = inputs.iter().map(input).collect::<Result<Vec<SqlType>, AnalysisError>>()?;
     let result = result(&inputs)?;
     if returned.matches(&result, false, bindings) {
         return Ok(result);
     }
     let inputs: Vec<String> = inputs.iter().map(SqlType::to_string).collect();
-    Err(format!("Cannot infer generics for {kind} from LAMBDA ({}) => {result}", inputs.join(", ")))
+    Err(AnalysisError::new(format!(
+        "Cannot infer generics for {kind} from LAMBDA ({}) => {result}",
+        inputs.join(", ")
+    )))
 }
 
 impl fmt::Display for Argument<'_> {
@@ -320,7 +326,7 @@ mod tests {
         assert_eq!(call(SqlType::Bigint), Ok(SqlType::Bigint));
         assert_eq!(*seen.borrow(), [SqlType::Bigint, SqlType::String]);
         let error = "Cannot infer generics for LAMBDA (S, T) => S from LAMBDA (INTEGER, STRING) => BIGINT";
-        assert_eq!(call(SqlType::Integer), Err(ResolveError::Types(error.to_owned())));
+        assert_eq!(call(SqlType::Integer), Err(ResolveError::Types(AnalysisError::new(error))));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! What functions look like.
 
+use crate::expressions::AnalysisError;
 use crate::schema::SqlType;
 use crate::value::Value;
 
@@ -67,7 +68,7 @@ pub(crate) enum Returned {
     /// Made of the letters of the parameters.
     Kind(ParameterKind),
     /// Depends on the arguments, for example on the scale of a decimal.
-    Of(fn(&[SqlType]) -> Result<SqlType, String>),
+    Of(fn(&[SqlType]) -> Result<SqlType, AnalysisError>),
 }
 
 /// What a call is resolved to, known before the first row.

@@ -87,7 +87,8 @@ impl RowText {
                 .iter()
                 .map(|column| Column::value(column.name.clone(), column.kind.clone()))
                 .collect();
-            let (declaration, rows) = formats::messages(&columns).map_err(RequestError::BadRequest)?;
+            let (declaration, rows) =
+                formats::messages(&columns).map_err(|error| RequestError::BadRequest(error.to_string()))?;
             head["protoSchema"] = declaration.into();
             messages = Some(rows);
         }

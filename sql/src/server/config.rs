@@ -83,10 +83,10 @@ impl SqlServerConfig {
             max_idle: Duration::from_secs(
                 if max_idle_seconds == 0 { u32::MAX } else { max_idle_seconds }.into(),
             ),
-            answers_full_sql: settings.boolean("tidemill.history.enabled"),
+            answers_full_sql: settings.boolean("tidemill.batch.enabled"),
             history: HistoryLimits {
-                memory_bytes: settings.integer("tidemill.history.memory.bytes"),
-                timeout: settings.millis("tidemill.history.timeout.ms"),
+                memory_bytes: settings.integer("tidemill.batch.memory.bytes"),
+                timeout: settings.millis("tidemill.batch.timeout.ms"),
             },
             query_threads: settings.integer("tidemill.query.threads"),
             state_memory_bytes: settings.integer("ksql.streams.tidemill.state.memory.bytes"),

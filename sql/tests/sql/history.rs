@@ -91,7 +91,7 @@ fn a_query_that_needs_too_much_memory_is_refused_and_others_are_not() {
     for query in ["SELECT a.ID FROM S a, S b, S c, S d ORDER BY a.ID, b.ID, c.ID, d.ID;", "SELECT * FROM T;"]
     {
         let (status, body) = server.post("/query", &json!({ "ksql": query }));
-        assert!(status == 400 && body.contains("tidemill.history.memory.bytes"), "{status} {body}");
+        assert!(status == 400 && body.contains("tidemill.batch.memory.bytes"), "{status} {body}");
     }
     server.expect("SELECT SUM(V) AS N FROM S;", &json!([[20]]));
     server.expect("SELECT ID FROM T WHERE ID > 2;", &json!([[3], [4]]));
@@ -123,7 +123,7 @@ fn a_query_that_takes_too_long_is_ended() {
     server.execute("CREATE STREAM S (ID INT KEY, V STRING) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='JSON');");
     for query in ["SELECT COUNT(*) AS N FROM S;", "SELECT ID FROM T;"] {
         let (status, body) = server.post("/query", &json!({ "ksql": query }));
-        assert!(status == 400 && body.contains("tidemill.history.timeout.ms"), "{query}: {status} {body}");
+        assert!(status == 400 && body.contains("tidemill.batch.timeout.ms"), "{query}: {status} {body}");
     }
 }
 

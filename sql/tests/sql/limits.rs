@@ -71,7 +71,7 @@ fn a_row_that_needs_too_much_memory_fails_its_query_alone() {
         "LPAD(k, 2000000000)",
     ] {
         let error = server.query_error(&format!("SELECT {expression} AS r FROM s ORDER BY v;"));
-        assert!(error.contains("tidemill.history.memory.bytes"), "{expression}: {error}");
+        assert!(error.contains("tidemill.batch.memory.bytes"), "{expression}: {error}");
     }
     let grouped =
         server.query_error("SELECT v, MAX(LEN(LPAD(k, 2000000000, 'x'))) FROM s GROUP BY v EMIT CHANGES;");

@@ -88,8 +88,10 @@ impl TemplateFunction {
         if let Some((_, typed)) = last.as_ref().filter(|(known, _)| known == types) {
             return Ok(Arc::clone(typed));
         }
-        let typed =
-            Arc::new(typed(&self.template, types, self.mode == Mode::Fused).map_err(DataFusionError::Plan)?);
+        let typed = Arc::new(
+            typed(&self.template, types, self.mode == Mode::Fused)
+                .map_err(|error| DataFusionError::Plan(error.message))?,
+        );
         *last = Some((types.to_vec(), Arc::clone(&typed)));
         Ok(typed)
     }

@@ -20,6 +20,7 @@ use crate::analyzer::admit_expression;
 use crate::ast::{Expression, ExpressionKind};
 use crate::batch::columns::arrow_type;
 use crate::batch::ksql_syntax::takes_unit;
+use crate::expressions::AnalysisError;
 use crate::parser::{interval_unit, parse_expression};
 use crate::schema::SqlType;
 use crate::value::Decimal;
@@ -78,7 +79,7 @@ impl Planner {
         mode: Mode,
         arguments: &[Expr],
         schema: &DFSchema,
-    ) -> Result<Result<Expr, String>> {
+    ) -> Result<Result<Expr, AnalysisError>> {
         let (mut variables, mut types, mut parts) = (Vec::new(), Vec::new(), Vec::new());
         for argument in arguments {
             let data_type = argument.get_type(schema)?;
@@ -89,7 +90,7 @@ impl Planner {
             };
             match constant {
                 Some(Expression { kind: ExpressionKind::Null, .. }) if mode == Mode::Strict => {
-                    return Ok(Err(String::new()));
+                    return Ok(Err(AnalysisError::new("")));
                 }
                 Some(constant) => parts.push(constant),
                 None => {
@@ -104,7 +105,8 @@ impl Planner {
         // A continuous query would wrap around; DataFusion's cast fails instead.
         let narrows = matches!(template.kind, ExpressionKind::Cast { target: SqlType::Integer, .. })
             && types == [DataType::Int64];
-        let accepted = if narrows { Err(String::new()) } else { typed(&template, &types, false).map(drop) };
+        let accepted =
+            if narrows { Err(AnalysisError::new("")) } else { typed(&template, &types, false).map(drop) };
         if let Err(refusal) = accepted {
             return Ok(Err(refusal));
         }
@@ -133,7 +135,9 @@ impl Planner {
             }
             _ => None,
         };
-        fallback.filter(|fallback| fallback.get_type(schema).is_ok()).ok_or(DataFusionError::Plan(refusal))
+        fallback
+            .filter(|fallback| fallback.get_type(schema).is_ok())
+            .ok_or(DataFusionError::Plan(refusal.message))
     }
 }
 

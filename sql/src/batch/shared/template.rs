@@ -4,7 +4,7 @@ use datafusion::arrow::datatypes::DataType;
 
 use crate::ast::{ArithmeticOperator, Expression, ExpressionKind, Span};
 use crate::batch::columns::sql_type;
-use crate::expressions::{Compiled, Scope, compile};
+use crate::expressions::{AnalysisError, Compiled, Scope, compile};
 use crate::schema::{Column, SqlType};
 
 /// A template that can be evaluated.
@@ -46,12 +46,16 @@ fn cast(operand: Expression, target: SqlType) -> Expression {
 ///
 /// # Errors
 /// Why continuous queries do not accept these types.
-pub(super) fn typed(template: &Expression, types: &[DataType], is_final: bool) -> Result<Typed, String> {
+pub(super) fn typed(
+    template: &Expression,
+    types: &[DataType],
+    is_final: bool,
+) -> Result<Typed, AnalysisError> {
     let kind = |data_type: &DataType| {
         let is_interval = matches!(data_type, DataType::Interval(_) | DataType::Duration(_));
         sql_type(data_type)
             .filter(|_| !is_interval)
-            .ok_or_else(|| format!("{template} does not accept {data_type}"))
+            .ok_or_else(|| AnalysisError::new(format!("{template} does not accept {data_type}")))
     };
     let arguments: Vec<SqlType> = types.iter().map(kind).collect::<Result<_, _>>()?;
     let typed = |expression: Expression, arguments: &[SqlType]| {
@@ -60,9 +64,9 @@ pub(super) fn typed(template: &Expression, types: &[DataType], is_final: bool) -
             .enumerate()
             .map(|(position, kind)| Column::value(position.to_string(), kind.clone()))
             .collect();
-        let compiled = compile(&expression, &Scope::new(&columns)).map_err(|error| error.message)?;
+        let compiled = compile(&expression, &Scope::new(&columns))?;
         let returned = compiled.kind.clone().unwrap_or(SqlType::String);
-        Ok::<_, String>(Typed { expression, compiled, arguments: arguments.to_vec(), returned })
+        Ok::<_, AnalysisError>(Typed { expression, compiled, arguments: arguments.to_vec(), returned })
     };
     let given = typed(template.clone(), &arguments);
     if is_final {

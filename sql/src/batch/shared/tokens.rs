@@ -6,6 +6,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
 use super::CARRIER;
 use crate::ast::{Expression, ExpressionKind, Span};
+use crate::expressions::AnalysisError;
 use crate::functions;
 use crate::parser::parse_expression;
 
@@ -13,7 +14,9 @@ use crate::parser::parse_expression;
 ///
 /// # Errors
 /// The syntax error of a lambda or a constructor.
-pub(in crate::batch) fn with_templates(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>, String> {
+pub(in crate::batch) fn with_templates(
+    tokens: &[TokenWithSpan],
+) -> Result<Vec<TokenWithSpan>, AnalysisError> {
     let (mut result, mut rest) = (Vec::with_capacity(tokens.len()), tokens);
     while let [first, after @ ..] = rest {
         let Some((length, template, arguments)) = call(rest)? else {
@@ -39,7 +42,7 @@ pub(in crate::batch) fn with_templates(tokens: &[TokenWithSpan]) -> Result<Vec<T
 type Call = (usize, String, Vec<Vec<TokenWithSpan>>);
 
 /// Returns the call that the tokens begin with, if it needs a template.
-fn call(tokens: &[TokenWithSpan]) -> Result<Option<Call>, String> {
+fn call(tokens: &[TokenWithSpan]) -> Result<Option<Call>, AnalysisError> {
     let [TokenWithSpan { token: Token::Word(word), .. }, TokenWithSpan { token: Token::LParen, .. }, ..] =
         tokens
     else {
@@ -66,7 +69,7 @@ fn call(tokens: &[TokenWithSpan]) -> Result<Option<Call>, String> {
     }
     let mut template = text(&tokens[..=end]);
     let mut spans = Vec::new();
-    inputs(&parse_expression(&template).map_err(|error| error.to_string())?, &mut spans);
+    inputs(&parse_expression(&template).map_err(|error| AnalysisError::new(error.to_string()))?, &mut spans);
     spans.sort_unstable_by_key(|span| span.start);
     let arguments =
         spans.iter().map(|span| tokenized(&template[span.start..span.end])).collect::<Result<_, _>>()?;
@@ -109,10 +112,10 @@ fn text(tokens: &[TokenWithSpan]) -> String {
     tokens.iter().map(text).collect::<Vec<_>>().join(" ")
 }
 
-fn tokenized(text: &str) -> Result<Vec<TokenWithSpan>, String> {
+fn tokenized(text: &str) -> Result<Vec<TokenWithSpan>, AnalysisError> {
     let mut tokens = Tokenizer::new(&GenericDialect {}, text)
         .tokenize_with_location()
-        .map_err(|error| error.to_string())?;
+        .map_err(|error| AnalysisError::new(error.to_string()))?;
     tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
     Ok(tokens)
 }

@@ -169,7 +169,8 @@ impl Session {
         text: &Arc<str>,
     ) -> Result<(), AnalysisError> {
         let only_keeps = id.starts_with("CST_");
-        asked_topology(Problems::of(id), &query, only_keeps, None).map_err(AnalysisError::new)?;
+        asked_topology(Problems::of(id), &query, only_keeps, None)
+            .map_err(|error| AnalysisError::new(error.to_string()))?;
         let (order, is_paused) = match self.queries.get(id) {
             Some(replaced) => (replaced.order, replaced.is_paused),
             None => {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tidemill_connect_api::LogicalType;
 
+use crate::formats::SchemaError;
 use crate::schema::SqlType;
 
 pub(crate) type ColumnTypes = BTreeMap<Arc<str>, LogicalType>;
@@ -34,7 +35,7 @@ pub(crate) fn write_column_types(types: &ColumnTypes) -> String {
 ///
 /// # Errors
 /// A message that names the malformed entry.
-pub(crate) fn read_column_types(text: &str) -> Result<ColumnTypes, String> {
+pub(crate) fn read_column_types(text: &str) -> Result<ColumnTypes, SchemaError> {
     let entry = |entry: &str| {
         let (name, word) = entry.rsplit_once(' ')?;
         let (_, logical, _) = TYPES.into_iter().find(|(known, ..)| known.eq_ignore_ascii_case(word))?;
@@ -43,10 +44,5 @@ pub(crate) fn read_column_types(text: &str) -> Result<ColumnTypes, String> {
         Some((quoted.map_or_else(|| name.to_uppercase(), str::to_owned).into(), logical))
     };
     let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
-    entries
-        .map(|text| {
-            entry(text)
-                .ok_or_else(|| format!("'{text}' is not a column name followed by JSON, UUID or TIMESTAMPTZ"))
-        })
-        .collect()
+    entries.map(|text| entry(text).ok_or_else(|| SchemaError::ColumnType { text: text.to_owned() })).collect()
 }

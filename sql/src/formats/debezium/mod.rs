@@ -93,8 +93,9 @@ fn is_null(json: &RawValue) -> bool {
 }
 
 impl<'a> Payload<'a> {
-    fn of(bytes: &'a [u8]) -> Result<Self, String> {
-        let value = serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))?;
+    fn of(bytes: &'a [u8]) -> Result<Self, FormatError> {
+        let value = serde_json::from_slice(bytes)
+            .map_err(|error| FormatError::InvalidJson { error: error.to_string() })?;
         let fields = object(value).unwrap_or_default();
         Ok(match (fields.get("schema"), fields.get("payload"), fields.len()) {
             (Some(schema), Some(value), 2) => {
@@ -106,7 +107,7 @@ impl<'a> Payload<'a> {
 }
 
 impl ChangeEvents {
-    fn schema(&self, json: &RawValue) -> Result<Arc<ConnectSchema>, String> {
+    fn schema(&self, json: &RawValue) -> Result<Arc<ConnectSchema>, FormatError> {
         let mut last = self.last_schema.lock();
         if let Some((_, schema)) = last.as_ref().filter(|(text, _)| **text == *json.get()) {
             return Ok(Arc::clone(schema));
@@ -116,7 +117,7 @@ impl ChangeEvents {
         Ok(schema)
     }
 
-    fn read_record(&self, bytes: &[u8]) -> Result<Option<Vec<Value>>, String> {
+    fn read_record(&self, bytes: &[u8]) -> Result<Option<Vec<Value>>, FormatError> {
         let payload = Payload::of(bytes)?;
         if is_null(payload.value) {
             return Ok(None);
@@ -128,14 +129,14 @@ impl ChangeEvents {
             (Some(fields), _) => read::change(&self.columns, &fields, schema),
             // The transform ExtractField$Key leaves the bare value.
             (None, [only]) if self.is_key => Ok(Some(vec![read::value(payload.value, schema, &only.kind)?])),
-            (None, _) => Err("expected a JSON object".to_owned()),
+            (None, _) => Err(FormatError::NotAnObject),
         }
     }
 }
 
 impl RowFormat for ChangeEvents {
     fn read(&self, bytes: Option<&[u8]>) -> Result<Option<Vec<Value>>, FormatError> {
-        bytes.map_or(Ok(None), |bytes| self.read_record(bytes)).map_err(FormatError::Data)
+        bytes.map_or(Ok(None), |bytes| self.read_record(bytes))
     }
 
     fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError> {
@@ -146,7 +147,7 @@ impl RowFormat for ChangeEvents {
             value => value.clone(),
         };
         let values: Vec<Value> = values.iter().zip(&self.zoned).map(zoned).collect();
-        write::object(fields, &values, output).map_err(FormatError::Data)?;
+        write::object(fields, &values, output)?;
         output.extend_from_slice(if self.is_key { b"}" } else { b"}}" });
         Ok(true)
     }

@@ -10,6 +10,7 @@ use tidemill_connect_api::{LogicalType, Moment, Placeholder, TimeUnit, Value as 
 
 use super::schema::ConnectSchema;
 use super::{Object, is_null, object};
+use crate::formats::FormatError;
 use crate::formats::scalar::{BASE64, decimal, from_text};
 use crate::schema::{Column, SqlType};
 use crate::value::{Decimal, Rounding, Value};
@@ -31,19 +32,23 @@ pub(super) fn key(
     columns: &[Column],
     fields: &Object<'_>,
     schema: Option<&ConnectSchema>,
-) -> Result<Vec<Value>, String> {
+) -> Result<Vec<Value>, FormatError> {
     let read = |Column { name, kind, .. }: &Column| {
         let known = || Vec::from_iter(fields.keys().map(String::as_str)).join(", ");
-        let (found, json) =
-            find(fields, name).ok_or_else(|| format!("the key has no field {name}; it has {}", known()))?;
+        let (found, json) = find(fields, name)
+            .ok_or_else(|| FormatError::MissingKeyField { name: name.to_string(), known: known() })?;
         if loses_precision(json, schema.and_then(|schema| schema.field(found)), kind) {
-            return Err(format!(
-                "key column {name} has more digits than {kind} keeps, so different rows could merge; declare it as STRING"
-            ));
+            return Err(FormatError::KeyPrecision { name: name.to_string(), kind: kind.clone() });
         }
         field(fields, schema, name, kind)
     };
-    columns.iter().map(read).collect()
+    let key = columns.iter().map(read).collect::<Result<Vec<_>, _>>()?;
+    if fields.len() > columns.len() {
+        return Err(FormatError::UndeclaredKeyField {
+            known: Vec::from_iter(fields.keys().map(String::as_str)).join(", "),
+        });
+    }
+    Ok(key)
 }
 
 /// Says whether the SQL type would round the value of a key column.
@@ -63,7 +68,7 @@ pub(super) fn change(
     columns: &[Column],
     event: &Object<'_>,
     schema: Option<&ConnectSchema>,
-) -> Result<Option<Vec<Value>>, String> {
+) -> Result<Option<Vec<Value>>, FormatError> {
     let has = |name: &str| event.contains_key(name);
     let is_envelope =
         schema.map_or_else(|| has("op") && has("before") && has("after"), ConnectSchema::is_envelope);
@@ -74,11 +79,9 @@ pub(super) fn change(
     }
     match (text("op"), event.get("after").and_then(|after| object(after))) {
         (Some("d"), _) => Ok(None),
-        (Some("t"), _) => {
-            Err("a TRUNCATE cannot be applied to a table in SQL; recreate the topic and the table".to_owned())
-        }
+        (Some("t"), _) => Err(FormatError::Truncate),
         (_, Some(after)) => row(columns, &after, schema.and_then(|schema| schema.field("after"))).map(Some),
-        (_, None) => Err("the change event has no row in `after`".to_owned()),
+        (_, None) => Err(FormatError::MissingRow),
     }
 }
 
@@ -86,7 +89,7 @@ fn row(
     columns: &[Column],
     fields: &Object<'_>,
     schema: Option<&ConnectSchema>,
-) -> Result<Vec<Value>, String> {
+) -> Result<Vec<Value>, FormatError> {
     let read = |Column { name, kind, .. }: &Column| match find(fields, name) {
         Some((_, json)) if is_placeholder(json) => Ok(Value::String(Arc::clone(&UNAVAILABLE))),
         _ => field(fields, schema, name, kind),
@@ -107,10 +110,10 @@ fn field(
     schema: Option<&ConnectSchema>,
     name: &str,
     kind: &SqlType,
-) -> Result<Value, String> {
+) -> Result<Value, FormatError> {
     let Some((found, json)) = find(fields, name) else { return Ok(Value::Null) };
     value(json, schema.and_then(|schema| schema.field(found)), kind)
-        .map_err(|reason| format!("column {name}: {reason}"))
+        .map_err(|reason| FormatError::Column { name: name.to_string(), reason: Box::new(reason) })
 }
 
 fn is_placeholder(json: &RawValue) -> bool {
@@ -138,7 +141,7 @@ pub(super) fn value(
     json: &RawValue,
     schema: Option<&ConnectSchema>,
     kind: &SqlType,
-) -> Result<Value, String> {
+) -> Result<Value, FormatError> {
     if is_null(json) {
         return Ok(Value::Null);
     }
@@ -151,7 +154,7 @@ pub(super) fn value(
         }
         SqlType::Map(_, kind) => object(json).map(|entries| {
             let entry = |(key, json): (String, _)| Ok((Value::text(key), value(json, items, kind)?));
-            entries.into_iter().map(entry).collect::<Result<_, String>>().map(Value::map)
+            entries.into_iter().map(entry).collect::<Result<_, FormatError>>().map(Value::map)
         }),
         SqlType::Struct(declared) => object(json).map(|fields| {
             let values =
@@ -162,12 +165,16 @@ pub(super) fn value(
     };
     converted.unwrap_or_else(|| {
         let found = schema.map_or("JSON", |schema| &schema.kind);
-        Err(format!("the {found} value does not fit the type {kind}"))
+        Err(FormatError::TypeMismatch { found: found.to_owned(), kind: kind.clone() })
     })
 }
 
 /// Returns nothing if the value is not of the type.
-fn scalar(json: &RawValue, schema: Option<&ConnectSchema>, kind: &SqlType) -> Option<Result<Value, String>> {
+fn scalar(
+    json: &RawValue,
+    schema: Option<&ConnectSchema>,
+    kind: &SqlType,
+) -> Option<Result<Value, FormatError>> {
     let logical = schema.and_then(ConnectSchema::logical);
     let (string, number) = (parsed::<String>(json), json.get().parse::<i64>().ok());
     let digits = decimal_digits(json, string.as_deref(), schema);
@@ -191,13 +198,15 @@ fn scalar(json: &RawValue, schema: Option<&ConnectSchema>, kind: &SqlType) -> Op
 }
 
 /// Rounds a decimal to the column's scale, as an assignment in Postgres does.
-fn rounded(text: &str, precision: u32, scale: u32) -> Result<Value, String> {
+fn rounded(text: &str, precision: u32, scale: u32) -> Result<Value, FormatError> {
     // Only the first digit after the scale decides, and the whole text may have more digits than a value can hold.
     let end = text.find('.').filter(|_| !text.contains(['e', 'E'])).map(|point| point + scale as usize + 2);
     let number = end.and_then(|end| text.get(..end)).unwrap_or(text).parse::<Decimal>().ok();
     let fitted = number.and_then(|number| number.fit(precision, scale, Rounding::HalfUp).ok());
-    fitted.map(Value::Decimal).ok_or_else(|| {
-        format!("{text} does not fit DECIMAL({precision}, {scale}); declare the column with more digits, or as DOUBLE or STRING")
+    fitted.map(Value::Decimal).ok_or_else(|| FormatError::DecimalTooWide {
+        text: text.to_owned(),
+        precision,
+        scale,
     })
 }
 
@@ -215,7 +224,7 @@ fn decimal_digits(json: &RawValue, string: Option<&str>, schema: Option<&Connect
 }
 
 /// Without a schema, a string is base64 with the declared scale, or the text of `decimal.handling.mode=string`.
-fn schemaless_decimal(text: &str, scale: u32) -> Result<String, String> {
+fn schemaless_decimal(text: &str, scale: u32) -> Result<String, FormatError> {
     let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
     match BASE64.decode(text).ok().filter(|_| text.len().is_multiple_of(4)) {
         Some(_) if is_number && scale == 0 => Err(ambiguous(text, "a number or base64")),
@@ -225,7 +234,7 @@ fn schemaless_decimal(text: &str, scale: u32) -> Result<String, String> {
 }
 
 /// Without a schema, the size of a number tells its unit, except in a narrow range.
-fn assumed_type(number: i64, kind: &SqlType) -> Result<LogicalType, String> {
+fn assumed_type(number: i64, kind: &SqlType) -> Result<LogicalType, FormatError> {
     /// The year 2286 in milliseconds, or April 1970 in microseconds.
     const MAX_MILLIS: u64 = 10_000_000_000_000;
     /// Beyond the year 9999 in milliseconds, or 1978 in microseconds.
@@ -239,8 +248,8 @@ fn assumed_type(number: i64, kind: &SqlType) -> Result<LogicalType, String> {
     }
 }
 
-fn ambiguous(text: &str, readings: &str) -> String {
-    format!("{text} could be {readings}; set schemas.enable=true for the source's converters")
+fn ambiguous(text: &str, readings: &'static str) -> FormatError {
+    FormatError::Ambiguous { text: text.to_owned(), readings }
 }
 
 fn temporal(number: i64, logical: LogicalType, kind: &SqlType) -> Option<Value> {

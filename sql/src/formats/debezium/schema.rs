@@ -10,6 +10,7 @@ use tidemill_connect_api::{LogicalType, TimeUnit};
 use super::read::loses_precision;
 use super::{ColumnTypes, Payload, fits, object};
 use crate::catalog::is_system;
+use crate::formats::FormatError;
 use crate::schema::{Column, SqlType, StructField};
 
 /// The most digits of a decimal value.
@@ -34,8 +35,9 @@ pub(super) struct ConnectSchema {
 }
 
 impl ConnectSchema {
-    pub(super) fn parse(json: &RawValue) -> Result<Self, String> {
-        serde_json::from_str(json.get()).map_err(|error| format!("invalid Connect schema: {error}"))
+    pub(super) fn parse(json: &RawValue) -> Result<Self, FormatError> {
+        serde_json::from_str(json.get())
+            .map_err(|error| FormatError::InvalidSchema { error: error.to_string() })
     }
 
     pub(super) fn logical(&self) -> Option<LogicalType> {
@@ -118,11 +120,11 @@ pub(super) fn field_name(name: &str) -> String {
 ///
 /// # Errors
 /// A message if the record is malformed or carries no schema.
-pub(crate) fn infer_columns(key: Option<&[u8]>, value: &[u8]) -> Result<(Vec<Column>, ColumnTypes), String> {
-    let schema = |bytes| {
-        let missing = "its records carry no schema; declare the columns, or set schemas.enable=true for the source's converters";
-        ConnectSchema::parse(Payload::of(bytes)?.schema.ok_or(missing)?)
-    };
+pub(crate) fn infer_columns(
+    key: Option<&[u8]>,
+    value: &[u8],
+) -> Result<(Vec<Column>, ColumnTypes), FormatError> {
+    let schema = |bytes| ConnectSchema::parse(Payload::of(bytes)?.schema.ok_or(FormatError::MissingSchema)?);
     let key_fields = key.map(Payload::of).transpose()?.and_then(|key| object(key.value)).unwrap_or_default();
     // Milliseconds would merge keys that differ in microseconds.
     let key_type = |field: &ConnectSchema| match key_fields.get(&field.field) {

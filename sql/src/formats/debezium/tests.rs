@@ -53,3 +53,13 @@ fn without_a_schema_only_unambiguous_values_are_read() {
     }
     assert!(read_without_schema(SqlType::Integer, "3000000000").is_err());
 }
+
+#[test]
+fn a_partly_declared_key_is_rejected() {
+    let key = br#"{"order":1,"line":2}"#;
+    let order = Column::key("ORDER", SqlType::Integer);
+    let error = format(std::slice::from_ref(&order)).read(Some(key)).unwrap_err().to_string();
+    assert!(error.contains("declare all of them as key columns"), "{error}");
+    let whole = format(&[order, Column::key("LINE", SqlType::Integer)]).read(Some(key));
+    assert_eq!(whole, Ok(Some(vec![Value::Integer(1), Value::Integer(2)])));
+}

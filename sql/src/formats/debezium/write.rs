@@ -6,6 +6,7 @@ use tidemill_connect_api::{Moment, TimeUnit, decimal_bytes};
 
 use super::ColumnTypes;
 use super::schema::{field_name, of_fields};
+use crate::formats::FormatError;
 use crate::schema::{Column, SqlType};
 use crate::value::{Rounding, Value};
 
@@ -42,7 +43,7 @@ pub(super) fn object<'a>(
     fields: impl Iterator<Item = (&'a str, &'a SqlType)>,
     values: &[Value],
     output: &mut Vec<u8>,
-) -> Result<(), String> {
+) -> Result<(), FormatError> {
     list(*b"{}", fields.zip(values), output, |((name, kind), value), output| {
         write_text(output, &field_name(name));
         output.push(b':');
@@ -50,7 +51,7 @@ pub(super) fn object<'a>(
     })
 }
 
-fn write(value: &Value, kind: &SqlType, output: &mut Vec<u8>) -> Result<(), String> {
+fn write(value: &Value, kind: &SqlType, output: &mut Vec<u8>) -> Result<(), FormatError> {
     match (value, kind) {
         (Value::Null, _) => output.extend(b"null"),
         (Value::Boolean(value), _) => output.extend(value.to_string().bytes()),
@@ -61,7 +62,7 @@ fn write(value: &Value, kind: &SqlType, output: &mut Vec<u8>) -> Result<(), Stri
         (Value::Double(value), _) if value.is_finite() => output.extend(format!("{value:?}").bytes()),
         (Value::Double(value), _) => write_text(output, &value.to_string().replace("inf", "Infinity")),
         (Value::Decimal(value), SqlType::Decimal { scale, .. }) => {
-            let scaled = value.with_scale(*scale, Rounding::HalfUp).map_err(|error| error.to_string())?;
+            let scaled = value.with_scale(*scale, Rounding::HalfUp)?;
             write_bytes(output, &decimal_bytes(scaled.unscaled()));
         }
         (Value::String(text), _) => write_text(output, text),
@@ -79,7 +80,7 @@ fn write(value: &Value, kind: &SqlType, output: &mut Vec<u8>) -> Result<(), Stri
         (Value::Struct(values), SqlType::Struct(fields)) => {
             object(fields.iter().map(|field| (&*field.name, &field.kind)), values, output)?;
         }
-        _ => return Err(format!("a value is not of its column's type {kind}")),
+        _ => return Err(FormatError::WrongValue { kind: kind.clone() }),
     }
     Ok(())
 }
@@ -88,8 +89,8 @@ fn list<T>(
     [open, close]: [u8; 2],
     items: impl Iterator<Item = T>,
     output: &mut Vec<u8>,
-    mut write: impl FnMut(T, &mut Vec<u8>) -> Result<(), String>,
-) -> Result<(), String> {
+    mut write: impl FnMut(T, &mut Vec<u8>) -> Result<(), FormatError>,
+) -> Result<(), FormatError> {
     output.push(open);
     for (index, item) in items.enumerate() {
         output.extend((index > 0).then_some(b','));

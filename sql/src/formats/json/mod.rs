@@ -8,6 +8,7 @@ mod reader;
 mod writer;
 
 use super::{Features, Format, FormatError, RowFormat};
+use crate::formats::SchemaError;
 use crate::schema::{Needed, SqlType};
 use crate::value::Value;
 use node::Fields;
@@ -32,11 +33,9 @@ pub(super) const FORMAT: Format = Format {
     },
 };
 
-fn check(kind: &SqlType) -> Result<(), String> {
+fn check(kind: &SqlType) -> Result<(), SchemaError> {
     match kind {
-        SqlType::Map(key, _) if **key != SqlType::String => {
-            Err("JSON only supports MAP types with STRING keys".to_owned())
-        }
+        SqlType::Map(key, _) if **key != SqlType::String => Err(SchemaError::JsonMapKey),
         SqlType::Map(_, inside) | SqlType::Array(inside) => check(inside),
         SqlType::Struct(fields) => fields.iter().try_for_each(|field| check(&field.kind)),
         _ => Ok(()),

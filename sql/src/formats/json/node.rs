@@ -73,7 +73,7 @@ impl Node {
                 {
                     return Err(mismatch("STRING", "BOOLEAN"));
                 }
-                from_text(kind, &text).map_err(Problem::new)
+                from_text(kind, &text).map_err(|error| Problem::new(error.to_string()))
             }
             (Self::Scalar(SqlType::Boolean), Some(b't' | b'f')) => reader.boolean().map(Value::Boolean),
             (Self::Scalar(kind), Some(b'-' | b'0'..=b'9')) => number(kind, reader),
@@ -176,7 +176,7 @@ fn number(kind: &SqlType, reader: &mut Reader<'_>) -> Result<Value, Problem> {
             reader.number()?.parse().map(Value::Double).map_err(|_| mismatch("NUMBER", "DOUBLE"))
         }
         SqlType::Decimal { precision, scale } => {
-            decimal(reader.number()?, *precision, *scale).map_err(Problem::new)
+            decimal(reader.number()?, *precision, *scale).map_err(|error| Problem::new(error.to_string()))
         }
         SqlType::Boolean | SqlType::Bytes => {
             reader.number()?;
@@ -187,7 +187,7 @@ fn number(kind: &SqlType, reader: &mut Reader<'_>) -> Result<Value, Problem> {
                 Some(whole) => whole,
                 None => whole_part(reader.number()?)?,
             };
-            from_bigint(kind, whole).map_err(Problem::new)
+            from_bigint(kind, whole).map_err(|error| Problem::new(error.to_string()))
         }
     }
 }

@@ -49,7 +49,7 @@ impl Message {
 
     /// Reads a value from its message, which may be in several parts.
     pub(super) fn read(&self, parts: &[Part<'_>]) -> Result<Value, FormatError> {
-        assembled(&self.kind, self.read_fields(parts)?).map_err(FormatError::Data)
+        assembled(&self.kind, self.read_fields(parts)?)
     }
 
     /// Reads a value for each field.
@@ -72,7 +72,7 @@ impl Message {
 }
 
 /// Makes a value of the fields of its message.
-fn assembled(kind: &SqlType, mut fields: Vec<Value>) -> Result<Value, String> {
+fn assembled(kind: &SqlType, mut fields: Vec<Value>) -> Result<Value, FormatError> {
     let field = |index: usize| fields.get(index).and_then(Value::as_bigint).unwrap_or_default();
     let milliseconds =
         |seconds: i64, nanos: i64| seconds.checked_mul(1_000)?.checked_add(nanos / NANOSECONDS);
@@ -83,12 +83,12 @@ fn assembled(kind: &SqlType, mut fields: Vec<Value>) -> Result<Value, String> {
         SqlType::Date => days(field(0), field(1), field(2)),
         SqlType::Decimal { precision, scale } => {
             let unscaled = if let Some(Value::Bytes(bytes)) = fields.first() { whole(bytes) } else { None };
-            let unscaled = unscaled.ok_or("the number has more than 38 digits")?;
+            let unscaled = unscaled.ok_or(FormatError::TooManyDigits)?;
             return decimal(&format!("{unscaled}E{}", -field(2)), *precision, *scale);
         }
         _ => return Ok(fields.swap_remove(0)),
     };
-    from_bigint(kind, number.ok_or_else(|| format!("{fields:?} is no {kind}"))?)
+    from_bigint(kind, number.ok_or_else(|| FormatError::InvalidMessage { kind: kind.clone() })?)
 }
 
 /// Returns the values of the fields of a value's message.

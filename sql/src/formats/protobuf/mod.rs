@@ -22,6 +22,7 @@ mod scalar;
 mod wire;
 
 use super::{Features, Format, FormatError, RowFormat};
+use crate::formats::SchemaError;
 use crate::schema::{Column, SqlType, StructField};
 use crate::value::Value;
 use message::Message;
@@ -49,9 +50,7 @@ pub(super) const FORMAT: Format = Format {
         };
         let message = match columns {
             [Column { kind: SqlType::Array(_) | SqlType::Map(..), .. }] if options.is_unwrapped => {
-                return Err(
-                    "PROTOBUF format does not support ARRAY and MAP types outside of a message".to_owned()
-                );
+                return Err(SchemaError::ProtobufUnwrapped);
             }
             [only] if options.is_unwrapped => Message::new(&only.kind, nulls),
             _ => {
@@ -70,23 +69,17 @@ pub(super) const FORMAT: Format = Format {
 ///
 /// # Errors
 /// A message if Protobuf lacks one of their types.
-pub(crate) fn messages(columns: &[Column]) -> Result<(String, Box<dyn RowFormat>), String> {
+pub(crate) fn messages(columns: &[Column]) -> Result<(String, Box<dyn RowFormat>), SchemaError> {
     let rows = (FORMAT.make)(columns, &super::FormatOptions::default())?;
     Ok((declaration::declaration(columns), rows))
 }
 
-fn check(kind: &SqlType) -> Result<(), String> {
+fn check(kind: &SqlType) -> Result<(), SchemaError> {
     match kind {
-        SqlType::Map(key, _) if **key != SqlType::String => {
-            Err("PROTOBUF format only supports MAP types with STRING keys. \
-             See https://github.com/confluentinc/ksql/issues/6177."
-                .to_owned())
-        }
+        SqlType::Map(key, _) if **key != SqlType::String => Err(SchemaError::ProtobufMapKey),
         SqlType::Map(_, inside) | SqlType::Array(inside) => match &**inside {
             // Nothing is repeated twice.
-            SqlType::Map(..) | SqlType::Array(_) => Err(format!(
-                "PROTOBUF format only supports ARRAY and MAP types in a STRUCT, not in each other: {kind}"
-            )),
+            SqlType::Map(..) | SqlType::Array(_) => Err(SchemaError::ProtobufNesting { kind: kind.clone() }),
             inside => check(inside),
         },
         SqlType::Struct(fields) => fields.iter().try_for_each(|field| check(&field.kind)),

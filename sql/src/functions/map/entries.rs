@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use super::MAP;
+use crate::expressions::AnalysisError;
 use crate::functions::signature::{Body, Function, Outcome, Overload, Parameter, ParameterKind, Returned};
 use crate::schema::{SqlType, StructField};
 use crate::value::Value;
@@ -17,9 +18,9 @@ pub(super) const ENTRIES: Function = Function {
     )],
 };
 
-fn returned(arguments: &[SqlType]) -> Result<SqlType, String> {
+fn returned(arguments: &[SqlType]) -> Result<SqlType, AnalysisError> {
     let [SqlType::Map(key, value), ..] = arguments else {
-        return Err("ENTRIES takes a map".to_owned());
+        return Err(AnalysisError::new("ENTRIES takes a map"));
     };
     let field = |name: &str, kind: &SqlType| StructField { name: name.into(), kind: kind.clone() };
     Ok(SqlType::Array(Box::new(SqlType::Struct(vec![field("K", key), field("V", value)]))))

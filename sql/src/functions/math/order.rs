@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 
 use super::super::overload::mismatch;
 use super::super::signature::{Body, Outcome, Overload, Parameter, ParameterKind, Returned};
+use crate::expressions::AnalysisError;
 use crate::schema::SqlType;
 use crate::value::Value;
 
@@ -36,7 +37,7 @@ pub(super) const fn overloads(body: fn(&[Value]) -> Outcome) -> [Overload; 9] {
 }
 
 /// Returns the decimal type that all arguments fit into.
-fn widest(arguments: &[SqlType]) -> Result<SqlType, String> {
+fn widest(arguments: &[SqlType]) -> Result<SqlType, AnalysisError> {
     let (mut whole, mut scale) = (0, 0);
     for argument in arguments {
         if let SqlType::Decimal { precision, scale: digits } = argument {

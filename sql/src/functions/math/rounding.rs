@@ -4,6 +4,7 @@ use tidemill_text::NumberText;
 
 use super::super::overload::{mismatch, type_of_first};
 use super::super::signature::{Body, Outcome, Overload, Parameter, ParameterKind, Returned};
+use crate::expressions::AnalysisError;
 use crate::schema::SqlType;
 use crate::value::{Decimal, DecimalError, Rounding, Value};
 
@@ -41,12 +42,12 @@ pub(super) const fn to_places(body: fn(&[Value]) -> Outcome) -> [Overload; 6] {
     ]
 }
 
-fn whole_decimal(arguments: &[SqlType]) -> Result<SqlType, String> {
+fn whole_decimal(arguments: &[SqlType]) -> Result<SqlType, AnalysisError> {
     match arguments {
         [SqlType::Decimal { precision, scale }] if precision > scale => {
             Ok(SqlType::Decimal { precision: precision - scale, scale: 0 })
         }
-        _ => Err("DECIMAL precision must be >= 1: 0".to_owned()),
+        _ => Err(AnalysisError::new("DECIMAL precision must be >= 1: 0")),
     }
 }
 

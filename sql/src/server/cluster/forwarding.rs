@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::{Map, Value as Json, json};
 use tidemill_http::{Client, Method, Timeouts};
 
-use crate::engine::{AnswerRow, Pages};
+use crate::engine::{AnswerRow, Pages, QueryError};
 use crate::server::access::Caller;
 use crate::server::request::Request;
 
@@ -50,18 +50,14 @@ fn post(client: &Client, url: &str, caller: &Caller, body: &Json) -> tidemill_ht
 }
 
 /// Reads a row as another server writes it: an array in JSON, or an object with a message of Protobuf.
-fn row(line: &str, in_messages: bool) -> Result<AnswerRow, String> {
+fn row(line: &str, in_messages: bool) -> Option<AnswerRow> {
     if !in_messages {
-        return if line.starts_with('[') {
-            Ok(AnswerRow::Written(line.to_owned()))
-        } else {
-            Err(line.to_owned())
-        };
+        return line.starts_with('[').then(|| AnswerRow::Written(line.to_owned()));
     }
     // It is a part of an array.
     let part = serde_json::from_str::<Json>(line.trim_end_matches([',', ']']));
     let message = part.as_ref().ok().and_then(|part| part.pointer("/row/protobufBytes"));
-    message.map(|message| AnswerRow::Written(message.to_string())).ok_or_else(|| line.to_owned())
+    message.map(|message| AnswerRow::Written(message.to_string()))
 }
 
 /// Returns the rows that another server has for a query of the table in this topic, in these partitions: [`PARTITIONS`] or [`COPIES`].
@@ -70,7 +66,7 @@ pub(crate) fn rows(
     request: &Request,
     topic: &str,
     (name, partitions): (&str, &BTreeSet<i32>),
-) -> Result<Pages, String> {
+) -> Result<Pages, QueryError> {
     let mut properties: Map<String, Json> =
         request.properties.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect();
     properties.insert(IS_FORWARDED.to_owned(), topic.into());
@@ -82,8 +78,7 @@ pub(crate) fn rows(
     let form = if in_messages { "vnd.ksql.v1+protobuf" } else { "vnd.ksqlapi.delimited.v1" };
     let url = format!("http://{host}/query-stream");
     let host = host.to_owned();
-    let failed =
-        move |reason: String| format!("{host} has a part of the table and does not answer: {reason}");
+    let failed = move |reason: String| QueryError::RemoteServer { host: host.clone(), reason };
     let mut timeouts = Timeouts::default();
     timeouts.connect = Some(CONNECT_TIMEOUT);
     timeouts.response = Some(TIMEOUT);
@@ -100,11 +95,13 @@ pub(crate) fn rows(
     let mut lines = BufReader::new(answer).lines().skip(1);
     Ok(Box::new(std::iter::from_fn(move || {
         let read = lines.by_ref().take(PAGE);
-        let row = |line: std::io::Result<String>| row(&line.map_err(|error| error.to_string())?, in_messages);
-        let page: Result<Vec<AnswerRow>, String> = read.map(row).collect();
-        match page {
+        let row = |line: std::io::Result<String>| {
+            let line = line.map_err(|error| failed(error.to_string()))?;
+            row(&line, in_messages).ok_or_else(|| failed(line))
+        };
+        match read.map(row).collect::<Result<Vec<AnswerRow>, QueryError>>() {
             Ok(page) if page.is_empty() => None,
-            page => Some(page.map_err(&failed)),
+            page => Some(page),
         }
     })))
 }

@@ -8,6 +8,7 @@ use crate::server::cluster::membership::{TERMINATE, TERMINATED};
 use crate::server::context::ServerContext;
 use crate::server::keys::full_name;
 use crate::server::persistent::rebuilds::CHANGE_OVER;
+use crate::server::processing_log;
 use crate::server::request::{Request, RequestError};
 use parking_lot::{Condvar, Mutex};
 use serde_json::Value as Json;

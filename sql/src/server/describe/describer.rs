@@ -129,7 +129,10 @@ impl Describer {
                         "Query with id:{id} does not exist, use SHOW QUERIES to view the full set of queries."
                     ))
                 })?;
-                let described = self.query_describer.query_description(id, started).map_err(failed)?;
+                let described = self
+                    .query_describer
+                    .query_description(id, started)
+                    .map_err(|error| failed(error.to_string()))?;
                 // What cannot be found out, because a topic is gone for example, is a reason as well.
                 let reasons = self.diagnostics.silence_of_writer(id, started);
                 let reasons = warnings(reasons.unwrap_or_else(|error| vec![error.to_string()]));

@@ -62,8 +62,10 @@ impl Listings {
             Shown::Queries => {
                 let progress = warnings(self.rebuilds.rebuild_progress(session, None));
                 if is_extended {
-                    let described =
-                        self.query_describer.query_descriptions(session).map_err(RequestError::Failed)?;
+                    let described = self
+                        .query_describer
+                        .query_descriptions(session)
+                        .map_err(|error| RequestError::Failed(error.to_string()))?;
                     let described = json!({ "queryDescriptions": described, "warnings": progress });
                     return Ok(entity("query_descriptions", text, described));
                 }

@@ -9,7 +9,9 @@ use super::describer::{entity, field, kind_json, warnings};
 use super::diagnostics::Diagnostics;
 use crate::analyzer::{TransientQuery, transient_query};
 use crate::ast::{Query, Statement};
-use crate::engine::{Problems, Session, StartedQuery, asked_topology, describe, push_topology};
+use crate::engine::{
+    LoweringError, Problems, Session, StartedQuery, asked_topology, describe, push_topology,
+};
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::plan::explain;
@@ -58,7 +60,7 @@ impl QueryDescriber {
     ///
     /// # Errors
     /// None: each was planned before.
-    pub(crate) fn query_descriptions(&self, session: &Session) -> Result<Vec<Json>, String> {
+    pub(crate) fn query_descriptions(&self, session: &Session) -> Result<Vec<Json>, LoweringError> {
         session.started().iter().map(|(id, started)| self.query_description(id, started)).collect()
     }
 
@@ -66,7 +68,7 @@ impl QueryDescriber {
     ///
     /// # Errors
     /// What the analyser should have refused.
-    pub(crate) fn query_description(&self, id: &str, started: &StartedQuery) -> Result<Json, String> {
+    pub(crate) fn query_description(&self, id: &str, started: &StartedQuery) -> Result<Json, LoweringError> {
         let query = &started.query;
         let (topology, _) = asked_topology(Problems::of(id), query, started.only_keeps, None)?;
         let sink = (!started.only_keeps).then_some(&query.sink);
@@ -116,7 +118,11 @@ impl QueryDescriber {
                 })?;
                 let consequence =
                     changed.rebuild_consequence(statement).or_else(|| session.consequence(statement));
-                (self.query_description(id, started).map_err(AnalysisError::new)?, consequence)
+                (
+                    self.query_description(id, started)
+                        .map_err(|error| AnalysisError::new(error.to_string()))?,
+                    consequence,
+                )
             }
             _ => return Err(AnalysisError::new("The provided statement does not run a ksql query")),
         };
@@ -138,8 +144,8 @@ impl QueryDescriber {
         let Some((open, watch)) = open.as_ref().and_then(|open| Some((open, open.watch.as_ref()?))) else {
             return Ok(None);
         };
-        let described =
-            describe_transient(&watch.query, session, &open.text).map_err(RequestError::Failed)?;
+        let described = describe_transient(&watch.query, session, &open.text)
+            .map_err(|error| RequestError::Failed(error.to_string()))?;
         let reasons = warnings(self.diagnostics.silence(open, watch)?);
         let explained = json!({ "queryDescription": described, "warnings": reasons });
         Ok(Some(entity("queryDescription", text, explained)))
@@ -148,11 +154,16 @@ impl QueryDescriber {
 
 fn explain_transient(query: &Query, session: &Session, text: &str) -> Result<Json, AnalysisError> {
     let planned = transient_query(query, session.catalog())?;
-    describe_transient(&Arc::new(planned), session, text).map_err(AnalysisError::new)
+    describe_transient(&Arc::new(planned), session, text)
+        .map_err(|error| AnalysisError::new(error.to_string()))
 }
 
 /// Describes a query whose rows go to whoever asks.
-fn describe_transient(planned: &Arc<TransientQuery>, session: &Session, text: &str) -> Result<Json, String> {
+fn describe_transient(
+    planned: &Arc<TransientQuery>,
+    session: &Session,
+    text: &str,
+) -> Result<Json, LoweringError> {
     const ID: &str = "transient";
     let (rows, _) = tokio::sync::mpsc::channel(1);
     let topology = push_topology(Problems::of(ID), planned, &session.defaults().for_queries, rows)?;

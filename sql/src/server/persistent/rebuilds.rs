@@ -151,7 +151,7 @@ impl Rebuilds {
                 continue;
             }
             let running = self.persistent.get(id);
-            let problem = running.and_then(|running| running.kept().err().map(str::to_owned));
+            let problem = running.and_then(|running| running.kept().err().map(ToString::to_string));
             let state = match problem {
                 Some(problem) => format!("it does not start: {problem}"),
                 // Whoever wants to end it has to find it, whatever has become of its inputs.

@@ -14,7 +14,7 @@ use tidemill_streams::{
 
 use super::query_errors::QueryErrors;
 use crate::ast::SourceKind;
-use crate::engine::{KeptTable, Problems, SharedRows, StartedQuery, Tally, asked_topology};
+use crate::engine::{KeptTable, Problems, QueryError, SharedRows, StartedQuery, Tally, asked_topology};
 use crate::plan::Node;
 use crate::server::config::SqlServerConfig;
 use crate::server::keys;
@@ -43,7 +43,7 @@ pub(crate) struct Host<'a> {
 pub(crate) struct RunningQuery {
     pub(crate) started: StartedQuery,
     config: Option<StreamsConfig>,
-    application: Result<Application, String>,
+    application: Result<Application, QueryError>,
     /// The table that others may ask for.
     kept: Option<KeptTable>,
     problems: Problems,
@@ -239,23 +239,25 @@ impl RunningQuery {
                 errors.watch(&mut streams, &problems, sink, fails_at_refusals);
                 (topology, kept, streams)
             }
-            (made, streams) => {
-                let error = made.err().or_else(|| streams.err().map(|error| error.to_string()));
-                let error = error.unwrap_or_default();
-                errors.add(&error, "UNKNOWN");
-                return Self { started, config: None, application: Err(error), kept: None, problems, errors };
-            }
+            (Err(error), _) => return Self::failed(started, problems, error.into()),
+            (_, Err(error)) => return Self::failed(started, problems, error.into()),
         };
         let application = run(&topology, &streams, admin, &started);
         match &application {
             Ok(application) if started.is_paused => application.pause(),
             Ok(_) => {}
             Err(error) => {
-                tracing::warn!(query = id, error, "a query does not start");
-                errors.add(error, "UNKNOWN");
+                tracing::warn!(query = id, %error,  "a query does not start");
+                errors.add(&error.to_string(), "UNKNOWN");
             }
         }
         Self { started, config: Some(streams), application, kept, problems, errors }
+    }
+
+    fn failed(started: StartedQuery, problems: Problems, error: QueryError) -> Self {
+        let errors = QueryErrors::default();
+        errors.add(&error.to_string(), "UNKNOWN");
+        Self { started, config: None, application: Err(error), kept: None, problems, errors }
     }
 
     /// Says whether it did not start.
@@ -289,15 +291,15 @@ impl RunningQuery {
     ///
     /// # Errors
     /// Why it did not start.
-    pub(crate) fn application(&self) -> Result<&Application, &str> {
-        self.application.as_ref().map_err(String::as_str)
+    pub(crate) fn application(&self) -> Result<&Application, &QueryError> {
+        self.application.as_ref()
     }
 
     /// Returns the table that it keeps, and the application that has it.
     ///
     /// # Errors
     /// Why it did not start.
-    pub(crate) fn kept(&self) -> Result<Option<(&KeptTable, &Application)>, &str> {
+    pub(crate) fn kept(&self) -> Result<Option<(&KeptTable, &Application)>, &QueryError> {
         let application = self.application()?;
         Ok(self.kept.as_ref().map(|kept| (kept, application)))
     }
@@ -345,19 +347,21 @@ fn run(
     streams: &StreamsConfig,
     admin: &BlockingAdmin,
     started: &StartedQuery,
-) -> Result<Application, String> {
+) -> Result<Application, QueryError> {
     let (plan, sink) = (&started.query.plan, &started.query.sink);
     let skipped = skipped_topics(plan, &started.properties);
     if let Some(rebuild) = &started.rebuild {
         // Its name has the number of the statement, which nobody knew before.
         let topic = NeededTopic::of(sink, &rebuild.properties, plan.sources().first().copied());
-        topic.provide(admin, &started.text).map_err(|error| error.to_string())?;
+        topic
+            .provide(admin, &started.text)
+            .map_err(|error| QueryError::SinkTopic { reason: error.to_string() })?;
     }
     // A table is all of its topic.
     if !skipped.is_empty() && !started.only_keeps {
-        skip_to_end(admin, &streams.application_id, &skipped).map_err(|error| error.to_string())?;
+        skip_to_end(admin, &streams.application_id, &skipped)?;
     }
-    Application::start(topology, streams).map_err(|error| error.to_string())
+    Ok(Application::start(topology, streams)?)
 }
 
 #[cfg(test)]

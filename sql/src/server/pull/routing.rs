@@ -18,7 +18,7 @@ use tokio::task::block_in_place;
 
 use super::table_rows::Begun;
 use crate::analyzer::TransientQuery;
-use crate::engine::{KeptTable, Pages, PullRules, STORE, pull};
+use crate::engine::{KeptTable, Pages, PullRules, QueryError, STORE, pull};
 use crate::server::cluster::forwarding::{self, COPIES, PARTITIONS};
 use crate::server::request::Request;
 
@@ -48,7 +48,7 @@ impl SharedTable<'_> {
     ///
     /// # Errors
     /// Why they cannot be read, or which server does not answer.
-    pub(crate) fn begin(&self) -> Result<Begun, String> {
+    pub(crate) fn begin(&self) -> Result<Begun, QueryError> {
         let copies = forwarding::asked_partitions(self.request, COPIES);
         if !copies.is_empty() {
             return self.copies(&copies);
@@ -64,7 +64,7 @@ impl SharedTable<'_> {
             return Ok(begun);
         }
         // Looked up afterwards: what has come here since is not read yet, and what has gone since is not read again.
-        let locations = self.application.store_locations(STORE).map_err(|error| error.to_string())?;
+        let locations = self.application.store_locations(STORE)?;
         let is_known = self.application.hosts().iter().any(|host| host.endpoint == self.own);
         let mut missing = Parts::new();
         for KeyLocation { partition, host, .. } in &locations {
@@ -75,12 +75,12 @@ impl SharedTable<'_> {
             }
         }
         if self.request.must_not_wait && !missing.is_empty() {
-            return Err(format!("{} does not have the whole table", self.own));
+            return Err(QueryError::NotLocal { server: self.own.to_owned() });
         }
         let (owners, others): (Parts<'_>, Parts<'_>) =
             missing.into_iter().partition(|(host, _)| rest.owners.contains(*host));
         // Rows that are not counted are read as they are taken: one server that is slow holds up no other.
-        let begin: fn(Pages) -> Result<Begun, String> =
+        let begin: fn(Pages) -> Result<Begun, QueryError> =
             if rest.whole == usize::MAX { |pages| Ok(Begun::later(pages)) } else { Begun::of };
         for parts in [owners, others] {
             if parts.is_empty() || begun.count() >= rest.whole {
@@ -90,7 +90,7 @@ impl SharedTable<'_> {
                 match answer {
                     // The group knows this server by the address that it had before it was started again.
                     Err(reason) if !is_known => {
-                        tracing::debug!(reason, "an address of the past does not answer");
+                        tracing::debug!(%reason, "an address of the past does not answer");
                     }
                     answer => begun.add(answer?),
                 }
@@ -104,8 +104,8 @@ impl SharedTable<'_> {
         &self,
         parts: &Parts<'_>,
         locations: &[KeyLocation],
-        begin: fn(Pages) -> Result<Begun, String>,
-    ) -> Vec<Result<Begun, String>> {
+        begin: fn(Pages) -> Result<Begun, QueryError>,
+    ) -> Vec<Result<Begun, QueryError>> {
         let ask = |host: &str, partitions: &BTreeSet<i32>| {
             let pages = if host == self.own {
                 self.due(partitions)
@@ -117,15 +117,15 @@ impl SharedTable<'_> {
         std::thread::scope(|scope| {
             let asked: Vec<_> =
                 parts.iter().map(|(host, partitions)| scope.spawn(move || ask(host, partitions))).collect();
-            let answers = asked.into_iter().map(|asked| {
-                asked.join().unwrap_or_else(|_| Err("a thread that asks another server has ended".to_owned()))
-            });
+            let answers = asked
+                .into_iter()
+                .map(|asked| asked.join().unwrap_or_else(|_| Err(QueryError::ForwardingPanicked)));
             answers.collect()
         })
     }
 
     /// Begins to read partitions that the group has given to this server, once they are here: whoever had them gives them up first.
-    fn due(&self, partitions: &BTreeSet<i32>) -> Result<Pages, String> {
+    fn due(&self, partitions: &BTreeSet<i32>) -> Result<Pages, QueryError> {
         for _ in 0..LOOKS {
             let open = self.application.open_partitions(STORE);
             if partitions.iter().all(|partition| open.contains(partition)) {
@@ -145,7 +145,7 @@ impl SharedTable<'_> {
             }
             block_in_place(|| std::thread::sleep(PAUSE));
         }
-        Err(format!("a part of the table has not come to {} yet: ask again", self.own))
+        Err(QueryError::PartitionMoving { server: self.own.to_owned() })
     }
 
     /// Begins to read partitions for a server that does not answer: what has come here meanwhile, and copies, here or where they are
@@ -153,9 +153,9 @@ impl SharedTable<'_> {
     fn stand_in(
         &self,
         partitions: &BTreeSet<i32>,
-        reason: String,
+        reason: QueryError,
         locations: &[KeyLocation],
-    ) -> Result<Begun, String> {
+    ) -> Result<Begun, QueryError> {
         if !self.rules.reads_copies {
             return Err(reason);
         }
@@ -188,9 +188,9 @@ impl SharedTable<'_> {
     }
 
     /// Begins to read partitions that are followed here, or in use by now.
-    fn copies(&self, partitions: &BTreeSet<i32>) -> Result<Begun, String> {
+    fn copies(&self, partitions: &BTreeSet<i32>) -> Result<Begun, QueryError> {
         if let Some(missing) = partitions.difference(&self.there()).next() {
-            return Err(format!("{} has no copy of partition {missing} that is new enough", self.own));
+            return Err(QueryError::NoStandby { server: self.own.to_owned(), missing: *missing });
         }
         let (pages, _) =
             pull(self.query, (self.kept, self.application), self.rules, partitions, &self.request.tally)?;

@@ -19,8 +19,8 @@ use super::routing::SharedTable;
 use crate::analyzer::TransientQuery;
 use crate::batch::History;
 use crate::catalog::Source;
-use crate::engine::PullRules;
 use crate::engine::{AnswerRow, Pages, TopicScan};
+use crate::engine::{PullRules, QueryError};
 use crate::server::cluster::forwarding;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
@@ -46,7 +46,7 @@ pub(super) struct Begun {
 
 impl Begun {
     /// Reads the first rows of a server.
-    pub(crate) fn of(pages: Pages) -> Result<Self, String> {
+    pub(crate) fn of(pages: Pages) -> Result<Self, QueryError> {
         let mut pages = pages.peekable();
         let mut begun = Self { rows: pages.next().transpose()?.unwrap_or_default(), rest: Vec::new() };
         if pages.peek().is_some() {
@@ -109,7 +109,7 @@ async fn hand_out(mut pages: Pages, rows: mpsc::Sender<AnswerRow>) {
                 pages = rest;
                 page
             }
-            Ok((Some(Err(reason)), _)) => break reason,
+            Ok((Some(Err(reason)), _)) => break reason.to_string(),
             Err(error) => break error.to_string(),
         };
         match send(&rows, page).await {
@@ -143,15 +143,15 @@ impl PullQueries {
         query: &Arc<TransientQuery>,
         source: &Source,
         (properties, request): (&Properties, &Request),
-    ) -> Result<mpsc::Receiver<AnswerRow>, String> {
-        let moved =
-            || format!("The `{}` table changes over to what a rebuild has made: ask again.", source.name);
+    ) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
+        let moved = || QueryError::CuttingOver { name: source.name.to_string() };
         let asked_topic = forwarding::asked_topic(request);
         if asked_topic.is_some_and(|topic| *topic != *source.topic.name) {
             return Err(moved());
         }
         let keeper = self.persistent.keeper(source);
-        let kept = keeper.as_ref().map(|running| running.kept()).transpose()?.flatten();
+        let kept = keeper.as_ref().map(|running| running.kept()).transpose();
+        let kept = kept.map_err(|error| QueryError::NotStarted { reason: error.to_string() })?.flatten();
         let rules = self.rules(properties);
         // Other servers ask for parts of tables that are kept.
         let may_read_topic = self.context.config.answers_full_sql && rules.allows_scans;
@@ -160,20 +160,17 @@ impl PullQueries {
         }
         let (kept, application) = kept.ok_or_else(|| {
             let name = &source.name;
-            format!(
-                "The `{name}` table isn't queryable. To derive a queryable table, you can do 'CREATE TABLE QUERYABLE_{name} AS SELECT * \
-                 FROM {name}'. See https://cnfl.io/queries for more info."
-            )
+            QueryError::NotQueryable { name: name.to_string() }
         })?;
         if let Some(keeper) = &keeper {
             let name = &source.name;
             if let Some(error) = keeper.lasting_error() {
-                let message = format!("The query that maintains `{name}` is failing: {error}");
+                let message = QueryError::MaintainerFailing { name: name.to_string(), error };
                 // Its state would pass for a current copy of the database, or is not open.
                 if source.has_change_events() || application.state() == ApplicationState::Starting {
                     return Err(message);
                 }
-                request.inherited.note(&message);
+                request.inherited.note(&message.to_string());
             }
             for warning in keeper.tally().warnings() {
                 request.inherited.note(&format!("in the query that maintains `{name}`, {warning}"));
@@ -184,7 +181,7 @@ impl PullQueries {
             state = block_in_place(|| application.wait_until_running(START_TIMEOUT));
         }
         if state == ApplicationState::Starting {
-            return Err(format!("The `{}` table is being restored: ask again later.", source.name));
+            return Err(QueryError::Restoring { name: source.name.to_string() });
         }
         let table = SharedTable {
             query,
@@ -209,32 +206,32 @@ impl PullQueries {
         query: &Arc<TransientQuery>,
         source: &Source,
         request: &Request,
-    ) -> Result<Pages, String> {
+    ) -> Result<Pages, QueryError> {
         let problems = self.persistent.problems_of("pull query", &query.plan, request);
-        let scan = TopicScan::of(&problems, query)?.ok_or("Pull queries don't support this.")?;
-        let mut ends =
-            ends(&self.context.admin, &[&*source.topic.name]).map_err(|error| error.to_string())?;
+        let scan = TopicScan::of(&problems, query)?.ok_or(QueryError::UnsupportedPull)?;
+        let mut ends = ends(&self.context.admin, &[&*source.topic.name])?;
         let consumer = self
             .context
             .config
             .consumer(&self.commands.properties(&request.properties))
-            .and_then(Consumer::connect)
-            .map_err(|error| error.to_string())?;
+            .and_then(Consumer::connect)?;
         begin(&consumer, &ends, false)?;
         ends.retain(|_, end| *end > 0);
         let memory = self.engine.memory();
         let take_memory = |bytes: usize| {
-            if request.is_abandoned() { Err("nobody waits for it".to_owned()) } else { memory(bytes) }
+            if request.is_abandoned() { Err(QueryError::Abandoned) } else { memory(bytes) }
         };
         let latest = self.engine.wait_for(scan.latest(consumer, ends, &take_memory));
-        let latest = latest
-            .map_err(|reason| format!("The `{}` table is read from its topic: {reason}", source.name))?;
+        let latest = latest.map_err(|reason| QueryError::TopicScan {
+            name: source.name.to_string(),
+            reason: Box::new(reason),
+        })?;
         let mut rows = latest.into_iter();
         Ok(Box::new(std::iter::from_fn(move || {
             // The memory is taken until there are no more rows.
             let _ = &memory;
             let page: Vec<AnswerRow> = rows.by_ref().take(ROWS).collect();
-            (!page.is_empty()).then_some(Ok::<_, String>(page))
+            (!page.is_empty()).then_some(Ok(page))
         })))
     }
 

@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 use tidemill_access::{Operation, Resource};
 
 use super::connectors::ConnectorStatements;
+use super::guarantee::with_default_guarantee;
 use super::inference::ColumnInference;
 use super::inserts::Inserts;
 use super::settings;
@@ -14,6 +15,7 @@ use super::topics::{NeededTopic, find, partitions};
 use crate::analyzer::admit_statement;
 use crate::ast::{CreateSourceAs, SourceKind, Statement};
 use crate::engine::{ExecutedStatement, InsertedRecord, Session, SqlError};
+use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::schema::quoted;
 use crate::server::access::{Caller, sources};
@@ -201,7 +203,10 @@ impl StatementExecutor {
         }
         let deleted = match statement {
             Statement::DropSource { name, deletes_topic: true, .. } => {
-                let refused = |message| RequestError::Statement { message, text: parsed.text.to_string() };
+                let refused = |AnalysisError { message, .. }| RequestError::Statement {
+                    message,
+                    text: parsed.text.to_string(),
+                };
                 deleted_topic(name, session).map_err(refused).map_err(placed)?
             }
             _ => None,
@@ -231,7 +236,8 @@ impl StatementExecutor {
             (ExecutedStatement::Done, None) => Ok(Step::Nothing),
             (ExecutedStatement::Done, Some(id)) => {
                 let topic = needed_topic(statement, session);
-                let command = Command::new(&parsed.text, properties.clone());
+                let command =
+                    Command::new(&parsed.text, with_default_guarantee(statement, session, properties));
                 let consequence = session.rebuild_consequence(statement).or(consequence);
                 Ok(Step::Log { id, command, topic, deleted, consequence })
             }
@@ -355,10 +361,10 @@ impl StatementExecutor {
 ///
 /// # Errors
 /// Why it has to stay, in the words of ksqlDB.
-fn deleted_topic(name: &str, session: &Session) -> Result<Option<String>, String> {
+fn deleted_topic(name: &str, session: &Session) -> Result<Option<String>, AnalysisError> {
     let Some(source) = session.catalog().source(name) else { return Ok(None) };
     if source.is_read_only {
-        return Err(format!("Cannot delete topic for read-only source: {name}"));
+        return Err(AnalysisError::new(format!("Cannot delete topic for read-only source: {name}")));
     }
     let topic = &source.topic.name;
     let others = session.catalog().sources().filter(|other| other.name != source.name);
@@ -368,7 +374,9 @@ fn deleted_topic(name: &str, session: &Session) -> Result<Option<String>, String
         return Ok(Some(topic.to_string()));
     }
     let others = others.join(", ");
-    Err(format!("Refusing to delete topic. Found other data sources ({others}) using topic {topic}"))
+    Err(AnalysisError::new(format!(
+        "Refusing to delete topic. Found other data sources ({others}) using topic {topic}"
+    )))
 }
 
 /// Returns the topic that a statement needs, which `session` has executed.
@@ -404,7 +412,7 @@ mod tests {
                  CREATE SOURCE STREAM c (v INT) WITH (kafka_topic='u', value_format='JSON');",
             )
             .unwrap();
-        let refused = |name: &str| deleted_topic(name, &session).unwrap_err();
+        let refused = |name: &str| deleted_topic(name, &session).unwrap_err().message;
         assert!(refused("A").ends_with("Found other data sources (B) using topic t"), "{}", refused("A"));
         assert_eq!(refused("C"), "Cannot delete topic for read-only source: C");
         session.execute("DROP STREAM b;").unwrap();

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_access::{Operation, Resource};
-use tidemill_client::{Consumer, OffsetSpec, Properties};
+use tidemill_client::{AdminError, Consumer, OffsetSpec, Properties};
 
 use super::topics::find;
 use crate::ast::{CreateSource, ExpressionKind, SourceKind, Statement};
 use crate::engine::Session;
+use crate::formats::FormatError;
 use crate::formats::debezium;
 use crate::parser::ParsedStatement;
 use crate::schema::{Column, Namespace, quoted};
@@ -46,6 +47,28 @@ fn inferred_topic<'a>(create: &'a CreateSource, session: &Session) -> Option<&'a
     let is_inferred =
         create.columns.is_empty() && format.eq_ignore_ascii_case(debezium::NAME) && !is_needless;
     property(create, "KAFKA_TOPIC").filter(|_| is_inferred)
+}
+
+/// Why columns cannot be inferred from a topic.
+#[derive(Debug, thiserror::Error)]
+enum InferenceError {
+    #[error("a headless server would infer them anew at each start; declare the columns")]
+    Headless,
+    #[error("its records have no key fields; give the source table a primary key, or create a stream")]
+    NoKey,
+    #[error("it has no recent row. Write a row to the source table, or declare the columns.")]
+    NoRecord,
+    #[error(
+        "it does not exist. A connector creates the topic with the table's first row; SHOW TOPICS lists the topics. For an empty \
+             table, declare the columns and PARTITIONS."
+    )]
+    NoTopic,
+    #[error(transparent)]
+    Format(#[from] FormatError),
+    #[error(transparent)]
+    Admin(#[from] AdminError),
+    #[error("{0}")]
+    Read(Box<dyn std::error::Error>),
 }
 
 /// Completes `CREATE` statements that declare no columns.
@@ -85,20 +108,15 @@ impl ColumnInference {
     }
 
     /// Returns the texts of the column list and of `COLUMN_TYPES`.
-    fn columns_of(&self, topic: &str, kind: SourceKind) -> Result<(String, String), String> {
+    fn columns_of(&self, topic: &str, kind: SourceKind) -> Result<(String, String), InferenceError> {
         if self.context.is_headless() {
-            return Err(
-                "a headless server would infer them anew at each start; declare the columns".to_owned()
-            );
+            return Err(InferenceError::Headless);
         }
         let sample = self.await_record(topic)?;
         let (columns, types) = debezium::infer_columns(sample.key.as_deref(), &sample.value)?;
         let is_key = |column: &Column| column.namespace == Namespace::Key;
         if kind == SourceKind::Table && !columns.iter().any(is_key) {
-            return Err(
-                "its records have no key fields; give the source table a primary key, or create a stream"
-                    .to_owned(),
-            );
+            return Err(InferenceError::NoKey);
         }
         let constraint = if kind == SourceKind::Table { " PRIMARY KEY" } else { " KEY" };
         let declared = |column: &Column| {
@@ -116,22 +134,16 @@ impl ColumnInference {
     }
 
     /// Returns the newest record, waiting for a connector that has just started.
-    fn await_record(&self, topic: &str) -> Result<Sample, String> {
+    fn await_record(&self, topic: &str) -> Result<Sample, InferenceError> {
         let mut exists = false;
         for _ in 0..MAX_WAITS {
-            exists = find(&self.context.admin, topic).map_err(|error| error.to_string())?.is_some();
-            if exists && let Some(sample) = self.newest_record(topic).map_err(|error| error.to_string())? {
+            exists = find(&self.context.admin, topic)?.is_some();
+            if exists && let Some(sample) = self.newest_record(topic).map_err(InferenceError::Read)? {
                 return Ok(sample);
             }
             std::thread::sleep(POLL);
         }
-        Err(if exists {
-            "it has no recent row. Write a row to the source table, or declare the columns.".to_owned()
-        } else {
-            "it does not exist. A connector creates the topic with the table's first row; SHOW TOPICS lists the topics. For an empty \
-             table, declare the columns and PARTITIONS."
-                .to_owned()
-        })
+        Err(if exists { InferenceError::NoRecord } else { InferenceError::NoTopic })
     }
 
     fn newest_record(&self, topic: &str) -> Result<Option<Sample>, Box<dyn std::error::Error>> {

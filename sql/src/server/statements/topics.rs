@@ -7,6 +7,7 @@ use tidemill_text::nearest;
 
 use crate::ast::{Expression, ExpressionKind, Properties, SourceKind, Span};
 use crate::catalog::Source;
+use crate::expressions::AnalysisError;
 use crate::server::request::RequestError;
 
 /// The topic that a statement needs.
@@ -79,7 +80,7 @@ impl NeededTopic {
     pub(super) fn is_there(&self, admin: &BlockingAdmin, statement: &str) -> Result<bool, RequestError> {
         let refused = |message: String| RequestError::Statement { message, text: statement.to_owned() };
         match find(admin, &self.name)? {
-            Some(found) => self.check(&found).map(|()| true).map_err(refused),
+            Some(found) => self.check(&found).map(|()| true).map_err(|error| refused(error.message)),
             None if self.partitions.is_some() || self.like.is_some() => Ok(false),
             None => Err(refused(format!(
                 "Topic '{}' does not exist. If you want to create a new topic for the stream/table please re-run the statement \
@@ -118,17 +119,17 @@ impl NeededTopic {
         created.map_err(|error| refused(error.to_string()))
     }
 
-    fn check(&self, found: &TopicMetadata) -> Result<(), String> {
+    fn check(&self, found: &TopicMetadata) -> Result<(), AnalysisError> {
         let (partitions, replicas) = (partitions(found), replicas(found));
         let (wanted, copies) = (self.partitions.unwrap_or(partitions), self.replicas.unwrap_or(replicas));
         if (wanted, copies) == (partitions, replicas) {
             return Ok(());
         }
-        Err(format!(
+        Err(AnalysisError::new(format!(
             "A Kafka topic with the name '{}' already exists, with different partition/replica configuration than required. KSQL expects \
              {wanted} partitions (topic has {partitions}), and {copies} replication factor (topic has {replicas}).",
             self.name
-        ))
+        )))
     }
 }
 

@@ -20,7 +20,7 @@ use crate::analyzer::{TransientQuery, has_aggregate, has_table_function, transie
 use crate::ast::{Query, SelectItem, Statement};
 use crate::batch::History;
 use crate::batch::{Dialect, Offsets, Ranges, SourceReader, StandardQuery, Unread};
-use crate::engine::{AnswerRow, Session, TopicScan};
+use crate::engine::{AnswerRow, LoweringError, QueryError, Session, TopicScan};
 use crate::parser::substitute;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
@@ -73,7 +73,7 @@ impl BatchQueries {
             Some(Ok(query)) => {
                 let sources = query.sources.iter().map(String::as_str);
                 self.context.access.authorize_topics(&request.caller, Operation::Read, sources, &session)?;
-                self.ask(query, session, request)
+                self.ask(query, session, request).map_err(|error| error.to_string())
             }
         };
         answered.map_err(|reason| match refused {
@@ -92,7 +92,7 @@ impl BatchQueries {
         query: StandardQuery,
         session: Arc<Session>,
         request: &Request,
-    ) -> Result<Answered, String> {
+    ) -> Result<Answered, QueryError> {
         let (catalog, open) = (session.catalog().clone(), OpenQuery::of(request));
         // Its variables have their values already. Rows of other servers are read here, whatever becomes of them, and some of them when
         // the answer has begun.
@@ -122,26 +122,26 @@ impl fmt::Debug for Reader {
 }
 
 impl Reader {
-    fn planned(&self, query: &str) -> Result<Arc<TransientQuery>, String> {
-        let (_, statements) = self.session.parsed(query).map_err(|error| error.to_string())?;
+    fn planned(&self, query: &str) -> Result<Arc<TransientQuery>, QueryError> {
+        let (_, statements) = self.session.parsed(query)?;
         match statements.first().map(|parsed| &parsed.statement) {
             Some(Statement::Query(query)) => {
-                transient_query(query, self.session.catalog()).map(Arc::new).map_err(|error| error.message)
+                transient_query(query, self.session.catalog()).map(Arc::new).map_err(QueryError::from)
             }
-            _ => Err(format!("this is no query: {query}")),
+            _ => Err(LoweringError::InvalidPlan("a batch query reads its sources with SELECT").into()),
         }
     }
 }
 
 impl SourceReader for Reader {
-    fn table_rows(&self, query: &str) -> Result<mpsc::Receiver<AnswerRow>, String> {
+    fn table_rows(&self, query: &str) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         let planned = self.planned(query)?;
         let request = Request { text: query.to_owned(), ..self.request.clone() };
         let properties = self.queries.commands.properties(&request.properties);
         self.queries.pull.table_rows(&planned, planned.plan.sources()[0], (&properties, &request))
     }
 
-    fn stream_rows(&self, query: &str, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, String> {
+    fn stream_rows(&self, query: &str, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         let (sender, rows) = mpsc::channel(ROWS);
         if ranges.is_empty() {
             return Ok(rows);
@@ -149,29 +149,29 @@ impl SourceReader for Reader {
         let planned = self.planned(query)?;
         let problems = self.queries.persistent.problems_of("full SQL", &planned.plan, &self.request);
         let scan = TopicScan::of(&problems, &planned)?;
-        let scan = scan.ok_or("a stream is read row by row")?;
+        let scan = scan.ok_or(LoweringError::InvalidPlan("a batch query scans streams without state"))?;
         let consumer =
             self.queries.context.config.consumer(self.session.properties()).and_then(Consumer::connect);
-        let consumer = consumer.map_err(|error| error.to_string())?;
-        consumer.assign(ranges.keys().cloned().collect()).map_err(|error| error.to_string())?;
+        let consumer = consumer?;
+        consumer.assign(ranges.keys().cloned().collect())?;
         for (partition, range) in &ranges {
-            consumer.seek(partition, range.start).map_err(|error| error.to_string())?;
+            consumer.seek(partition, range.start)?;
         }
         let ends = ranges.into_iter().map(|(partition, range)| (partition, range.end)).collect();
         tokio::spawn(scan.run(consumer, Some(ends), sender));
         Ok(rows)
     }
 
-    fn ends(&self, topic: &str) -> Result<Offsets, String> {
-        ends(&self.queries.context.admin, &[topic]).map_err(|error| error.to_string())
+    fn ends(&self, topic: &str) -> Result<Offsets, QueryError> {
+        ends(&self.queries.context.admin, &[topic]).map_err(QueryError::from)
     }
 
-    fn starts(&self, ends: &Offsets, first: OffsetSpec) -> Result<Offsets, String> {
+    fn starts(&self, ends: &Offsets, first: OffsetSpec) -> Result<Offsets, QueryError> {
         let wanted = ends.keys().map(|partition| (partition.clone(), first)).collect();
-        let found = self.queries.context.admin.list_offsets(&wanted).map_err(|error| error.to_string())?;
+        let found = self.queries.context.admin.list_offsets(&wanted)?;
         let mut starts = Offsets::new();
         for (partition, found) in found {
-            if let Some(found) = found.map_err(|error| error.to_string())? {
+            if let Some(found) = found? {
                 starts.insert(partition, found.offset);
             }
         }

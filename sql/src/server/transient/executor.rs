@@ -15,7 +15,7 @@ use super::push::PushQueries;
 use crate::analyzer::{TransientQuery, admit_query, transient_query};
 use crate::ast::{Query, SourceKind, Statement};
 use crate::catalog::Source;
-use crate::engine::{Session, SqlError, check_pull};
+use crate::engine::{QueryError, Session, SqlError, check_pull};
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::server::access::sources;
@@ -157,7 +157,7 @@ impl QueryExecutor {
         })?;
         let planned = Arc::new(planned);
         let place = query.emit.is_some().then(|| self.open_queries.reserve_push_slot()).transpose()?;
-        let failed = |message: String| refused(&AnalysisError::new(message));
+        let failed = |error: QueryError| refused(&AnalysisError::new(error.to_string()));
         match source {
             Some(source) if query.emit.is_none() && source.kind == SourceKind::Table => {
                 self.pull(&planned, &source, (properties, request)).map_err(failed)
@@ -176,7 +176,7 @@ impl QueryExecutor {
         query: &Arc<TransientQuery>,
         source: &Source,
         asked: (&Properties, &Request),
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, QueryError> {
         let rows = self.pull.table_rows(query, source, asked)?;
         let id = format!("query_{}", rand::random::<u64>());
         let open = OpenQuery::of(asked.1);

@@ -45,6 +45,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+    use crate::ast::Statement;
     use crate::engine::Session;
 
     #[test]

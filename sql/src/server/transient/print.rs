@@ -149,7 +149,8 @@ pub(crate) fn print_topic(
         .consumer(properties)
         .and_then(Consumer::connect)
         .map_err(|error| refused(error.to_string()))?;
-    begin(&consumer, &ends(&context.admin, &[&print.topic])?, !print.from_beginning).map_err(refused)?;
+    begin(&consumer, &ends(&context.admin, &[&print.topic])?, !print.from_beginning)
+        .map_err(|error| refused(error.to_string()))?;
     let (sender, lines) = mpsc::channel(LINES);
     tokio::spawn(print_records(consumer, print.clone(), sender));
     Ok(lines)

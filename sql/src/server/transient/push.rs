@@ -6,7 +6,7 @@ use super::open_queries::OpenQueries;
 use super::open_queries::{Answer, OpenQuery, ROWS};
 use crate::analyzer::TransientQuery;
 use crate::ast::SourceKind;
-use crate::engine::{AnswerRow, TopicScan, push_topology};
+use crate::engine::{AnswerRow, QueryError, TopicScan, push_topology};
 use crate::plan::Node;
 use crate::server::context::ServerContext;
 use crate::server::describe::diagnostics::Watch;
@@ -37,7 +37,7 @@ impl PushQueries {
         ends_now: bool,
         properties: &Properties,
         (text, request): (&str, &Request),
-    ) -> Result<Answer, String> {
+    ) -> Result<Answer, QueryError> {
         let topics = query.plan.topics();
         let skipped = skipped_topics(&query.plan, properties);
         let at_end = !skipped.is_empty() && !ends_now;
@@ -59,13 +59,8 @@ impl PushQueries {
                 {
                     id = format!("SCALABLE_PUSH_QUERY_{number}");
                 }
-                let ends = ends(&self.context.admin, &topics).map_err(|error| error.to_string())?;
-                let consumer = self
-                    .context
-                    .config
-                    .consumer(properties)
-                    .and_then(Consumer::connect)
-                    .map_err(|error| error.to_string())?;
+                let ends = ends(&self.context.admin, &topics)?;
+                let consumer = self.context.config.consumer(properties).and_then(Consumer::connect)?;
                 begin(&consumer, &ends, at_end)?;
                 let open = |(partition, end): (TopicPartition, i64)| (end > 0).then_some((partition, end));
                 let ends = ends_now.then(|| ends.into_iter().filter_map(open).collect());
@@ -74,17 +69,16 @@ impl PushQueries {
             }
             None => {
                 if ends_now {
-                    return Err("Pull queries don't support this.".to_owned());
+                    return Err(QueryError::UnsupportedPull);
                 }
                 let config = self.push_config(&id, &query.plan, properties, &sender)?;
                 let problems =
                     problems.clone().with_keyed_topics(keyed_topics(&self.context.admin, &query.plan));
                 let topology = push_topology(problems, query, properties, sender)?;
                 if at_end {
-                    skip_to_end(&self.context.admin, &config.application_id, &skipped)
-                        .map_err(|error| error.to_string())?;
+                    skip_to_end(&self.context.admin, &config.application_id, &skipped)?;
                 }
-                Some((Application::start(&topology, &config).map_err(|error| error.to_string())?, config))
+                Some((Application::start(&topology, &config)?, config))
             }
         };
         let watch = (!ends_now).then(|| Watch { query: Arc::clone(query), at_end, scanned, problems });
@@ -105,14 +99,14 @@ impl PushQueries {
         plan: &Node,
         properties: &Properties,
         rows: &mpsc::Sender<AnswerRow>,
-    ) -> Result<StreamsConfig, String> {
+    ) -> Result<StreamsConfig, QueryError> {
         let config = streams_config(
             (&self.context.config, &self.context.shared),
             application_id(&self.context.config, id),
             plan,
             properties,
         );
-        let mut config = config.map_err(|error| error.to_string())?;
+        let mut config = config?;
         config.static_membership = false;
         let given = self.context.config.streams_properties(properties);
         if !given.contains_key("statestore.cache.max.bytes") && !given.contains_key("tidemill.emission") {
@@ -138,13 +132,11 @@ pub(crate) fn begin(
     consumer: &Consumer,
     ends: &BTreeMap<TopicPartition, i64>,
     at_end: bool,
-) -> Result<(), String> {
+) -> Result<(), QueryError> {
     let partitions: Vec<TopicPartition> = ends.keys().cloned().collect();
-    consumer.assign(partitions.clone()).map_err(|error| error.to_string())?;
+    consumer.assign(partitions.clone())?;
     if !at_end {
-        return consumer.seek_to_beginning(&partitions).map_err(|error| error.to_string());
+        return consumer.seek_to_beginning(&partitions).map_err(QueryError::from);
     }
-    ends.iter()
-        .try_for_each(|(partition, end)| consumer.seek(partition, *end))
-        .map_err(|error| error.to_string())
+    ends.iter().try_for_each(|(partition, end)| consumer.seek(partition, *end)).map_err(QueryError::from)
 }

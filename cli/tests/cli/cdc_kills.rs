@@ -1,0 +1,64 @@
+//! With default settings, an aggregate over change events stays exact when `tidemill dev` is killed.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde_json::{Value as Json, json};
+use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
+use tidemill_environment::{Random, SeededRandom};
+
+use super::dev::Dev;
+
+/// The last aggregate reads change events only indirectly.
+const STATEMENTS: &str = "
+    CREATE TABLE t (id INT PRIMARY KEY, g INT, v INT) WITH (KAFKA_TOPIC='t', FORMAT='DEBEZIUM_JSON', PARTITIONS=3);
+    CREATE TABLE direct AS SELECT g, COUNT(*) AS c, SUM(v) AS s FROM t GROUP BY g;
+    CREATE TABLE plain WITH (FORMAT='JSON') AS SELECT * FROM t;
+    CREATE TABLE indirect AS SELECT g, COUNT(*) AS c, SUM(v) AS s FROM plain GROUP BY g;";
+
+#[test]
+fn aggregates_over_change_events_survive_kills_with_default_settings() {
+    let folder = tempfile::tempdir().unwrap();
+    let start = || Dev::start_with(folder.path(), &["--no-samples"]);
+    let mut dev = start();
+    dev.ask(STATEMENTS);
+    let mut random = SeededRandom::new(1);
+    let mut rows = BTreeMap::new();
+    for round in 0..4 {
+        let producer = Producer::connect(ProducerConfig::new(&dev.kafka)).unwrap().blocking();
+        for update in 0..400 {
+            let (id, group, value) = (update % 30, random.next_u64() % 3, random.next_u64() % 100);
+            rows.insert(id, (group, value));
+            let record = ProducerRecord::new("t").key(json!({ "id": id }).to_string());
+            let row = json!({ "id": id, "g": group, "v": value });
+            producer.send(record.value(row.to_string())).unwrap().wait().unwrap();
+        }
+        drop(dev);
+        dev = start();
+        let totals = |group: u64| {
+            let values = rows.values().filter(|row| row.0 == group).map(|row| row.1);
+            json!({ "G": group, "C": values.clone().count(), "S": values.sum::<u64>() })
+        };
+        for table in ["direct", "indirect"] {
+            let expected: Vec<Json> = (0..3).map(totals).collect();
+            assert_eq!(await_rows(&dev, table, &expected), expected, "{table} after kill {round}");
+        }
+    }
+}
+
+/// Polls a table until it has the expected rows, and returns the last rows that it had.
+fn await_rows(dev: &Dev, table: &str, expected: &[Json]) -> Vec<Json> {
+    let query = format!("SELECT * FROM {table} ORDER BY g;");
+    let mut rows = Vec::new();
+    for _ in 0..300 {
+        let mut command =
+            super::process::tidemill(&["sql", "--server", &dev.sql, "-o", "jsonl", "-e", &query]);
+        let output = String::from_utf8(command.output().unwrap().stdout).unwrap();
+        rows = output.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        if rows == expected {
+            break;
+        }
+        std::thread::sleep(Duration::from_millis(300));
+    }
+    rows
+}

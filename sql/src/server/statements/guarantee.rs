@@ -1,0 +1,73 @@
+//! Selects exactly-once processing for new queries over change events.
+//!
+//! A table aggregate subtracts the old row and adds the new one. With at-least-once processing, a crash can repeat
+//! or lose either step, and the total stays wrong forever. Other queries over change events need the same
+//! guarantee, because it makes them skip the aborted output of their upstream queries.
+
+use std::collections::BTreeSet;
+
+use tidemill_client::Properties;
+
+use crate::ast::Statement;
+use crate::engine::Session;
+use crate::server::access::sources;
+
+const GUARANTEE: &str = "ksql.streams.processing.guarantee";
+
+/// Returns the properties to store with a statement. A guarantee that the user has set is kept.
+pub(super) fn with_default_guarantee(
+    statement: &Statement,
+    session: &Session,
+    properties: &Properties,
+) -> Properties {
+    let mut stored = properties.clone();
+    let query = match statement {
+        Statement::CreateSourceAs(create) => &create.query,
+        Statement::InsertInto { query, .. } => query,
+        _ => return stored,
+    };
+    if derive_from_change_events(sources(query).into_iter().collect(), session) {
+        stored.entry(GUARANTEE.to_owned()).or_insert_with(|| "exactly_once_v2".to_owned());
+    }
+    stored
+}
+
+/// Returns whether one of the sources has change events, or is written by queries that read such a source.
+fn derive_from_change_events<'a>(mut pending: Vec<&'a str>, session: &'a Session) -> bool {
+    let mut visited = BTreeSet::new();
+    while let Some(name) = pending.pop() {
+        if session.catalog().source(name).is_some_and(|source| source.has_change_events()) {
+            return true;
+        }
+        if visited.insert(name) {
+            let writers = session.started().values().filter(|started| *started.query.sink.name == *name);
+            pending.extend(writers.flat_map(|writer| writer.query.sources.iter().map(|source| &**source)));
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_queries_over_change_events_default_to_exactly_once() {
+        let mut session = Session::new(&Properties::new());
+        let tables =
+            "CREATE TABLE cdc (id INT PRIMARY KEY, v INT) WITH (kafka_topic='cdc', format='DEBEZIUM_JSON');
+            CREATE TABLE derived WITH (format='JSON') AS SELECT * FROM cdc;
+            CREATE TABLE other (id INT PRIMARY KEY, v INT) WITH (kafka_topic='other', format='JSON');";
+        session.execute(tables).unwrap();
+        let guarantee = |source: &str, given: &Properties| {
+            let (_, parsed) =
+                session.parsed(&format!("CREATE TABLE copied AS SELECT * FROM {source};")).unwrap();
+            with_default_guarantee(&parsed[0].statement, &session, given).remove(GUARANTEE)
+        };
+        assert_eq!(guarantee("cdc", &Properties::new()).unwrap(), "exactly_once_v2");
+        assert_eq!(guarantee("derived", &Properties::new()).unwrap(), "exactly_once_v2");
+        assert_eq!(guarantee("other", &Properties::new()), None);
+        let given = Properties::from([(GUARANTEE.to_owned(), "at_least_once".to_owned())]);
+        assert_eq!(guarantee("cdc", &given).unwrap(), "at_least_once");
+    }
+}
