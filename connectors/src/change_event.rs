@@ -1,16 +1,16 @@
-//! Debezium's change events, as both sinks read them.
+//! Recognises Debezium's change event envelope, for the Postgres and Elasticsearch sinks.
 
 use tidemill_connect_api::{ConfigKey, ConfigType, Datum, Field, Placeholder, Schema, SchemaKind, Value};
 
-/// The key by which a sink recognises the placeholder of its source.
+/// The sink key that must match the source's placeholder for unchanged TOAST values.
 pub(crate) const PLACEHOLDER: ConfigKey = ConfigKey::new(
     "unavailable.value.placeholder",
     ConfigType::String,
-    "The source's placeholder for an unchanged long value. Such a value is left as it is.",
+    "Placeholder that the source sends for an unchanged TOAST value. The sink keeps the existing value.",
 )
 .or(Placeholder::DEFAULT);
 
-/// Says whether a schema is that of a row of a captured table, by the name that Debezium gives it.
+/// Returns whether a schema has the name that Debezium gives to rows of a captured table.
 pub(crate) fn is_captured_row(schema: &Schema) -> bool {
     schema.name.as_deref().is_some_and(|name| name.ends_with(".Value"))
 }
@@ -22,7 +22,7 @@ pub(crate) struct View<'a> {
     pub(crate) value: &'a Value,
 }
 
-/// The parts of an envelope.
+/// The fields of a change event envelope that the sinks use.
 pub(crate) struct Envelope<'a> {
     /// `c`, `r`, `u`, `d` or `t`.
     pub(crate) operation: &'a str,

@@ -1,4 +1,6 @@
-//! The connectors of Tidemill: a folder each. `file` is the one to copy for a new one; `all` is their only registration.
+//! Tidemill's built-in connectors: Postgres, Elasticsearch/OpenSearch, files and sample data.
+//!
+//! Each has its own module. To add one, use `file` as a template and register it in [`all`].
 
 mod change_event;
 mod datagen;
@@ -16,7 +18,8 @@ pub use elasticsearch::{SearchSink, SearchSource};
 pub use file::{FileSink, FileSource};
 pub use postgres::{PostgresSink, PostgresSource};
 
-/// Returns all connectors; those for files only with a folder that they may use.
+/// Returns all built-in connectors. The file connectors are included only if `files` names the directory that
+/// they may access.
 #[must_use]
 pub fn all(files: Option<&Path>) -> Vec<Arc<dyn Connector>> {
     let mut all: Vec<Arc<dyn Connector>> = vec![

@@ -1,4 +1,4 @@
-//! What records say: the fields and ranges of Confluent's examples, which ksqlDB's tutorials use.
+//! The datagen quickstarts. Fields and value ranges match Confluent's, which the ksqlDB tutorials use.
 
 use std::sync::Arc;
 
@@ -6,15 +6,15 @@ use tidemill_connect_api::{Datum, Record, Schema, SchemaKind, Value};
 
 use super::random::Random;
 
-/// Milliseconds, in 2017 and 2018.
+/// Range of generated timestamps (2017 to 2018), in epoch milliseconds.
 const FIRST_TIME: i64 = 1_487_715_775_521;
 const LAST_TIME: i64 = 1_519_273_364_600;
 
-/// See the module.
+/// A quickstart: a schema and a function that generates its values.
 #[derive(Debug)]
 pub(super) struct Kind {
     pub(super) name: &'static str,
-    /// The field that is the key, if nothing else is said.
+    /// The default key field.
     pub(super) key: &'static str,
     schema: fn() -> Schema,
     values: fn(&mut Random, i64) -> Vec<Value>,
@@ -26,26 +26,26 @@ pub(super) static KINDS: [Kind; 3] = [
     Kind { name: "pageviews", key: "viewtime", schema: page_view_schema, values: page_view },
 ];
 
-/// Makes the records of a kind, each from its place in the sequence alone.
+/// Generates the records of a quickstart. Each record depends only on the seed and its sequence number.
 #[derive(Debug)]
 pub(super) struct Generator {
     topic: Arc<str>,
     schema: Arc<Schema>,
-    /// The place of the field that is the key.
+    /// Index of the key field.
     key: usize,
     values: fn(&mut Random, i64) -> Vec<Value>,
     seed: i64,
 }
 
 impl Generator {
-    /// Makes a generator; nothing if the kind has no such field.
+    /// Returns `None` if the quickstart has no field named `key`.
     pub(super) fn new(kind: &Kind, key: &str, topic: &str, seed: i64) -> Option<Self> {
         let schema = (kind.schema)();
         let key = schema.position(if key.is_empty() { kind.key } else { key })?;
         Some(Self { topic: topic.into(), schema: Arc::new(schema), key, values: kind.values, seed })
     }
 
-    /// Makes the record of a place.
+    /// Generates the record with the given sequence number.
     pub(super) fn record(&self, place: u64) -> Record {
         let count = i64::try_from(place).unwrap_or(i64::MAX);
         let values = (self.values)(&mut Random::at(self.seed, place), count);
@@ -87,7 +87,7 @@ fn order(random: &mut Random, count: i64) -> Vec<Value> {
     ];
     vec![
         Value::Int64(random.between(FIRST_TIME, LAST_TIME)),
-        // Begins again after two billion orders.
+        // Wraps around after two billion orders.
         Value::Int32(i32::try_from(count % (i64::from(i32::MAX) + 1)).unwrap_or_default()),
         numbered(random, "Item", 1, 999),
         Value::Float64(0.1 + 9.9 * random.fraction()),

@@ -1,8 +1,8 @@
-//! Data to try things with, under the name and keys of Confluent's `DatagenConnector`.
+//! A sample data source, with the class name and keys of Confluent's `DatagenConnector`.
 //!
-//! * `random`: numbers that look random and are the same for the same seed;
-//! * `kind`: orders, users and page views;
-//! * `source`: the connector.
+//! * `random`: a seeded pseudorandom number generator;
+//! * `kind`: the quickstarts `orders`, `users` and `pageviews`;
+//! * `source`: the connector and its task.
 
 mod kind;
 mod random;

@@ -1,11 +1,10 @@
-//! Numbers that look random and are the same for the same seed: SplitMix64, by Steele, Lea and Flood.
+//! A seeded pseudorandom number generator: SplitMix64, by Steele, Lea and Flood.
 
-/// See the module.
 #[derive(Debug, Clone)]
 pub(super) struct Random(u64);
 
 impl Random {
-    /// Begins anew for each place in a sequence, so that none of them needs those before it.
+    /// Creates an independent generator per sequence number, so that a task can resume anywhere.
     pub(super) fn at(seed: i64, place: u64) -> Self {
         let mut random = Self(seed.cast_unsigned());
         let start = random.next();
@@ -19,13 +18,13 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// Returns a number from `min` to `last`.
+    /// Returns an integer from `min` to `last`, inclusive.
     pub(super) fn between(&mut self, min: i64, last: i64) -> i64 {
         let count = last.abs_diff(min) + 1;
         min + (self.next() % count).cast_signed()
     }
 
-    /// Returns a number from 0 on that is less than 1.
+    /// Returns a number that is at least 0 and less than 1.
     pub(super) fn fraction(&mut self) -> f64 {
         (self.next() >> 11) as f64 / (1_u64 << 53) as f64
     }

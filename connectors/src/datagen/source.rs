@@ -1,7 +1,7 @@
-//! The connector: each task makes its own sequence, and goes on where it ended.
+//! The datagen connector. Each task generates its own sequence and resumes from its source offset.
 //!
 //! ```text
-//! partition {"task.id":0}    offset {"current.iteration":1234}   the next place in the sequence
+//! partition {"task.id":0}    offset {"current.iteration":1234}   the next sequence number
 //! ```
 
 use std::sync::Arc;
@@ -16,62 +16,62 @@ use tokio::time::{Interval, interval, sleep};
 use super::kind::{Generator, KINDS, Kind};
 use super::random::Random;
 
-/// A poll without a record ends after this.
-const PATIENCE: Duration = Duration::from_secs(1);
-/// Records come together so many times a second at most.
+/// Maximum time that a poll blocks without returning a record.
+const POLL_TIMEOUT: Duration = Duration::from_secs(1);
+/// Maximum batch frequency when `rate` is set.
 const BATCHES_PER_SECOND: usize = 100;
-/// So many are made at a time if nothing slows them down.
+/// Batch size when generation is not throttled.
 const MAX_BATCH: usize = 1_000;
 
 const KEYS: &[ConfigKey] =
     &[
         ConfigKey::new("kafka.topic", ConfigType::String, "The topic to write to."),
-        ConfigKey::new("quickstart", ConfigType::String, "What the records are about.")
+        ConfigKey::new("quickstart", ConfigType::String, "The built-in data set to generate.")
             .or("orders")
             .one_of(&["orders", "users", "pageviews"]),
-        ConfigKey::new("schema.keyfield", ConfigType::String, "The field that is the key; usually the id.")
+        ConfigKey::new("schema.keyfield", ConfigType::String, "Record key field. Defaults to the data set's own.")
             .optional(),
         ConfigKey::new(
             "rate",
             ConfigType::Int,
-            "Records a second, of each task; without it max.interval counts.",
+            "Records per second for each task. If unset, max.interval applies.",
         )
         .optional()
         .at_least(1),
         ConfigKey::new(
             "max.interval",
             ConfigType::Long,
-            "Milliseconds between two records at most; 0 does not wait.",
+            "Maximum delay between records, in milliseconds. 0 disables the delay.",
         )
         .or("500")
         .at_least(0),
         ConfigKey::new(
             "iterations",
             ConfigType::Long,
-            "How many records each task makes; without end if less than 1.",
+            "Number of records that each task generates. Unlimited if less than 1.",
         )
         .or("-1"),
         ConfigKey::new(
             "random.seed",
             ConfigType::Long,
-            "The same seed makes the same records; otherwise the connector's name does.",
+            "Seed of the generated records. Defaults to a hash of the connector name.",
         )
         .optional(),
         ConfigKey::new(
             "schema.string",
             ConfigType::String,
-            "An Avro schema, which this connector does not read.",
+            "Not supported: custom Avro schemas are rejected.",
         )
         .optional(),
         ConfigKey::new(
             "schema.filename",
             ConfigType::String,
-            "An Avro schema, which this connector does not read.",
+            "Not supported: custom Avro schemas are rejected.",
         )
         .optional(),
     ];
 
-/// See the module.
+/// A source that generates sample records, compatible with Confluent's `DatagenConnector`.
 #[derive(Debug, Clone, Copy)]
 pub struct Datagen;
 
@@ -92,7 +92,7 @@ impl Connector for Datagen {
         let schemas =
             ["schema.string", "schema.filename"].into_iter().filter(|key| !settings.text(key).is_empty());
         let mut problems: Vec<ConfigProblem> = schemas
-            .map(|key| ConfigProblem::new(key, "Schemas of your own are not supported: choose a quickstart"))
+            .map(|key| ConfigProblem::new(key, "custom schemas are not supported: set quickstart instead"))
             .collect();
         problems.extend(generator(settings, 0).err());
         Box::pin(std::future::ready(problems))
@@ -103,7 +103,7 @@ impl Connector for Datagen {
     }
 
     fn new_task(&self) -> Task {
-        Task::Source(Box::new(RecordMaker { sequence: None }))
+        Task::Source(Box::new(DatagenTask { sequence: None }))
     }
 }
 
@@ -113,11 +113,11 @@ fn generator(settings: &Settings, seed: i64) -> Result<Generator, ConfigProblem>
     let kind: &Kind = KINDS.iter().find(|kind| kind.name.eq_ignore_ascii_case(name)).unwrap_or(&KINDS[0]);
     let generator = Generator::new(kind, settings.text(KEY), settings.text("kafka.topic"), seed);
     generator
-        .ok_or_else(|| ConfigProblem::new(KEY, format!("{} have no field {}", kind.name, settings.text(KEY))))
+        .ok_or_else(|| ConfigProblem::new(KEY, format!("quickstart {} has no field {}", kind.name, settings.text(KEY))))
 }
 
-struct RecordMaker {
-    /// There from the start on.
+struct DatagenTask {
+    /// Set by `start`.
     sequence: Option<Sequence>,
 }
 
@@ -130,13 +130,13 @@ struct Sequence {
 }
 
 enum Pace {
-    /// So many at every tick.
+    /// A fixed number of records per tick.
     Even(Interval, usize),
-    /// One after a random time, of which this is left.
+    /// One record after a random delay of up to `max`, of which `left` remains.
     Random { max: Duration, left: Duration },
 }
 
-impl SourceTask for RecordMaker {
+impl SourceTask for DatagenTask {
     fn start(
         &mut self,
         context: TaskContext,
@@ -151,7 +151,7 @@ impl SourceTask for RecordMaker {
             let partition = OffsetMap::from_iter([("task.id".to_owned(), number.into())]);
             let stored = offsets.get(&partition).and_then(|offset| offset.get("current.iteration")?.as_u64());
             self.sequence = Some(Sequence {
-                generator: generator.map_err(|problem| ConnectorError::failed("make records", problem))?,
+                generator: generator.map_err(|problem| ConnectorError::failed("generate records", problem))?,
                 pace: Pace::new(&settings),
                 partition: Arc::new(partition),
                 next: stored.unwrap_or_default(),
@@ -189,7 +189,7 @@ impl Pace {
         }
     }
 
-    /// Waits for a while, and returns how many records are due then.
+    /// Sleeps, then returns the number of records that are due.
     async fn wait(&mut self, random: &mut Random) -> usize {
         match self {
             Self::Even(interval, count) => {
@@ -201,7 +201,7 @@ impl Pace {
                 if left.is_zero() {
                     *left = max.mul_f64(random.fraction());
                 }
-                let pause = PATIENCE.min(*left);
+                let pause = POLL_TIMEOUT.min(*left);
                 sleep(pause).await;
                 *left -= pause;
                 usize::from(left.is_zero())
@@ -213,7 +213,7 @@ impl Pace {
 impl Sequence {
     async fn poll(&mut self) -> SourceBatch {
         if self.next >= self.end {
-            sleep(PATIENCE).await;
+            sleep(POLL_TIMEOUT).await;
             return SourceBatch::default();
         }
         let due = self.pace.wait(&mut Random::at(0, self.next)).await;

@@ -1,4 +1,4 @@
-//! Requests to a search server: JSON over HTTP, to a node that answers.
+//! The HTTP client for Elasticsearch and OpenSearch, with failover between nodes.
 
 use std::error::Error;
 use std::sync::LazyLock;
@@ -12,25 +12,25 @@ use tidemill_connect_api::{ConfigProblem, ConnectorError};
 
 use super::connection::{ConnectionConfig, Credentials};
 
-/// How much of an answer that is no JSON is shown.
+/// Maximum length of the excerpt of a non-JSON response in an error.
 const SHOWN_CHARS: usize = 200;
 
 /// Why a request did not succeed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RequestError {
-    /// There is no answer, or not all of it.
-    #[error("{node} does not answer")]
+    /// The connection failed, or the response was incomplete.
+    #[error("no response from {node}")]
     Unreachable { node: String, source: reqwest::Error },
-    /// The server says no.
-    #[error("{node} answered {status}: {reason}")]
+    /// The server returned an error status.
+    #[error("{node} returned HTTP {status}: {reason}")]
     Refused { node: String, status: u16, reason: String },
-    /// The answer is not one of a search server.
-    #[error("{node} answered what no search server does: {text}")]
+    /// The response body could not be parsed.
+    #[error("{node} returned a response that is not from Elasticsearch or OpenSearch: {text}")]
     Unreadable { node: String, text: String },
 }
 
 impl RequestError {
-    /// Says whether the same request may succeed later.
+    /// Returns whether a retry may succeed.
     pub(super) fn is_temporary(&self) -> bool {
         match self {
             Self::Unreachable { .. } | Self::Unreadable { .. } => true,
@@ -38,7 +38,7 @@ impl RequestError {
         }
     }
 
-    /// Returns the status of a server that says no.
+    /// Returns the HTTP status of an error response.
     pub(super) fn status(&self) -> Option<u16> {
         match self {
             Self::Refused { status, .. } => Some(*status),
@@ -46,7 +46,7 @@ impl RequestError {
         }
     }
 
-    /// Says what was attempted.
+    /// Converts the error to a retriable or fatal [`ConnectorError`] for `action`.
     pub(super) fn during(self, action: impl Into<String>) -> ConnectorError {
         if self.is_temporary() {
             ConnectorError::retriable(action, self)
@@ -56,12 +56,12 @@ impl RequestError {
     }
 }
 
-/// Says whether a status is that of a server that is busy, or not quite there.
+/// Returns whether an HTTP status indicates overload or temporary unavailability.
 pub(super) fn is_temporary(status: u16) -> bool {
     matches!(status, 408 | 429 | 500 | 502..=504)
 }
 
-/// Returns what began an error: "connection refused".
+/// Returns the message of the innermost error, such as "connection refused".
 pub(super) fn root_cause(error: &dyn Error) -> String {
     let mut cause = error;
     while let Some(next) = cause.source() {
@@ -70,7 +70,7 @@ pub(super) fn root_cause(error: &dyn Error) -> String {
     cause.to_string()
 }
 
-/// Returns what an `error` of the server says: its type and its reason.
+/// Formats the type and reason of a response's `error` object.
 pub(super) fn reason_of(error: &Json) -> String {
     match (error["type"].as_str(), error["reason"].as_str()) {
         (Some(kind), Some(reason)) => match &error["root_cause"][0] {
@@ -84,18 +84,18 @@ pub(super) fn reason_of(error: &Json) -> String {
     }
 }
 
-/// A search server, which may have several nodes.
+/// A client for the nodes of one cluster.
 pub(super) struct SearchClient {
     http: Client,
     nodes: Vec<String>,
-    /// Chooses the node; it goes on with each one that does not answer.
+    /// Selects the current node. Incremented whenever a node is unreachable.
     turn: AtomicUsize,
     credentials: Option<Credentials>,
     compresses: bool,
 }
 
 impl SearchClient {
-    /// Makes a client; nothing is sent yet.
+    /// Creates a client without connecting.
     pub(super) fn new(config: &ConnectionConfig) -> Result<Self, ConfigProblem> {
         let http = config.http_client()?;
         Ok(Self {
@@ -107,7 +107,7 @@ impl SearchClient {
         })
     }
 
-    /// Sends a request, to each node in turn until one answers, and returns the answer.
+    /// Sends a request, failing over to the next node until one responds, and parses the JSON response.
     pub(super) async fn call(
         &self,
         method: Method,
@@ -117,7 +117,7 @@ impl SearchClient {
         self.call_with(method, path, body, |text| serde_json::from_slice(text).ok()).await
     }
 
-    /// As [`call`](Self::call), with another parser for the response.
+    /// Like [`call`](Self::call), with a custom response parser.
     pub(super) async fn call_with<T>(
         &self,
         method: Method,
@@ -133,7 +133,7 @@ impl SearchClient {
             let answer = self.ask(node, (method.clone(), path), body.clone(), parse).await;
             if matches!(answer, Err(RequestError::Unreachable { .. })) {
                 let next = turn.wrapping_add(1);
-                // Another request may have moved on already.
+                // Another request may have failed over already.
                 let _ = self.turn.compare_exchange(turn, next, Ordering::Relaxed, Ordering::Relaxed);
                 if silent < self.nodes.len() {
                     silent += 1;
@@ -211,7 +211,7 @@ fn gzip(body: &[u8]) -> Bytes {
     use std::io::Write;
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     let written = encoder.write_all(body).and_then(|()| encoder.finish());
-    written.expect("memory takes all that is written").into()
+    written.expect("writing to a Vec cannot fail").into()
 }
 
 #[cfg(test)]

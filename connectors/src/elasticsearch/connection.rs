@@ -1,84 +1,84 @@
-//! How a search server is reached.
+//! Connection settings for Elasticsearch and OpenSearch: node URLs, credentials, TLS, proxy and timeouts.
 
 use std::time::Duration;
 
 use reqwest::{Certificate, Client, ClientBuilder, Identity, Proxy, redirect};
 use tidemill_connect_api::ConfigProblem;
 
-/// Who asks.
+/// The client's authentication method.
 #[derive(Clone)]
 pub(super) enum Credentials {
     Basic {
         user: String,
         password: String,
     },
-    /// As the server showed it once, in base64.
+    /// The base64-encoded form that the server returns when it creates the key.
     ApiKey(String),
     Bearer(String),
 }
 
-/// A file that a configuration names, and the key by which it does.
+/// A PEM file, and the configuration key that names it.
 pub(super) struct PemFile {
     pub(super) key: &'static str,
     pub(super) path: String,
 }
 
-/// What the connections are secured with, beside the certificates that the system trusts.
+/// TLS settings. By default the system's root certificates are trusted.
 pub(super) struct Tls {
     /// Certificates to trust instead of those of the system.
     pub(super) trusted: Option<PemFile>,
-    /// The client's own certificate and its key.
+    /// The client certificate and its private key.
     pub(super) identity: Option<PemFile>,
     pub(super) checks_host: bool,
     pub(super) checks_certificate: bool,
 }
 
-/// The way out of a closed network.
+/// An HTTP proxy.
 pub(super) struct ProxyConfig {
     pub(super) url: String,
     pub(super) user: String,
     pub(super) password: String,
 }
 
-/// See the module.
+/// Connection settings shared by the source and the sink.
 pub(super) struct ConnectionConfig {
-    /// Addresses with a scheme, without a slash at the end; at least one.
+    /// Node URLs with a scheme and without a trailing slash. Never empty.
     pub(super) nodes: Vec<String>,
     pub(super) credentials: Option<Credentials>,
     pub(super) tls: Tls,
     pub(super) proxy: Option<ProxyConfig>,
     pub(super) connect_timeout: Duration,
-    /// How long nothing may come of an answer.
+    /// Maximum wait for each read of a response.
     pub(super) read_timeout: Duration,
     pub(super) max_idle: Duration,
     pub(super) compresses: bool,
 }
 
-/// Returns addresses as [`ConnectionConfig::nodes`] has them, or what is wrong with the value of `key`.
+/// Normalises addresses for [`ConnectionConfig::nodes`]. Errors are attributed to `key`.
 pub(super) fn nodes(key: &str, addresses: &[String]) -> Result<Vec<String>, ConfigProblem> {
     let node = |address: &String| {
         let with_scheme = if address.contains("://") { address.clone() } else { format!("http://{address}") };
         let is_http = |url: &reqwest::Url| ["http", "https"].contains(&url.scheme()) && url.has_host();
         match reqwest::Url::parse(&with_scheme) {
             Ok(url) if is_http(&url) => Ok(with_scheme.trim_end_matches('/').to_owned()),
-            _ => Err(ConfigProblem::new(key, "an address is to look like http://host:9200")),
+            _ => Err(ConfigProblem::new(key, "invalid address: expected the form http://host:9200")),
         }
     };
     let nodes = addresses.iter().map(node).collect::<Result<Vec<_>, _>>()?;
     if nodes.is_empty() {
-        return Err(ConfigProblem::new(key, "at least one address is needed, like http://host:9200"));
+        return Err(ConfigProblem::new(key, "at least one address is required, such as http://host:9200"));
     }
     Ok(nodes)
 }
 
 impl ConnectionConfig {
-    /// Makes the client that keeps the connections.
+    /// Builds the HTTP client, which pools connections.
     pub(super) fn http_client(&self) -> Result<Client, ConfigProblem> {
         let mut builder = ClientBuilder::new()
             .connect_timeout(self.connect_timeout)
             .read_timeout(self.read_timeout)
             .pool_idle_timeout(self.max_idle)
-            // Credentials go to the nodes that are named, and nowhere else.
+            // Never send credentials to a host other than the configured nodes.
             .redirect(redirect::Policy::none())
             .tls_danger_accept_invalid_hostnames(!self.tls.checks_host)
             .tls_danger_accept_invalid_certs(!self.tls.checks_certificate);
@@ -100,14 +100,14 @@ impl ConnectionConfig {
             });
         }
         let unusable = |error: reqwest::Error| {
-            ConfigProblem::new("connection.url", format!("connections cannot be made: {error}"))
+            ConfigProblem::new("connection.url", format!("cannot create the HTTP client: {error}"))
         };
         builder.build().map_err(unusable)
     }
 }
 
 impl PemFile {
-    /// Returns the file of a key, if it is set.
+    /// Returns `None` if `path` is blank.
     pub(super) fn named(key: &'static str, path: &str) -> Option<Self> {
         let path = path.trim();
         (!path.is_empty()).then(|| Self { key, path: path.to_owned() })
@@ -121,7 +121,7 @@ impl PemFile {
         }
         let path = &self.path;
         let advice = format!(
-            "it is no PEM file; make one of a Java key store: `keytool -importkeystore -srckeystore {path} \
+            "not a PEM file; to convert a Java key store, run `keytool -importkeystore -srckeystore {path} \
              -destkeystore store.p12 -deststoretype PKCS12`, then `openssl pkcs12 -in store.p12 -nodes -out store.pem`"
         );
         Err(self.problem(advice))
@@ -137,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_need_no_scheme_but_must_be_some() {
+    fn addresses_default_to_http_and_invalid_ones_are_rejected() {
         let read = |text: &str| nodes("connection.url", &[text.to_owned()]);
         assert_eq!(read("search:9200").unwrap(), ["http://search:9200"]);
         assert_eq!(read("https://search/prefix/").unwrap(), ["https://search/prefix"]);

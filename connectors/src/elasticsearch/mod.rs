@@ -1,5 +1,8 @@
-//! Elasticsearch and OpenSearch: `client` asks a server, reached as `connection` says; `server` knows in what the two differ;
-//! `sink` writes documents, `source` reads them.
+//! Connectors for Elasticsearch and OpenSearch.
+//!
+//! * `sink`: writes records as documents; `source`: reads documents as records;
+//! * `client`: the HTTP client; `connection`: its settings;
+//! * `server`: version detection, and the APIs in which the two products differ.
 
 mod client;
 mod connection;

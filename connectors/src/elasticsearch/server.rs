@@ -1,4 +1,5 @@
-//! Which search server answers, and in what the two kinds differ: the requests for a point in time.
+//! Detects the server's product and version, and wraps the point-in-time (PIT) API, which differs between
+//! Elasticsearch and OpenSearch.
 
 use reqwest::Method;
 use serde_json::{Value as Json, json};
@@ -6,24 +7,24 @@ use tidemill_connect_api::ConfigProblem;
 
 use super::client::{RequestError, SearchClient, root_cause};
 
-/// How long a point in time lives without being asked.
+/// How long an unused PIT stays open.
 const KEEP_ALIVE: &str = "5m";
 
-/// See the module.
+/// The server product.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dialect {
     Elasticsearch,
     OpenSearch,
 }
 
-/// A server's answer to `GET /`.
+/// The product and version reported by `GET /`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Server {
     pub(super) dialect: Dialect,
     version: String,
 }
 
-/// The keys by which a connector names its server, for those who have to mend them.
+/// A connector's names for its connection keys, used in error messages.
 pub(super) struct ConnectionKeys {
     pub(super) address: &'static str,
     pub(super) user: &'static str,
@@ -31,7 +32,7 @@ pub(super) struct ConnectionKeys {
 }
 
 impl Server {
-    /// Asks a server what it is.
+    /// Fetches the server's product and version.
     pub(super) async fn ask(client: &SearchClient) -> Result<Self, RequestError> {
         let answer = client.call(Method::GET, "/", None).await?;
         Ok(Self::of(&answer))
@@ -50,7 +51,8 @@ impl Server {
         Self { dialect, version: version["number"].as_str().unwrap_or("unknown").to_owned() }
     }
 
-    /// Says what is wrong with the version, if it is older than this of Elasticsearch or this of OpenSearch.
+    /// Returns an error message if the server is older than the minimum `[major, minor]` version of its
+    /// product.
     pub(super) fn is_too_old(&self, elasticsearch: [u32; 2], opensearch: [u32; 2]) -> Option<String> {
         let (name, least) = match self.dialect {
             Dialect::Elasticsearch => ("Elasticsearch", elasticsearch),
@@ -60,11 +62,11 @@ impl Server {
         let version = [numbers.next()?, numbers.next().unwrap_or(0)];
         let [major, minor] = least;
         (version < least)
-            .then(|| format!("{name} {} is too old: {major}.{minor} or later is needed", self.version))
+            .then(|| format!("{name} {} is too old: {major}.{minor} or later is required", self.version))
     }
 }
 
-/// Looks at a server before anything depends on it, and says what is wrong and how to mend it.
+/// Checks connectivity, credentials and version during validation. Returns the problem and its fix, if any.
 pub(super) async fn problem(
     client: &SearchClient,
     keys: &ConnectionKeys,
@@ -74,7 +76,7 @@ pub(super) async fn problem(
     let ConnectionKeys { address, user, password } = keys;
     let (key, message) = match Server::ask(client).await {
         Ok(server) => (address, server.is_too_old(elasticsearch, opensearch)?),
-        // Whoever may write an index need not be allowed to ask for the version.
+        // A user who may write to an index is not necessarily allowed to read the version.
         Err(RequestError::Refused { status: 403, .. }) => return None,
         Err(error @ RequestError::Refused { status: 401, .. }) => {
             (password, format!("{error}; check {user} and {password}"))
@@ -82,9 +84,9 @@ pub(super) async fn problem(
         Err(error @ RequestError::Unreachable { .. }) => {
             let cause = root_cause(&error);
             let advice = if cause.contains("certificate") {
-                "a PEM file with the authority that signed it belongs into truststore.location"
+                "set truststore.location to a PEM file with the CA that signed the server certificate"
             } else {
-                "this machine has to be allowed to connect to it"
+                "the server must accept connections from this host"
             };
             (address, format!("{error}: {cause}; check {address}: {advice}"))
         }
@@ -94,20 +96,20 @@ pub(super) async fn problem(
 }
 
 impl Dialect {
-    /// Begins a view of an index that later changes leave alone, and returns its name.
-    pub(super) async fn open_view(self, client: &SearchClient, index: &str) -> Result<String, RequestError> {
+    /// Opens a PIT on an index and returns its ID.
+    pub(super) async fn open_pit(self, client: &SearchClient, index: &str) -> Result<String, RequestError> {
         let (path, name) = match self {
             Self::Elasticsearch => ("_pit", "id"),
             Self::OpenSearch => ("_search/point_in_time", "pit_id"),
         };
-        // By default OpenSearch leaves out a shard that is unavailable, and its documents would be skipped for good.
+        // By default OpenSearch omits an unavailable shard, whose documents would be skipped permanently.
         let whole = if self == Self::OpenSearch { "&allow_partial_pit_creation=false" } else { "" };
         let path = format!("/{index}/{path}?keep_alive={KEEP_ALIVE}{whole}");
         let answer = client.call(Method::POST, &path, None).await?;
         Ok(answer[name].as_str().unwrap_or_default().to_owned())
     }
 
-    /// Returns the field that tells documents apart whose other values are the same.
+    /// Returns the sort field that orders documents with otherwise equal sort values.
     pub(super) fn tie_breaker(self) -> &'static str {
         match self {
             Self::Elasticsearch => "_shard_doc",
@@ -115,8 +117,8 @@ impl Dialect {
         }
     }
 
-    /// Ends a view before the server does.
-    pub(super) async fn close_view(self, client: &SearchClient, view: &str) -> Result<(), RequestError> {
+    /// Closes a PIT before it expires.
+    pub(super) async fn close_pit(self, client: &SearchClient, view: &str) -> Result<(), RequestError> {
         let (path, body) = match self {
             Self::Elasticsearch => ("/_pit", json!({ "id": view })),
             Self::OpenSearch => ("/_search/point_in_time", json!({ "pit_id": [view] })),
@@ -125,7 +127,7 @@ impl Dialect {
     }
 }
 
-/// Returns what a search says to see a view; each search keeps it for longer.
+/// Returns the `pit` parameter of a search request. Each search extends the keep-alive.
 pub(super) fn within(view: &str) -> Json {
     json!({ "id": view, "keep_alive": KEEP_ALIVE })
 }
@@ -135,14 +137,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_servers_are_known_by_their_answers_and_old_ones_are_refused() {
+    fn products_are_detected_and_old_versions_rejected() {
         let server = |answer: &Json| Server::of(answer);
         let opensearch = server(&json!({ "version": { "distribution": "opensearch", "number": "2.19.6" } }));
         assert_eq!(opensearch.dialect, Dialect::OpenSearch);
         assert_eq!(opensearch.is_too_old([7, 0], [1, 0]), None);
         assert_eq!(
             opensearch.is_too_old([7, 0], [3, 1]).unwrap(),
-            "OpenSearch 2.19.6 is too old: 3.1 or later is needed"
+            "OpenSearch 2.19.6 is too old: 3.1 or later is required"
         );
         let elasticsearch = server(&json!({ "version": { "number": "6.8.23" } }));
         assert_eq!(elasticsearch.dialect, Dialect::Elasticsearch);

@@ -1,39 +1,40 @@
-//! The folder in which files may be read and written.
+//! Confines the file connectors to one directory.
 
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use tidemill_connect_api::{ConfigProblem, ConnectorError, Settings};
 
-/// See the module.
+/// The directory whose files may be read and written.
 #[derive(Debug, Clone)]
 pub(super) struct Folder(pub(super) PathBuf);
 
 impl Folder {
-    /// Says what is wrong with the `file` that a configuration names.
+    /// Validates the `file` key.
     pub(super) fn problems(&self, settings: &Settings) -> Vec<ConfigProblem> {
         self.file(settings.text("file")).err().into_iter().collect()
     }
 
-    /// Returns the path of the `file` that a task was given.
+    /// Resolves the `file` key of a task.
     pub(super) fn file_of(&self, settings: &Settings) -> Result<PathBuf, ConnectorError> {
         self.file(settings.text("file")).map_err(|problem| ConnectorError::failed("open the file", problem))
     }
 
-    /// Returns the path of a file, given from the folder on or from the root.
+    /// Resolves an absolute path, or one relative to the directory.
     ///
-    /// The file need not exist, but where it is to be must: links that lead outside are found that way.
+    /// The file need not exist, but its parent must, so that symbolic links that lead outside can be
+    /// detected.
     fn file(&self, name: &str) -> Result<PathBuf, ConfigProblem> {
         let refused = |reason: String| ConfigProblem::new("file", reason);
         let path = self.0.join(name);
         if name.trim().is_empty() || path.components().any(|part| part == Component::ParentDir) {
-            return Err(refused(format!("{name} is no file: name one without .. in its path")));
+            return Err(refused(format!("invalid file path {name:?}: must not be empty or contain \"..\"")));
         }
         let real = |path: &Path| {
             path.canonicalize().map_err(|error| refused(format!("cannot use {}: {error}", path.display())))
         };
         let (parent, last) =
-            path.parent().zip(path.file_name()).ok_or_else(|| refused(format!("{name} is no file")))?;
+            path.parent().zip(path.file_name()).ok_or_else(|| refused(format!("{name} is not a file path")))?;
         let (folder, mut found) = (real(&self.0)?, real(parent)?.join(last));
         if found.is_symlink() {
             found = real(&found)?;
@@ -41,14 +42,14 @@ impl Folder {
         if !found.starts_with(&folder) {
             let allowed = folder.display();
             return Err(refused(format!(
-                "{name} lies outside of {allowed}, the folder of this worker's files"
+                "{name} is outside {allowed}, the directory that this worker allows for file connectors"
             )));
         }
         Ok(found)
     }
 }
 
-/// Makes the error of a file that cannot be used; somebody has to do something about it.
+/// Returns a non-retriable error for a failed file operation.
 pub(super) fn failed(action: &str, path: &Path, source: io::Error) -> ConnectorError {
     ConnectorError::failed(format!("{action} {}", path.display()), source)
 }

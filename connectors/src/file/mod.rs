@@ -1,7 +1,8 @@
-//! Lines of text files, with the names and keys of Kafka's `FileStreamSourceConnector` and `FileStreamSinkConnector`.
+//! Line-based file connectors, with the class names and keys of Kafka's `FileStreamSourceConnector` and
+//! `FileStreamSinkConnector`.
 //!
-//! Whoever may configure connectors could read and write any file with these. So they are made for a folder, and refuse files
-//! outside of it.
+//! Unrestricted, they would let any user of the REST API read and write arbitrary files, so `folder` confines
+//! `source` and `sink` to one directory.
 
 mod folder;
 mod sink;

@@ -14,14 +14,14 @@ use super::folder::{Folder, failed};
 
 const KEYS: &[ConfigKey] = &[ConfigKey::new("file", ConfigType::String, "The file to append to.")];
 
-/// See the module.
+/// A sink that appends each record's value to a file as a line, like Kafka's `FileStreamSinkConnector`.
 #[derive(Debug, Clone)]
 pub struct FileSink {
     folder: Folder,
 }
 
 impl FileSink {
-    /// Makes a connector that writes files in a folder.
+    /// Creates a connector that can only write files inside `folder`.
     pub fn new(folder: impl Into<PathBuf>) -> Self {
         Self { folder: Folder(folder.into()) }
     }
@@ -52,7 +52,7 @@ impl Connector for FileSink {
 struct LineWriter {
     folder: Folder,
     path: PathBuf,
-    /// There from the start on.
+    /// Set by `start`.
     file: Option<File>,
 }
 

@@ -1,4 +1,4 @@
-//! `FileStreamSource`: follows a file and makes a record of each line.
+//! `FileStreamSource`: tails a file and emits a record for each line.
 //!
 //! ```text
 //! partition {"filename":"/var/log/a.txt"}    offset {"position":1234}   bytes up to the end of the last line
@@ -19,29 +19,29 @@ use tokio::io::{AsyncReadExt, AsyncSeekExt};
 
 use super::folder::{Folder, failed};
 
-/// How long the file is left alone after its end was reached.
+/// Delay before the next read at the end of the file.
 const PAUSE: Duration = Duration::from_millis(200);
-/// What is read at a time.
+/// Size of each read.
 const CHUNK_BYTES: usize = 64 * 1024;
-/// A longer line is no line.
+/// A longer line fails the task.
 const MAX_LINE_BYTES: usize = 16 * 1024 * 1024;
 
 const KEYS: &[ConfigKey] = &[
     ConfigKey::new("file", ConfigType::String, "The file to read."),
     ConfigKey::new("topic", ConfigType::String, "The topic to write lines to."),
-    ConfigKey::new("batch.size", ConfigType::Int, "How many lines are read at a time at most.")
+    ConfigKey::new("batch.size", ConfigType::Int, "Maximum number of lines per poll.")
         .or("2000")
         .at_least(1),
 ];
 
-/// See the module.
+/// A source that tails a file and emits a record for each line, like Kafka's `FileStreamSourceConnector`.
 #[derive(Debug, Clone)]
 pub struct FileSource {
     folder: Folder,
 }
 
 impl FileSource {
-    /// Makes a connector that reads files in a folder.
+    /// Creates a connector that can only read files inside `folder`.
     pub fn new(folder: impl Into<PathBuf>) -> Self {
         Self { folder: Folder(folder.into()) }
     }
@@ -69,7 +69,7 @@ impl Connector for FileSource {
     }
 }
 
-/// The task: what was read, from `position` on.
+/// The source task.
 struct LineReader {
     folder: Folder,
     path: PathBuf,
@@ -78,7 +78,7 @@ struct LineReader {
     partition: Arc<OffsetMap>,
     max_lines: usize,
     file: Option<File>,
-    /// The place in the file where `buffer` begins.
+    /// The file offset at which `buffer` begins.
     position: u64,
     buffer: Vec<u8>,
 }
@@ -98,7 +98,7 @@ impl LineReader {
         }
     }
 
-    /// Opens the file, which may come later, at the place after the last line.
+    /// Opens the file and seeks to the read position. Returns false if the file does not exist yet.
     async fn open(&mut self) -> Result<bool, ConnectorError> {
         if self.file.is_some() {
             return Ok(true);
@@ -114,20 +114,20 @@ impl LineReader {
         Ok(true)
     }
 
-    /// Reads on and says whether there was anything.
+    /// Reads a chunk into the buffer. Returns false at the end of the file.
     async fn fill(&mut self) -> Result<bool, ConnectorError> {
         let Some(file) = &mut self.file else { return Ok(false) };
         let mut chunk = vec![0; CHUNK_BYTES];
         let read = file.read(&mut chunk).await.map_err(|error| failed("read", &self.path, error))?;
         self.buffer.extend_from_slice(&chunk[..read]);
         if self.buffer.len() > MAX_LINE_BYTES && !self.buffer.contains(&b'\n') {
-            let error = std::io::Error::other(format!("a line has more than {MAX_LINE_BYTES} bytes"));
+            let error = std::io::Error::other(format!("a line exceeds the limit of {MAX_LINE_BYTES} bytes"));
             return Err(failed("read", &self.path, error));
         }
         Ok(read > 0)
     }
 
-    /// Takes the lines that are complete.
+    /// Removes complete lines from the buffer and returns them as records.
     fn take_lines(&mut self) -> SourceBatch {
         let mut records = Vec::new();
         let mut start = 0;
@@ -192,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_counts_when_it_has_an_end_and_the_offset_is_the_place_behind_it() {
+    fn only_complete_lines_are_emitted_and_the_offset_follows_them() {
         let mut reader = LineReader::new(Folder(PathBuf::new()));
         (reader.max_lines, reader.position) = (2, 10);
         reader.buffer = b"one\r\ntwo\nthree\nfo".to_vec();

@@ -1,4 +1,5 @@
-//! A Postgres server: how to reach it, what its errors mean for a task, and how to mend what is behind them.
+//! SQL connections to Postgres, classification of its errors as retriable or fatal, and error messages with
+//! fixes.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,12 +11,12 @@ use tidemill_connect_api::{ConfigProblem, ConnectorError};
 
 use super::tls_relay;
 
-/// The SQLSTATE of a slot that another session has.
+/// SQLSTATE for a replication slot that is active in another session.
 pub(super) const OBJECT_IN_USE: &str = "55006";
-/// How long a server may take to let somebody in.
-const PATIENCE: Duration = Duration::from_secs(15);
+/// Timeout for connecting and authenticating.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Where a database is, and who asks.
+/// The address and credentials of a database.
 #[derive(Clone)]
 pub(super) struct Server {
     pub(super) host: String,
@@ -23,7 +24,7 @@ pub(super) struct Server {
     pub(super) user: String,
     pub(super) password: String,
     pub(super) database: String,
-    /// As `sslmode` of libpq.
+    /// Same meaning as libpq's `sslmode`.
     pub(super) ssl_mode: PgSslMode,
     pub(super) tls_files: TlsFiles,
 }
@@ -37,7 +38,7 @@ pub(super) struct TlsFiles {
 }
 
 impl Server {
-    /// Connects; `parameters` hold for the session. The server shows who it is by `application`.
+    /// Connects with `application` as the `application_name` and with the given session `parameters`.
     pub(super) async fn connect(
         &self,
         application: &str,
@@ -47,7 +48,7 @@ impl Server {
         connect(&options, &self.tls_files).await
     }
 
-    /// Returns what [`connect`] takes.
+    /// Returns the options for [`connect`].
     pub(super) fn options(&self) -> PgConnectOptions {
         let mut options = PgConnectOptions::new_without_pgpass()
             .host(&self.host)
@@ -63,7 +64,7 @@ impl Server {
     }
 }
 
-/// Connects, in time or not at all.
+/// Connects, with a timeout.
 pub(super) async fn connect(
     options: &PgConnectOptions,
     files: &TlsFiles,
@@ -72,7 +73,7 @@ pub(super) async fn connect(
     // The call fails only if a default is already installed.
     drop(rustls::crypto::aws_lc_rs::default_provider().install_default());
     let options = options.clone().disable_statement_logging();
-    let late = || io::Error::new(io::ErrorKind::TimedOut, format!("no answer for {} s", PATIENCE.as_secs()));
+    let late = || io::Error::new(io::ErrorKind::TimedOut, format!("timed out after {} s", CONNECT_TIMEOUT.as_secs()));
     let is_relayed = files.roots.is_some()
         && matches!(options.get_ssl_mode(), PgSslMode::VerifyCa | PgSslMode::VerifyFull)
         && options.get_socket().is_none()
@@ -80,87 +81,87 @@ pub(super) async fn connect(
     let connecting = async {
         if is_relayed { tls_relay::connect(&options, files).await } else { options.connect().await }
     };
-    let connected = tokio::time::timeout(PATIENCE, connecting).await;
+    let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
     connected.unwrap_or_else(|_| Err(late().into()))
 }
 
-/// Names a server for people.
+/// Returns `host:port`, for messages.
 pub(super) fn place(options: &PgConnectOptions) -> String {
     format!("{}:{}", options.get_host(), options.get_port())
 }
 
-/// Runs statements whose text is made here, of quoted names.
+/// Executes generated SQL. The caller must have quoted all identifiers.
 pub(super) async fn execute(connection: &mut PgConnection, sql: String) -> Result<(), sqlx::Error> {
     sqlx::raw_sql(AssertSqlSafe(sql)).execute(connection).await.map(drop)
 }
 
-/// Quotes a name for SQL.
+/// Quotes an SQL identifier.
 pub(super) fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-/// What to do about an error.
+/// The class of a database error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// It is about a row: others may be written.
+    /// A row was rejected; other rows can still be written.
     Refused,
-    /// The same may succeed later, without anybody doing something.
-    Passing,
-    /// Somebody has to do something about it.
-    Lasting,
+    /// The error is transient.
+    Transient,
+    /// The error requires operator action.
+    Fatal,
 }
 
 impl Verdict {
-    /// Judges an error.
+    /// Classifies an error.
     pub(super) fn of(error: &sqlx::Error) -> Self {
         match error {
             sqlx::Error::Database(error) => {
-                error.code().map_or(Self::Lasting, |code| Self::of_sqlstate(&code))
+                error.code().map_or(Self::Fatal, |code| Self::of_sqlstate(&code))
             }
-            // So a certificate is refused.
-            sqlx::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => Self::Lasting,
-            sqlx::Error::Io(_) | sqlx::Error::Protocol(_) | sqlx::Error::BeginFailed => Self::Passing,
-            _ => Self::Lasting,
+            // A rejected TLS certificate is reported this way.
+            sqlx::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => Self::Fatal,
+            sqlx::Error::Io(_) | sqlx::Error::Protocol(_) | sqlx::Error::BeginFailed => Self::Transient,
+            _ => Self::Fatal,
         }
     }
 
-    /// Judges by the code (PostgreSQL manual, appendix A).
+    /// Classifies a SQLSTATE (PostgreSQL manual, appendix A).
     fn of_sqlstate(code: &str) -> Self {
         match (code, code.get(..2)) {
-            // A value is wrong, breaks a constraint or the condition of a view, is too large, meets its like in one statement, or a
-            // trigger does not want it.
+            // Data exception, constraint violation, `WITH CHECK OPTION` violation, program limit, cardinality
+            // violation, or an exception raised by a trigger.
             (_, Some("22" | "23" | "44" | "54" | "21" | "P0")) => Self::Refused,
-            // More than the configuration allows.
-            ("53400", _) => Self::Lasting,
-            // The connection, a conflict with others, resources, an operator; the disk, a lock, a transaction that waited for too
-            // long, a server that is a standby for the moment.
-            (_, Some("08" | "40" | "53" | "57")) => Self::Passing,
-            (OBJECT_IN_USE | "58030" | "55P03" | "25P03" | "25006", _) => Self::Passing,
-            _ => Self::Lasting,
+            // A configuration limit was exceeded.
+            ("53400", _) => Self::Fatal,
+            // Connection exception, transaction rollback, insufficient resources, operator intervention; then
+            // I/O error, lock timeout, idle transaction timeout, and a server that is currently a standby.
+            (_, Some("08" | "40" | "53" | "57")) => Self::Transient,
+            (OBJECT_IN_USE | "58030" | "55P03" | "25P03" | "25006", _) => Self::Transient,
+            _ => Self::Fatal,
         }
     }
 }
 
-/// Says whether an error, by its SQLSTATE, may pass without anybody doing something.
-pub(super) fn may_pass(sqlstate: &str) -> bool {
-    Verdict::of_sqlstate(sqlstate) == Verdict::Passing
+/// Returns whether a SQLSTATE denotes a transient error.
+pub(super) fn is_transient(sqlstate: &str) -> bool {
+    Verdict::of_sqlstate(sqlstate) == Verdict::Transient
 }
 
-/// Makes the error of a task whose `action` a server did not do.
+/// Converts a database error during `action` to a retriable or fatal [`ConnectorError`].
 pub(super) fn failure(action: impl Into<String>, error: sqlx::Error) -> ConnectorError {
     match Verdict::of(&error) {
-        Verdict::Passing => ConnectorError::retriable(action, Refusal(error)),
-        Verdict::Refused | Verdict::Lasting => ConnectorError::failed(action, Refusal(error)),
+        Verdict::Transient => ConnectorError::retriable(action, DescribedError(error)),
+        Verdict::Refused | Verdict::Fatal => ConnectorError::failed(action, DescribedError(error)),
     }
 }
 
-/// Why a server did not do something: all that it says about it but the row itself, and what helps.
+/// Formats a database error with a suggested fix, and without the failing row.
 #[derive(Debug)]
-pub(super) struct Refusal(pub(super) sqlx::Error);
+pub(super) struct DescribedError(pub(super) sqlx::Error);
 
-impl std::error::Error for Refusal {}
+impl std::error::Error for DescribedError {}
 
-impl fmt::Display for Refusal {
+impl fmt::Display for DescribedError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let error = match &self.0 {
             sqlx::Error::Database(error) => error.try_downcast_ref::<PgDatabaseError>(),
@@ -173,14 +174,14 @@ impl fmt::Display for Refusal {
         if let Some(column) = error.r#where().and_then(copied_column) {
             write!(formatter, ", in column {column}")?;
         }
-        // Of other errors it may be the row.
+        // Only for key violations: the detail of other errors may contain the whole row.
         if let (Some(detail), "23505" | "23503") = (error.detail(), error.code()) {
             write!(formatter, ": {detail}")?;
         }
         let advice = match error.code() {
-            "42P10" => ": an upsert needs a primary key or a unique index on just these columns",
-            "42501" => ": the connector's user needs the right to that",
-            "22P05" => ": jsonb has no place for the character NUL",
+            "42P10" => ": an upsert needs a primary key or a unique index on exactly these columns",
+            "42501" => ": grant the connector's user this privilege",
+            "22P05" => ": jsonb cannot store the NUL character",
             "53300" => ": raise max_connections, or lower tasks.max",
             _ => "",
         };
@@ -189,13 +190,13 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// Finds the column in what `COPY` says of the place of an error: `COPY orders, line 1, column total: …`.
+/// Extracts the column from the context of a `COPY` error: `COPY orders, line 1, column total: …`.
 fn copied_column(place: &str) -> Option<&str> {
     let (_, column) = place.lines().find_map(|line| line.strip_prefix("COPY ")?.split_once(", column "))?;
     column.split_once(':').map(|(column, _)| column)
 }
 
-/// What a connector calls the parts of a connection.
+/// A connector's names for its connection keys, used in error messages.
 pub(super) struct ConnectionKeys {
     pub(super) server: &'static str,
     pub(super) user: &'static str,
@@ -204,7 +205,7 @@ pub(super) struct ConnectionKeys {
     pub(super) tls: &'static str,
 }
 
-/// Says why there is no connection, at the key to change, and how to mend it.
+/// Describes a connection failure and its fix, attributed to the key that needs changing.
 pub(super) fn no_connection(
     options: &PgConnectOptions,
     keys: &ConnectionKeys,
@@ -219,15 +220,16 @@ pub(super) fn no_connection(
             (keys.password, fix)
         }
         Some("28000") => {
-            (keys.user, "check the user, and that pg_hba.conf lets them in from here this way".to_owned())
+            (keys.user, "check the user, and that pg_hba.conf allows it from this host with this sslmode".to_owned())
         }
         Some("3D000") => (keys.database, format!("check the name, or CREATE DATABASE {}", quoted(database))),
         Some("42501") => {
             (keys.database, format!("GRANT CONNECT ON DATABASE {} TO {}", quoted(database), quoted(user)))
         }
-        Some(_) => (keys.server, "the server is there, but takes no connection now".to_owned()),
+        Some(_) => (keys.server, "the server is running but is not accepting connections".to_owned()),
         None if error.to_string().contains("saslprep") => {
-            let fix = "the password has a character that SASLprep (RFC 4013) prohibits, such as an emoji: choose another";
+            let fix = "the password has a character that SASLprep (RFC 4013) prohibits, such as an emoji: \
+                 choose another";
             (keys.password, fix.to_owned())
         }
         None => match tls_advice(&error.to_string()) {
@@ -237,27 +239,28 @@ pub(super) fn no_connection(
     };
     let place = place(options);
     let message =
-        format!("Cannot connect to PostgreSQL at {place}, database {database}: {}; {fix}", Refusal(error));
+        format!("Cannot connect to PostgreSQL at {place}, database {database}: {}; {fix}", DescribedError(error));
     ConfigProblem::new(key, message)
 }
 
-/// Says what helps if TLS fails, by what the library says of it.
+/// Suggests a fix for a TLS failure, based on the TLS library's message.
 fn tls_advice(error: &str) -> Option<&'static str> {
     let advice = [
         (
             "UnknownIssuer",
-            "name the certificate of the authority that has signed the server's in sslrootcert",
+            "set sslrootcert to the certificate of the CA that signed the server certificate",
         ),
         (
             "CaUsedAsEndEntity",
-            "the server shows the certificate of an authority (CA:TRUE): sign one for the server with it",
+            "the server presents a CA certificate (CA:TRUE): use it to sign a separate server certificate",
         ),
         (
             "not valid for",
-            "name the server as its certificate does (subjectAltName), or check the authority alone with sslmode=verify-ca",
+            "use a host name from the certificate's subjectAltName, or verify only the CA with \
+             sslmode=verify-ca",
         ),
         ("expired", "renew the server's certificate"),
-        ("not support TLS", "switch it on at the server (ssl=on), or do without: sslmode=disable"),
+        ("not support TLS", "enable TLS on the server (ssl=on), or set sslmode=disable"),
         ("No such file", "check the paths in sslrootcert, sslcert and sslkey"),
         ("ertificate", "check the server's certificate, and the files in sslrootcert, sslcert and sslkey"),
     ];
@@ -269,15 +272,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_passes_by_itself_is_tried_again_and_the_rest_is_for_people() {
+    fn errors_are_classified_as_retriable_or_fatal() {
         let [stopped, in_use, too_many_slots, wrong_password] = ["57P01", "55006", "53400", "28P01"];
-        assert!(may_pass(stopped) && may_pass(in_use));
-        assert!(!may_pass(too_many_slots) && !may_pass(wrong_password));
+        assert!(is_transient(stopped) && is_transient(in_use));
+        assert!(!is_transient(too_many_slots) && !is_transient(wrong_password));
         let removed_changes = "58P01";
-        assert!(!may_pass(removed_changes));
+        assert!(!is_transient(removed_changes));
         assert_eq!(Verdict::of_sqlstate("22003"), Verdict::Refused);
         let broken = sqlx::Error::Io(io::ErrorKind::ConnectionReset.into());
-        assert_eq!(Verdict::of(&broken), Verdict::Passing);
+        assert_eq!(Verdict::of(&broken), Verdict::Transient);
     }
 
     #[test]

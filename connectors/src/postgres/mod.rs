@@ -1,9 +1,10 @@
-//! Postgres.
+//! Connectors for PostgreSQL.
 //!
-//! * `source`: reads the changes of a database, with the configuration and the records of Debezium's connector;
-//! * `sink`: writes records to tables, with the configurations of Confluent's, Aiven's and Debezium's connectors;
-//! * `connection`: how to reach a server, and what its errors mean for a task;
-//! * `tls`: how the replication protocol is encrypted.
+//! * `source`: change data capture, with the configuration and event format of Debezium's connector;
+//! * `sink`: writes records to tables, with the configuration of Confluent's, Aiven's or Debezium's JDBC
+//!   sink;
+//! * `connection`: SQL connections and error classification;
+//! * `tls`: TLS for replication connections; `tls_relay`: TLS for SQL connections that use `sslrootcert`.
 
 mod connection;
 mod sink;

@@ -1,5 +1,5 @@
-//! TLS of the replication protocol. Its library compares the name of the host with the certificate also where that is not asked
-//! for, and takes no address for a name unless it is told to.
+//! TLS for replication connections. It works around the client library, which verifies the host name even
+//! with `verify-ca`, and accepts an IP address only if it is set explicitly as the server name.
 
 use std::future::Future;
 use std::net::IpAddr;
@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 
 use super::connection::TlsFiles;
 
-/// Returns how to encrypt, as `sslmode` says.
+/// Returns the library's TLS configuration for an `sslmode`.
 pub(super) fn config(host: &str, mode: PgSslMode, files: &TlsFiles) -> TlsConfig {
     let mode = match mode {
         _ if host.starts_with('/') => SslMode::Disable,
@@ -30,8 +30,9 @@ pub(super) fn config(host: &str, mode: PgSslMode, files: &TlsFiles) -> TlsConfig
     }
 }
 
-/// Opens a session. Where only the authority of a certificate matters (`verify-ca`), one for another name is as good: the library
-/// is then told a name that the certificate has. It checks what it always does, so nothing depends on where that name comes from.
+/// Opens a session. With `verify-ca` only the CA matters, so after a TLS error this retries with a name taken
+/// from the server's certificate. The library still verifies the chain, so security does not depend on where
+/// that name comes from.
 pub(super) async fn open<T, F: Future<Output = Result<T, PgWireError>>>(
     mut config: ReplicationConfig,
     open: impl Fn(ReplicationConfig) -> F,
@@ -47,7 +48,7 @@ pub(super) async fn open<T, F: Future<Output = Result<T, PgWireError>>>(
     open(config).await
 }
 
-/// Returns the certificate of a server, in DER, without checking it; nothing if it shows none.
+/// Fetches the server's certificate in DER, without verifying it. Empty if the server presents none.
 async fn certificate(host: String, port: u16, tls: TlsConfig) -> Result<Vec<u8>, PgWireError> {
     let stream = TcpStream::connect((host.as_str(), port)).await?;
     let unchecked = TlsConfig { mode: SslMode::Require, ..tls };
@@ -60,7 +61,7 @@ async fn certificate(host: String, port: u16, tls: TlsConfig) -> Result<Vec<u8>,
 
 /// Finds the first name or address in the `subjectAltName` of a certificate (RFC 5280, 4.2.1.6).
 fn certified_name(certificate: &[u8]) -> Option<String> {
-    /// What the extension begins with: its identifier.
+    /// The DER-encoded OID of the extension.
     const ALTERNATIVE_NAMES: [u8; 5] = [0x06, 0x03, 0x55, 0x1d, 0x11];
     const BOOLEAN: u8 = 0x01;
     const NAME: u8 = 0x82;
@@ -68,7 +69,7 @@ fn certified_name(certificate: &[u8]) -> Option<String> {
     let mut parts = certificate.windows(ALTERNATIVE_NAMES.len());
     let place = parts.position(|part| part == ALTERNATIVE_NAMES)?;
     let mut extension = element(certificate.get(place + ALTERNATIVE_NAMES.len()..)?)?;
-    // It may say first whether it is critical.
+    // Skip the optional `critical` flag.
     if extension.tag == BOOLEAN {
         extension = element(extension.rest)?;
     }
@@ -83,7 +84,7 @@ fn certified_name(certificate: &[u8]) -> Option<String> {
     None
 }
 
-/// An element of DER, and what stands behind it.
+/// A DER element, and the bytes after it.
 struct Element<'a> {
     tag: u8,
     content: &'a [u8],
@@ -127,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_says_a_name_that_it_has() {
+    fn the_first_subject_alt_name_is_extracted() {
         let name = |name: &str| der(0x82, name.as_bytes());
         let (mail, address) = (der(0x81, b"a@b"), der(0x87, &[10, 0, 0, 1]));
         let long = "a".repeat(150);
@@ -144,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_certificate_has_no_name() {
+    fn a_truncated_certificate_has_no_name() {
         let whole = extension(&[der(0x82, b"db")], &[]);
         let end = whole.len() - b"signature".len();
         for length in 0..end {

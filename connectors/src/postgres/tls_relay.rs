@@ -1,7 +1,8 @@
-//! Sessions that trust the authorities in `sslrootcert` and no others.
+//! SQL connections that trust only the CAs in `sslrootcert`.
 //!
-//! sqlx only adds that file to Mozilla's roots, and accepts no stream from outside. So the replication library does the handshake,
-//! and sqlx speaks plain text to a Unix socket that accepts one connection, from this process.
+//! sqlx only adds that file to Mozilla's roots, and cannot use an external stream. The replication library
+//! therefore performs the handshake, and sqlx connects in plain text to a Unix socket that accepts one
+//! connection from this process.
 //!
 //! ```text
 //! sqlx --Unix socket--> relay task --TLS--> server

@@ -1,4 +1,4 @@
-//! Who may do what with connectors, if whoever embeds the worker decides that.
+//! Authorization of REST requests by the authorizer that the embedding application installs.
 
 use serde_json::{Value as Json, json};
 use tempfile::TempDir;
@@ -20,7 +20,7 @@ fn as_owner(
     next.handle(request)
 }
 
-/// Workers of one group, asked by anybody and by the owner.
+/// The workers of one group, with an anonymous HTTP client and one authenticated as the owner.
 struct Workers {
     workers: Vec<Worker>,
     anybody: Agent,
@@ -50,7 +50,7 @@ impl Workers {
     }
 }
 
-/// Returns the methods and the path of everything that the REST API answers, as its source lists them.
+/// Returns the method and path of every REST route, parsed from the router's source.
 fn routes() -> Vec<(&'static str, String)> {
     const METHODS: [(&str, &str); 5] =
         [("GET", "get("), ("POST", "post("), ("PUT", "put("), ("PATCH", "patch("), ("DELETE", "delete(")];
@@ -82,7 +82,7 @@ fn a_connector_is_its_owners_alone_whichever_worker_is_asked() {
         _ => true,
     });
     let Workers { anybody, owner, .. } = &workers;
-    // One of them leads the group: what is to change goes on to it, in the name of whoever asked.
+    // One worker is the leader. The other forwards write requests to it with the caller's credentials.
     for worker in 0..2 {
         let create = |agent: &Agent, name: &str| {
             let config = json!({ "connector.class": "FileStreamSource", "file": "in.txt", "topic": "lines" });

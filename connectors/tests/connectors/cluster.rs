@@ -1,4 +1,4 @@
-//! Several workers with one `group.id`.
+//! Distributed mode: task assignment, failover and request forwarding among workers with one `group.id`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -17,11 +17,11 @@ use ureq::Agent;
 use crate::rounds::rounds;
 use crate::worker::{ask, config_in_group, eventually};
 
-/// Which worker runs which task. A task that two of them run is a failure.
+/// Maps each task to the worker that runs it. The test fails if two workers run the same task.
 #[derive(Clone, Default)]
 struct Runs(Arc<Mutex<BTreeMap<String, usize>>>);
 
-/// A connector that does nothing but say where it runs.
+/// A connector that only records which worker runs each of its tasks.
 struct Present {
     worker: usize,
     runs: Runs,
@@ -113,7 +113,7 @@ impl Workers {
         (status, serde_json::from_str(&text).unwrap_or(Json::Null))
     }
 
-    /// Sends a request until the group has a leader for it.
+    /// Retries a request until the group has a leader to handle it.
     fn change(&self, worker: usize, method: &str, path: &str, body: Option<&Json>) -> (u16, Json) {
         eventually(|| {
             let answer = self.ask(worker, method, path, body);
@@ -121,7 +121,7 @@ impl Workers {
         })
     }
 
-    /// Waits until so many tasks run, shared by the workers as evenly as can be.
+    /// Waits until `count` tasks run, spread evenly over the workers.
     fn wait_for_tasks(&self, count: usize) -> BTreeMap<String, usize> {
         eventually(|| {
             let runs = self.runs.0.lock().unwrap().clone();
@@ -145,7 +145,7 @@ fn the_tasks_of_a_killed_worker_move_and_none_ever_runs_twice() {
     let (kills, mut moved) = (rounds(1, 10), 0);
     for kill in 0..kills {
         let before = workers.wait_for_tasks(7);
-        // Each in turn, so also the one that leads.
+        // Rotate through the workers, so that the leader is killed too.
         let killed = *workers.workers.keys().nth((kill + 1) % 3).unwrap();
         workers.workers.remove(&killed).unwrap().kill();
         let after = workers.wait_for_tasks(7);
@@ -167,7 +167,7 @@ fn the_tasks_of_a_killed_worker_move_and_none_ever_runs_twice() {
 }
 
 #[test]
-fn workers_log_what_one_of_them_was_told_and_show_the_figures_of_their_connectors() {
+fn log_levels_apply_cluster_wide_and_each_worker_reports_connector_metrics() {
     let workers = Workers::start(2);
     let level = json!({ "level": "warn" });
     let path = "/admin/loggers/tidemill_connect.worker";
@@ -188,7 +188,7 @@ fn workers_log_what_one_of_them_was_told_and_show_the_figures_of_their_connector
 }
 
 #[test]
-fn every_worker_takes_every_request() {
+fn any_worker_handles_any_request() {
     let workers = Workers::start(3);
     for worker in 0..3 {
         let path = format!("/connectors/c{worker}/config");

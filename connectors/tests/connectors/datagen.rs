@@ -1,11 +1,11 @@
-//! Records to try things with.
+//! The datagen source, which generates sample records.
 
 use serde_json::json;
 
 use crate::worker::{Connect, eventually};
 
 #[test]
-fn the_same_seed_makes_the_same_records_also_over_a_restart() {
+fn a_seed_generates_the_same_records_across_a_restart() {
     let mut connect = Connect::start();
     for name in ["one", "two"] {
         let config = json!({

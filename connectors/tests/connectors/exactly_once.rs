@@ -1,4 +1,4 @@
-//! Sources that write records and places in one transaction (KIP-618).
+//! Exactly-once sources, which write records and source offsets in one transaction (KIP-618).
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tidemill_client::{AutoOffsetReset, Consumer, ConsumerConfig, IsolationLevel,
 
 use crate::worker::{Connect, eventually};
 
-/// Reads the values of a topic with one partition, as far as they are committed, up to `last`.
+/// Reads the committed values of a single-partition topic, up to `last`.
 fn committed(connect: &Connect, topic: &str, last: &str) -> Vec<String> {
     let mut config = ConsumerConfig::new(&connect.broker.address().to_string());
     config.isolation_level = IsolationLevel::ReadCommitted;
@@ -58,7 +58,7 @@ fn every_line_is_on_the_topic_once_however_often_the_worker_crashes() {
 }
 
 #[test]
-fn a_connector_that_requires_it_is_refused_by_a_worker_without_it() {
+fn requiring_exactly_once_is_rejected_if_the_worker_has_it_disabled() {
     let connect = Connect::start();
     let config = json!({
         "connector.class": "FileStreamSource", "file": "in.txt", "topic": "lines", "exactly.once.support": "required",

@@ -1,4 +1,5 @@
-//! A search server of one index that fails on purpose, as no real one does on demand.
+//! A mock Elasticsearch server with one index, which injects faults that a real server cannot produce on
+//! demand.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -15,18 +16,18 @@ use serde_json::{Map, Value as Json, json};
 use tidemill_environment::{Random, SeededRandom};
 use tokio::runtime::Runtime;
 
-/// What the server is to do.
+/// Configuration of the mock.
 pub(crate) struct Behaviour {
     pub(crate) version: &'static str,
-    /// The only `authorization` that it takes, if it takes not all.
+    /// The required `Authorization` header, if any.
     pub(crate) authorization: Option<&'static str>,
     /// Whether requests fail.
     pub(crate) has_faults: bool,
-    /// How late some requests take effect, long after the client has given them up.
+    /// Delay after which some requests take effect, long after the client has timed out.
     pub(crate) lateness: Option<Duration>,
 }
 
-/// See the module. Dropping it ends it.
+/// The running mock. It stops on drop.
 pub(crate) struct FaultySearchServer {
     address: SocketAddr,
     index: Arc<Index>,
@@ -38,7 +39,7 @@ struct Index {
     random: Mutex<SeededRandom>,
     /// How many requests have failed.
     failures: AtomicUsize,
-    /// Version and document, which may be deleted.
+    /// Version and source by document ID. The source of a deleted document is `None`.
     documents: Mutex<BTreeMap<String, (i64, Option<Json>)>>,
 }
 
@@ -57,7 +58,7 @@ impl FaultySearchServer {
         Self { address, index, _runtime: runtime }
     }
 
-    /// Returns its address.
+    /// Returns the server's URL.
     pub(crate) fn url(&self) -> String {
         format!("http://{}", self.address)
     }
@@ -85,7 +86,7 @@ async fn answer(State(index): State<Arc<Index>>, uri: Uri, headers: HeaderMap, b
     match uri.path() {
         "/" => json!({ "version": { "number": index.behaviour.version } }).to_string().into_response(),
         "/_bulk" => index.bulk(&body).await,
-        // Every index is there and has fields.
+        // Every index exists and has a mapping.
         _ => json!({ "any": { "mappings": { "properties": { "n": {} } } } }).to_string().into_response(),
     }
 }
@@ -96,7 +97,7 @@ impl Index {
     }
 
     async fn bulk(&self, body: &[u8]) -> Response {
-        // Half of all requests fail: with more, pauses between the attempts grow to minutes now and then.
+        // Half of all requests fail. With more, the retry backoff occasionally grows to minutes.
         let fault = self.chance(16);
         self.failures.fetch_add(usize::from(fault < 8), Ordering::Relaxed);
         let status = match fault {
@@ -114,7 +115,7 @@ impl Index {
         let answer = json!({ "items": self.apply(body, fault == 4 || fault == 5) }).to_string();
         match fault {
             6 => "<html>".into_response(),
-            // It breaks off, and the client does not know what was done.
+            // A truncated response: the client cannot tell which operations were applied.
             7 => {
                 let start = Body::from(answer[..answer.len() / 2].to_owned()).into_data_stream();
                 let length = [(header::CONTENT_LENGTH, answer.len().to_string())];
@@ -124,7 +125,7 @@ impl Index {
         }
     }
 
-    /// Does what a request says, or only a part of it, and returns what became of each operation.
+    /// Applies a bulk request, or a random subset of it, and returns the result of each operation.
     fn apply(&self, body: &[u8], in_part: bool) -> Vec<Json> {
         let mut lines = body.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
         let mut items = Vec::new();

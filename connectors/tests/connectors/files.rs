@@ -1,4 +1,5 @@
-//! Lines of files.
+//! The file source and sink, and error handling (`errors.tolerance`, dead letter queues) exercised through
+//! them.
 
 use serde_json::{Value as Json, json};
 use tidemill_client::{Admin, AdminConfig, NewTopic};
@@ -8,7 +9,7 @@ use crate::topics::{Read, consume};
 use crate::worker::{Connect, eventually};
 
 #[test]
-fn lines_go_from_file_to_topic_to_file_once_each_also_over_a_restart() {
+fn lines_are_copied_once_across_a_restart() {
     let mut connect = Connect::start();
     let input = connect.dir.path().join("in.txt");
     std::fs::write(&input, "one\ntwo\nthr").unwrap();
@@ -31,7 +32,7 @@ fn lines_go_from_file_to_topic_to_file_once_each_also_over_a_restart() {
 }
 
 #[test]
-fn what_a_transform_cannot_use_goes_to_the_dead_letter_queue_and_the_rest_arrives() {
+fn transform_failures_go_to_the_dead_letter_queue() {
     let connect = Connect::start();
     std::fs::write(connect.dir.path().join("in.txt"), "1\ntwo\n3\n").unwrap();
     connect.create(
@@ -56,7 +57,7 @@ fn what_a_transform_cannot_use_goes_to_the_dead_letter_queue_and_the_rest_arrive
 }
 
 #[test]
-fn a_record_that_fails_ends_its_task_alone_and_the_status_names_the_cause_first() {
+fn a_bad_record_fails_only_its_task_and_the_trace_starts_with_the_cause() {
     let connect = Connect::start();
     std::fs::write(connect.dir.path().join("in.txt"), "two\n").unwrap();
     let read = json!({ "connector.class": "FileStreamSource", "file": "in.txt", "topic": "numbers" });
@@ -72,7 +73,7 @@ fn a_record_that_fails_ends_its_task_alone_and_the_status_names_the_cause_first(
     });
     assert!(
         trace.starts_with(
-            "two is not a int32; therefore: TRANSFORMATION failed for a record for topic numbers"
+            "two is not a valid int32; therefore: TRANSFORMATION failed for a record for topic numbers"
         ),
         "{trace}"
     );
@@ -80,7 +81,7 @@ fn a_record_that_fails_ends_its_task_alone_and_the_status_names_the_cause_first(
     assert_eq!(connect.get("/connectors/read/status")["tasks"][0]["state"], "RUNNING");
 }
 
-/// Skips what is wrong, and keeps it.
+/// Returns a source configuration that sends bad records to a dead letter queue.
 fn tolerant(more: &Json) -> Json {
     let mut config = json!({
         "connector.class": "FileStreamSource", "file": "in.txt", "topic": "numbers", "errors.tolerance": "all",
@@ -92,7 +93,7 @@ fn tolerant(more: &Json) -> Json {
 }
 
 #[test]
-fn what_a_source_skips_is_in_its_dead_letter_queue_as_it_was_also_with_transactions() {
+fn a_source_dead_letters_the_original_record_with_and_without_transactions() {
     for support in ["disabled", "enabled"] {
         let mut connect = Connect::start();
         connect.properties.insert("exactly.once.source.support".to_owned(), support.to_owned());
@@ -113,7 +114,7 @@ fn what_a_source_skips_is_in_its_dead_letter_queue_as_it_was_also_with_transacti
     }
 }
 
-/// Returns what a dead letter says of its record.
+/// Returns a `__connect.errors.*` header of a dead-letter record.
 fn header<'a>(letter: &'a Read, name: &str) -> &'a str {
     let name = format!("__connect.errors.{name}");
     let found = letter.headers.iter().find(|(header, _)| *header == name);
@@ -121,7 +122,7 @@ fn header<'a>(letter: &'a Read, name: &str) -> &'a str {
 }
 
 #[test]
-fn a_record_that_is_too_large_for_the_dead_letter_queue_leaves_its_place_there() {
+fn an_oversized_dead_letter_record_keeps_its_offset_but_omits_its_value() {
     let connect = Connect::start();
     std::fs::write(connect.dir.path().join("in.txt"), format!("1\n{}\n3\n", "x".repeat(100_000))).unwrap();
     let read = json!({ "connector.class": "FileStreamSource", "file": "in.txt", "topic": "numbers" });
@@ -129,7 +130,7 @@ fn a_record_that_is_too_large_for_the_dead_letter_queue_leaves_its_place_there()
     let admin = Admin::connect(AdminConfig::new(&connect.bootstrap())).unwrap().blocking();
     let narrow = NewTopic::new("narrow", 1).config("max.message.bytes", "50000");
     admin.create_topics(vec![narrow]).unwrap().pop().unwrap().1.unwrap();
-    // Once the broker refuses it, once its producer.
+    // First the broker rejects the record, then the producer.
     for (queue, max_request, reason) in
         [("narrow", "1000000", "max.message.bytes"), ("wide", "50000", "max.request.size")]
     {
@@ -150,7 +151,7 @@ fn a_record_that_is_too_large_for_the_dead_letter_queue_leaves_its_place_there()
 }
 
 #[test]
-fn a_giant_record_ends_the_task_with_its_name_and_the_fix_or_is_skipped() {
+fn an_oversized_record_fails_the_task_with_a_fix_or_is_skipped() {
     let connect = Connect::start();
     let giant = "x".repeat(1_500_000);
     std::fs::write(connect.dir.path().join("in.txt"), format!("1\n{giant}\n3\n")).unwrap();

@@ -1,26 +1,23 @@
-//! Connectors on a worker and a broker of their own, asked over HTTP as Kafka Connect is.
+//! Integration tests of the connectors and the Kafka Connect REST API. Each test starts its own broker and
+//! worker.
 //!
-//! * `worker`: starting both, requests, waiting;
-//! * `postgres_server`: a Postgres of a test's own;
-//! * `postgres_source`: a database and the topics with its changes; `postgres_source_*`: the tests of that connector;
-//! * `postgres_copy`, `search_changes`: the source feeds a sink, and the copy equals the table;
-//! * `postgres_tls`: encrypted sessions of both;
-//! * `files`: lines go from file to topic to file, also when the worker ends in between;
-//! * `search_server`, `search_sink`, `search_source`: a real search server, documents that go there and come from there;
-//! * `faulty_search_server`, `search_faults`: one that fails on purpose, and what becomes of the documents;
-//! * `topics`: records that tests write and read themselves;
-//! * `datagen`: records to try things with;
-//! * `postgres_sink*`: records become rows; what the sink does with errors, restarts and zombies; what it says before it starts;
-//! * `requests`: the answers of the REST API, and what is wrong with configurations;
-//! * `management`: topics, offsets, loggers and figures;
-//! * `access`: who may do what, if somebody decides that;
-//! * `exactly_once`: sources that write in transactions;
-//! * `secrets`: references to secrets, and that these are nowhere else;
-//! * `cluster`: several workers share connectors;
-//! * `takeover`: the topics of Kafka Connect's own workers;
-//! * `faults`: workers and servers that end without a word; `rounds`: how often they do.
+//! * `worker`, `topics`: fixtures for a broker and worker, REST requests, producing and consuming;
+//! * `postgres_server`, `postgres_source`: fixtures for a Postgres server and a source connector on it;
+//! * `search_server`, `faulty_search_server`: a real Elasticsearch server, and a mock that injects faults;
+//! * `postgres_source_*`, `postgres_sink*`, `postgres_tls`: the Postgres source and sink;
+//! * `search_sink`, `search_source`, `search_faults`: the Elasticsearch sink and source;
+//! * `postgres_copy`, `search_changes`: CDC pipelines from Postgres to Postgres and to Elasticsearch;
+//! * `files`, `datagen`: the file and datagen connectors;
+//! * `requests`: REST responses and configuration validation;
+//! * `management`: the topics, offsets, loggers and metrics endpoints;
+//! * `access`: authorization;
+//! * `exactly_once`: transactional sources;
+//! * `secrets`: config providers and secret redaction;
+//! * `cluster`: distributed mode;
+//! * `takeover`: internal topics written by Apache Kafka Connect;
+//! * `faults`: crashes of workers and servers; `rounds`: the scale of those tests.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod access;
 mod cluster;
@@ -30,6 +27,7 @@ mod faults;
 mod faulty_search_server;
 mod files;
 mod management;
+mod manual;
 mod postgres_copy;
 mod postgres_server;
 mod postgres_sink;

@@ -1,4 +1,4 @@
-//! Topics, offsets, loggers and figures.
+//! The REST endpoints for active topics, offsets, task restarts, loggers and metrics.
 
 use serde_json::{Value as Json, json};
 use tidemill_client::{Admin, AdminConfig};
@@ -20,7 +20,7 @@ fn copy(connect: &Connect) {
         "topic.creation.default.retention.ms": "86400000",
     });
     connect.create("read", &read);
-    // A sink that is there first has the broker create the topic.
+    // Wait for the source: a sink that started first would make the broker auto-create the topic.
     expect(connect, "/connectors/read/topics", &json!({ "read": { "topics": ["lines"] } }));
     connect.create(
         "write",
@@ -30,7 +30,7 @@ fn copy(connect: &Connect) {
 }
 
 #[test]
-fn topics_are_created_as_the_source_says_and_listed_until_they_are_reset() {
+fn topics_are_created_as_configured_and_tracked_until_reset() {
     let connect = Connect::start();
     copy(&connect);
     let admin = Admin::connect(AdminConfig::new(&connect.broker.address().to_string())).unwrap().blocking();
@@ -45,7 +45,7 @@ fn topics_are_created_as_the_source_says_and_listed_until_they_are_reset() {
 }
 
 #[test]
-fn the_offsets_of_a_stopped_sink_are_changed_and_forgotten() {
+fn offsets_of_a_stopped_sink_can_be_altered_and_reset() {
     let connect = Connect::start();
     copy(&connect);
     let offsets = |offset: i64| {
@@ -67,7 +67,7 @@ fn the_offsets_of_a_stopped_sink_are_changed_and_forgotten() {
 }
 
 #[test]
-fn a_failed_task_is_started_anew_on_demand_and_gives_up_as_configured() {
+fn a_failed_task_restarts_on_request() {
     let connect = Connect::start();
     std::fs::write(connect.dir.path().join("in.txt"), "x\n").unwrap();
     connect.create(
@@ -91,7 +91,7 @@ fn a_failed_task_is_started_anew_on_demand_and_gives_up_as_configured() {
 }
 
 #[test]
-fn loggers_are_shown_and_a_worker_that_cannot_change_them_says_so() {
+fn loggers_are_listed_and_read_only_without_a_log_filter() {
     let connect = Connect::start();
     let info = json!({ "level": "INFO", "last_modified": null });
     assert_eq!(connect.get("/admin/loggers"), json!({ "root": info }));
@@ -105,7 +105,7 @@ fn loggers_are_shown_and_a_worker_that_cannot_change_them_says_so() {
 }
 
 #[test]
-fn figures_have_the_names_of_kafka_connect() {
+fn metrics_use_kafka_connect_names() {
     let connect = Connect::start();
     copy(&connect);
     let labels = r#"connector="read",task="0""#;

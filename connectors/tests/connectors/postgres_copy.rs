@@ -9,7 +9,7 @@ use crate::worker::eventually;
 /// An expression for 12 kB of text that does not compress, so that Postgres stores it out of line.
 pub(crate) const LONG_TEXT: &str = "(SELECT string_agg(md5(n::text), '') FROM generate_series(1, 400) n)";
 
-/// Returns the default converters of Kafka Connect, with `more`.
+/// Returns Kafka Connect's default converter settings, merged with `more`.
 pub(crate) fn with_schemas(more: &Json) -> Json {
     let converters = json!({
         "key.converter": "JsonConverter", "key.converter.schemas.enable": "true",
@@ -91,7 +91,7 @@ fn extreme_values_reach_the_copy_by_snapshot_and_by_stream() {
 }
 
 #[test]
-fn unchanged_long_values_survive_updates_and_key_changes() {
+fn unchanged_toast_values_survive_updates_and_key_changes() {
     let schema =
         "CREATE TABLE t (id int PRIMARY KEY, n int, a text, b int[], c float8[], d jsonb, e bytea, f uuid[])";
     let many = |value: &str| format!("ARRAY(SELECT {value} FROM generate_series(1, 3000))");
@@ -110,7 +110,7 @@ fn unchanged_long_values_survive_updates_and_key_changes() {
 
 #[test]
 fn vectors_reach_the_copy_where_the_server_has_pgvector() {
-    // Without the extension, arrays of the same numbers take the same way through both connectors.
+    // Without the extension, arrays of the same numbers take the same path through both connectors.
     let has_pgvector = std::env::var("TIDEMILL_TEST_POSTGRES_VERSION").is_ok_and(|version| version == "18");
     let (extension, dense, sparse) = if has_pgvector {
         ("CREATE EXTENSION vector;", "vector(1536)", "sparsevec")

@@ -1,6 +1,6 @@
-//! A Postgres server of a test's own, in a temporary folder and on a free port, with logical replication.
+//! A per-test Postgres server with logical replication, in a temporary directory and on a free port.
 //!
-//! It refuses to run as root: then it runs as the user `postgres`, whom Debian's package makes.
+//! Postgres cannot run as root, so under root it runs as the user `postgres`, which Debian's package creates.
 //! `TIDEMILL_TEST_POSTGRES_VERSION` selects the version, as for `scripts/postgres`.
 
 use std::net::TcpListener;
@@ -12,17 +12,17 @@ use tempfile::TempDir;
 
 use crate::worker::eventually;
 
-/// See the module. Dropping it ends the server.
+/// A running Postgres server. It stops on drop.
 pub(crate) struct PostgresServer {
     dir: TempDir,
     port: u16,
     process: Option<Child>,
-    /// What it is told beside what it needs, from its next start on.
+    /// Extra `name=value` settings, applied at the next start.
     pub(crate) settings: Vec<String>,
 }
 
 impl PostgresServer {
-    /// Makes an empty cluster and starts it.
+    /// Creates an empty cluster and starts it.
     pub(crate) fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
         if is_root() {
@@ -35,7 +35,7 @@ impl PostgresServer {
         server
     }
 
-    /// Ends the server, if it runs, without a checkpoint, and starts it again on the same port.
+    /// Stops the server without a checkpoint, if it is running, and starts it on the same port.
     pub(crate) fn restart(&mut self) {
         self.stop();
         let settings = [
@@ -56,34 +56,34 @@ impl PostgresServer {
         eventually(|| self.psql("SELECT 1").map(drop));
     }
 
-    /// Ends the server at once, as a crash would.
+    /// Stops the server in immediate mode, like a crash.
     pub(crate) fn stop(&mut self) {
         if let Some(mut process) = self.process.take() {
-            // SIGQUIT has the server end its own processes; SIGKILL would leave them.
+            // On SIGQUIT the server terminates its child processes; SIGKILL would orphan them.
             succeed(Command::new("kill").args(["-QUIT", &process.id().to_string()]));
             process.wait().unwrap();
         }
     }
 
-    /// Returns where it listens on 127.0.0.1. User and database are `postgres`, there is no password.
+    /// Returns the port on 127.0.0.1. User and database are `postgres`, without a password.
     pub(crate) fn port(&self) -> u16 {
         self.port
     }
 
-    /// Lets a user in with a password only.
+    /// Requires SCRAM password authentication for a user.
     pub(crate) fn demand_passwords(&self, user: &str) {
         let path = self.dir.path().join("data/pg_hba.conf");
         let rules = std::fs::read_to_string(&path).unwrap();
         self.admit(&format!("host all {user} all scram-sha-256\n{rules}"));
     }
 
-    /// Lets in whom these lines of `pg_hba.conf` name, and nobody else.
+    /// Replaces `pg_hba.conf` with `rules`.
     pub(crate) fn admit(&self, rules: &str) {
         std::fs::write(self.dir.path().join("data/pg_hba.conf"), rules).unwrap();
         self.query("SELECT pg_reload_conf()");
     }
 
-    /// Switches TLS on, with a certificate and its key in PEM.
+    /// Enables TLS with a PEM certificate and key.
     pub(crate) fn encrypt(&self, certificate: &Path, key: &Path) {
         for (file, name) in [(certificate, "server.crt"), (key, "server.key")] {
             let mut install = Command::new("install");
@@ -101,23 +101,23 @@ impl PostgresServer {
         });
     }
 
-    /// Runs SQL and returns the rows, a line each, columns between `|`.
+    /// Runs SQL and returns one line per row, with columns separated by `|`.
     pub(crate) fn query(&self, sql: &str) -> String {
         self.psql(sql).unwrap()
     }
 
-    /// As [`query`](Self::query), or returns what is wrong.
+    /// Like [`query`](Self::query), but returns the error instead of panicking.
     pub(crate) fn psql(&self, sql: &str) -> Result<String, String> {
         psql(self.port, "postgres", sql)
     }
 
-    /// Runs SQL in some database.
+    /// Runs SQL in the given database.
     pub(crate) fn psql_in(&self, database: &str, sql: &str) -> Result<String, String> {
         psql(self.port, database, sql)
     }
 }
 
-/// Runs SQL on the server at a port, which may be ending or starting; returns the rows, or what is wrong.
+/// Runs SQL on the server at `port`, which may be stopping or starting. Returns the rows or the error.
 pub(crate) fn psql(port: u16, database: &str, sql: &str) -> Result<String, String> {
     let mut command = Command::new("psql");
     command.args(["-X", "-q", "-A", "-t", "-v", "ON_ERROR_STOP=1", "-U", "postgres", "-h", "127.0.0.1"]);
@@ -154,7 +154,7 @@ fn is_root() -> bool {
     std::fs::metadata("/proc/self").is_ok_and(|process| std::os::unix::fs::MetadataExt::uid(&process) == 0)
 }
 
-/// Returns a command for one of the server's programs, which ends when the thread that starts it does.
+/// Returns a command for a Postgres program. The process exits when the thread that spawned it does.
 fn program(name: &str) -> Command {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "QUIT"]);

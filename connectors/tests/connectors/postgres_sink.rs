@@ -1,11 +1,11 @@
-//! The Postgres sink: records become rows.
+//! The Postgres sink: insert modes, deletes, table creation and evolution, and Debezium change events.
 
 use serde_json::{Value as Json, json};
 
 use crate::postgres_server::PostgresServer;
 use crate::worker::{Connect, eventually};
 
-/// Returns a configuration as people have it for Confluent's sink, with `more` keys.
+/// Returns a typical configuration of Confluent's JDBC sink, merged with `more`.
 pub(crate) fn confluent(server: &PostgresServer, more: &Json) -> Json {
     let mut config = json!({
         "connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector",
@@ -19,7 +19,7 @@ pub(crate) fn confluent(server: &PostgresServer, more: &Json) -> Json {
     config
 }
 
-/// Waits until a query has this answer.
+/// Waits until a query returns `expected`.
 pub(crate) fn wait_for_rows(connect: &Connect, server: &PostgresServer, sql: &str, expected: &str) {
     eventually(|| {
         let rows = server.psql(sql);
@@ -30,7 +30,7 @@ pub(crate) fn wait_for_rows(connect: &Connect, server: &PostgresServer, sql: &st
     });
 }
 
-/// Returns a value with its schema, which has a type for each field.
+/// Wraps `payload` in `JsonConverter`'s envelope, with a struct schema of the given field names and types.
 pub(crate) fn with_schema(fields: &[(&str, &str)], payload: &Json) -> String {
     let field = |(name, kind): &(&str, &str)| json!({ "field": name, "type": kind, "optional": true });
     let fields: Vec<Json> = fields.iter().map(field).collect();
@@ -38,11 +38,11 @@ pub(crate) fn with_schema(fields: &[(&str, &str)], payload: &Json) -> String {
 }
 
 #[test]
-fn rows_follow_their_keys_and_tables_follow_their_records() {
+fn upserts_and_deletes_by_key_with_auto_create_and_auto_evolve() {
     let (connect, server) = (Connect::start(), PostgresServer::start());
     let fields = [("total", "int64"), ("note", "string")];
     let order = |total: i64, note: &str| with_schema(&fields, &json!({ "total": total, "note": note }));
-    // In one batch: the last record of a key counts, also if that is a delete, or comes after one.
+    // Within one batch the last record of a key wins, even if it is a delete or follows one.
     connect
         .send("Orders", &[("a", &order(1, "old")), ("b", &order(2, "")), ("a", &order(3, "new")), ("b", "")]);
     connect.send("Orders", &[("c", ""), ("c", &order(4, "it's \"C\"\t\\"))]);
@@ -130,7 +130,7 @@ fn changes_in_debeziums_envelope_are_applied() {
 }
 
 #[test]
-fn updates_change_rows_that_are_there_and_add_none() {
+fn update_mode_changes_existing_rows_and_inserts_none() {
     let (connect, server) = (Connect::start(), PostgresServer::start());
     server.query("CREATE TABLE items (id int PRIMARY KEY, price int, note text); INSERT INTO items VALUES (1, 1, 'a'), (2, 2, 'b')");
     let price = |id: i32, price: i32| json!({ "id": id, "price": price }).to_string();
@@ -145,7 +145,7 @@ fn updates_change_rows_that_are_there_and_add_none() {
 }
 
 #[test]
-fn a_text_is_a_row_of_one_column_also_of_a_view() {
+fn a_string_value_is_written_to_a_single_column_view() {
     let (connect, server) = (Connect::start(), PostgresServer::start());
     server
         .query("CREATE TABLE lines (line text); CREATE VIEW texts AS SELECT line AS record_value FROM lines");

@@ -1,4 +1,4 @@
-//! The Postgres sink: records that the database refuses, and configurations that cannot work.
+//! The Postgres sink: records that the database rejects, and invalid configurations.
 
 use serde_json::{Value as Json, json};
 
@@ -11,7 +11,7 @@ fn records_that_cannot_be_written_go_to_the_dead_letter_queue_and_all_others_arr
     let (connect, server) = (Connect::start(), PostgresServer::start());
     server.query("CREATE TABLE numbers (n int NOT NULL CHECK (n <> 13), note varchar(5))");
     let number = |n: i32| match n {
-        // The first two the database refuses, the last has no column.
+        // The database rejects the first two; the third has a field without a column.
         13 => r#"{"n":13}"#.to_owned(),
         40 => r#"{"n":40,"note":"too long"}"#.to_owned(),
         77 => r#"{"n":77,"other":1}"#.to_owned(),
@@ -35,7 +35,7 @@ fn records_that_cannot_be_written_go_to_the_dead_letter_queue_and_all_others_arr
     connect.wait_for_text("dead.txt", &expected.concat());
 }
 
-/// Waits until a task has failed, and returns why.
+/// Waits until a task has failed, and returns its trace.
 pub(crate) fn failure(connect: &Connect, name: &str) -> String {
     eventually(|| {
         let task = connect.get(&format!("/connectors/{name}/tasks/0/status"));
@@ -45,7 +45,7 @@ pub(crate) fn failure(connect: &Connect, name: &str) -> String {
 }
 
 #[test]
-fn a_record_that_ends_the_task_is_named_with_the_cause_and_the_fix() {
+fn a_task_failure_names_the_record_the_cause_and_the_fix() {
     let (connect, server) = (Connect::start(), PostgresServer::start());
     server.query("CREATE TABLE a (n int PRIMARY KEY); CREATE TABLE b (n int)");
     let trace = |name: &str| failure(&connect, name);
@@ -57,7 +57,7 @@ fn a_record_that_ends_the_task_is_named_with_the_cause_and_the_fix() {
     let expected = "table \"a\": duplicate key value violates unique constraint \"a_pkey\": Key (n)=(1) already exists.; therefore: \
                     cannot write the record of a-0 at offset 1";
     assert_eq!(trace("a"), expected);
-    // What came before it is written.
+    // The preceding record was written.
     assert_eq!(server.query("SELECT n FROM a"), "1\n");
     connect.send("b", &[("", r#"{"n":1,"m":2}"#)]);
     connect.create("b", &config("b"));
@@ -71,13 +71,13 @@ fn a_record_that_ends_the_task_is_named_with_the_cause_and_the_fix() {
     connect.send("c", &[("", r#"{"n":1}"#)]);
     connect.create("c", &created);
     assert!(
-        trace("c").contains("send records with schemas, in JSON with value.converter.schemas.enable=true"),
+        trace("c").contains("send records with schemas (for JSON, set value.converter.schemas.enable=true)"),
         "{}",
         trace("c")
     );
 }
 
-/// Letters that nothing makes shorter.
+/// Returns incompressible text.
 fn noise(length: usize) -> String {
     let next = |state: &u64| Some(state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1));
     let states = std::iter::successors(Some(1), next);
@@ -85,7 +85,7 @@ fn noise(length: usize) -> String {
 }
 
 #[test]
-fn values_that_no_column_takes_are_named_with_their_field_and_what_helps() {
+fn invalid_values_are_reported_with_their_field_and_a_fix() {
     let (connect, server) = (Connect::start(), PostgresServer::start());
     server.query(
         "CREATE TABLE items (id int, note text, data jsonb); CREATE INDEX ON items (note);
@@ -93,11 +93,11 @@ fn values_that_no_column_takes_are_named_with_their_field_and_what_helps() {
     );
     let giant = format!(r#"{{"note":"{}"}}"#, noise(100_000));
     for (name, record, expected) in [
-        ("nul", r#"{"note":"a\u0000b"}"#, "has the character NUL, for which Postgres has no place"),
-        ("nul-in-json", r#"{"data":{"a":"\u0000"}}"#, "jsonb has no place for the character NUL"),
+        ("nul", r#"{"note":"a\u0000b"}"#, "contains a NUL character, which Postgres cannot store"),
+        ("nul-in-json", r#"{"data":{"a":"\u0000"}}"#, "jsonb cannot store the NUL character"),
         ("struct", r#"{"id":{"a":1}}"#, r#"invalid input syntax for type integer: "{"a":1}", in column id"#),
         ("number", r#"{"id":3000000000}"#, "out of range for type integer, in column id"),
-        ("case", r#"{"id":1,"ID":2}"#, "fields ID and id are both column id"),
+        ("case", r#"{"id":1,"ID":2}"#, "fields ID and id both map to column id"),
         ("giant", &giant, "index row"),
     ] {
         connect.send(name, &[("", record)]);
@@ -122,10 +122,10 @@ fn values_that_no_column_takes_are_named_with_their_field_and_what_helps() {
     server.query("REVOKE INSERT ON items FROM bob");
     connect.send("items", &[("", r#"{"id":1}"#)]);
     let trace = failure(&connect, "taken");
-    assert!(trace.starts_with("permission denied for table items: the connector's user needs"), "{trace}");
+    assert!(trace.starts_with("permission denied for table items: grant the connector's user"), "{trace}");
 }
 
-/// Returns what the worker says of a configuration that it does not take.
+/// Returns the worker's error message for an invalid configuration.
 pub(crate) fn refusal(connect: &Connect, config: &Json) -> String {
     let (status, body) = connect.ask("PUT", "/connectors/wrong/config", Some(config));
     assert_eq!(status, 400, "{body}");
@@ -150,7 +150,7 @@ fn a_configuration_that_cannot_work_is_refused_with_the_fix() {
         ),
         (
             json!({ "connection.url": "jdbc:mysql://db/shop" }),
-            "This sink writes PostgreSQL, the URL has mysql",
+            "this sink supports only PostgreSQL, but the URL has mysql",
         ),
         (
             json!({ "connection.user": "ann", "connection.password": "wrong" }),
@@ -161,7 +161,7 @@ fn a_configuration_that_cannot_work_is_refused_with_the_fix() {
             json!({ "connection.user": "bob" }),
             "GRANT CREATE ON SCHEMA \"public\" TO \"bob\"; or set tidemill.exactly.once=false",
         ),
-        (json!({ "topics": "missing" }), "There is no table \"missing\": create it, or set auto.create=true"),
+        (json!({ "topics": "missing" }), "table \"missing\" does not exist: create it, or set auto.create=true"),
         (json!({ "topics": "none.missing", "auto.create": "true" }), "CREATE SCHEMA \"none\""),
         (json!({ "insert.mode": "upsert" }), "set pk.mode=record_key"),
         (json!({ "delete.enabled": "true" }), "delete.enabled=true needs pk.mode=record_key"),
@@ -172,9 +172,9 @@ fn a_configuration_that_cannot_work_is_refused_with_the_fix() {
         ),
         (
             json!({ "insert.mode": "upsert", "pk.mode": "record_key", "pk.fields": "nr" }),
-            "has no column nr, which is to be part of the key: add it",
+            "lacks the primary key column nr: add it",
         ),
-        (json!({ "topics": "T" }), "there is public.t, whose name differs in case"),
+        (json!({ "topics": "T" }), "found public.t, whose name differs in case"),
         (json!({ "db.timezone": "Europe/Berlin" }), "String must be one of: UTC"),
     ] {
         let mut config = confluent(&server, &json!({ "topics": "t" }));

@@ -1,4 +1,4 @@
-//! The Postgres sink: nothing is lost and nothing is written twice, whoever ends in between.
+//! Exactly-once delivery of the Postgres sink: crashes, offset resets and zombie fencing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,9 +35,9 @@ fn sink_of_three() -> (Connect, PostgresServer) {
 }
 
 #[test]
-fn every_record_is_one_row_although_worker_and_database_end_in_between() {
+fn records_are_written_once_across_worker_and_database_restarts() {
     let (mut connect, mut server) = (Connect::start(), PostgresServer::start());
-    // Without a key, the table would show whatever is written twice.
+    // The table has no key, so duplicates would be visible.
     server.query("CREATE TABLE numbers (n int)");
     let config = json!({ "topics": "numbers", "value.converter.schemas.enable": "false", "batch.size": "7" });
     send(&connect, 0..100);
@@ -47,14 +47,14 @@ fn every_record_is_one_row_although_worker_and_database_end_in_between() {
         if round % 2 == 0 { server.restart() } else { connect.restart() }
     }
     wait_for_rows(&connect, &server, COUNT, "2600|2600");
-    // The offsets of the group count no more.
+    // The sink resumes from the offsets in the database, not from those of the consumer group.
     connect.forget_group("connect-numbers");
     send(&connect, 100..101);
     wait_for_rows(&connect, &server, COUNT, "2601|2601");
 }
 
 #[test]
-fn somebody_who_changes_the_offsets_changes_those_in_the_database_too() {
+fn altering_offsets_also_updates_the_offsets_table() {
     let (connect, server) = sink_of_three();
     let path = "/connectors/numbers/offsets";
     let from = |offset: i64| {
@@ -75,7 +75,7 @@ fn somebody_who_changes_the_offsets_changes_those_in_the_database_too() {
 }
 
 #[test]
-fn a_reset_that_the_group_refuses_is_done_when_it_is_asked_for_again() {
+fn an_offset_reset_rejected_by_the_group_succeeds_on_retry() {
     let (connect, server) = sink_of_three();
     let path = "/connectors/numbers/offsets";
     eventually(|| {
@@ -83,7 +83,7 @@ fn a_reset_that_the_group_refuses_is_done_when_it_is_asked_for_again() {
         if offsets["offsets"][0]["offset"]["kafka_offset"] == 3 { Ok(()) } else { Err(offsets.to_string()) }
     });
     assert_eq!(connect.ask("PUT", "/connectors/numbers/stop", None).0, 204);
-    // The offsets of a group stay as they are while somebody reads with it.
+    // A group's offsets cannot be reset while it has an active member.
     let mut config = ConsumerConfig::new(&connect.bootstrap());
     config.group_id = Some("connect-numbers".to_owned());
     let member = Consumer::connect(config).unwrap().blocking();
@@ -137,7 +137,7 @@ fn record(partition: &TopicPartition, offset: i64) -> Record {
 }
 
 #[tokio::test]
-async fn a_task_that_has_lost_its_partition_without_knowing_writes_nothing_more() {
+async fn a_zombie_task_is_fenced() {
     let server = PostgresServer::start();
     server.query("CREATE TABLE numbers (n int)");
     let partition = TopicPartition { topic: "numbers".into(), partition: 3 };
@@ -159,9 +159,9 @@ async fn a_task_that_has_lost_its_partition_without_knowing_writes_nothing_more(
 }
 
 #[tokio::test]
-async fn connectors_of_one_name_in_two_clusters_have_places_of_their_own() {
+async fn same_named_connectors_in_two_clusters_have_separate_offsets() {
     let server = PostgresServer::start();
-    // As it was before there was a column for the cluster.
+    // The offsets table in its older layout, without the `cluster` column.
     server.query(
         "CREATE TABLE numbers (n int); CREATE TABLE __connect_offsets (connector text, topic text, partition integer,
             \"offset\" bigint, epoch bigint NOT NULL, PRIMARY KEY (connector, topic, partition));

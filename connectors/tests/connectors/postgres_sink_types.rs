@@ -1,4 +1,4 @@
-//! The Postgres sink: schemas become types.
+//! The Postgres sink maps Connect schemas to column types when it creates a table.
 
 use serde_json::{Value as Json, json};
 
@@ -6,7 +6,7 @@ use crate::postgres_server::PostgresServer;
 use crate::postgres_sink::{confluent, wait_for_rows};
 use crate::worker::Connect;
 
-/// Type and name of a schema, a value in JSON, the type of the column, and the value that it shows.
+/// Schema type, schema name, JSON value, expected column type, and expected `psql` output.
 const TYPES: &[(&str, &str, &str, &str, &str)] = &[
     ("boolean", "", "true", "boolean", "t"),
     ("int8", "", "-1", "smallint", "-1"),
@@ -55,7 +55,7 @@ const TYPES: &[(&str, &str, &str, &str, &str)] = &[
 ];
 
 #[test]
-fn a_created_table_has_the_types_that_the_schemas_mean() {
+fn auto_create_maps_schemas_to_column_types() {
     let (connect, server) = (Connect::start(), PostgresServer::start());
     let name = |index: usize| format!("c{index:02}");
     let (mut fields, mut payload) = (Vec::new(), serde_json::Map::new());

@@ -1,4 +1,4 @@
-//! A database whose changes a connector reads, and the topics that get them.
+//! Fixture for the Postgres source: a database, a connector that captures it, and readers for its topics.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tidemill_client::{
 use crate::postgres_server::PostgresServer;
 use crate::worker::{Connect, eventually};
 
-/// See the module. The connector is called `db`, and so is the prefix of its topics.
+/// A Postgres server, a broker and a worker. The connector name and the topic prefix are both `db`.
 pub(crate) struct Source {
     pub(crate) server: PostgresServer,
     pub(crate) connect: Connect,
@@ -24,7 +24,7 @@ impl Source {
         Self { server, connect: Connect::start() }
     }
 
-    /// Returns the configuration that people have for Debezium, with `more`.
+    /// Returns a typical Debezium configuration, merged with `more`.
     pub(crate) fn config(&self, more: &Json) -> Json {
         let mut config = json!({
             "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
@@ -51,7 +51,7 @@ impl Source {
         self.connect.create("db", &self.config(more));
     }
 
-    /// Waits until the connector reads changes: its slot is in use and it has stored a place.
+    /// Waits until the connector is streaming: its slot is active and it has committed an LSN.
     pub(crate) fn wait_for_changes(&self) {
         eventually(|| {
             let offsets = self.connect.get("/connectors/db/offsets");
@@ -64,7 +64,7 @@ impl Source {
         });
     }
 
-    /// Stops the connector and waits until its slot is free. Returns the place that is stored.
+    /// Stops the connector and waits until its slot is inactive. Returns the committed source offset.
     pub(crate) fn stop(&self) -> Json {
         assert_eq!(self.connect.ask("PUT", "/connectors/db/stop", None).0, 204);
         eventually(|| {
@@ -74,12 +74,12 @@ impl Source {
         self.connect.get("/connectors/db/offsets")["offsets"][0].clone()
     }
 
-    /// Lets the connector go on.
+    /// Resumes the connector.
     pub(crate) fn resume(&self) {
         assert_eq!(self.connect.ask("PUT", "/connectors/db/resume", None).0, 202);
     }
 
-    /// Waits until the task has failed, and returns why.
+    /// Waits until the task has failed, and returns its trace.
     pub(crate) fn failure(&self) -> String {
         eventually(|| {
             let status = self.status();
@@ -93,7 +93,7 @@ impl Source {
         self.connect.get("/connectors/db/status")
     }
 
-    /// Reads a topic from its beginning, without what transactions have left behind that were never committed.
+    /// Reads a topic from the beginning with `read_committed` isolation.
     pub(crate) fn topic(&self, name: &str) -> Topic<'_> {
         let mut config = ConsumerConfig::new(&self.connect.bootstrap());
         config.auto_offset_reset = AutoOffsetReset::Earliest;
@@ -111,7 +111,7 @@ pub(crate) struct Topic<'a> {
     read: Vec<Entry>,
 }
 
-/// A record; what is not there is null.
+/// A record. A missing key or value is JSON null.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Entry {
     pub(crate) key: Json,
@@ -120,7 +120,7 @@ pub(crate) struct Entry {
 }
 
 impl Topic<'_> {
-    /// Waits for so many more records, and takes them.
+    /// Waits for the next `count` records and returns them.
     pub(crate) fn next(&mut self, count: usize) -> Vec<Entry> {
         eventually(|| {
             self.poll();
@@ -132,7 +132,7 @@ impl Topic<'_> {
         self.read.drain(..count).collect()
     }
 
-    /// Waits for a record for which something holds, and takes all up to it.
+    /// Waits for a record that matches `is_last`, and returns all records up to and including it.
     pub(crate) fn until(&mut self, is_last: impl Fn(&Entry) -> bool) -> Vec<Entry> {
         let end = eventually(|| {
             self.poll();

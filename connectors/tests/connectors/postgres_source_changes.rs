@@ -1,4 +1,4 @@
-//! Changes of a database become records, each once.
+//! The Postgres source streams each change once, in Debezium's event format.
 
 use serde_json::{Value as Json, json};
 
@@ -12,7 +12,7 @@ fn no_rows(more: Json) -> Json {
     config
 }
 
-/// Operation, row before and row after.
+/// Returns the key, `op`, `before` and `after` of an event.
 fn shape(entry: &Entry) -> Json {
     json!([entry.key, entry.value["op"], entry.value["before"], entry.value["after"]])
 }
@@ -31,7 +31,8 @@ fn changes_have_the_envelope_and_the_keys_of_debezium() {
     let expected = [
         json!([key, "c", null, row(Json::Null)]),
         json!([key, "u", null, row(json!("x"))]),
-        // The identity of the row is its key: of the other columns nothing is known but that this one has a value.
+        // The replica identity is the primary key, so other columns are unknown. A NOT NULL column gets an
+        // empty value.
         json!([key, "d", { "id": 1, "name": "", "note": null }, null]),
         json!([key, null, null, null]),
     ];
@@ -52,7 +53,7 @@ fn changes_have_the_envelope_and_the_keys_of_debezium() {
 }
 
 #[test]
-fn changes_that_were_made_while_the_worker_was_away_come_once_each() {
+fn changes_made_during_worker_restarts_are_captured_once() {
     let mut source = Source::start(PEOPLE);
     source.create(&no_rows(json!({})));
     source.wait_for_changes();
@@ -84,7 +85,7 @@ fn a_server_that_crashes_loses_nothing() {
 }
 
 #[test]
-fn a_row_that_gets_another_key_goes_under_the_old_and_comes_under_the_new() {
+fn a_primary_key_update_emits_delete_tombstone_and_create() {
     let source = Source::start(PEOPLE);
     source.create(&no_rows(json!({})));
     source.wait_for_changes();
@@ -102,7 +103,7 @@ fn a_row_that_gets_another_key_goes_under_the_old_and_comes_under_the_new() {
 }
 
 #[test]
-fn a_long_value_that_did_not_change_is_there_only_if_the_table_sends_whole_rows() {
+fn unchanged_toast_values_are_sent_only_with_replica_identity_full() {
     let source = Source::start(
         "CREATE TABLE documents (id int PRIMARY KEY, title text, body text);
          ALTER TABLE documents ALTER body SET STORAGE EXTERNAL",
@@ -120,7 +121,7 @@ fn a_long_value_that_did_not_change_is_there_only_if_the_table_sends_whole_rows(
 }
 
 #[test]
-fn a_table_that_changes_has_other_records_from_then_on() {
+fn events_follow_an_altered_table() {
     let source = Source::start(PEOPLE);
     source.create(&no_rows(json!({})));
     source.wait_for_changes();
@@ -133,7 +134,7 @@ fn a_table_that_changes_has_other_records_from_then_on() {
 }
 
 #[test]
-fn an_enum_that_has_got_a_label_has_it_in_the_schema_of_the_first_record_with_it() {
+fn a_new_enum_label_is_in_the_schema_of_the_first_event_that_uses_it() {
     let source = Source::start(
         "CREATE TYPE mood AS ENUM ('sad', 'happy'); CREATE TABLE days (id int PRIMARY KEY, mood mood)",
     );
@@ -148,7 +149,7 @@ fn an_enum_that_has_got_a_label_has_it_in_the_schema_of_the_first_record_with_it
 }
 
 #[test]
-fn transactions_messages_and_truncates_have_records_if_they_are_asked_for() {
+fn transaction_message_and_truncate_events_are_emitted_when_enabled() {
     let source = Source::start(&format!("{PEOPLE}; CREATE TABLE other (id int PRIMARY KEY)"));
     source.create(&no_rows(json!({ "provide.transaction.metadata": "true", "skipped.operations": "none" })));
     source.wait_for_changes();
@@ -174,7 +175,7 @@ fn transactions_messages_and_truncates_have_records_if_they_are_asked_for() {
 }
 
 #[test]
-fn tables_columns_and_keys_are_chosen_and_texts_masked() {
+fn table_and_column_filters_custom_keys_and_masks_apply() {
     let source = Source::start(&format!("{PEOPLE}; CREATE TABLE other (id int PRIMARY KEY)"));
     source.create(&no_rows(json!({
         "publication.autocreate.mode": "filtered", "table.include.list": "public.people",
@@ -208,7 +209,7 @@ fn heartbeats_come_without_changes_and_may_run_sql() {
 }
 
 #[test]
-fn a_transaction_of_any_size_comes_whole_and_once() {
+fn a_transaction_larger_than_the_queue_is_captured_once() {
     let mut source = Source::start(PEOPLE);
     source.create(&no_rows(json!({ "max.queue.size": "1000", "max.batch.size": "100" })));
     source.wait_for_changes();

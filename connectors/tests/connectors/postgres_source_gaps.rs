@@ -143,7 +143,7 @@ fn a_snapshot_needs_only_the_privileges_of_a_query() {
 }
 
 #[test]
-fn a_snapshot_passes_over_foreign_partitions_and_reads_empty_strings() {
+fn a_snapshot_skips_foreign_partitions_and_reads_empty_strings() {
     let sql = "CREATE FOREIGN DATA WRAPPER nowhere; CREATE SERVER remote FOREIGN DATA WRAPPER nowhere;
         CREATE TABLE t (v text) PARTITION BY LIST (v); CREATE TABLE t1 PARTITION OF t DEFAULT; INSERT INTO t VALUES ('');
         CREATE FOREIGN TABLE t2 PARTITION OF t FOR VALUES IN ('x') SERVER remote";
@@ -195,7 +195,7 @@ fn both_remedies_replace_the_placeholder_by_the_value() {
 }
 
 #[test]
-fn a_column_that_was_dropped_since_costs_neither_the_task_nor_the_other_values() {
+fn reselect_tolerates_a_dropped_column() {
     let sql = format!(
         "CREATE TABLE t (id int PRIMARY KEY, a text, b text); INSERT INTO t VALUES (1, {LONG_TEXT}, {LONG_TEXT})"
     );

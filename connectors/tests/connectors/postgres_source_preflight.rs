@@ -1,4 +1,4 @@
-//! What is wrong with a database is said before the connector runs.
+//! Validation and preview of the Postgres source against a live database, before the connector runs.
 
 use serde_json::{Value as Json, json};
 
@@ -6,7 +6,7 @@ use crate::postgres_source::Source;
 use crate::worker::eventually;
 
 #[test]
-fn all_that_is_wrong_is_said_at_once_with_the_sql_that_mends_it() {
+fn all_problems_are_reported_together_with_sql_fixes() {
     let source = Source::start(
         "CREATE ROLE reader LOGIN; CREATE TABLE \"Logs\" (line text); INSERT INTO \"Logs\" VALUES ('a');
          UPDATE \"Logs\" SET line = 'b'",
@@ -38,7 +38,7 @@ fn a_server_without_logical_replication_is_refused_with_the_setting() {
 }
 
 #[test]
-fn a_server_that_does_not_answer_is_named_with_the_key_to_change() {
+fn connection_errors_are_attributed_to_the_right_key() {
     let source = Source::start("SELECT 1");
     for (key, value) in
         [("database.hostname", "127.0.0.2"), ("database.user", "nobody"), ("database.dbname", "none")]
@@ -78,7 +78,7 @@ fn users_connect_with_passwords_whether_the_server_keeps_them_as_scram_or_as_md5
 }
 
 #[test]
-fn patterns_that_match_nothing_are_answered_with_the_nearest_names() {
+fn unmatched_patterns_suggest_similar_names() {
     let source = Source::start("CREATE TABLE people (id int PRIMARY KEY, mail text)");
     let config = source.config(&json!({
         "table.include.list": "public.poeple,public.people", "column.mask.with.3.chars": "public.people.email",
@@ -109,7 +109,7 @@ fn a_preview_shows_the_first_rows_of_each_table_and_leaves_nothing_behind() {
     assert_eq!(shown, ["\"db.public.a\" 1", "\"db.public.b\" 2", "\"db.public.b\" 3"]);
     let left = "SELECT (SELECT count(*) FROM pg_publication) + (SELECT count(*) FROM pg_replication_slots)";
     assert_eq!(source.server.query(left).trim(), "0");
-    // The server counts when the session has ended.
+    // The server updates its statistics when the session ends.
     let read = eventually(|| {
         let read = source.server.query("SELECT seq_tup_read FROM pg_stat_user_tables WHERE relname = 'b'");
         if read.trim() == "0" { Err("no row was read".to_owned()) } else { Ok(read) }

@@ -1,4 +1,5 @@
-//! Set-ups that would lose changes or block the application's writes are refused, or reported with their remedy.
+//! Database set-ups that would lose changes or block the application's writes are rejected, or reported with
+//! a fix.
 
 use serde_json::{Value as Json, json};
 
@@ -75,13 +76,13 @@ fn setups_that_lose_changes_or_block_writes_are_refused() {
             "share the topic db.public.__",
         ),
         (TABLE.to_owned(), &json!({ "publication.name": "p".repeat(70) }), "more than 63 bytes"),
-        (TABLE.to_owned(), &json!({ "slot.name": "physical" }), "is one for physical replication"),
-        (TABLE.to_owned(), &json!({ "slot.name": "elsewhere" }), "is one for database postgres"),
+        (TABLE.to_owned(), &json!({ "slot.name": "physical" }), "was created for physical replication"),
+        (TABLE.to_owned(), &json!({ "slot.name": "elsewhere" }), "was created for database postgres"),
         (TABLE.to_owned(), &json!({ "table.include.list": "t" }), "Name each as SCHEMA.TABLE"),
         (
             TABLE.to_owned(),
             &json!({ "post.processors": "a", "post.processors.a.type": "my.Own" }),
-            "no post processor my.Own",
+            "Unknown post processor my.Own",
         ),
         (
             TABLE.to_owned(),

@@ -1,4 +1,4 @@
-//! Rows that a signal asks for come between the changes.
+//! Incremental and blocking snapshots of the Postgres source, triggered through the signal table.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 use crate::postgres_source::{Entry, Source};
 use crate::worker::eventually;
 
-/// A table of items, and one for signals, whose connector reads changes and no rows.
+/// Creates an `items` table and a signal table, and starts a connector without an initial snapshot.
 fn start(more: &Json) -> Source {
     let source = Source::start(
         "CREATE TABLE items (id int PRIMARY KEY, version int);
@@ -33,7 +33,7 @@ fn operations(records: &[Entry]) -> String {
 }
 
 #[test]
-fn changes_go_on_between_the_rows_and_no_row_ever_goes_back() {
+fn an_incremental_snapshot_interleaves_with_changes_without_stale_rows() {
     let mut source = start(&json!({ "incremental.snapshot.chunk.size": "100" }));
     let Source { server, connect } = &mut source;
     let is_done = AtomicBool::new(false);
@@ -84,7 +84,7 @@ fn changes_go_on_between_the_rows_and_no_row_ever_goes_back() {
 }
 
 #[test]
-fn rows_are_chosen_by_a_condition_and_wait_while_the_snapshot_pauses() {
+fn an_incremental_snapshot_can_be_filtered_paused_and_resumed() {
     let source = start(&json!({ "incremental.snapshot.chunk.size": "10" }));
     let condition = r#", "additional-conditions": [{"data-collection": "public.items", "filter": "id % 100 = 0 -- few"}]"#;
     let (execute, pause) = (signal("execute-snapshot", condition), signal("pause-snapshot", ""));
@@ -100,7 +100,7 @@ fn rows_are_chosen_by_a_condition_and_wait_while_the_snapshot_pauses() {
 }
 
 #[test]
-fn a_snapshot_that_is_stopped_or_cannot_be_read_leaves_the_changes_alone() {
+fn a_stopped_or_failed_incremental_snapshot_does_not_affect_streaming() {
     let source = start(&json!({}));
     let (execute, pause) = (signal("execute-snapshot", ""), signal("pause-snapshot", ""));
     source.server.query(&format!("BEGIN; {execute} {pause} COMMIT"));
@@ -114,7 +114,7 @@ fn a_snapshot_that_is_stopped_or_cannot_be_read_leaves_the_changes_alone() {
 }
 
 #[test]
-fn rows_may_be_asked_for_at_one_moment_and_tables_without_a_key_always_are() {
+fn snapshots_are_blocking_on_request_and_for_tables_without_a_key() {
     let source = start(&json!({}));
     source.server.query("CREATE TABLE notes (text text); INSERT INTO notes VALUES ('a'), ('b')");
     let blocking = r#"{"data-collections": ["public.notes"]}"#;

@@ -1,4 +1,5 @@
-//! The slot: the server keeps for it no more than it must, and what happens when it has thrown changes away.
+//! The replication slot of the Postgres source: WAL retention, and recovery when the slot or publication is
+//! lost.
 
 use serde_json::{Value as Json, json};
 
@@ -7,7 +8,7 @@ use crate::worker::eventually;
 
 const PEOPLE: &str = "CREATE TABLE people (id serial PRIMARY KEY, name text)";
 
-/// A connector that reads changes and no rows.
+/// Starts a connector without an initial snapshot.
 fn streaming(sql: &str, more: &Json) -> Source {
     let source = Source::start(sql);
     let mut config = json!({ "snapshot.mode": "no_data" });
@@ -31,7 +32,7 @@ fn wait_for_confirmation(source: &Source) {
 }
 
 #[test]
-fn a_quiet_connector_lets_the_server_forget_what_others_write() {
+fn an_idle_connector_advances_its_slot() {
     let source =
         streaming("CREATE TABLE busy (id int PRIMARY KEY)", &json!({ "table.exclude.list": "public.busy" }));
     source.server.query("INSERT INTO busy SELECT generate_series(1, 10000)");
@@ -40,7 +41,7 @@ fn a_quiet_connector_lets_the_server_forget_what_others_write() {
     source.server.query("CREATE DATABASE other");
     source.server.psql_in("other", "CREATE TABLE busy AS SELECT generate_series(1, 10000)").unwrap();
     wait_for_confirmation(&source);
-    // Never more than what is stored.
+    // The confirmed LSN never exceeds the committed source offset.
     let confirmed =
         source.server.query("SELECT (confirmed_flush_lsn - '0/0'::pg_lsn)::int8 FROM pg_replication_slots");
     let stored =
@@ -49,7 +50,7 @@ fn a_quiet_connector_lets_the_server_forget_what_others_write() {
 }
 
 #[test]
-fn a_server_that_keeps_too_much_for_the_slot_ends_the_task_if_that_is_asked_for() {
+fn excessive_slot_lag_fails_the_task_if_configured() {
     let limit = json!({ "slot.lag.max.bytes": "2000000", "slot.lag.action": "fail" });
     let source = streaming(PEOPLE, &limit);
     source.server.query("INSERT INTO people (name) SELECT repeat('x', 1000) FROM generate_series(1, 10000)");
@@ -59,18 +60,18 @@ fn a_server_that_keeps_too_much_for_the_slot_ends_the_task_if_that_is_asked_for(
 }
 
 #[test]
-fn a_slot_that_is_gone_ends_the_task_with_what_to_do() {
+fn a_dropped_slot_fails_the_task_with_recovery_steps() {
     let source = streaming(PEOPLE, &json!({}));
     source.stop();
     source.server.query("SELECT pg_drop_replication_slot('debezium')");
     source.resume();
     let trace = source.failure();
-    assert!(trace.starts_with("the replication slot does not exist any more"), "{trace}");
+    assert!(trace.starts_with("the replication slot no longer exists"), "{trace}");
     assert!(trace.contains("delete its offsets"), "{trace}");
 }
 
 #[test]
-fn changes_that_the_server_has_removed_end_the_task_or_are_made_good_by_all_rows() {
+fn an_invalidated_slot_fails_the_task_or_triggers_a_snapshot() {
     let source = streaming(PEOPLE, &json!({}));
     source.server.query("INSERT INTO people (name) VALUES ('before')");
     source.topic("db.public.people").next(1);
@@ -85,7 +86,7 @@ fn changes_that_the_server_has_removed_end_the_task_or_are_made_good_by_all_rows
     assert_eq!(source.server.query("SELECT wal_status FROM pg_replication_slots").trim(), "lost");
     source.resume();
     let trace = source.failure();
-    assert!(trace.starts_with("the server has removed changes that the slot still needed"), "{trace}");
+    assert!(trace.starts_with("the replication slot was invalidated because the server removed WAL"), "{trace}");
     assert!(trace.contains("Raise max_slot_wal_keep_size"), "{trace}");
     let config = source.config(&json!({ "snapshot.mode": "when_needed" }));
     assert_eq!(source.connect.ask("PUT", "/connectors/db/config", Some(&config)).0, 200);
@@ -95,7 +96,7 @@ fn changes_that_the_server_has_removed_end_the_task_or_are_made_good_by_all_rows
 }
 
 #[test]
-fn a_publication_that_is_dropped_ends_the_task_with_what_to_do() {
+fn a_dropped_publication_fails_the_task_with_recovery_steps() {
     let source = streaming(PEOPLE, &json!({}));
     source.server.query("DROP PUBLICATION dbz_publication");
     source.server.query("INSERT INTO people (name) VALUES ('unpublished')");
@@ -107,14 +108,14 @@ fn a_publication_that_is_dropped_ends_the_task_with_what_to_do() {
     } else {
         (
             "the publication did not exist when the next changes were made",
-            "Restart the task, which makes the publication dbz_publication",
+            "Restart the task, which creates the publication dbz_publication",
         )
     };
     assert!(trace.starts_with(cause) && trace.contains(remedy), "{trace}");
 }
 
 #[test]
-fn a_session_that_the_server_ends_is_begun_anew_without_a_gap() {
+fn a_terminated_replication_session_reconnects_without_a_gap() {
     let source = streaming(PEOPLE, &json!({}));
     for name in ["one", "two"] {
         source.server.query("SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots");

@@ -1,4 +1,5 @@
-//! The rows that exist come before the changes, and nothing between them is lost.
+//! The initial snapshot of the Postgres source: resumption, parallel reads, and a gapless handover to
+//! streaming.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,7 +9,7 @@ use serde_json::json;
 use crate::postgres_source::{Entry, Source};
 use crate::worker::eventually;
 
-/// The table that the records describe.
+/// Applies change events to an in-memory copy of the table.
 pub(crate) fn fold(table: &mut BTreeMap<i64, String>, records: &[Entry]) {
     for Entry { key, value, .. } in records {
         let id = key["id"].as_i64().unwrap();
@@ -29,7 +30,7 @@ pub(crate) fn rows_of(source: &Source) -> BTreeMap<i64, String> {
 }
 
 #[test]
-fn rows_come_first_and_say_which_they_are() {
+fn snapshot_events_come_first_and_carry_snapshot_markers() {
     let source = Source::start(
         "CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1), (2), (3);
          CREATE TABLE b (id int PRIMARY KEY); INSERT INTO b VALUES (1), (2)",
@@ -58,7 +59,7 @@ fn rows_come_first_and_say_which_they_are() {
 }
 
 #[test]
-fn nothing_is_lost_between_rows_and_changes_while_others_write() {
+fn no_concurrent_write_is_lost_between_snapshot_and_streaming() {
     let source = Source::start(
         "CREATE TABLE items (id int PRIMARY KEY, value text);
          INSERT INTO items SELECT id, 'old' FROM generate_series(1, 20000) id",
@@ -88,8 +89,8 @@ fn nothing_is_lost_between_rows_and_changes_while_others_write() {
 }
 
 #[test]
-fn a_snapshot_that_is_interrupted_goes_on_where_it_was() {
-    // A row fills a block: 9,000 rows are read in three parts.
+fn an_interrupted_snapshot_resumes() {
+    // Each row fills a block, so the snapshot reads 9,000 rows in three block ranges.
     let mut source = Source::start(
         "CREATE TABLE items (id int PRIMARY KEY, value text, filler text);
          ALTER TABLE items ALTER filler SET STORAGE PLAIN;
@@ -115,12 +116,12 @@ fn a_snapshot_that_is_interrupted_goes_on_where_it_was() {
     fold(&mut table, &records);
     assert_eq!(table, rows_of(&source));
     let again = records.iter().filter(|entry| entry.value["op"] == "r" && entry.key["id"] == 1).count();
-    assert_eq!(again, 1, "the first part is not read again");
+    assert_eq!(again, 1, "the first range must not be read again");
 }
 
 #[test]
-fn a_long_value_comes_also_if_its_row_moves_to_a_part_that_was_read_before_the_interruption() {
-    // A row fills a block, and a new version of it goes to a block that is free.
+fn a_resumed_snapshot_rereads_toasted_rows_that_moved_to_a_finished_range() {
+    // Each row fills a block, so an update writes the new row version to a free block.
     let source = Source::start(
         "CREATE TABLE items (id int PRIMARY KEY, value text, filler text, body text);
          ALTER TABLE items ALTER filler SET STORAGE PLAIN, ALTER body SET STORAGE EXTERNAL;
@@ -151,11 +152,11 @@ fn a_long_value_comes_also_if_its_row_moves_to_a_part_that_was_read_before_the_i
     let row = |body: String| json!({ "id": 30, "value": "new", "body": body });
     assert_eq!(seen, [&row("__debezium_unavailable_value".to_owned()), &row("y".repeat(3000))]);
     let read = records.iter().filter(|entry| entry.value["op"] == "r").count();
-    assert_eq!(read, 20, "no other row that was read before comes again");
+    assert_eq!(read, 20, "no other row may be read twice");
 }
 
 #[test]
-fn several_connections_read_at_the_same_time_and_the_rows_have_one_order() {
+fn a_parallel_snapshot_emits_rows_in_order() {
     let source = Source::start(
         "CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1), (2);
          CREATE TABLE b (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY); INSERT INTO c VALUES (3);
@@ -165,7 +166,7 @@ fn several_connections_read_at_the_same_time_and_the_rows_have_one_order() {
     let gated =
         |table: &str| format!("SELECT * FROM {table} WHERE pg_advisory_xact_lock_shared(7) IS NOT NULL");
     std::thread::scope(|scope| {
-        // Ends when its session does.
+        // Returns when its session is terminated.
         scope.spawn(|| source.server.psql("SELECT pg_advisory_lock(7), pg_sleep(100)"));
         let locks = |condition: &str| {
             let sql = format!("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND {condition}");
@@ -196,7 +197,7 @@ fn several_connections_read_at_the_same_time_and_the_rows_have_one_order() {
 }
 
 #[test]
-fn rows_may_come_from_a_statement_and_changes_may_be_left_out() {
+fn initial_only_uses_the_select_override_and_does_not_stream() {
     let source = Source::start(
         "CREATE TABLE items (id int PRIMARY KEY, value text); INSERT INTO items VALUES (1, 'a'), (2, 'b')",
     );
@@ -215,7 +216,7 @@ fn rows_may_come_from_a_statement_and_changes_may_be_left_out() {
 }
 
 #[test]
-fn rows_come_under_their_own_table_and_the_one_above_it_with_what_is_computed() {
+fn a_snapshot_includes_child_rows_in_parent_topics_and_generated_columns() {
     let source = Source::start(
         "CREATE TABLE events (id int PRIMARY KEY) PARTITION BY RANGE (id);
          CREATE TABLE events_low PARTITION OF events FOR VALUES FROM (0) TO (10); INSERT INTO events VALUES (1);
@@ -235,7 +236,7 @@ fn rows_come_under_their_own_table_and_the_one_above_it_with_what_is_computed() 
 }
 
 #[test]
-fn partitions_are_their_table_if_that_is_published() {
+fn publish_via_partition_root_uses_the_root_topic() {
     let source = Source::start(
         "CREATE TABLE events (id int PRIMARY KEY, value text) PARTITION BY RANGE (id);
          CREATE TABLE events_low PARTITION OF events FOR VALUES FROM (0) TO (10);

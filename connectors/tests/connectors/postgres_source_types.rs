@@ -1,10 +1,10 @@
-//! Values of every type have Debezium's schemas, whether they come as rows or as changes.
+//! Every column type has Debezium's schema and value, in both snapshot and streaming events.
 
 use serde_json::{Value as Json, json};
 
 use crate::postgres_source::Source;
 
-/// Type, value in SQL, type in the schema, its name, and the value in JSON.
+/// SQL type, SQL literal, schema type, schema name, and JSON value.
 const TYPES: &[(&str, &str, &str, &str, &str)] = &[
     ("smallint", "1", "int16", "", "1"),
     ("int", "123456", "int32", "", "123456"),
@@ -88,7 +88,7 @@ const TYPES: &[(&str, &str, &str, &str, &str)] = &[
 ];
 
 #[test]
-fn rows_and_changes_have_the_same_values_for_every_type() {
+fn snapshot_and_streaming_values_match_for_every_type() {
     let columns: Vec<String> =
         TYPES.iter().enumerate().map(|(index, entry)| format!("c{index} {}", entry.0)).collect();
     let values: Vec<&str> = TYPES.iter().map(|entry| entry.1).collect();

@@ -1,4 +1,4 @@
-//! The REST API of Kafka Connect.
+//! The Kafka Connect REST API: connector lifecycle, validation and error responses.
 
 use serde_json::{Value as Json, json};
 
@@ -43,13 +43,13 @@ fn a_connector_is_created_changed_paused_stopped_and_deleted() {
 }
 
 #[test]
-fn a_wrong_configuration_is_refused_with_all_that_is_wrong() {
+fn an_invalid_configuration_is_rejected_with_all_errors() {
     let connect = Connect::start();
     let mut wrong = source();
     wrong["file"] = "../secret".into();
     let (status, body) = connect.ask("PUT", "/connectors/a/config", Some(&wrong));
     assert_eq!((status, &body["error_code"]), (400, &json!(400)));
-    assert!(body["message"].as_str().unwrap().contains("without .. in its path"), "{body}");
+    assert!(body["message"].as_str().unwrap().contains("must not be empty or contain \"..\""), "{body}");
     wrong = json!({
         "connector.class": "FileStreamSource", "batch.size": "many", "transforms": "a", "transforms.a.type": "Cast",
         "value.converter": "AvroConverter",
@@ -70,7 +70,7 @@ fn a_wrong_configuration_is_refused_with_all_that_is_wrong() {
     } })),
     );
     assert_eq!(status, 400);
-    assert!(body["message"].as_str().unwrap().contains("There is no connector io.debezium"), "{body}");
+    assert!(body["message"].as_str().unwrap().contains("Unknown connector class io.debezium"), "{body}");
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn a_sink_does_not_read_its_own_dead_letter_queue() {
 }
 
 #[test]
-fn unknown_paths_and_bodies_that_are_no_json_have_answers_of_their_own() {
+fn unknown_paths_invalid_bodies_health_and_plugin_list() {
     let connect = Connect::start();
     assert_eq!(connect.ask("GET", "/nothing", None).0, 404);
     assert_eq!(connect.ask("POST", "/connectors", Some(&json!("text"))).0, 400);
@@ -118,7 +118,7 @@ fn unknown_paths_and_bodies_that_are_no_json_have_answers_of_their_own() {
 }
 
 #[test]
-fn every_error_has_the_same_form_whoever_finds_it() {
+fn all_error_responses_have_the_same_format() {
     let connect = Connect::start();
     for (method, path, text, expected) in [
         ("POST", "/connectors", r#"{ "name": "#, 400),
@@ -134,7 +134,7 @@ fn every_error_has_the_same_form_whoever_finds_it() {
 }
 
 #[test]
-fn plugins_of_every_kind_say_their_keys_and_misspelt_ones_are_answered_with_the_nearest() {
+fn plugins_list_their_keys_and_misspelt_classes_get_suggestions() {
     let connect = Connect::start();
     for (class, key) in [
         ("FileStreamSource", "file"),
@@ -156,12 +156,12 @@ fn plugins_of_every_kind_say_their_keys_and_misspelt_ones_are_answered_with_the_
 }
 
 #[test]
-fn a_name_that_could_be_no_part_of_a_path_is_refused() {
+fn names_that_are_not_valid_path_segments_are_rejected() {
     let connect = Connect::start();
     for name in ["a%0Ab", "a%2Fb", "%20"] {
         let (status, body) = connect.ask("PUT", &format!("/connectors/{name}/config"), Some(&source()));
         let message = body["message"].as_str().unwrap();
-        assert!(status == 400 && message.contains("without slashes and line breaks"), "{name}: {body}");
+        assert!(status == 400 && message.contains("contain slashes or control characters"), "{name}: {body}");
     }
     assert_eq!(connect.ask("POST", "/connectors", Some(&json!({ "name": "", "config": source() }))).0, 400);
     assert_eq!(connect.get("/connectors"), json!([]));

@@ -1,6 +1,6 @@
-//! How much the fault tests do: little by default, `ROUNDS` scales all of them (`make faults`).
+//! Scale of the fault tests: small by default, proportional to `ROUNDS` if it is set (`make faults`).
 
-/// Returns how often something happens: `small` if `ROUNDS` is not set, `full` with the 200 of `make faults`.
+/// Returns an iteration count: `small` without `ROUNDS`, and `full` with `ROUNDS=200` as in `make faults`.
 pub(crate) fn rounds(small: usize, full: usize) -> usize {
     let rounds = std::env::var("ROUNDS").ok().map(|rounds| rounds.parse::<usize>().unwrap());
     rounds.map_or(small, |rounds| (full * rounds / 200).max(small))

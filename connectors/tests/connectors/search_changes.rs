@@ -1,4 +1,4 @@
-//! Change events become documents of a real search server, without transforms.
+//! The Elasticsearch sink indexes Debezium change events without transforms, on a real server.
 
 use serde_json::{Value as Json, json};
 
@@ -46,7 +46,7 @@ fn documents_have_the_types_of_the_table() {
 }
 
 #[test]
-fn documents_keep_unchanged_long_values_and_follow_deletes() {
+fn documents_keep_unchanged_toast_values_and_follow_deletes() {
     let sql = format!(
         "CREATE TABLE t (id int PRIMARY KEY, n int, v text); INSERT INTO t VALUES (1, 0, {LONG_TEXT}), (2, 0, '')"
     );
@@ -81,7 +81,7 @@ fn truncate_deletes_earlier_documents_only_also_when_replayed() {
 }
 
 #[test]
-fn a_closed_index_costs_no_record() {
+fn a_closed_index_loses_no_record() {
     let (connect, server) = (Connect::start(), SearchServer::shared());
     // The index name must not begin with an underscore.
     let config = with(
@@ -128,7 +128,7 @@ fn keys_and_values_that_the_server_would_refuse_are_adapted() {
     let sql = r#"CREATE TABLE t (id text PRIMARY KEY, data json, n numeric);
         INSERT INTO t VALUES ('', '{"a": 1, "b": "\":", "a": 2}', NULL), (repeat('x', 600), NULL, NULL), ('huge', NULL, 1e400)"#;
     let source = indexed(sql, "cdc-odd", &json!({}));
-    // The test's own JSON parser cannot read that number, so the document is gone before the comparison.
+    // The test's JSON parser cannot read that number, so the document is deleted before the comparison.
     let wait_for_huge = |exists: bool| {
         eventually(|| {
             let found = SearchServer::shared().ask("GET", "/cdc-odd/_doc/huge?_source=false", &Json::Null);

@@ -1,4 +1,4 @@
-//! A search server that fails: nothing is lost, and what is wrong is said.
+//! The Elasticsearch sink against a mock that injects faults: no record is lost, and errors are reported.
 
 use std::net::TcpListener;
 use std::time::Duration;
@@ -49,7 +49,7 @@ fn change_documents(method: &str, lateness: Option<Duration>) {
     }
     expected.as_object_mut().unwrap().retain(|_, value| !value.is_null());
     let mut documents = server.documents();
-    // Faults take their time; what must not happen is that nothing changes any more.
+    // Retries are slow, so fail only if the index stops making progress.
     while documents != expected {
         documents = eventually(|| {
             let found = server.documents();
@@ -85,13 +85,13 @@ fn a_configuration_is_checked_against_the_live_server() {
     let unused = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let message = problem(&sink(&format!("http://{unused}"), "t"));
     assert!(
-        message.contains("does not answer: Connection refused") && message.contains("check connection.url"),
+        message.contains(&format!("no response from http://{unused}: Connection refused")) && message.contains("check connection.url"),
         "{message}"
     );
 
     let old = FaultySearchServer::start(Behaviour { version: "6.8.23", ..SOUND }, 1);
     let message = problem(&sink(&old.url(), "t"));
-    assert!(message.contains("Elasticsearch 6.8.23 is too old: 7.0 or later is needed"), "{message}");
+    assert!(message.contains("Elasticsearch 6.8.23 is too old: 7.0 or later is required"), "{message}");
 
     let closed = FaultySearchServer::start(Behaviour { authorization: Some("ApiKey a2V5"), ..SOUND }, 1);
     let mut config = sink(&closed.url(), "t");

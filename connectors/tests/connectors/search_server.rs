@@ -1,4 +1,5 @@
-//! A search server that the tests of a run share, each with indexes of its own. It ends when they do.
+//! An Elasticsearch server shared by all tests of a run, each with its own indexes. It exits with the test
+//! process.
 //!
 //! `TIDEMILL_TEST_SEARCH_URL` names a running Elasticsearch or OpenSearch. Without it, `scripts/elasticsearch` starts the version
 //! in `TIDEMILL_TEST_ELASTICSEARCH_VERSION`.
@@ -13,11 +14,11 @@ use ureq::http::Request;
 
 static SERVER: LazyLock<SearchServer> = LazyLock::new(SearchServer::start);
 
-/// See the module.
+/// The shared server and an HTTP client for it.
 pub(crate) struct SearchServer {
     url: String,
     agent: Agent,
-    /// The server ends with its standard input, which nobody else holds.
+    /// The server exits when its stdin closes; only this process holds the pipe.
     _process: Option<Child>,
 }
 
@@ -42,12 +43,12 @@ impl SearchServer {
         Self { url: format!("http://{address}"), agent, _process: Some(process) }
     }
 
-    /// Returns its address.
+    /// Returns the server's URL.
     pub(crate) fn url(&self) -> String {
         self.url.clone()
     }
 
-    /// Sends a request and returns the answer.
+    /// Sends a request and returns the response body.
     pub(crate) fn ask(&self, method: &str, path: &str, body: &Json) -> Json {
         let request = Request::builder().method(method).uri(format!("{}{path}", self.url()));
         let text = if body.is_null() { String::new() } else { body.to_string() };
@@ -56,7 +57,8 @@ impl SearchServer {
         serde_json::from_str(&answer).unwrap()
     }
 
-    /// Returns the documents of an index by their ids, as one object; nothing if there is no index.
+    /// Returns the documents of an index as an object keyed by ID, which is empty if the index does not
+    /// exist.
     pub(crate) fn documents(&self, index: &str) -> Json {
         self.ask("POST", &format!("/{index}/_refresh"), &Json::Null);
         let found = self.ask("POST", &format!("/{index}/_search"), &json!({ "size": 10_000 }));

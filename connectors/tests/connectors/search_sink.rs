@@ -1,4 +1,4 @@
-//! Records become documents of a real search server.
+//! The Elasticsearch sink against a real server.
 
 use serde_json::{Value as Json, json};
 
@@ -126,7 +126,7 @@ fn a_data_stream_has_every_record_once_with_its_time() {
 }
 
 #[test]
-fn what_the_server_refuses_goes_to_the_dead_letter_queue_with_the_reason_and_the_rest_arrives() {
+fn rejected_documents_go_to_the_dead_letter_queue_with_the_reason() {
     let connect = Connect::start();
     let records = [
         ("1", json!({ "n": 1 })),
@@ -154,6 +154,6 @@ fn what_the_server_refuses_goes_to_the_dead_letter_queue_with_the_reason_and_the
         header.unwrap().1.clone()
     };
     assert!(reason("2").contains("failed to parse field [n]"), "{dead:?}");
-    assert!(reason("3").contains("the value is a string, and a document has fields"), "{dead:?}");
+    assert!(reason("3").contains("the value has type string, not struct or map"), "{dead:?}");
     assert_eq!(dead.len(), 2);
 }

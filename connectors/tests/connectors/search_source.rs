@@ -1,4 +1,4 @@
-//! Documents of a real search server become records.
+//! The Elasticsearch source against a real server.
 
 use serde_json::{Value as Json, json};
 
@@ -35,7 +35,7 @@ fn read(connect: &Connect, topic: &str, count: usize) -> Vec<(String, i64)> {
 }
 
 #[test]
-fn each_change_comes_once_also_if_it_is_late_and_nothing_is_missing_after_a_restart() {
+fn late_changes_are_read_once_and_a_restart_misses_nothing() {
     let mut connect = Connect::start();
     let document = |at: &str, n: i64| json!({ "at": at, "n": n, "secret": "x" });
     for (id, second) in [("a", 1), ("b", 1), ("c", 1), ("d", 2), ("e", 4)] {
@@ -81,7 +81,7 @@ fn indexes_that_come_later_are_found_by_their_prefix() {
     assert_eq!(read(&connect, "es_found-2", 1), [("b".to_owned(), 7)]);
 }
 
-/// Creates an index whose field `at` has a type.
+/// Creates an index whose field `at` has the type `kind`.
 fn create(index: &str, kind: &str, settings: &Json) {
     let body = json!({ "settings": settings, "mappings": { "properties": { "at": { "type": kind } } } });
     let answer = SearchServer::shared().ask("PUT", &format!("/{index}?wait_for_active_shards=0"), &body);
@@ -92,7 +92,7 @@ fn numbers(connect: &Connect, topic: &str, count: usize) -> Vec<i64> {
     read(connect, topic, count).into_iter().map(|(_, n)| n).collect()
 }
 
-/// Waits until the status of the connector `read` contains a text.
+/// Waits until the status of the connector `read` contains `text`.
 fn wait_for_trace(connect: &Connect, text: &str) {
     eventually(|| {
         let status = connect.get("/connectors/read/status").to_string();
@@ -111,7 +111,7 @@ fn documents_with_the_same_id_and_version_are_distinct() {
     connect.create("read", &source("twins"));
     assert_eq!(numbers(&connect, "es_twins", 2), [0, 1]);
     server.ask("DELETE", "/twin-b/_doc/1?refresh=true", &Json::Null);
-    // The server forgets a deleted version by a clock that ticks every 200 ms.
+    // The server expires the version of a deleted document by a clock that ticks every 200 ms.
     std::thread::sleep(std::time::Duration::from_millis(500));
     put("twin-b", "1", &json!({ "at": 2, "n": 2 }));
     assert_eq!(numbers(&connect, "es_twins", 3), [0, 1, 2]);
@@ -145,7 +145,7 @@ fn an_unavailable_shard_is_waited_for() {
     let limit = |shards: i32| json!({ "routing.allocation.total_shards_per_node": shards });
     create("sharded", "long", &with(limit(1), json!({ "number_of_shards": 2, "number_of_replicas": 0 })));
     connect.create("read", &source("sharded"));
-    wait_for_trace(&connect, "answered 503");
+    wait_for_trace(&connect, "returned HTTP 503");
     server.ask("PUT", "/sharded/_settings", &limit(2));
     put("sharded", "1", &json!({ "at": 1, "n": 1 }));
     assert_eq!(numbers(&connect, "es_sharded", 1), [1]);

@@ -1,4 +1,5 @@
-//! References to secrets. A canary is looked for wherever a secret could come out.
+//! Config providers and secret redaction. A canary password must not appear in responses, logs or internal
+//! topics.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -16,11 +17,11 @@ use crate::worker::{Connect, eventually};
 const CANARY: &str = "canary-5f3a";
 
 const KEYS: &[ConfigKey] = &[
-    ConfigKey::new("user", ConfigType::String, "Who logs in."),
-    ConfigKey::new("password", ConfigType::Password, "With what."),
+    ConfigKey::new("user", ConfigType::String, "User name."),
+    ConfigKey::new("password", ConfigType::Password, "Password."),
 ];
 
-/// A source that says its password when it fails, as many drivers do.
+/// A source that includes its password in its error, as many drivers do.
 struct Talkative;
 
 impl Connector for Talkative {
@@ -57,7 +58,7 @@ impl SourceTask for Talkative {
     }
 }
 
-/// Keeps what is logged.
+/// Captures log output.
 #[derive(Clone, Default)]
 struct Log(Arc<Mutex<Vec<u8>>>);
 
@@ -86,7 +87,7 @@ impl Log {
     }
 }
 
-/// Returns everything that the worker keeps in its topics.
+/// Returns the contents of the worker's internal topics.
 fn stored(connect: &Connect) -> String {
     let mut config = ConsumerConfig::new(&connect.broker.address().to_string());
     config.auto_offset_reset = AutoOffsetReset::Earliest;
@@ -138,12 +139,12 @@ fn secrets_reach_the_task_and_nobody_else() {
         }
     }
     texts.push(connect.get("/connectors?expand=info&expand=status").to_string());
-    assert!(texts[2].contains("refused me:[hidden]@host"), "the log has what the tasks say");
+    assert!(texts[2].contains("refused me:[hidden]@host"), "the log must contain the task's error");
     for text in &texts {
         assert!(!text.contains(CANARY), "{text}");
     }
     assert_eq!(connect.get("/connectors/referring/config")["password"], json!(reference));
-    // Whoever puts a secret into a configuration has it stored; one that is referred to is not.
+    // A literal secret is stored in the config topic; one from a config provider is not.
     let stored = stored(&connect);
     assert_eq!(
         stored.matches(CANARY).count(),
@@ -153,7 +154,7 @@ fn secrets_reach_the_task_and_nobody_else() {
 }
 
 #[test]
-fn what_is_shown_can_be_sent_back_and_what_is_not_allowed_fails_the_task_with_the_way_to_allow_it() {
+fn redacted_configs_round_trip_and_disallowed_variables_fail_the_task() {
     let mut connect = Connect::start();
     connect.plugins.push(Arc::new(Talkative));
     connect.restart();

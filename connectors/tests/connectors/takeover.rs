@@ -1,4 +1,4 @@
-//! The topics of a cluster of Kafka Connect's own workers, which are stopped.
+//! A worker takes over the internal topics of a stopped Apache Kafka Connect cluster.
 
 use serde_json::{Value as Json, json};
 use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
@@ -15,7 +15,7 @@ fn write(connect: &Connect, records: &[(&str, &str, Json)]) {
 }
 
 #[test]
-fn a_worker_goes_on_where_workers_in_java_ended() {
+fn a_worker_resumes_from_the_internal_topics_of_java_workers() {
     let mut connect = Connect::start();
     std::fs::write(connect.dir.path().join("in.txt"), "one\ntwo\n").unwrap();
     let config = json!({

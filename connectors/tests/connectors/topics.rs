@@ -1,4 +1,4 @@
-//! Records that tests write to topics and read from them.
+//! Helpers that produce and consume test records.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tidemill_client::{Consumer, ConsumerConfig, Properties, TopicPartition};
 
 use crate::worker::{Connect, eventually};
 
-/// A record as a topic has it.
+/// A consumed record, decoded as UTF-8.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Read {
     pub(crate) key: String,
@@ -32,7 +32,7 @@ pub(crate) fn consume(connect: &Connect, topic: &str, count: usize) -> Vec<Read>
     consume_until(connect, topic, |read| read.len() >= count)
 }
 
-/// Reads the first partition from its beginning until there is enough.
+/// Reads the first partition from the beginning until `is_enough` returns true.
 pub(crate) fn consume_until(
     connect: &Connect,
     topic: &str,

@@ -1,4 +1,4 @@
-//! A broker, a worker beside it, and requests to it.
+//! Fixture: an in-process broker and Connect worker, with helpers for REST requests.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -15,23 +15,23 @@ use tidemill_environment::{Clock, SystemClock};
 use ureq::Agent;
 use ureq::http::Request;
 
-/// How long something may take on a machine that is busy compiling.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout of [`eventually`], long enough for a machine that is busy compiling.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// See the module.
+/// A broker, a worker and a temporary directory.
 pub(crate) struct Connect {
     pub(crate) dir: TempDir,
     pub(crate) broker: Broker,
-    /// What the worker is told beside what it needs, from its next start on.
+    /// Extra worker properties, applied at the next start.
     pub(crate) properties: Properties,
-    /// What it can run beside the connectors of this package.
+    /// Plugins in addition to the connectors of this crate.
     pub(crate) plugins: Vec<Arc<dyn Connector>>,
     worker: Option<Worker>,
     agent: Agent,
 }
 
 impl Connect {
-    /// Starts a broker and a worker; files are those in `dir`.
+    /// Starts a broker and a worker. The file connectors are confined to `dir`.
     pub(crate) fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let broker = Broker::start(BrokerConfig::for_tests(&dir.path().join("broker"))).unwrap();
@@ -42,7 +42,7 @@ impl Connect {
         connect
     }
 
-    /// Ends the worker and starts another.
+    /// Stops the worker and starts another.
     pub(crate) fn restart(&mut self) {
         self.stop();
         let plugins = [tidemill_connectors::all(Some(self.dir.path())), self.plugins.clone()].concat();
@@ -50,12 +50,12 @@ impl Connect {
         self.worker = Some(Worker::start(config, Plugins::new(plugins)).unwrap());
     }
 
-    /// Ends the worker.
+    /// Stops the worker.
     pub(crate) fn stop(&mut self) {
         drop(self.worker.take());
     }
 
-    /// Returns everything that a worker is told.
+    /// Returns the worker's complete configuration.
     pub(crate) fn worker_properties(&self) -> Properties {
         let bootstrap = self.broker.address().to_string();
         let properties = [
@@ -70,13 +70,13 @@ impl Connect {
         properties
     }
 
-    /// Ends the worker as a crash would, and starts another.
+    /// Kills the worker without a clean shutdown, and starts another.
     pub(crate) fn crash(&mut self) {
         self.worker.take().unwrap().kill();
         self.restart();
     }
 
-    /// Returns where the broker listens.
+    /// Returns the broker's address.
     pub(crate) fn bootstrap(&self) -> String {
         self.broker.address().to_string()
     }
@@ -87,19 +87,19 @@ impl Connect {
         (status, serde_json::from_str(&text).unwrap_or(Json::Null))
     }
 
-    /// Sends a text, which need not be JSON, and returns status and body.
+    /// Sends a raw body, which need not be JSON, and returns status and response body.
     pub(crate) fn ask_with_text(&self, method: &str, path: &str, text: &str) -> (u16, Json) {
         let address = self.worker.as_ref().unwrap().address();
         let (status, text) = send(&self.agent, address, (method, path), text.to_owned());
         (status, serde_json::from_str(&text).unwrap_or(Json::Null))
     }
 
-    /// Sends a request and returns status and body as it is.
+    /// Sends a request and returns the status and the unparsed body.
     pub(crate) fn ask_for_text(&self, method: &str, path: &str, body: Option<&Json>) -> (u16, String) {
         ask(&self.agent, self.worker.as_ref().unwrap().address(), method, path, body)
     }
 
-    /// Asks and expects success.
+    /// Sends a GET request and asserts status 200.
     pub(crate) fn get(&self, path: &str) -> Json {
         let (status, body) = self.ask("GET", path, None);
         assert_eq!(status, 200, "{path}: {body}");
@@ -112,7 +112,7 @@ impl Connect {
         assert_eq!(status, 201, "{body}");
     }
 
-    /// Stores records in the only partition of a topic; an empty key or value is null.
+    /// Produces records to partition 0 of a topic. An empty key or value is sent as null.
     pub(crate) fn send(&self, topic: &str, records: &[(&str, &str)]) {
         let config = ProducerConfig::new(&self.broker.address().to_string());
         let producer = Producer::connect(config).unwrap().blocking();
@@ -143,7 +143,7 @@ impl Connect {
         self.restart();
     }
 
-    /// Waits until a file has this text.
+    /// Waits until a file contains exactly `expected`.
     pub(crate) fn wait_for_text(&self, file: &str, expected: &str) {
         let path = self.dir.path().join(file);
         eventually(|| {
@@ -157,7 +157,7 @@ impl Connect {
     }
 }
 
-/// Returns the configuration of a worker that shares connectors with others.
+/// Returns the configuration of a worker in distributed mode.
 pub(crate) fn config_in_group(broker: &Broker) -> WorkerConfig {
     let bootstrap = broker.address().to_string();
     let properties = [
@@ -193,13 +193,13 @@ fn read(path: &Path) -> String {
     std::fs::read_to_string(path).unwrap_or_default()
 }
 
-/// Tries until it succeeds; the last failure says what is missing.
+/// Retries `attempt` until it succeeds. Panics with its last error on timeout.
 pub(crate) fn eventually<T>(mut attempt: impl FnMut() -> Result<T, String>) -> T {
     let clock = SystemClock::new();
     loop {
         match attempt() {
             Ok(value) => return value,
-            Err(missing) => assert!(clock.now().monotonic < PATIENCE, "{missing}"),
+            Err(missing) => assert!(clock.now().monotonic < TIMEOUT, "{missing}"),
         }
         std::thread::yield_now();
     }

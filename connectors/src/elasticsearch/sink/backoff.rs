@@ -1,4 +1,4 @@
-//! Pauses between attempts: of random length, up to twice as long each time.
+//! Exponential backoff with full jitter, for retries of bulk requests.
 
 use std::time::Duration;
 
@@ -6,7 +6,6 @@ use tidemill_environment::Random;
 
 const MAX_PAUSE: Duration = Duration::from_secs(60);
 
-/// See the module.
 #[derive(Debug, Clone)]
 pub(super) struct Backoff {
     first: Duration,
@@ -19,12 +18,12 @@ impl Backoff {
         Self { first, max_retries, retries: 0 }
     }
 
-    /// Takes that an attempt got further: the count begins anew.
+    /// Resets the retry count after an attempt that made progress.
     pub(super) fn reset(&mut self) {
         self.retries = 0;
     }
 
-    /// Returns how long to wait before the next attempt; nothing if there were enough.
+    /// Returns the delay before the next attempt, or `None` if the retries are exhausted.
     pub(super) fn next(&mut self, random: &mut dyn Random) -> Option<Duration> {
         if self.retries >= self.max_retries {
             return None;
@@ -43,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_grow_up_to_a_minute_until_there_were_enough_attempts() {
+    fn delays_grow_up_to_a_minute_until_retries_are_exhausted() {
         let mut random = SeededRandom::new(1);
         let mut backoff = Backoff::new(Duration::from_millis(100), 40);
         let pauses: Vec<Duration> = std::iter::from_fn(|| backoff.next(&mut random)).collect();

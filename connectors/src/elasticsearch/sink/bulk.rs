@@ -1,34 +1,34 @@
-//! The answer to a bulk request: what became of each operation.
+//! Classifies the result of each operation in a bulk response.
 
 use serde_json::Value as Json;
 
 use super::document::Operation;
 use crate::elasticsearch::client::{is_temporary, reason_of};
 
-/// Asks for no more of the answer than is looked at.
+/// The bulk endpoint, with the response filtered to the fields that the sink reads.
 pub(super) const PATH: &str = "/_bulk?filter_path=items.*.status,items.*.error.type,items.*.error.reason";
 
-/// What became of an operation.
+/// The outcome of an operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// The index is as the operation wants it.
+    /// The operation was applied, or the index already reflects it.
     Done,
-    /// It may succeed later.
+    /// A retry may succeed.
     Again(String),
-    /// The server will never take this document.
+    /// The document is invalid and will always be rejected.
     Malformed(String),
-    /// The server takes no such operation; somebody has to do something about it.
+    /// The operation is not permitted, which fails the task.
     Refused(String),
 }
 
-/// Returns a verdict for each operation; nothing if the answer has not as many.
+/// Returns the outcome of each operation, or `None` if the response does not match the request.
 pub(super) fn verdicts(operations: &[&Operation], answer: &Json) -> Option<Vec<Verdict>> {
     let items = answer["items"].as_array().filter(|items| items.len() == operations.len())?;
     operations.iter().zip(items).map(|(operation, item)| verdict(operation, item)).collect()
 }
 
-/// Says whether the reason for a status of 400 lies in the state of the server, so that no document is to blame.
-pub(super) fn is_about_the_server(reason: &str) -> bool {
+/// Returns whether a 400 is caused by the state of the server rather than by a document.
+pub(super) fn is_server_problem(reason: &str) -> bool {
     const OF_DOCUMENTS: [&str; 5] =
         ["pars", "mapp", "illegal_argument", "action_request_validation", "document"];
     const OF_SETUP: [&str; 4] =
@@ -44,13 +44,13 @@ fn verdict(operation: &Operation, item: &Json) -> Option<Verdict> {
     let reason = || reason_of(error);
     Some(match status {
         200..=299 => Verdict::Done,
-        // A document that is not there need not be deleted.
+        // Deleting a missing document counts as success.
         404 if error.is_null() => Verdict::Done,
         409 if operation.is_repeatable => Verdict::Done,
-        // The index is gone, which a new start mends, or the server has no room for the moment.
+        // The index was deleted (a task restart recreates it), or an update conflicted.
         404 | 409 => Verdict::Again(reason()),
         403 if error["type"] == "cluster_block_exception" => Verdict::Again(reason()),
-        400 if is_about_the_server(&reason()) => Verdict::Again(reason()),
+        400 if is_server_problem(&reason()) => Verdict::Again(reason()),
         400 | 413 => Verdict::Malformed(reason()),
         _ if is_temporary(status) => Verdict::Again(reason()),
         _ => Verdict::Refused(reason()),
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_status_of_an_item_decides_what_becomes_of_it() {
+    fn item_status_determines_the_outcome() {
         let partition = TopicPartition { topic: "a".into(), partition: 0 };
         let operation = |is_repeatable| Operation {
             lines: Vec::new(),
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_does_not_fit_the_request_has_no_verdicts() {
+    fn a_mismatched_response_has_no_outcomes() {
         let partition = TopicPartition { topic: "a".into(), partition: 0 };
         let origin = Origin { partition, offset: 0 };
         let operation = Operation { lines: Vec::new(), document: 1, is_repeatable: true, origin };

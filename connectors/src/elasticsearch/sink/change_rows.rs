@@ -1,4 +1,5 @@
-//! Turns a Debezium change event with a struct key into a record of an id and a row, so that no transform is needed.
+//! Unwraps a Debezium change event with a struct key into a document ID and a row, so that no transform is
+//! needed.
 
 use std::sync::Arc;
 
@@ -8,17 +9,18 @@ use tidemill_connect_api::{Datum, Field, Record, Schema, SchemaKind, Value};
 use super::json::JsonWriter;
 use crate::change_event::View;
 
-/// The servers refuse longer ids.
+/// The server's limit on the length of a document ID.
 const MAX_ID_BYTES: usize = 512;
 
-/// Remembers the schema of the last row, so that consecutive rows share it.
+/// Unwraps change events. Caches the last row schema, so that consecutive rows share it.
 #[derive(Default)]
 pub(super) struct ChangeRows {
     last: Option<([Arc<Schema>; 2], Arc<Schema>)>,
 }
 
 impl ChangeRows {
-    /// Returns the record of the id and the row; nothing if the key is no struct, or the value neither an envelope nor null.
+    /// Returns a record with the document ID as key and the row as value. Returns `None` if the key is not a
+    /// struct, or the value is neither an envelope nor null.
     pub(super) fn unwrap(&mut self, record: &Record) -> Option<Record> {
         let keys = View::of(&record.key).fields().filter(|keys| !keys.is_empty())?;
         let value = match View::of(&record.value).envelope() {
@@ -38,7 +40,7 @@ impl ChangeRows {
         })
     }
 
-    /// Returns the row, with those fields of the key that it lacks: SQL leaves them out.
+    /// Returns the row plus any key fields that it lacks, since SQL queries omit key columns from the value.
     fn row(&mut self, record: &Record, after: View<'_>, keys: &[(&str, View<'_>)]) -> Option<Datum> {
         let own = after.fields()?;
         let missing = keys.iter().filter(|(key, _)| own.iter().all(|(name, _)| name != key));
@@ -62,7 +64,8 @@ impl ChangeRows {
     }
 }
 
-/// Returns the value of a single key field unless it is empty, or else a JSON array of all. An id that is too long is hashed.
+/// Returns the value of a single, non-empty key field, or else a JSON array of all key fields. An ID that is
+/// too long is hashed.
 fn id(keys: &[(&str, View<'_>)]) -> String {
     let json = |(_, view): &(&str, View<'_>)| {
         let mut json = Vec::new();

@@ -1,4 +1,5 @@
-//! The sink: puts records into the index of their topic.
+//! The Elasticsearch/OpenSearch sink connector and its task, which writes each record to the index of its
+//! topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
@@ -14,7 +15,7 @@ use super::change_rows::ChangeRows;
 use super::config::{OnNull, SinkConfig};
 use super::document::{Destination, RawFields};
 use super::indexes::Indexes;
-use super::refusals::Refusals;
+use super::bad_records::BadRecordReporter;
 use super::truncation::DocumentIds;
 use super::writer::BulkWriter;
 use super::{elasticsearch, opensearch};
@@ -22,33 +23,34 @@ use crate::change_event::View;
 use crate::elasticsearch::client::SearchClient;
 use crate::elasticsearch::server::{self, ConnectionKeys};
 
-/// The oldest versions that have all that is asked of them.
+/// Minimum supported versions.
 const ELASTICSEARCH: [u32; 2] = [7, 0];
 const OPENSEARCH: [u32; 2] = [1, 0];
 
-/// How a connector calls what can be configured.
-pub(super) struct Vocabulary {
+/// The class name and configuration keys of a Java connector that the sink is compatible with.
+pub(super) struct Flavor {
     pub(super) class: &'static str,
     pub(super) aliases: &'static [&'static str],
     pub(super) keys: LazyLock<Vec<ConfigKey>>,
     pub(super) read: fn(&Settings) -> Result<SinkConfig, ConfigProblem>,
 }
 
-/// See the module.
+/// A sink that writes records as documents to Elasticsearch or OpenSearch.
 #[derive(Clone, Copy)]
-pub struct SearchSink(&'static Vocabulary);
+pub struct SearchSink(&'static Flavor);
 
 impl SearchSink {
-    /// Makes the connector with the keys of Confluent's for Elasticsearch.
+    /// Creates the connector with the class name and keys of Confluent's Elasticsearch sink.
     #[must_use]
     pub fn elasticsearch() -> Self {
-        Self(&elasticsearch::VOCABULARY)
+        Self(&elasticsearch::FLAVOR)
     }
 
-    /// Makes the connector with the keys of Aiven's for OpenSearch. Either writes both.
+    /// Creates the connector with the class name and keys of Aiven's OpenSearch sink. Both variants can write
+    /// to both products.
     #[must_use]
     pub fn opensearch() -> Self {
-        Self(&opensearch::VOCABULARY)
+        Self(&opensearch::FLAVOR)
     }
 }
 
@@ -93,7 +95,8 @@ impl Connector for SearchSink {
             .is_some_and(|read| read.documents.on_null == OnNull::Ignore && !read.documents.key_ignored.all);
         let advice = || {
             format!(
-                "deletes are skipped, so deleted rows stay in the index. Set {KEY}=delete, or ignore to keep them"
+                "deletes are skipped, so deleted rows stay in the index. Set {KEY}=delete, or ignore to \
+                 keep them"
             )
         };
         Box::pin(std::future::ready(
@@ -108,14 +111,14 @@ impl Connector for SearchSink {
 
 struct IndexWriter {
     read: fn(&Settings) -> Result<SinkConfig, ConfigProblem>,
-    /// There from the start on.
+    /// Set by `start`.
     running: Option<Running>,
 }
 
 struct Running {
     config: Arc<SinkConfig>,
     indexes: Indexes,
-    refusals: Refusals,
+    bad_records: BadRecordReporter,
     writer: BulkWriter,
     client: Arc<SearchClient>,
     rows: ChangeRows,
@@ -130,17 +133,17 @@ impl SinkTask for IndexWriter {
         errant: Arc<dyn ErrantRecords>,
     ) -> BoxFuture<'_, Result<(), ConnectorError>> {
         Box::pin(async move {
-            let problem = |problem| ConnectorError::failed("use the configuration", problem);
+            let problem = |problem| ConnectorError::failed("apply the configuration", problem);
             let config = Arc::new((self.read)(&context.settings).map_err(problem)?);
             let client = Arc::new(SearchClient::new(&config.connection).map_err(problem)?);
-            let refusals = Refusals::new(errant);
+            let bad_records = BadRecordReporter::new(errant);
             self.running = Some(Running {
-                writer: BulkWriter::start(&client, &config.bulk, config.on_malformed, &refusals),
+                writer: BulkWriter::start(&client, &config.bulk, config.on_malformed, &bad_records),
                 indexes: Indexes::new(Arc::clone(&client), Arc::clone(&config)),
                 client,
                 rows: ChangeRows::default(),
                 partitions: BTreeSet::new(),
-                refusals,
+                bad_records,
                 config,
             });
             Ok(())
@@ -153,7 +156,7 @@ impl SinkTask for IndexWriter {
     ) -> BoxFuture<'a, Result<BTreeMap<TopicPartition, i64>, ConnectorError>> {
         self.running
             .as_mut()
-            .expect("partitions come after the start")
+            .expect("open is called after start")
             .partitions
             .extend(partitions.iter().cloned());
         Box::pin(std::future::ready(Ok(BTreeMap::new())))
@@ -161,7 +164,7 @@ impl SinkTask for IndexWriter {
 
     fn put(&mut self, records: Vec<Record>) -> BoxFuture<'_, Result<(), ConnectorError>> {
         Box::pin(async move {
-            let running = self.running.as_mut().expect("records come after the start");
+            let running = self.running.as_mut().expect("put is called after start");
             for record in &records {
                 running.put(record).await?;
             }
@@ -171,7 +174,7 @@ impl SinkTask for IndexWriter {
 
     fn flush(&mut self) -> BoxFuture<'_, Result<SafeOffsets, ConnectorError>> {
         Box::pin(async {
-            let running = self.running.as_mut().expect("records come after the start");
+            let running = self.running.as_mut().expect("flush is called after start");
             running.writer.flush().await?;
             Ok(SafeOffsets::All)
         })
@@ -180,7 +183,7 @@ impl SinkTask for IndexWriter {
 
 impl Running {
     async fn put(&mut self, record: &Record) -> Result<(), ConnectorError> {
-        let origin = record.origin.as_ref().expect("a record for a sink was read from a topic");
+        let origin = record.origin.as_ref().expect("sink records have a topic, partition and offset");
         let has_id = !self.config.documents.key_ignored.contain(&record.topic);
         if has_id
             && record.key.value.is_null()
@@ -202,7 +205,7 @@ impl Running {
         match self.config.documents.operation(record, origin, destination) {
             Ok(Some(operation)) => self.writer.write(operation).await,
             Ok(None) => Ok(()),
-            Err(error) => self.refusals.report(self.config.on_invalid, origin, error.to_string()).await,
+            Err(error) => self.bad_records.report(self.config.on_invalid, origin, error.to_string()).await,
         }
     }
 
@@ -219,14 +222,15 @@ impl Running {
             && !self.indexes.is_shared(&index);
         let refusal = match self.config.documents.on_null {
             OnNull::Ignore => return Ok(()),
-            OnNull::Fail => Some("the record truncates the table: behavior.on.null.values=delete empties the index, ignore skips it"),
+            OnNull::Fail => Some("the record is a truncate event: set behavior.on.null.values to delete to \
+                 empty the index, or to ignore to skip it"),
             OnNull::Delete => (!is_ordered).then_some(
-                "the record truncates the table, but several partitions write to the index and have no common order: empty the index \
-                 and take a new snapshot, or set skipped.operations=t on the source",
+                "the record is a truncate event, which cannot be ordered because several partitions write \
+                 to the index: empty the index and take a new snapshot, or set skipped.operations=t on the source",
             ),
         };
         if let Some(reason) = refusal {
-            return self.refusals.report(self.config.on_invalid, origin, reason.to_owned()).await;
+            return self.bad_records.report(self.config.on_invalid, origin, reason.to_owned()).await;
         }
         self.writer.flush().await?;
         let mut documents = DocumentIds::new(&self.client, &index);
@@ -242,7 +246,7 @@ impl Running {
                     Ok(Some(operation)) => self.writer.write(operation).await?,
                     Ok(None) => {}
                     Err(error) => {
-                        return self.refusals.report(self.config.on_invalid, origin, error.to_string()).await;
+                        return self.bad_records.report(self.config.on_invalid, origin, error.to_string()).await;
                     }
                 }
             }
@@ -250,7 +254,7 @@ impl Running {
     }
 }
 
-/// Returns the source of a document; no fields if there is none.
+/// Returns the `_source` of a document, or no fields if the document does not exist.
 async fn current_document(client: &SearchClient, index: &str, id: &str) -> Result<RawFields, ConnectorError> {
     const ACTION: &str = "read a document to keep its unchanged fields";
     let parse = |text: &[u8]| {
@@ -271,7 +275,8 @@ async fn current_document(client: &SearchClient, index: &str, id: &str) -> Resul
             tracing::warn!(
                 index,
                 id,
-                "a new document lacks a long value that its change event does not carry; set REPLICA IDENTITY FULL"
+                "new document lacks an unchanged TOAST value that the change event omits; set REPLICA \
+                 IDENTITY FULL"
             );
             Ok(RawFields::new())
         }
@@ -319,13 +324,13 @@ mod tests {
     }
 
     #[test]
-    fn what_contradicts_itself_or_cannot_be_honoured_is_refused() {
+    fn conflicting_and_unsupported_keys_are_rejected() {
         let refused = |pairs: &[(&str, &str)]| read(SearchSink::elasticsearch(), pairs).err().unwrap();
         assert!(refused(&[("connection.username", "me")]).contains("connection.password"));
         assert!(refused(&[("data.stream.type", "logs")]).contains("data.stream.dataset"));
-        assert!(refused(&[("external.resource.usage", "INDEX")]).contains("set both or none"));
+        assert!(refused(&[("external.resource.usage", "INDEX")]).contains("set both or neither"));
         assert!(refused(&[("kerberos.user.principal", "me")]).contains("not supported"));
         let stream = [("data.stream.type", "logs"), ("data.stream.dataset", "a"), ("write.method", "UPSERT")];
-        assert!(refused(&stream).contains("new documents only"));
+        assert!(refused(&stream).contains("data streams are append-only"));
     }
 }

@@ -1,11 +1,12 @@
-//! What a record does to the index: one operation of a bulk request.
+//! Converts a record to one operation of a bulk request.
 //!
 //! ```text
 //! {"index":{"_index":"users","_id":"7","version":42,"version_type":"external"}}
 //! {"name":"Ada"}
 //! ```
 //!
-//! The offset is the version: a record that comes again finds a document that is as new, and changes nothing.
+//! The record's offset is the document's external version, so a redelivered record causes a version conflict
+//! and changes nothing.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -18,42 +19,43 @@ use tidemill_connect_api::{Datum, Origin, Record, Schema, SchemaKind, Value};
 use super::config::{DocumentConfig, IdWithoutKey, OnNull, WriteMethod};
 use super::json::JsonWriter;
 
-/// The field that every document of a data stream has.
+/// The timestamp field that data streams require.
 const TIMESTAMP: &str = "@timestamp";
 
-/// One operation, as a request has it.
+/// One serialized bulk operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Operation {
-    /// The action and, unless it deletes, the document: a line each.
+    /// The action line and, except for deletes, the document line.
     pub(super) lines: Vec<u8>,
-    /// The same for all operations on a document, and for hardly any others.
+    /// Hash of index and document ID, used to order operations on the same document.
     pub(super) document: u64,
-    /// Whether a conflict says that the document is as new already.
+    /// Whether a version conflict means that the operation was already applied or superseded.
     pub(super) is_repeatable: bool,
     pub(super) origin: Origin,
 }
 
-/// Why a record can be no document.
+/// Why a record cannot be converted to a document.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum DocumentError {
     #[error(
-        "the key is a {found}, and a document's id is a text or an integer: take a field with the transform \
-         ExtractField$Key, or set key.ignore=true"
+        "the key has type {found}, but a document ID must be a string or an integer: extract a field with \
+         the transform ExtractField$Key, or set key.ignore=true"
     )]
     NoId { found: &'static str },
-    #[error("the key is empty, and it is to be a document's id: set key.ignore=true for other ids")]
+    #[error("an empty key cannot be a document ID: set key.ignore=true to generate IDs")]
     EmptyId,
     #[error(
-        "the value is null: behavior.on.null.values=delete deletes the document, ignore skips the record"
+        "the value is null: set behavior.on.null.values to delete to remove the document, or to ignore \
+         to skip it"
     )]
     Null,
-    #[error("the value is a {found}, and a document has fields: JsonConverter as value.converter reads JSON")]
+    #[error("the value has type {found}, not struct or map: for JSON, set value.converter to JsonConverter")]
     NoObject { found: &'static str },
-    #[error("the header {header} (external.version.header) has no whole number")]
+    #[error("header {header} (external.version.header) is missing or not an integer")]
     NoVersion { header: String },
 }
 
-/// The index that a record goes to, as far as its document depends on it.
+/// The target index, and its state that affects how the document is written.
 #[derive(Clone, Copy)]
 pub(super) struct Destination<'a> {
     pub(super) index: &'a str,
@@ -69,7 +71,8 @@ pub(super) type RawFields = BTreeMap<String, Box<RawValue>>;
 type Field<'a> = (&'a str, &'a Value, Option<&'a Schema>);
 
 impl DocumentConfig {
-    /// Returns the id of the current document if the record replaces it and has fields that are marked as unchanged.
+    /// Returns the document ID if the record would replace a document but contains placeholders for unchanged
+    /// values.
     pub(super) fn id_to_complete(&self, record: &Record) -> Option<String> {
         let replaces = self.method == WriteMethod::Insert
             && self.time_fields.is_none()
@@ -82,7 +85,7 @@ impl DocumentConfig {
         (replaces && is_partial).then(|| id_of(&record.key).ok()).flatten()
     }
 
-    /// Returns what a record does to an index, which may be nothing.
+    /// Returns the bulk operation for a record, or `None` if the record is skipped.
     pub(super) fn operation(
         &self,
         record: &Record,
@@ -101,11 +104,11 @@ impl DocumentConfig {
         }
         let id = match (has_key, self.id_without_key) {
             (true, _) => Some(id_of(&record.key)?),
-            // What is updated has to be named.
+            // An update requires an ID, so only inserts can use generated IDs.
             (false, IdWithoutKey::Generated) if self.method == WriteMethod::Insert => None,
             (false, _) => Some(format!("{}+{}+{}", record.topic, origin.partition.partition, origin.offset)),
         };
-        // An update has the server count versions itself, and a deletion among updates has to fit in.
+        // Updates use the server's internal versioning, so deletes in upsert mode must do so too.
         let version = match self.method {
             WriteMethod::Insert if has_key => Some(self.version(record, origin)?),
             _ => None,
@@ -220,7 +223,7 @@ fn action_line(action: &str, index: &str, id: Option<&str>, version: Option<i64>
         line.extend_from_slice(format!(",\"version\":{version},\"version_type\":\"external\"").as_bytes());
     }
     if action == "update" {
-        // Others may write the same document between the server's reading and writing it.
+        // Another writer may change the document between the server's read and write.
         line.extend_from_slice(b",\"retry_on_conflict\":5");
     }
     line.extend_from_slice(b"}}\n");

@@ -1,4 +1,4 @@
-//! The indexes and data streams that documents go to: created when the first one comes, with types from its schema.
+//! Creates a topic's index or data stream on its first record, and adds field mappings from record schemas.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use super::config::{SinkConfig, Target};
 use super::mapping;
 use crate::elasticsearch::client::{RequestError, SearchClient};
 
-/// Fields that a data stream has before anybody says so.
-const OF_EVERY_STREAM: [&str; 2] = ["@timestamp", "data_stream"];
+/// Fields that a new data stream maps by default.
+const DEFAULT_STREAM_FIELDS: [&str; 2] = ["@timestamp", "data_stream"];
 
-/// See the module.
+/// The indexes that a task has prepared, by topic.
 pub(super) struct Indexes {
     client: Arc<SearchClient>,
     config: Arc<SinkConfig>,
@@ -41,13 +41,13 @@ impl Indexes {
         if !self.by_topic.contains_key(topic) {
             let mapped = self.config.index_names.get(&**topic).map_or(&**topic, String::as_str);
             let name = self.config.target.name(mapped).ok_or_else(|| {
-                let reason = "the configuration maps other topics only: add it to the mapping";
+                let reason = "the topic is missing from the mapping of topics to existing resources: add it";
                 ConnectorError::failed(format!("find the index of topic {topic}"), reason)
             })?;
             self.create_if_missing(&name).await.map_err(|error| error.during(format!("prepare {name}")))?;
             self.by_topic.insert(Arc::clone(topic), Index { name, raw_fields: Vec::new(), schema: None });
         }
-        let index = self.by_topic.get_mut(topic).expect("it was there or was put there");
+        let index = self.by_topic.get_mut(topic).expect("the entry was inserted above");
         let is_new = |schema: &&Arc<Schema>| {
             index.schema.as_ref().is_none_or(|known| !Arc::ptr_eq(known, schema) && known != *schema)
         };
@@ -56,7 +56,7 @@ impl Indexes {
             let wanted = wanted.filter(|_| !self.config.schema_ignored.contain(topic));
             let existing = map(&self.client, &index.name, wanted).await;
             let existing = existing
-                .map_err(|error| error.during(format!("set the types of fields of {}", index.name)))?;
+                .map_err(|error| error.during(format!("update the mapping of {}", index.name)))?;
             let raw = schema
                 .fields()
                 .iter()
@@ -67,7 +67,8 @@ impl Indexes {
         Ok(index)
     }
 
-    /// Says whether several topics write to an index, according to the configuration and the records so far.
+    /// Returns whether several topics write to an index, according to the configuration and the records so
+    /// far.
     pub(super) fn is_shared(&self, index: &str) -> bool {
         let mapped = match &self.config.target {
             Target::Existing(names) => names,
@@ -100,7 +101,7 @@ impl Indexes {
 
     async fn create(&self, path: &str) -> Result<(), RequestError> {
         match self.client.call(Method::PUT, path, None).await {
-            // Another task was faster.
+            // Another task created it first.
             Err(RequestError::Refused { reason, .. })
                 if reason.starts_with("resource_already_exists_exception") =>
             {
@@ -111,7 +112,8 @@ impl Indexes {
     }
 }
 
-/// Maps those `wanted` fields that an index lacks, unless it has its own rules for new fields. Returns the fields that it had.
+/// Maps the `wanted` fields that an index lacks, unless it has dynamic mapping rules. Returns the previous
+/// field mappings.
 async fn map(client: &SearchClient, index: &str, wanted: Option<Json>) -> Result<Json, RequestError> {
     let answer = client.call(Method::GET, &format!("/{index}/_mapping"), None).await?;
     // The last index behind an alias or a data stream is the newest.
@@ -131,15 +133,15 @@ async fn map(client: &SearchClient, index: &str, wanted: Option<Json>) -> Result
     Ok(existing.clone())
 }
 
-/// Says whether an index has fields with types.
+/// Returns whether an index has any mapped fields beyond the defaults.
 async fn has_fields(client: &SearchClient, index: &str) -> Result<bool, RequestError> {
     let answer = client.call(Method::GET, &format!("/{index}/_mapping"), None).await?;
-    // An alias or a data stream is answered with the indexes behind it.
+    // For an alias or data stream, the response lists the backing indexes.
     let mut behind = answer.as_object().into_iter().flatten();
     Ok(behind.any(|(_, index)| any_own(&index["mappings"]["properties"])))
 }
 
 fn any_own(properties: &Json) -> bool {
     let mut names = properties.as_object().into_iter().flatten();
-    names.any(|(name, _)| !OF_EVERY_STREAM.contains(&name.as_str()))
+    names.any(|(name, _)| !DEFAULT_STREAM_FIELDS.contains(&name.as_str()))
 }

@@ -1,6 +1,7 @@
-//! Values as a search server reads them.
+//! Serializes Connect values as JSON for Elasticsearch and OpenSearch.
 //!
-//! Kafka Connect's dates and times are milliseconds, Debezium's are ISO 8601, decimals are numbers with all their digits, bytes are base64.
+//! Kafka Connect's dates and times become milliseconds, Debezium's become ISO 8601 strings, decimals become
+//! exact numbers, and bytes become base64.
 
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
@@ -11,12 +12,13 @@ use tidemill_connect_api::{
 
 const DAY_MS: i64 = 86_400_000;
 
-/// Writes values that fit their schemas.
+/// Serializes values, which must conform to their schemas.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct JsonWriter {
-    /// Whether maps with texts as keys become objects; others become lists of objects with `key` and `value`.
+    /// Whether maps with string keys become objects. Other maps become arrays of objects with `key` and
+    /// `value`.
     pub(super) has_compact_maps: bool,
-    /// Whether values of Debezium's logical types are written as they are, for a field that is mapped so.
+    /// Whether Debezium's logical types are left unconverted, for a field that is mapped that way.
     pub(super) is_raw: bool,
 }
 
@@ -93,7 +95,7 @@ pub(super) fn debezium_type(schema: &Schema) -> Option<LogicalType> {
     LogicalType::named(schema.name.as_deref().filter(|name| name.starts_with("io.debezium."))?)
 }
 
-/// Returns the JSON of a value whose logical type has another form in a document than in a record.
+/// Returns the JSON for a logical type whose document representation differs from its Connect one.
 fn converted(logical: LogicalType, value: &Value) -> Option<String> {
     match (logical, value) {
         (LogicalType::VariableDecimal, Value::Struct(fields)) => match &fields[..] {
@@ -108,7 +110,7 @@ fn converted(logical: LogicalType, value: &Value) -> Option<String> {
     }
 }
 
-/// Returns a JSON text as a bulk request takes it: on one line, and without duplicate keys, of which the last counts.
+/// Prepares JSON text for a bulk request: on one line, and without duplicate keys (the last one wins).
 fn embedded(text: &str) -> Option<String> {
     match serde_json::from_str::<Json>(text) {
         Ok(parsed) if members(&parsed) < separators(text) => return Some(parsed.to_string()),

@@ -1,4 +1,4 @@
-//! The keys that the sinks for Elasticsearch and OpenSearch have in common.
+//! Configuration keys shared by the Elasticsearch and OpenSearch sinks, and their parsing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,111 +24,111 @@ const fn key(
     ConfigKey::new(name, kind, documentation).group(group)
 }
 
-/// See the module.
+/// The shared keys.
 pub(super) const KEYS: &[ConfigKey] = &[
     PLACEHOLDER,
     key(
         CONNECTION,
         "connection.url",
         ConfigType::List,
-        "The addresses of the server's nodes: http://host:9200.",
+        "URLs of the cluster's nodes, such as http://host:9200.",
     ),
-    key(CONNECTION, "connection.username", ConfigType::String, "The user.").optional(),
+    key(CONNECTION, "connection.username", ConfigType::String, "User for basic authentication.").optional(),
     key(CONNECTION, "connection.password", ConfigType::Password, "The user's password.").optional(),
-    key(CONNECTION, "connection.api.key", ConfigType::Password, "An API key in base64, instead of a user.")
+    key(CONNECTION, "connection.api.key", ConfigType::Password, "Base64-encoded API key, instead of a user.")
         .optional(),
     key(CONNECTION, "connection.bearer.token", ConfigType::Password, "A bearer token, instead of a user.")
         .optional(),
-    key(CONNECTION, "connection.compression", ConfigType::Boolean, "Whether requests are compressed.")
+    key(CONNECTION, "connection.compression", ConfigType::Boolean, "Whether to compress requests with gzip.")
         .or("false"),
-    key(CONNECTION, "connection.timeout.ms", ConfigType::Int, "How long a connection may take.")
+    key(CONNECTION, "connection.timeout.ms", ConfigType::Int, "Timeout for establishing a connection.")
         .or("1000")
         .at_least(1),
-    key(CONNECTION, "read.timeout.ms", ConfigType::Int, "How long nothing may come of an answer.")
+    key(CONNECTION, "read.timeout.ms", ConfigType::Int, "Timeout for each read of a response.")
         .or("3000")
         .at_least(1),
-    key(CONNECTION, "max.connection.idle.time.ms", ConfigType::Int, "How long an unused connection is kept.")
+    key(CONNECTION, "max.connection.idle.time.ms", ConfigType::Int, "How long an idle connection stays open.")
         .or("60000")
         .at_least(1),
-    key(CONNECTION, "proxy.host", ConfigType::String, "A proxy to connect through.").or(""),
+    key(CONNECTION, "proxy.host", ConfigType::String, "Host of the HTTP proxy, if any.").or(""),
     key(CONNECTION, "proxy.port", ConfigType::Int, "The port of the proxy.").or("8080").at_least(1),
-    key(CONNECTION, "proxy.username", ConfigType::String, "The user of the proxy.").or(""),
-    key(CONNECTION, "proxy.password", ConfigType::Password, "The password of that user.").optional(),
-    key(BATCHES, "batch.size", ConfigType::Int, "How many records a request has at most.")
+    key(CONNECTION, "proxy.username", ConfigType::String, "User for proxy authentication.").or(""),
+    key(CONNECTION, "proxy.password", ConfigType::Password, "Password for proxy authentication.").optional(),
+    key(BATCHES, "batch.size", ConfigType::Int, "Maximum number of records per bulk request.")
         .or("2000")
         .at_least(1),
-    key(BATCHES, "bulk.size.bytes", ConfigType::Long, "How many bytes a request has at most; -1 for any.")
+    key(BATCHES, "bulk.size.bytes", ConfigType::Long, "Maximum size of a bulk request. -1 means no limit.")
         .or("5242880")
         .at_least(-1),
-    key(BATCHES, "max.in.flight.requests", ConfigType::Int, "How many requests a task has on their way.")
+    key(BATCHES, "max.in.flight.requests", ConfigType::Int, "Maximum concurrent bulk requests per task.")
         .or("5")
         .at_least(1),
-    key(BATCHES, "max.buffered.records", ConfigType::Int, "How many records a task keeps at most.")
+    key(BATCHES, "max.buffered.records", ConfigType::Int, "Maximum queued and in-flight records per task.")
         .or("20000")
         .at_least(1),
-    key(BATCHES, "linger.ms", ConfigType::Long, "How long a request waits for more records.")
+    key(BATCHES, "linger.ms", ConfigType::Long, "How long to wait for more records before sending a request.")
         .or("1")
         .at_least(0),
-    key(BATCHES, "flush.timeout.ms", ConfigType::Long, "How long writing everything that is kept may take.")
+    key(BATCHES, "flush.timeout.ms", ConfigType::Long, "Timeout for a flush, or a wait for buffer space.")
         .or("180000")
         .at_least(1),
-    key(BATCHES, "max.retries", ConfigType::Int, "How often a request is repeated that brings nothing.")
+    key(BATCHES, "max.retries", ConfigType::Int, "Maximum consecutive retries that make no progress.")
         .or("5")
         .at_least(0),
-    key(BATCHES, "retry.backoff.ms", ConfigType::Long, "The longest first pause; later ones double.")
+    key(BATCHES, "retry.backoff.ms", ConfigType::Long, "Maximum first retry delay. It doubles per retry.")
         .or("100")
         .at_least(0),
     key(
         DOCUMENTS,
         "key.ignore",
         ConfigType::Boolean,
-        "Whether ids are TOPIC+PARTITION+OFFSET, not the keys.",
+        "Whether to use TOPIC+PARTITION+OFFSET as the document ID instead of the record key.",
     )
     .or("false"),
     key(
         DOCUMENTS,
         "topic.index.map",
         ConfigType::List,
-        "Indexes that are not named after their topics: topic:index.",
+        "Overrides of index names, as topic:index. By default an index is named after its topic.",
     )
     .or(""),
-    key(DOCUMENTS, "topic.key.ignore", ConfigType::List, "Topics for which key.ignore holds.").or(""),
+    key(DOCUMENTS, "topic.key.ignore", ConfigType::List, "Topics to which key.ignore applies.").or(""),
     key(
         DOCUMENTS,
         "schema.ignore",
         ConfigType::Boolean,
-        "Whether the server finds the types of fields itself.",
+        "Whether to rely on dynamic mapping instead of deriving the mapping from record schemas.",
     )
     .or("false"),
-    key(DOCUMENTS, "topic.schema.ignore", ConfigType::List, "Topics for which schema.ignore holds.").or(""),
+    key(DOCUMENTS, "topic.schema.ignore", ConfigType::List, "Topics to which schema.ignore applies.").or(""),
     key(
         DOCUMENTS,
         "compact.map.entries",
         ConfigType::Boolean,
-        "Whether maps are objects, not lists of key and value.",
+        "Whether maps with string keys are written as objects instead of arrays of key-value pairs.",
     )
     .or("true"),
     key(
         DOCUMENTS,
         "drop.invalid.message",
         ConfigType::Boolean,
-        "Whether a record that is no document is skipped.",
+        "Whether to skip records that cannot be converted to documents.",
     )
     .or("false"),
     key(
         DOCUMENTS,
         "external.version.header",
         ConfigType::String,
-        "The header with a document's version, instead of the offset.",
+        "Header that holds the document version. By default the version is the record's offset.",
     )
     .or(""),
 ];
 
-/// What each connector has keys of its own for.
+/// Settings that the two connectors read from differently named keys.
 pub(super) struct Choices {
     pub(super) tls: Tls,
     pub(super) target: Target,
-    /// Whether the target takes new documents only.
+    /// Whether the target is a data stream, which is append-only.
     pub(super) is_stream: bool,
     pub(super) time_fields: Vec<String>,
     pub(super) method: WriteMethod,
@@ -137,15 +137,15 @@ pub(super) struct Choices {
     pub(super) on_malformed: OnBadRecord,
 }
 
-/// Reads the rest of the configuration.
+/// Reads the shared keys and combines them with `choices`.
 pub(super) fn config(settings: &Settings, choices: Choices) -> Result<SinkConfig, ConfigProblem> {
     let Choices { is_stream, method, on_null, .. } = choices;
     if is_stream && (method == WriteMethod::Upsert || on_null == OnNull::Delete) {
-        let message = "a data stream takes new documents only: neither upsert nor delete";
+        let message = "data streams are append-only and support neither upsert nor delete";
         return Err(ConfigProblem::new("behavior.on.null.values", message));
     }
     let mut key_ignored = topics(settings, "key.ignore", "topic.key.ignore");
-    // Of a data stream every record is a document, whatever its key.
+    // In a data stream every record is a new document, regardless of its key.
     key_ignored.all |= is_stream;
     let header = settings.text("external.version.header").trim();
     let index_names = existing(settings, "topic.index.map")?.unwrap_or_default();
@@ -176,7 +176,6 @@ pub(super) fn config(settings: &Settings, choices: Choices) -> Result<SinkConfig
     })
 }
 
-/// Reads how the server is reached.
 fn connection(settings: &Settings, tls: Tls) -> Result<ConnectionConfig, ConfigProblem> {
     let proxy = |host: &str| ProxyConfig {
         url: format!("http://{host}:{}", settings.count("proxy.port")),
@@ -206,14 +205,13 @@ fn credentials(settings: &Settings) -> Result<Option<Credentials>, ConfigProblem
         (None, Some(token), None, None) => Ok(Some(Credentials::Bearer(token))),
         (None, None, Some(user), Some(password)) => Ok(Some(Credentials::Basic { user, password })),
         _ => {
-            let message = "give connection.username and connection.password, or connection.api.key, or \
-                           connection.bearer.token";
+            let message = "set exactly one of: connection.username with connection.password, \
+                           connection.api.key, or connection.bearer.token";
             Err(ConfigProblem::new("connection.username", message))
         }
     }
 }
 
-/// Reads how documents are sent.
 fn bulk(settings: &Settings) -> BulkConfig {
     let number = |key| u32::try_from(settings.count(key)).unwrap_or(u32::MAX);
     BulkConfig {
@@ -228,12 +226,12 @@ fn bulk(settings: &Settings) -> BulkConfig {
     }
 }
 
-/// Reads the topics for which something holds: all, or those of a list.
+/// Reads a topic set from a flag for all topics and a list of names.
 fn topics(settings: &Settings, all: &str, names: &str) -> Topics {
     Topics { all: settings.is_set(all), names: settings.list(names).to_vec() }
 }
 
-/// Reads `TOPIC:NAME` pairs; nothing if there are none.
+/// Reads `TOPIC:NAME` pairs. Returns `None` if the list is empty.
 pub(super) fn existing(
     settings: &Settings,
     key: &str,
@@ -242,19 +240,19 @@ pub(super) fn existing(
         let (topic, name) = text.split_once(':').unwrap_or_default();
         let (topic, name) = (topic.trim(), name.trim());
         let is_pair = !topic.is_empty() && !name.is_empty();
-        let problem = || ConfigProblem::new(key, format!("{text} is not like topic:name"));
+        let problem = || ConfigProblem::new(key, format!("invalid entry {text}: expected topic:name"));
         is_pair.then(|| (topic.to_owned(), name.to_owned())).ok_or_else(problem)
     };
     let pairs = settings.list(key).iter().map(pair).collect::<Result<BTreeMap<_, _>, _>>()?;
     Ok(Some(pairs).filter(|pairs| !pairs.is_empty()))
 }
 
-/// Says whether a text is this one, whatever its case.
+/// Returns whether a key has `value`, ignoring case.
 pub(super) fn is(settings: &Settings, key: &str, value: &str) -> bool {
     settings.text(key).trim().eq_ignore_ascii_case(value)
 }
 
-/// Reads what a record without a value means.
+/// Reads `behavior.on.null.values`.
 pub(super) fn on_null(settings: &Settings) -> OnNull {
     const KEY: &str = "behavior.on.null.values";
     match () {
@@ -264,7 +262,7 @@ pub(super) fn on_null(settings: &Settings) -> OnNull {
     }
 }
 
-/// Refuses keys that would have to be honoured, and are not.
+/// Rejects unsupported keys that cannot safely be ignored.
 pub(super) fn refuse(settings: &Settings, keys: &[&str], advice: &str) -> Result<(), ConfigProblem> {
     let set = keys.iter().find(|key| !settings.text(key).trim().is_empty());
     set.map_or(Ok(()), |key| Err(ConfigProblem::new(key, format!("{key} is not supported: {advice}"))))

@@ -1,39 +1,41 @@
-//! The operations on some of the documents, in order, of which one request at a time is on its way.
+//! A lane: an ordered queue of bulk operations with at most one request in flight.
 //!
-//! All operations on a document go through one lane, so none overtakes another. If one is to be sent again, so are those behind
-//! it on the same document, even if they succeeded: they are what counts in the end.
+//! All operations on a document use the same lane, so they are never reordered. If an operation is retried,
+//! later operations on the same document are resent too, even if they succeeded, because they determine its
+//! final state.
 
 use std::collections::{HashSet, VecDeque};
 
 use super::bulk::Verdict;
 use super::document::Operation;
 
-/// See the module.
 pub(super) struct Lane {
-    /// What is not settled; the first `sent` are on their way.
+    /// Unacknowledged operations. The first `sent` are in flight.
     waiting: VecDeque<Operation>,
     sent: usize,
     max_operations: usize,
     max_bytes: usize,
-    /// How many operations the next request has at most: fewer than allowed after one that was refused as a whole or not answered.
+    /// Operation limit of the next request. It shrinks after a request is rejected as a whole or gets no
+    /// response.
     width: usize,
 }
 
-/// What an answer has brought.
+/// The effect of one response on a lane.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Progress {
-    /// These need no more attention.
+    /// Completed operations.
     pub(super) done: Vec<Operation>,
-    /// These will never succeed, each with the reason.
+    /// Permanently rejected operations, each with the reason.
     pub(super) malformed: Vec<(Operation, String)>,
-    /// Why others are to be sent again.
+    /// The reason for a retry, if operations remain to be resent.
     pub(super) again: Option<String>,
-    /// Why nothing more can be written.
+    /// An operation whose error fails the task.
     pub(super) refused: Option<(Operation, String)>,
 }
 
 impl Lane {
-    /// Makes an empty lane; a request has at most so many operations and bytes, but at least one operation.
+    /// Creates an empty lane with the given limits per request. A request always holds at least one
+    /// operation.
     pub(super) fn new(max_operations: usize, max_bytes: usize) -> Self {
         Self { waiting: VecDeque::new(), sent: 0, max_operations, max_bytes, width: max_operations }
     }
@@ -42,7 +44,7 @@ impl Lane {
         self.waiting.is_empty()
     }
 
-    /// Says whether there is enough for a request that cannot grow.
+    /// Returns whether enough operations are queued to fill a request.
     pub(super) fn is_full(&self) -> bool {
         self.waiting.len() >= self.width
     }
@@ -65,12 +67,12 @@ impl Lane {
         body
     }
 
-    /// Returns the operations of the request that is on its way.
+    /// Returns the in-flight operations.
     pub(super) fn sent(&self) -> Vec<&Operation> {
         self.waiting.iter().take(self.sent).collect()
     }
 
-    /// Takes what became of each operation of the request.
+    /// Applies the outcome of each in-flight operation.
     pub(super) fn settle(&mut self, verdicts: Vec<Verdict>) -> Progress {
         let mut progress = Progress::default();
         let (mut kept, mut unsettled) = (Vec::new(), HashSet::new());
@@ -92,13 +94,13 @@ impl Lane {
         progress
     }
 
-    /// Takes that the request had no answer: a smaller one may have it in time.
+    /// Halves the request size after a transient failure, since a smaller request may finish in time.
     pub(super) fn narrow(&mut self) {
         self.width = (self.sent / 2).max(1);
     }
 
-    /// Takes that the server refused the request as a whole, because of its size or of a single operation: that one is found by
-    /// halves.
+    /// Handles a request that was rejected as a whole, for its size or for one operation. Bisects until that
+    /// operation is isolated.
     pub(super) fn halve(&mut self, reason: String) -> Progress {
         self.narrow();
         let culprit = if self.sent == 1 { self.waiting.pop_front() } else { None };
@@ -115,7 +117,7 @@ mod tests {
 
     use super::*;
 
-    /// Operations on documents with these numbers, with their places as offsets.
+    /// Returns a lane with one operation per entry of `documents`, whose offset is its index.
     fn lane(documents: &[u64]) -> Lane {
         let mut lane = Lane::new(4, 1000);
         let partition = TopicPartition { topic: "a".into(), partition: 0 };
@@ -132,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_follows_a_failure_on_the_same_document_is_sent_again_in_order() {
+    fn later_operations_on_a_retried_document_are_resent_in_order() {
         let mut lane = lane(&[7, 8, 7, 7, 8]);
         assert_eq!(body(&mut lane), "0 1 2 3 ");
         let malformed = Verdict::Malformed("odd".to_owned());
@@ -146,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_that_is_refused_as_a_whole_is_halved_until_the_culprit_is_alone() {
+    fn a_rejected_request_is_bisected_to_isolate_the_bad_operation() {
         let mut lane = lane(&[1, 2, 3, 4, 5, 6]);
         let (mut requests, mut malformed) = (Vec::new(), Vec::new());
         while !lane.is_empty() {

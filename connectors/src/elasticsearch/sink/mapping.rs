@@ -1,4 +1,4 @@
-//! The types that an index gives to fields, from a schema.
+//! Derives an index mapping from a Connect schema.
 
 use serde_json::{Map, Value as Json, json};
 use tidemill_connect_api::{DATE, DECIMAL, LogicalType, Schema, SchemaKind, TIME, TIMESTAMP};
@@ -6,9 +6,9 @@ use tidemill_connect_api::{DATE, DECIMAL, LogicalType, Schema, SchemaKind, TIME,
 use super::json::debezium_type;
 use crate::change_event::is_captured_row;
 
-/// Returns the mapping of documents with this schema; nothing if it is no struct.
+/// Returns the mapping for documents with this schema, or `None` if it is not a struct.
 ///
-/// What the schema leaves open, the server finds out from the first document.
+/// Fields that the schema does not determine are left to dynamic mapping.
 pub(super) fn of_documents(schema: &Schema, has_compact_maps: bool) -> Option<Json> {
     let is_struct = matches!(schema.kind, SchemaKind::Struct(_));
     let mut mapping = is_struct.then(|| of_value(schema, has_compact_maps)).flatten()?;
@@ -20,8 +20,8 @@ pub(super) fn of_documents(schema: &Schema, has_compact_maps: bool) -> Option<Js
     Some(mapping)
 }
 
-/// A mapping cannot change, but the column of a captured table can: its numbers get the widest type, and a value that no longer fits
-/// stays in `_source`.
+/// Gives a numeric field the widest type, because a captured column can change its type but a mapping cannot.
+/// A value that still does not fit stays in `_source`.
 fn widen(field: &mut Json) {
     let widest = match field["type"].as_str() {
         Some("byte" | "short" | "integer" | "long") => "long",
@@ -51,7 +51,7 @@ fn of_value(schema: &Schema, has_compact_maps: bool) -> Option<Json> {
             let keyword = json!({ "type": "keyword", "ignore_above": 256 });
             return Some(json!({ "type": "text", "fields": { "keyword": keyword } }));
         }
-        // A field may have several values without being declared so.
+        // Any field can hold multiple values, so there is no array type.
         (SchemaKind::Array(element), _) => return of_value(element),
         (SchemaKind::Map(key, _), _) if has_compact_maps && key.kind == SchemaKind::String => return None,
         (SchemaKind::Map(key, value), _) => {
@@ -86,7 +86,8 @@ fn of_logical(logical: LogicalType) -> Option<Json> {
     })
 }
 
-/// Says whether a field is mapped for the unconverted form of its logical type, as in an index of release 0.1.
+/// Returns whether a field is mapped for the unconverted form of its logical type, as in an index created by
+/// release 0.1.
 pub(super) fn is_raw(schema: &Schema, mapping: &Json) -> bool {
     let schema = if let SchemaKind::Array(element) = &schema.kind { element } else { schema };
     match (debezium_type(schema), mapping["type"].as_str()) {

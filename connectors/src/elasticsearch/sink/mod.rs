@@ -1,11 +1,12 @@
-//! Puts records into a search server. In reading order:
+//! The Elasticsearch/OpenSearch sink. In reading order:
 //!
 //! * `connector`: the connector and its task;
-//! * `config`: what can be configured; `keys`, `elasticsearch` and `opensearch` read it from the keys of three worlds;
-//! * `target`, `mapping`, `indexes`: where documents go, and that it is there;
-//! * `change_rows`, `document`, `json`, `truncation`: what a record does to its index;
-//! * `writer`, `lane`, `bulk`, `backoff`: requests, several at a time, until each operation is settled;
-//! * `refusals`: what becomes of records that can be no documents.
+//! * `config`: the parsed configuration; `keys`: shared keys; `elasticsearch`, `opensearch`: Confluent's and
+//!   Aiven's keys;
+//! * `target`, `mapping`, `indexes`: index names, mappings and index creation;
+//! * `change_rows`, `document`, `json`, `truncation`: conversion of records to bulk operations;
+//! * `writer`, `lane`, `bulk`, `backoff`: concurrent bulk requests with retries;
+//! * `bad_records`: handling of invalid and rejected records.
 
 mod backoff;
 mod bulk;
@@ -20,7 +21,7 @@ mod keys;
 mod lane;
 mod mapping;
 mod opensearch;
-mod refusals;
+mod bad_records;
 mod target;
 mod truncation;
 mod writer;

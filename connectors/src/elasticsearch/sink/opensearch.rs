@@ -1,11 +1,11 @@
-//! The keys of Aiven's `OpenSearchSinkConnector`.
+//! Configuration keys specific to Aiven's `OpenSearchSinkConnector`.
 
 use std::sync::LazyLock;
 
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Settings};
 
 use super::config::{IdWithoutKey, OnBadRecord, SinkConfig, Target, WriteMethod};
-use super::connector::Vocabulary;
+use super::connector::Flavor;
 use super::keys::{self, Choices};
 use crate::elasticsearch::connection::{PemFile, Tls};
 
@@ -23,48 +23,48 @@ const fn key(name: &'static str, kind: ConfigType, documentation: &'static str) 
 }
 
 const OWN_KEYS: &[ConfigKey] = &[
-    key(TRUSTSTORE, ConfigType::String, "A PEM file with the certificates to trust.").optional(),
-    key(KEYSTORE, ConfigType::String, "A PEM file with a certificate of our own and its key.").optional(),
-    key(HOST_CHECK, ConfigType::String, "Empty if certificates may be for other hosts.").or("https"),
-    key(TRUST_ALL, ConfigType::Boolean, "Whether any certificate will do, for tests.").or("false"),
+    key(TRUSTSTORE, ConfigType::String, "PEM file with the trusted CA certificates.").optional(),
+    key(KEYSTORE, ConfigType::String, "PEM file with the client certificate and private key.").optional(),
+    key(HOST_CHECK, ConfigType::String, "An empty value disables host name verification.").or("https"),
+    key(TRUST_ALL, ConfigType::Boolean, "Disables certificate verification. For tests only.").or("false"),
     key("aws.region", ConfigType::String, "Not supported.").optional(),
     key("aws.access_key_id", ConfigType::String, "Not supported.").optional(),
     key("aws.sts.role.arn", ConfigType::String, "Not supported.").optional(),
-    key("routing.type", ConfigType::String, "Whether documents choose their shard; none is supported.")
+    key("routing.type", ConfigType::String, "Custom shard routing. Only the value none is supported.")
         .or("none")
         .one_of(&["none"]),
     key(
         "index.write.method",
         ConfigType::String,
-        "Whether a record replaces a document or changes its fields.",
+        "With insert, a record replaces the document; with upsert, its fields are merged into it.",
     )
     .or("insert")
     .one_of(&["insert", "upsert"]),
-    key(STRATEGY, ConfigType::String, "What ids are made of if keys are ignored.")
+    key(STRATEGY, ConfigType::String, "How document IDs are generated when key.ignore is true.")
         .or("topic.partition.offset")
         .one_of(&["none", "record.key", "topic.partition.offset"]),
-    key("behavior.on.null.values", ConfigType::String, "What a record without a value means.")
+    key("behavior.on.null.values", ConfigType::String, "How to handle records with a null value.")
         .or("ignore")
         .one_of(&["ignore", "delete", "fail"]),
-    key(MALFORMED, ConfigType::String, "What becomes of documents that the server refuses.")
+    key(MALFORMED, ConfigType::String, "How to handle documents that the server rejects as malformed.")
         .or("fail")
         .one_of(&["ignore", "warn", "report", "fail"]),
-    key("data.stream.enabled", ConfigType::Boolean, "Whether documents go to data streams.").or("false"),
-    key("data.stream.prefix", ConfigType::String, "What stands before the topic in their names.").or(""),
+    key("data.stream.enabled", ConfigType::Boolean, "Whether to write to data streams.").or("false"),
+    key("data.stream.prefix", ConfigType::String, "PREFIX in the data stream name PREFIX-TOPIC.").or(""),
     key(
         "data.stream.timestamp.field",
         ConfigType::String,
-        "The field with the time; else it is the record's.",
+        "Field to use as @timestamp. If a document lacks it, the record timestamp is used.",
     )
     .or("@timestamp"),
-    key(RESOURCE_TYPE, ConfigType::String, "What kind of thing documents go to that is there already.")
+    key(RESOURCE_TYPE, ConfigType::String, "Type of the resources in topic.to.existing.resource.mapping.")
         .or("none")
         .one_of(&["index", "data_stream", "index_alias", "data_stream_alias", "none"]),
-    key(RESOURCES, ConfigType::List, "Where the documents of topics go: topic:name.").or(""),
+    key(RESOURCES, ConfigType::List, "Existing index, data stream or alias per topic, as topic:name.").or(""),
 ];
 
-/// See the module.
-pub(super) static VOCABULARY: Vocabulary = Vocabulary {
+/// Aiven's class name and keys.
+pub(super) static FLAVOR: Flavor = Flavor {
     class: "io.aiven.kafka.connect.opensearch.OpenSearchSinkConnector",
     aliases: &[],
     keys: LazyLock::new(|| [keys::KEYS, OWN_KEYS].concat()),
@@ -74,10 +74,10 @@ pub(super) static VOCABULARY: Vocabulary = Vocabulary {
 fn read(settings: &Settings) -> Result<SinkConfig, ConfigProblem> {
     let is = |key: &str, value: &str| keys::is(settings, key, value);
     let aws = ["aws.region", "aws.access_key_id", "aws.sts.role.arn"];
-    keys::refuse(settings, &aws, "requests are not signed for AWS; use connection.username")?;
+    keys::refuse(settings, &aws, "AWS request signing is unavailable; use connection.username")?;
     let existing = keys::existing(settings, RESOURCES)?;
     if existing.is_some() == is(RESOURCE_TYPE, "none") {
-        let message = format!("{RESOURCE_TYPE} and {RESOURCES} go together: set both or none");
+        let message = format!("{RESOURCE_TYPE} and {RESOURCES} depend on each other: set both or neither");
         return Err(ConfigProblem::new(RESOURCE_TYPE, message));
     }
     let to_existing_stream = ["data_stream", "data_stream_alias"].iter().any(|kind| is(RESOURCE_TYPE, kind));

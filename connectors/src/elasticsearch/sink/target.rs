@@ -1,14 +1,14 @@
-//! The names of the indexes and data streams that topics go to.
+//! Derives index and data stream names from topic names.
 
 use super::config::Target;
 
-/// The server takes no longer names.
+/// The server's limit on index names.
 const MAX_INDEX_CHARS: usize = 255;
-/// Nor longer last parts of a data stream's.
+/// The server's limit on the namespace of a data stream.
 const MAX_NAMESPACE_CHARS: usize = 100;
 
 impl Target {
-    /// Returns the name for a topic; nothing if the configuration names none.
+    /// Returns the target name for a topic, or `None` if the topic is not mapped to an existing resource.
     pub(super) fn name(&self, topic: &str) -> Option<String> {
         match self {
             Self::Index => Some(index_name(topic)),
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn topics_become_names_that_the_server_takes() {
+    fn topics_map_to_valid_index_names() {
         let names =
             [("Users", "users"), ("_Private", "private"), ("-a", "a"), (".", "dot"), ("..", "dotdot")];
         for (topic, name) in names {

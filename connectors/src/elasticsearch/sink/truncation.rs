@@ -1,7 +1,8 @@
-//! The ids of all documents of an index, for Debezium's truncate events.
+//! Lists all document IDs of an index, to apply Debezium's truncate events.
 //!
-//! The sink deletes each with the event's offset as its version. `_delete_by_query` would also delete newer documents when the event
-//! is replayed, and their versions would then keep them from being written again.
+//! The sink deletes each document with the event's offset as the version. On a replay of the event,
+//! `_delete_by_query` would also delete newer documents, and their versions would then prevent them from
+//! being written again.
 
 use reqwest::Method;
 use serde_json::{Value as Json, json};
@@ -24,12 +25,12 @@ impl<'a> DocumentIds<'a> {
         Self { client, index, scroll: None }
     }
 
-    /// Returns the next ids; none at the end.
+    /// Returns the next page of IDs, which is empty at the end.
     pub(super) async fn next(&mut self) -> Result<Vec<String>, ConnectorError> {
         let action = format!("list the documents of {} to truncate it", self.index);
         let page = self.page().await.map_err(|error| error.during(&action))?;
         let Some(page) = page else {
-            return Err(ConnectorError::retriable(action, "some shards did not answer"));
+            return Err(ConnectorError::retriable(action, "some shards failed or timed out"));
         };
         self.scroll = Some(page["_scroll_id"].clone());
         let hits = page["hits"]["hits"].as_array().into_iter().flatten();
@@ -40,7 +41,7 @@ impl<'a> DocumentIds<'a> {
                 .send(Method::DELETE, "/_search/scroll", &json!({ "scroll_id": self.scroll }))
                 .await
         {
-            tracing::debug!(self.index, "a scroll stays open for some minutes: {error}");
+            tracing::debug!(self.index, "cannot clear the scroll, which will expire by itself: {error}");
         }
         Ok(ids)
     }

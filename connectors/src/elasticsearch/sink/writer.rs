@@ -1,10 +1,10 @@
-//! Sends operations to the server: several requests at a time, each document's operations in order.
+//! Sends bulk requests concurrently, preserving the order of operations on each document.
 //!
 //! ```text
-//! write -> room for max.buffered.records -> lane, by document -> one request at a time each -> settled: room again
+//! write -> acquire permits (max.buffered.records) -> lane by document hash -> bulk request -> release permits
 //! ```
 //!
-//! When all the room is free, everything is written.
+//! A flush acquires all permits, which succeeds once every operation has completed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,13 +20,13 @@ use super::bulk;
 use super::config::{BulkConfig, OnBadRecord};
 use super::document::Operation;
 use super::lane::{Lane, Progress};
-use super::refusals::Refusals;
+use super::bad_records::BadRecordReporter;
 use crate::elasticsearch::client::{RequestError, SearchClient, root_cause};
 
-/// A larger operation takes the room of several.
-const PLACE_BYTES: usize = 16 * 1024;
+/// An operation takes one more permit for each multiple of this size.
+const PERMIT_BYTES: usize = 16 * 1024;
 
-/// See the module. Dropping it ends all requests.
+/// Distributes operations over lanes. Dropping it aborts all requests.
 pub(super) struct BulkWriter {
     lanes: Vec<(mpsc::Sender<Operation>, Arc<Notify>)>,
     sending: JoinSet<Result<(), ConnectorError>>,
@@ -35,7 +35,7 @@ pub(super) struct BulkWriter {
     has_failed: bool,
 }
 
-/// How much may wait or be on its way.
+/// Limits the number of queued and in-flight operations.
 #[derive(Clone)]
 struct Room {
     free: Arc<Semaphore>,
@@ -43,12 +43,12 @@ struct Room {
 }
 
 impl Room {
-    /// Returns how many places an operation takes.
+    /// Returns the number of permits that an operation takes.
     fn places(&self, operation: &Operation) -> u32 {
-        u32::try_from(1 + operation.lines.len() / PLACE_BYTES).unwrap_or(u32::MAX).min(self.size)
+        u32::try_from(1 + operation.lines.len() / PERMIT_BYTES).unwrap_or(u32::MAX).min(self.size)
     }
 
-    /// Gives the places of settled operations back. Those of a lane that ends otherwise stay taken.
+    /// Releases the permits of completed operations. A failed lane never releases its permits.
     fn free<'a>(&self, settled: impl IntoIterator<Item = &'a Operation>) {
         let places: u32 = settled.into_iter().map(|operation| self.places(operation)).sum();
         self.free.add_permits(places as usize);
@@ -61,7 +61,7 @@ impl BulkWriter {
         client: &Arc<SearchClient>,
         config: &BulkConfig,
         on_malformed: OnBadRecord,
-        refusals: &Refusals,
+        bad_records: &BadRecordReporter,
     ) -> Self {
         let size = config.max_buffered;
         let room = Room { free: Arc::new(Semaphore::new(size as usize)), size };
@@ -79,7 +79,7 @@ impl BulkWriter {
                 client: Arc::clone(client),
                 room: room.clone(),
                 on_malformed,
-                refusals: refusals.clone(),
+                bad_records: bad_records.clone(),
             };
             sending.spawn(sending_lane.run());
             (sender, hurry)
@@ -88,11 +88,11 @@ impl BulkWriter {
         Self { lanes, sending, room, flush_timeout: config.flush_timeout, has_failed: false }
     }
 
-    /// Takes an operation; waits while there is no room.
+    /// Queues an operation, waiting while the buffer is full.
     pub(super) async fn write(&mut self, operation: Operation) -> Result<(), ConnectorError> {
         self.take(self.room.places(&operation)).await?.forget();
         let lane = usize::try_from(operation.document % self.lanes.len() as u64).unwrap_or_default();
-        // A lane that takes nothing has ended, and the next call says why.
+        // The send fails only if the lane has exited; the next call returns its error.
         let _ = self.lanes[lane].0.try_send(operation);
         Ok(())
     }
@@ -105,7 +105,7 @@ impl BulkWriter {
 
     async fn take(&mut self, places: u32) -> Result<OwnedSemaphorePermit, ConnectorError> {
         if self.has_failed {
-            return Err(ConnectorError::failed("write any more", "an earlier error ended it"));
+            return Err(ConnectorError::failed("write documents", "the writer stopped after an earlier error"));
         }
         let free = Arc::clone(&self.room.free).acquire_many_owned(places);
         let error = tokio::select! {
@@ -115,7 +115,7 @@ impl BulkWriter {
                 Ok(Ok(permit)) => return Ok(permit),
                 _ => ConnectorError::retriable(
                     "write all documents in time",
-                    format!("the server took longer than {:?} (flush.timeout.ms)", self.flush_timeout),
+                    format!("timed out after {} ms (flush.timeout.ms)", self.flush_timeout.as_millis()),
                 ),
             },
         };
@@ -127,14 +127,14 @@ impl BulkWriter {
 fn ended_lane(ended: Result<Result<(), ConnectorError>, JoinError>) -> ConnectorError {
     match ended {
         Ok(Err(error)) => error,
-        Ok(Ok(())) => ConnectorError::retriable("write documents", "a lane ended before its time"),
+        Ok(Ok(())) => ConnectorError::retriable("write documents", "a bulk sender exited unexpectedly"),
         Err(panic) => ConnectorError::failed("write documents", panic),
     }
 }
 
 struct SendingLane {
     inbox: mpsc::Receiver<Operation>,
-    /// Somebody waits for what is here.
+    /// Signals a flush, which ends the linger time.
     hurry: Arc<Notify>,
     lane: Lane,
     linger: Duration,
@@ -143,7 +143,7 @@ struct SendingLane {
     client: Arc<SearchClient>,
     room: Room,
     on_malformed: OnBadRecord,
-    refusals: Refusals,
+    bad_records: BadRecordReporter,
 }
 
 impl SendingLane {
@@ -155,7 +155,7 @@ impl SendingLane {
             }
             self.room.free(&done);
             for (operation, reason) in malformed {
-                self.refusals.report(self.on_malformed, &operation.origin, reason).await?;
+                self.bad_records.report(self.on_malformed, &operation.origin, reason).await?;
                 self.room.free([&operation]);
             }
             if let Some((operation, reason)) = refused {
@@ -171,14 +171,14 @@ impl SendingLane {
                         reason,
                     ));
                 };
-                tracing::debug!(?pause, "documents are sent again: {reason}");
+                tracing::debug!(?pause, "retrying bulk operations: {reason}");
                 tokio::time::sleep(pause).await;
             }
         }
         Ok(())
     }
 
-    /// Waits until there is something to send; there never will be if it returns false.
+    /// Waits for operations to send. Returns false once the writer has been dropped.
     async fn fill(&mut self) -> bool {
         if self.lane.is_empty() {
             let Some(operation) = self.inbox.recv().await else { return false };
@@ -204,9 +204,9 @@ impl SendingLane {
         match self.client.call(Method::POST, bulk::PATH, Some(body)).await {
             Ok(answer) => Ok(match bulk::verdicts(&self.lane.sent(), &answer) {
                 Some(verdicts) => self.lane.settle(verdicts),
-                None => again("the answer does not fit the request".to_owned()),
+                None => again("the bulk response does not match the request".to_owned()),
             }),
-            Err(RequestError::Refused { status: 400, reason, .. }) if bulk::is_about_the_server(&reason) => {
+            Err(RequestError::Refused { status: 400, reason, .. }) if bulk::is_server_problem(&reason) => {
                 Ok(again(reason))
             }
             Err(RequestError::Refused { status: 400 | 413, reason, .. }) => Ok(self.lane.halve(reason)),

@@ -1,4 +1,5 @@
-//! The keys of Dario Balinzo's `ElasticSourceConnector`, and a few of our own.
+//! Configuration of the Elasticsearch source: the keys of Dario Balinzo's `ElasticSourceConnector`, plus a
+//! few extensions.
 
 use std::time::Duration;
 
@@ -16,48 +17,49 @@ const fn key(name: &'static str, kind: ConfigType, documentation: &'static str) 
     ConfigKey::new(name, kind, documentation)
 }
 
-/// See the module.
+/// The source's keys.
 pub(super) const KEYS: &[ConfigKey] = &[
-    key("es.host", ConfigType::String, "The server's nodes, with semicolons between them."),
-    key("es.port", ConfigType::Int, "Their port.").or("9200").at_least(1),
+    key("es.host", ConfigType::String, "Semicolon-separated host names of the cluster's nodes."),
+    key("es.port", ConfigType::Int, "HTTP port of the nodes.").or("9200").at_least(1),
     key("es.scheme", ConfigType::String, "http or https.").or("http").one_of(&["http", "https"]),
-    key("es.user", ConfigType::String, "The user.").or(""),
+    key("es.user", ConfigType::String, "User for basic authentication.").or(""),
     key("es.password", ConfigType::Password, "The user's password.").or(""),
-    key("es.api.key", ConfigType::Password, "An API key in base64, instead of a user.").or(""),
-    key(TRUSTSTORE, ConfigType::String, "A PEM file with the certificates to trust.").or(""),
-    key(KEYSTORE, ConfigType::String, "A PEM file with a certificate of our own and its key.").or(""),
+    key("es.api.key", ConfigType::Password, "Base64-encoded API key, instead of a user.").or(""),
+    key(TRUSTSTORE, ConfigType::String, "PEM file with the trusted CA certificates.").or(""),
+    key(KEYSTORE, ConfigType::String, "PEM file with the client certificate and private key.").or(""),
     key("index.names", ConfigType::List, "The indexes to read.").or(""),
-    key("index.prefix", ConfigType::String, "How the names of the indexes begin, if they are not named.")
+    key("index.prefix", ConfigType::String, "Name prefix of the indexes to read, if index.names is empty.")
         .or(""),
-    key("topic.prefix", ConfigType::String, "What stands before the index in the name of its topic.").or(""),
-    key("incrementing.field.name", ConfigType::String, "A field whose values grow: a time, or a number."),
-    key("incrementing.secondary.field.name", ConfigType::String, "A field that orders documents further.")
+    key("topic.prefix", ConfigType::String, "Prepended to the index name to form the topic name.").or(""),
+    key("incrementing.field.name", ConfigType::String, "Increasing field, such as a timestamp, that tracks progress."),
+    key("incrementing.secondary.field.name", ConfigType::String, "Secondary sort field, to break ties.")
         .or(""),
     key(
         "incrementing.field.overlap",
         ConfigType::Long,
-        "How far back each round reads for documents that came into view late: milliseconds, or numbers.",
+        "How far each poll looks back for late documents: in milliseconds for dates, else in the field's \
+         unit.",
     )
     .or("5000")
     .at_least(0),
-    key("poll.interval.ms", ConfigType::Long, "How long it takes at least from one round to the next.")
+    key("poll.interval.ms", ConfigType::Long, "Minimum interval between polls of the indexes.")
         .or("5000")
         .at_least(1),
-    key("batch.max.rows", ConfigType::Int, "How many documents are read at a time.").or("10000").at_least(1),
-    key("filters.whitelist", ConfigType::String, "The only fields to keep, with semicolons between them.")
+    key("batch.max.rows", ConfigType::Int, "Documents per search request.").or("10000").at_least(1),
+    key("filters.whitelist", ConfigType::String, "Semicolon-separated fields to include. Default: all.")
         .or(""),
-    key("filters.blacklist", ConfigType::String, "Fields to leave out.").or(""),
-    key("filters.json_cast", ConfigType::String, "Fields that become JSON texts.").or(""),
+    key("filters.blacklist", ConfigType::String, "Semicolon-separated fields to exclude.").or(""),
+    key("filters.json_cast", ConfigType::String, "Semicolon-separated fields to emit as JSON text.").or(""),
     key(
         "fieldname_converter",
         ConfigType::String,
-        "Whether names are as Avro allows them (avro), or as they are (nop).",
+        "Whether field names are converted to valid Avro names (avro) or left unchanged (nop).",
     )
     .or("avro")
     .one_of(&["avro", "nop"]),
 ];
 
-/// What a task reads, and how.
+/// The parsed configuration of a task.
 pub(super) struct SourceConfig {
     pub(super) connection: ConnectionConfig,
     pub(super) indexes: Indexes,
@@ -73,11 +75,11 @@ pub(super) struct SourceConfig {
 /// The indexes that a task reads.
 pub(super) enum Indexes {
     Named(Vec<String>),
-    /// Also those that are still to come.
+    /// All indexes with this prefix, including those created later.
     Beginning(String),
 }
 
-/// Reads the keys.
+/// Parses the configuration.
 pub(super) fn read(settings: &Settings) -> Result<SourceConfig, ConfigProblem> {
     let text = |key: &str| settings.text(key).trim().to_owned();
     let given = |key: &str| Some(text(key)).filter(|text| !text.is_empty());

@@ -1,4 +1,4 @@
-//! The source: makes a record of each document that is new or changed. Documents that are deleted it does not see.
+//! The Elasticsearch/OpenSearch source connector and its task.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,11 +13,12 @@ use super::rounds::Rounds;
 use crate::elasticsearch::client::SearchClient;
 use crate::elasticsearch::server::{self, ConnectionKeys, Server};
 
-/// The oldest versions that have points in time, and an order within them.
+/// Minimum versions, which support point-in-time searches with a tiebreaker.
 const ELASTICSEARCH: [u32; 2] = [7, 12];
 const OPENSEARCH: [u32; 2] = [2, 4];
 
-/// See the module.
+/// A source that polls Elasticsearch or OpenSearch and emits a record for each new or updated document. It
+/// does not detect deletes.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct SearchSource;
 
@@ -47,7 +48,7 @@ impl Connector for SearchSource {
         })
     }
 
-    /// Indexes that are named are divided among tasks; one task finds those that a prefix stands for.
+    /// Divides `index.names` among the tasks. With `index.prefix`, a single task reads all indexes.
     fn task_configs(&self, config: &Config, max_tasks: usize) -> Vec<Config> {
         let names: Vec<&str> = config.get("index.names").map_or("", String::as_str).split(',').collect();
         let count = max_tasks.min(names.len()).max(1);
@@ -68,7 +69,7 @@ impl Connector for SearchSource {
 }
 
 struct IndexReader {
-    /// There from the start on.
+    /// Set by `start`.
     rounds: Option<Rounds>,
 }
 
@@ -79,29 +80,29 @@ impl SourceTask for IndexReader {
         offsets: Arc<dyn StoredOffsets>,
     ) -> BoxFuture<'_, Result<(), ConnectorError>> {
         Box::pin(async move {
-            let problem = |problem| ConnectorError::failed("use the configuration", problem);
+            let problem = |problem| ConnectorError::failed("apply the configuration", problem);
             let config = config::read(&context.settings).map_err(problem)?;
             let client = SearchClient::new(&config.connection).map_err(problem)?;
             let server = Server::ask(&client).await;
             let dialect =
-                server.map_err(|error| error.during("ask the search server for its version"))?.dialect;
+                server.map_err(|error| error.during("read the server version"))?.dialect;
             self.rounds = Some(Rounds::new(config, client, dialect, offsets));
             Ok(())
         })
     }
 
     fn poll(&mut self) -> BoxFuture<'_, Result<SourceBatch, ConnectorError>> {
-        const PATIENCE: Duration = Duration::from_secs(1);
+        const POLL_TIMEOUT: Duration = Duration::from_secs(1);
         Box::pin(async {
-            let rounds = self.rounds.as_mut().expect("nobody asks before the start");
-            rounds.next(PATIENCE).await
+            let rounds = self.rounds.as_mut().expect("poll is called after start");
+            rounds.next(POLL_TIMEOUT).await
         })
     }
 
     fn stop(&mut self) -> BoxFuture<'_, ()> {
         Box::pin(async {
             if let Some(rounds) = &mut self.rounds {
-                rounds.close_view().await;
+                rounds.close_pit().await;
             }
         })
     }

@@ -1,34 +1,36 @@
-//! How far an index is read, by a field whose values grow.
+//! Tracks the read position in an index by the incrementing field.
 //!
 //! ```text
 //! ──────────────┬──── overlap ────┬──────►  value of the field
-//! read for good │  read and known │ position
+//!   never reread│ reread, deduped │ position
 //! ```
 //!
-//! A document comes into view some time after it was written, when others with greater values may have been read. So each round
-//! begins again before the position, and leaves out what it knows.
+//! A document becomes searchable some time after it is written, possibly after documents with greater values
+//! have been read. Each round therefore starts `overlap` before the position and skips the documents that it
+//! has already emitted.
 
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use serde_json::{Value as Json, json};
 
-/// So many documents are remembered at most; then all of them count as read for good.
+/// Limit on the deduplication set. Beyond it, the set is cleared and values up to the position are not read
+/// again.
 const MAX_KNOWN: usize = 1_000_000;
 
-/// What the values of the field are.
+/// The type of the incrementing field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FieldKind {
     /// Sorted by milliseconds since the Unix epoch.
     Date,
     Number,
-    /// `unsigned_long`: the server refuses negative bounds.
+    /// `unsigned_long`, for which the server rejects negative bounds.
     Unsigned,
     Text,
 }
 
 impl FieldKind {
-    /// Takes a type of the server.
+    /// Classifies a mapping type.
     pub(super) fn of(name: &str) -> Self {
         match name {
             "date" | "date_nanos" => Self::Date,
@@ -39,7 +41,7 @@ impl FieldKind {
     }
 }
 
-/// See the module.
+/// The read position in one index, and the documents already emitted within the overlap.
 #[derive(Debug)]
 pub(super) struct Cursor {
     field: String,
@@ -47,22 +49,22 @@ pub(super) struct Cursor {
     overlap: i64,
     /// The greatest value that was read.
     position: Option<Json>,
-    /// Up to this value all is read for good, whatever the overlap.
+    /// Values up to this one are never read again, regardless of the overlap.
     closed: Option<Json>,
-    /// Documents with a version, and the value of the field.
+    /// The field value of each emitted document version, keyed by a hash of its identity.
     known: HashMap<u64, Json>,
     max_known: usize,
 }
 
 impl Cursor {
-    /// Begins behind a stored position, or at the beginning.
+    /// Starts at a committed position, or at the beginning.
     pub(super) fn new(field: &str, kind: FieldKind, overlap: i64, stored: Option<&str>) -> Self {
         let position = stored.map(|text| match kind {
             FieldKind::Text => json!(text),
             FieldKind::Date | FieldKind::Number | FieldKind::Unsigned => {
                 match serde_json::from_str::<Json>(text) {
                     Ok(number) if number.is_number() => number,
-                    // A date as the documents have it.
+                    // A formatted date, as in the documents.
                     _ => json!(text),
                 }
             }
@@ -78,12 +80,12 @@ impl Cursor {
         }
     }
 
-    /// Returns the position as it is stored.
+    /// Returns the position in its source offset format.
     pub(super) fn position(&self) -> Option<String> {
         self.position.as_ref().map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
     }
 
-    /// Returns which documents a round is to find.
+    /// Returns the query for the next round.
     pub(super) fn query(&self) -> Json {
         let range = |bound: &str, value: &Json| {
             let mut range = json!({ bound: value });
@@ -96,12 +98,12 @@ impl Cursor {
         let bounds =
             [begin.map(|value| range("gte", &value)), self.closed.as_ref().map(|value| range("gt", value))];
         let mut filters: Vec<Json> = bounds.into_iter().flatten().collect();
-        // Those without a value have no place in the order.
+        // Documents without the field cannot be ordered.
         filters.push(json!({ "exists": { "field": self.field } }));
         json!({ "bool": { "filter": filters } })
     }
 
-    /// Returns how the documents are to be sorted.
+    /// Returns the sort clause.
     pub(super) fn sort(&self) -> Json {
         match self.kind {
             FieldKind::Date => json!({ &self.field: { "order": "asc", "numeric_type": "date" } }),
@@ -109,7 +111,7 @@ impl Cursor {
         }
     }
 
-    /// Takes a document in the order of the field; returns whether it is a new one.
+    /// Records a search hit, in sort order. Returns whether it has not been seen before.
     pub(super) fn take(&mut self, hit: &Json) -> bool {
         let value = &hit["sort"][0];
         let mut document = DefaultHasher::new();
@@ -123,14 +125,15 @@ impl Cursor {
         is_new
     }
 
-    /// Forgets the documents that no round will find again.
+    /// Evicts the documents that precede the overlap.
     pub(super) fn forget(&mut self) {
         if self.known.len() > self.max_known {
             self.known.clear();
             self.closed.clone_from(&self.position);
             tracing::warn!(
                 self.field,
-                "too many documents lie in the overlap: later ones with such values are missed"
+                "too many documents in incrementing.field.overlap; late documents in that range will be \
+                 missed"
             );
         }
         if let Some(begin) = self.begin() {
@@ -146,7 +149,7 @@ impl Cursor {
         }
         Some(match (position.as_i64(), position.as_f64()) {
             (Some(number), _) => json!(number.saturating_sub(self.overlap)),
-            #[expect(clippy::cast_precision_loss, reason = "the field has fractions")]
+            #[expect(clippy::cast_precision_loss, reason = "the field is floating-point")]
             (None, Some(number)) => json!(number - self.overlap as f64),
             (None, None) => position.clone(),
         })
@@ -162,7 +165,7 @@ fn is_less(one: &Json, other: &Json) -> bool {
         (Json::String(one), Json::String(other)) => one < other,
         _ => match (integer(one), integer(other)) {
             (Some(one), Some(other)) => one < other,
-            // A text is a position of another connector: any value that is read takes its place.
+            // A string here is an offset stored by another connector; any number that is read replaces it.
             _ => one.as_f64().unwrap_or(f64::NEG_INFINITY) < other.as_f64().unwrap_or(f64::NEG_INFINITY),
         },
     }
@@ -177,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_that_comes_into_view_late_is_found_and_others_are_not_repeated() {
+    fn late_documents_are_found_without_repeating_others() {
         let mut cursor = Cursor::new("at", FieldKind::Date, 10, None);
         assert!(cursor.take(&hit("a", 1, 100)) && cursor.take(&hit("b", 1, 105)));
         cursor.forget();
@@ -192,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn more_documents_than_can_be_remembered_count_as_read_for_good() {
+    fn overflow_of_the_deduplication_set_closes_the_overlap() {
         let mut cursor = Cursor::new("n", FieldKind::Number, 10, None);
         cursor.max_known = 2;
         assert!((1..=3).all(|n| cursor.take(&hit(&n.to_string(), 1, n))));
@@ -206,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stored_position_means_what_the_field_has() {
+    fn a_stored_position_is_parsed_by_field_type() {
         let bound = |kind, stored| {
             let query = Cursor::new("f", kind, 5, Some(stored)).query();
             query["bool"]["filter"][0]["range"]["f"].clone()

@@ -1,21 +1,21 @@
-//! Documents as structs: the schema follows from what a document has.
+//! Converts JSON documents to Connect structs, inferring the schema from each document.
 
 use std::sync::Arc;
 
 use serde_json::{Map, Value as Json};
 use tidemill_connect_api::{Datum, Field, Schema, SchemaKind, Value};
 
-/// So many schemas are shared among records.
+/// Maximum number of cached schemas, which records share.
 const MAX_SHARED: usize = 64;
 
-/// Makes structs of documents.
+/// Converts documents to structs.
 #[derive(Default)]
 pub(super) struct Documents {
     schemas: Vec<Arc<Schema>>,
 }
 
 impl Documents {
-    /// Returns a document with its schema, which has the name of its index.
+    /// Returns a document with its inferred schema, which is named after the index.
     pub(super) fn datum(&mut self, index: &str, document: &Map<String, Json>) -> Datum {
         let schema = Schema { is_optional: false, ..of_objects(index, &[document]) };
         let value = of_object(document, &schema);
@@ -32,7 +32,7 @@ impl Documents {
     }
 }
 
-/// Returns the schema of objects that stand in the same place: it has the fields of all.
+/// Infers one schema for several objects at the same path, with the union of their fields.
 fn of_objects(name: &str, objects: &[&Map<String, Json>]) -> Schema {
     let mut fields: Vec<Field> = Vec::new();
     for key in objects.iter().flat_map(|object| object.keys()) {
@@ -45,7 +45,7 @@ fn of_objects(name: &str, objects: &[&Map<String, Json>]) -> Schema {
     Schema::new(SchemaKind::Struct(fields)).named(name).optional()
 }
 
-/// Returns a schema that has room for all values; nothing if there are only nulls and empty lists.
+/// Infers a schema that fits all values. Returns `None` if there are only nulls and empty arrays.
 fn of_values(name: &str, values: &[&Json]) -> Option<Schema> {
     let values: Vec<&Json> = values.iter().copied().filter(|value| !value.is_null()).collect();
     let all = |is: fn(&Json) -> bool| values.iter().all(|value| is(value));
@@ -65,7 +65,7 @@ fn of_values(name: &str, values: &[&Json]) -> Option<Schema> {
         let elements: Vec<&Json> = values.iter().filter_map(|value| value.as_array()).flatten().collect();
         SchemaKind::Array(Arc::new(of_values(name, &elements)?))
     } else {
-        // Texts, or things that have nothing in common but their JSON.
+        // Strings, or mixed types, which are serialized as JSON text.
         SchemaKind::String
     };
     Some(Schema::new(kind).optional())

@@ -1,21 +1,21 @@
-//! Which fields of a document a record gets, and how they are called.
+//! Filters and renames the fields of a document (`filters.*`, `fieldname_converter`).
 
 use serde_json::{Map, Value as Json};
 
-/// See the module. Paths have points between the names of fields.
+/// Field filters, given as dot-separated paths.
 #[derive(Debug, Default)]
 pub(super) struct FieldRules {
-    /// If there are any, others are left out.
+    /// Fields to include. Empty means all.
     pub(super) kept: Vec<String>,
     pub(super) dropped: Vec<String>,
-    /// These become JSON texts.
+    /// Fields to serialize as JSON strings.
     pub(super) as_text: Vec<String>,
-    /// Whether names are as Avro allows them: letters and digits, a letter first.
+    /// Whether names are made valid for Avro: letters and digits, starting with a letter.
     pub(super) has_avro_names: bool,
 }
 
 impl FieldRules {
-    /// Returns the document as a record has it.
+    /// Applies the filters and renames to a document.
     pub(super) fn apply(&self, document: Map<String, Json>) -> Map<String, Json> {
         self.apply_below("", document)
     }
@@ -47,7 +47,7 @@ impl FieldRules {
         }
     }
 
-    /// Returns the name that a record has for a field or an index.
+    /// Converts the name of a field or an index.
     pub(super) fn name(&self, name: &str) -> String {
         if !self.has_avro_names {
             return name.to_owned();
@@ -58,7 +58,7 @@ impl FieldRules {
     }
 }
 
-/// Says whether a field is the one that is kept, lies in it, or leads to it.
+/// Returns whether `path` is the field `kept`, or its descendant or ancestor.
 fn touches(kept: &str, path: &str) -> bool {
     let lies_in =
         |inner: &str, outer: &str| inner.strip_prefix(outer).is_some_and(|rest| rest.starts_with('.'));
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_are_kept_dropped_and_made_texts_by_their_paths() {
+    fn fields_are_included_excluded_and_cast_by_path() {
         let paths = |paths: &[&str]| paths.iter().map(|path| (*path).to_owned()).collect::<Vec<_>>();
         let kept = FieldRules { kept: paths(&["order.qty", "orders"]), ..FieldRules::default() };
         assert_eq!(apply(&kept), json!({ "order": { "qty": 2 }, "orders": [{ "qty": 4, "x": 5 }] }));

@@ -1,9 +1,9 @@
-//! Reads a search server by a field whose values grow. In reading order:
+//! The Elasticsearch/OpenSearch source, which polls indexes by an incrementing field. In reading order:
 //!
 //! * `connector`: the connector and its task; `config`: its keys;
-//! * `rounds`: one index after the other, page by page;
-//! * `cursor`: how far an index is read;
-//! * `fields`, `document`: what a record gets of a document.
+//! * `rounds`: paginated reads of each index in turn;
+//! * `cursor`: the read position in an index;
+//! * `fields`, `document`: field filters and schema inference.
 
 mod config;
 mod connector;

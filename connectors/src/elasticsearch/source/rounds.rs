@@ -1,4 +1,5 @@
-//! Reads the indexes one after the other, each in a view that stands still, and begins anew after a while.
+//! The source's polling loop. Every `poll.interval.ms`, a round pages through each index within a point in
+//! time (PIT).
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -18,7 +19,7 @@ use super::document::Documents;
 use crate::elasticsearch::client::{RequestError, SearchClient};
 use crate::elasticsearch::server::{Dialect, within};
 
-/// See the module.
+/// The state of the polling loop.
 pub(super) struct Rounds {
     config: SourceConfig,
     client: SearchClient,
@@ -28,18 +29,18 @@ pub(super) struct Rounds {
     key_schema: Arc<Schema>,
     interval: Interval,
     cursors: HashMap<String, Cursor>,
-    /// The indexes whose turn is still to come in this round.
+    /// The indexes that remain to be read in this round.
     waiting: VecDeque<String>,
     view: Option<View>,
 }
 
-/// An index as it was at one time.
+/// An open PIT on an index.
 struct View {
     index: String,
     id: String,
-    /// Which documents it is read for.
+    /// The query, which is the same for all pages.
     query: Json,
-    /// The place of the last document that was read, in the server's words.
+    /// Sort values of the last hit, for `search_after`.
     after: Option<Json>,
 }
 
@@ -66,18 +67,18 @@ impl Rounds {
         }
     }
 
-    /// Returns the next documents; none if there are none for the moment.
-    pub(super) async fn next(&mut self, patience: Duration) -> Result<SourceBatch, ConnectorError> {
+    /// Returns the next page of documents, or an empty batch if none is ready.
+    pub(super) async fn next(&mut self, timeout: Duration) -> Result<SourceBatch, ConnectorError> {
         if let Some(view) = self.view.take() {
             let action = format!("read {}", view.index);
             return self.read_page(view).await.map_err(|error| error.during(action));
         }
         if let Some(index) = self.waiting.pop_front() {
-            let opened = self.open_view(&index).await;
-            self.view = opened.map_err(|error| error.during(format!("begin to read {index}")))?;
-        } else if tokio::time::timeout(patience, self.interval.tick()).await.is_ok() {
+            let opened = self.open_pit(&index).await;
+            self.view = opened.map_err(|error| error.during(format!("open a point in time on {index}")))?;
+        } else if tokio::time::timeout(timeout, self.interval.tick()).await.is_ok() {
             let names = self.index_names().await;
-            self.waiting = names.map_err(|error| error.during("find the indexes"))?;
+            self.waiting = names.map_err(|error| error.during("list the indexes"))?;
         }
         Ok(SourceBatch::default())
     }
@@ -90,7 +91,7 @@ impl Rounds {
         let path = format!("/_cat/indices/{prefix}*?format=json&h=index&expand_wildcards=open");
         let answer = self.client.call(Method::GET, &path, None).await?;
         let names = answer.as_array().into_iter().flatten().filter_map(|index| index["index"].as_str());
-        // The server keeps its own affairs in indexes with a point.
+        // Names that start with a dot belong to system indexes.
         let names = names.filter(|name| !name.starts_with('.') || prefix.starts_with('.'));
         Ok(names.map(str::to_owned).chain(self.data_streams(prefix).await?).collect())
     }
@@ -101,7 +102,7 @@ impl Rounds {
             Err(error) if error.status() == Some(403) => {
                 tracing::warn!(
                     prefix,
-                    "data streams are not read without the privilege view_index_metadata: {error}"
+                    "skipping data streams: listing them requires the view_index_metadata privilege: {error}"
                 );
                 return Ok(Vec::new());
             }
@@ -115,8 +116,8 @@ impl Rounds {
         Ok(names.filter(|name| !name.starts_with('.')).map(str::to_owned).collect())
     }
 
-    /// Begins to read an index; nothing if it is not there, or has no values in the field yet.
-    async fn open_view(&mut self, index: &str) -> Result<Option<View>, RequestError> {
+    /// Opens a PIT on an index. Returns `None` if the index does not exist or the field is not mapped yet.
+    async fn open_pit(&mut self, index: &str) -> Result<Option<View>, RequestError> {
         if !self.cursors.contains_key(index) {
             let Some(kind) = found(self.field_kind(index).await)?.flatten() else { return Ok(None) };
             let stored = self.offsets.get(&partition(index));
@@ -124,7 +125,7 @@ impl Rounds {
             let cursor = Cursor::new(&self.config.field, kind, self.config.overlap, stored);
             self.cursors.insert(index.to_owned(), cursor);
         }
-        let id = found(self.dialect.open_view(&self.client, index).await)?;
+        let id = found(self.dialect.open_pit(&self.client, index).await)?;
         let query = self.cursors.get(index).map(Cursor::query);
         Ok(id.zip(query).map(|(id, query)| View { index: index.to_owned(), id, query, after: None }))
     }
@@ -149,10 +150,10 @@ impl Rounds {
         if let Some(after) = view.after.take() {
             search["search_after"] = after;
         }
-        // Without that, a shard that is not there has no documents.
+        // Otherwise an unavailable shard would appear to be empty.
         let path = "/_search?allow_partial_search_results=false";
         let Some(mut answer) = found(self.client.send(Method::POST, path, &search).await)? else {
-            // The server let go of the view: the cursor knows where to go on.
+            // The PIT has expired. Reopen it and resume from the cursor.
             self.waiting.push_front(view.index);
             return Ok(SourceBatch::default());
         };
@@ -175,7 +176,7 @@ impl Rounds {
         });
         self.view = Some(view);
         if is_last {
-            self.close_view().await;
+            self.close_pit().await;
         }
         Ok(SourceBatch { records, offsets: offset.into_iter().collect() })
     }
@@ -200,17 +201,17 @@ impl Rounds {
         }
     }
 
-    /// Lets the server forget the view, which it does by itself after some minutes.
-    pub(super) async fn close_view(&mut self) {
+    /// Closes the PIT, which would otherwise expire after a few minutes.
+    pub(super) async fn close_pit(&mut self) {
         if let Some(view) = self.view.take()
-            && let Err(error) = self.dialect.close_view(&self.client, &view.id).await
+            && let Err(error) = self.dialect.close_pit(&self.client, &view.id).await
         {
-            tracing::debug!(view.index, "a view stays open for some minutes: {error}");
+            tracing::debug!(view.index, "cannot close the point in time, which will expire: {error}");
         }
     }
 }
 
-/// Returns nothing for what the server has not.
+/// Maps a 404 to `None`.
 fn found<T>(answer: Result<T, RequestError>) -> Result<Option<T>, RequestError> {
     match answer {
         Err(error) if error.status() == Some(404) => Ok(None),
@@ -222,7 +223,7 @@ fn partition(index: &str) -> OffsetMap {
     OffsetMap::from_iter([("index".to_owned(), index.into())])
 }
 
-/// Returns the value at a path with points, which may also be the name of a field.
+/// Returns the value at a dot-separated path, or of a field with that literal name.
 fn text_at(document: &Map<String, Json>, path: &str) -> String {
     let value = document.get(path).or_else(|| {
         let mut names = path.split('.');

@@ -1,4 +1,4 @@
-//! Records on their way to the database: where each was read, and what it changes. The rows of all lie in one text.
+//! A batch of records for the Postgres sink: each record's offset, and its row encoded in one shared buffer.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -7,20 +7,21 @@ use std::sync::Arc;
 
 use tidemill_connect_api::{Origin, TopicPartition};
 
-use super::column_text::Unfit;
+use super::column_text::EncodeError;
 use super::event::Event;
 use super::plan::Change;
 use super::statement::Statement;
 
-/// A batch with more bytes takes no more records, however few it has.
+/// A batch is full at this size, regardless of its record count.
 const MAX_BYTES: usize = 8 * 1024 * 1024;
 
-/// A record that was read. Partition and statement are places in lists: neighbours mostly share them.
+/// A consumed record. Partition and statement are indexes into the batch's lists, which adjacent records
+/// usually share.
 #[derive(Debug)]
 struct Entry {
     partition: usize,
     offset: i64,
-    /// Nothing if it is skipped; its offset counts nevertheless.
+    /// `None` for a skipped record, whose offset is still committed.
     row: Option<Row>,
 }
 
@@ -31,7 +32,6 @@ struct Row {
     key_end: usize,
 }
 
-/// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     entries: Vec<Entry>,
@@ -41,22 +41,22 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// Returns how many records it has.
+    /// Returns the number of records.
     pub(super) fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Says whether it has room for `more` records.
+    /// Returns whether `more` can be appended within the limits.
     pub(super) fn has_room(&self, more: &Self, max_rows: usize) -> bool {
         self.len() + more.len() <= max_rows && self.text.len() + more.text.len() <= MAX_BYTES
     }
 
-    /// Says whether it is to be written before it gets another record.
+    /// Returns whether the batch must be written before another record is added.
     pub(super) fn is_full(&self, max_rows: usize) -> bool {
         self.len() >= max_rows || self.text.len() >= MAX_BYTES
     }
 
-    /// Takes what is there, and leaves room for as much.
+    /// Takes the contents, leaving an empty batch with the same capacity.
     pub(super) fn take(&mut self) -> Self {
         let next = Self {
             entries: Vec::with_capacity(self.entries.len()),
@@ -66,19 +66,20 @@ impl Batch {
         mem::replace(self, next)
     }
 
-    /// Adds a record that changes nothing.
+    /// Adds a skipped record.
     pub(super) fn skip(&mut self, origin: &Origin) {
         let partition = place(&mut self.partitions, &origin.partition, TopicPartition::eq);
         self.entries.push(Entry { partition, offset: origin.offset, row: None });
     }
 
-    /// Adds a record with its row. An error names the field that cannot be written; then the record is not there.
+    /// Adds a record and encodes its row. On failure, returns the offending field and leaves the batch
+    /// unchanged.
     pub(super) fn add(
         &mut self,
         origin: &Origin,
         statement: &Arc<Statement>,
         event: &Event<'_>,
-    ) -> Result<(), (String, Unfit)> {
+    ) -> Result<(), (String, EncodeError)> {
         let start = self.text.len();
         let written = statement.write_row(event, &mut self.text);
         let key_end = written.inspect_err(|_| self.text.truncate(start))?;
@@ -106,23 +107,23 @@ impl Batch {
         }));
     }
 
-    /// Returns where a record was read.
+    /// Returns the partition and offset of a record.
     pub(super) fn origin(&self, entry: usize) -> Origin {
         let Entry { partition, offset, .. } = self.entries[entry];
         Origin { partition: self.partitions[partition].clone(), offset }
     }
 
-    /// Has a record change nothing.
+    /// Turns a record into a skipped one.
     pub(super) fn drop_row(&mut self, entry: usize) {
         self.entries[entry].row = None;
     }
 
-    /// Returns the text in which the rows are.
+    /// Returns the buffer of encoded rows.
     pub(super) fn text(&self) -> &[u8] {
         &self.text
     }
 
-    /// Returns what a part of the records changes, in order.
+    /// Returns the row changes of a range of records, in order.
     pub(super) fn changes(&self, part: Range<usize>) -> impl Iterator<Item = Change<'_>> {
         self.entries[part].iter().filter_map(|entry| {
             let Row { statement, text, key_end } = entry.row.as_ref()?;
@@ -131,7 +132,7 @@ impl Batch {
         })
     }
 
-    /// Returns which offset of each partition is next when a part of the records is written.
+    /// Returns the offset to commit for each partition once a range of records is written.
     pub(super) fn next_offsets(&self, part: Range<usize>) -> BTreeMap<&TopicPartition, i64> {
         let neighbours = self.entries[part].chunk_by(|one, next| one.partition == next.partition);
         let last = neighbours.filter_map(<[Entry]>::last);
@@ -139,7 +140,7 @@ impl Batch {
     }
 }
 
-/// Returns the place of an item in a list; it is added unless it is the last one.
+/// Appends `item` unless it equals the last element, and returns its index.
 fn place<T: Clone>(list: &mut Vec<T>, item: &T, is_same: impl Fn(&T, &T) -> bool) -> usize {
     if !list.last().is_some_and(|last| is_same(last, item)) {
         list.push(item.clone());
@@ -159,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn records_keep_their_places_when_batches_are_joined() {
+    fn records_keep_their_offsets_when_batches_are_joined() {
         let mut joined = batch("a", 0..2);
         joined.append(batch("b", 7..8));
         joined.append(batch("a", 2..3));

@@ -1,5 +1,4 @@
-//! The statements for the tables that are written, and the tables themselves: if that is allowed, missing ones are created and
-//! missing columns added.
+//! Caches the sink's statements per table, and creates or alters tables (`auto.create`, `auto.evolve`).
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -16,41 +15,43 @@ use super::table::Table;
 use super::table_name::{NameProblem, TableName, fits};
 use crate::postgres::connection::{execute, quoted};
 
-/// So many kinds of records of one topic are remembered.
+/// Maximum number of cached statements per table.
 const MAX_STATEMENTS: usize = 100;
 
-/// Tasks change tables one at a time, and do not wait behind others for ever. Together these are one transaction.
-const ALONE: &str = "SET LOCAL lock_timeout = '10s'; SELECT pg_advisory_xact_lock(7453010373643110262)";
+/// Serializes DDL across tasks with an advisory lock, with a timeout. It runs in the same transaction as the
+/// DDL.
+const DDL_LOCK: &str = "SET LOCAL lock_timeout = '10s'; SELECT pg_advisory_xact_lock(7453010373643110262)";
 
-/// Why a record has no place in the database.
+/// Why a record does not fit the database schema.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CatalogProblem {
     #[error(transparent)]
     Name(#[from] NameProblem),
-    #[error("there is no table {table}: create it, or set auto.create=true (schema.evolution=basic)")]
+    #[error("table {table} does not exist: create it, or set auto.create=true (schema.evolution=basic)")]
     NoTable { table: TableName },
     #[error(
-        "table {table} has no column {field}: add it, set auto.evolve=true (schema.evolution=basic), or leave the field out"
+        "table {table} has no column {field}: add it, set auto.evolve=true (schema.evolution=basic), or \
+         exclude the field"
     )]
     NoColumn { table: TableName, field: String },
     #[error(
-        "{what} cannot be created, because field {field} has no schema that says its type: create it yourself, or send records with \
-         schemas, in JSON with value.converter.schemas.enable=true"
+        "cannot create {what} because field {field} has no schema: create it manually, or send records with \
+         schemas (for JSON, set value.converter.schemas.enable=true)"
     )]
     NoSchema { what: String, field: String },
     #[error(
-        "field {field} has a name of more than 63 bytes, and Postgres would cut it off, or with the character NUL: rename it with the \
-         transform ReplaceField"
+        "field {field} is not a valid column name because it exceeds 63 bytes or contains NUL: rename it \
+         with the transform ReplaceField"
     )]
-    UnfitField { field: String },
+    InvalidFieldName { field: String },
     #[error(
-        "fields {other} and {field} are both column {column} of table {table}: leave one out, or rename it with the transform \
-         ReplaceField"
+        "fields {other} and {field} both map to column {column} of table {table}: exclude or rename one with \
+         the transform ReplaceField"
     )]
     SameColumn { table: TableName, column: String, field: String, other: String },
 }
 
-/// What goes wrong with one record, or with all.
+/// An error caused by one record, or by the database.
 #[derive(Debug)]
 pub(super) enum CatalogError {
     Record(CatalogProblem),
@@ -63,20 +64,21 @@ impl From<CatalogProblem> for CatalogError {
     }
 }
 
-/// See the module.
+/// The statement cache.
 #[derive(Default)]
 pub(super) struct Catalog {
-    /// By the text that names the table.
+    /// Keyed by the unparsed table name.
     statements: HashMap<String, Vec<Arc<Statement>>>,
 }
 
 impl Catalog {
-    /// Returns the statement for an event, if there was one like it before.
+    /// Returns the cached statement that fits an event, if any.
     pub(super) fn known(&self, table: &str, event: &Event<'_>) -> Option<&Arc<Statement>> {
         self.statements.get(table)?.iter().rev().find(|statement| statement.fits(event))
     }
 
-    /// Makes the statement for an event, and what it needs in the database; nothing if there is nothing that it could change.
+    /// Builds the statement for an event, creating or altering the table if needed. Returns `None` for a
+    /// delete or truncate of a table that does not exist yet.
     pub(super) async fn prepare(
         &mut self,
         connection: &mut PgConnection,
@@ -98,9 +100,9 @@ impl Catalog {
     }
 }
 
-/// Runs what changes tables, while no other task does.
+/// Executes DDL under the advisory lock.
 pub(super) async fn change(connection: &mut PgConnection, sql: &str) -> Result<(), sqlx::Error> {
-    execute(connection, format!("{ALONE}; {sql}")).await
+    execute(connection, format!("{DDL_LOCK}; {sql}")).await
 }
 
 /// Returns a table that has a column for each field.
@@ -132,12 +134,12 @@ async fn prepare(
         }
         (None, _) => create(name, event, options)?,
     };
-    tracing::info!(table = %name, sql, "changes a table");
+    tracing::info!(table = %name, sql, "creating or altering table");
     change(connection, &sql).await.map_err(CatalogError::Database)?;
     Table::read(connection, name).await.map_err(CatalogError::Database)
 }
 
-/// Two fields may mean one column if their names differ in case alone.
+/// Rejects two fields that map to the same column because their names differ only in case.
 fn check_columns(
     table: &TableName,
     event: &Event<'_>,
@@ -165,7 +167,8 @@ fn create(name: &TableName, event: &Event<'_>, options: &Options) -> Result<Stri
     Ok(format!("CREATE TABLE IF NOT EXISTS {name} ({})", parts.join(", ")))
 }
 
-/// Describes a new column. One that is added to a table may be null: there are rows without it.
+/// Returns a column definition. A column added to an existing table is nullable, because existing rows have
+/// no value.
 fn column(
     table: &TableName,
     field: &Field<'_>,
@@ -173,7 +176,7 @@ fn column(
     is_new_table: bool,
 ) -> Result<String, CatalogProblem> {
     if !fits(field.name) {
-        return Err(CatalogProblem::UnfitField { field: field.name.to_owned() });
+        return Err(CatalogProblem::InvalidFieldName { field: field.name.to_owned() });
     }
     let Some(schema) = field.schema else {
         let what = if is_new_table { format!("table {table}") } else { format!("a column of table {table}") };

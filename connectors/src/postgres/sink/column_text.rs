@@ -1,4 +1,4 @@
-//! Values as the texts that Postgres reads for a column: one form for `COPY`, for arrays as parameters, and for every type.
+//! Encodes Connect values in Postgres's text input format, which serves both `COPY` and array parameters.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,15 +11,15 @@ use tidemill_connect_api::{
 };
 
 use super::json_text::write_json;
-use super::moment::{write_moment, write_number};
+use super::temporal_text::{write_moment, write_number};
 use super::row_text::escape;
 
-/// What a column takes, as far as it matters to how a value is written.
+/// The category of a column's type, which determines how values are encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum ColumnKind {
     Number,
     Bits,
-    /// `varbit(n)`, whose values are not padded to their greatest length.
+    /// `varbit(n)`, whose values are not padded to the maximum length.
     BoundedBits,
     Date,
     Time,
@@ -28,7 +28,7 @@ pub(super) enum ColumnKind {
     Bytes,
     Json,
     Array(Box<ColumnKind>),
-    /// Whatever reads the usual text of a value.
+    /// Any type that accepts the value's default text form.
     Other,
 }
 
@@ -50,27 +50,27 @@ impl ColumnKind {
     }
 }
 
-/// A value that no column of its kind takes.
+/// Why a value cannot be encoded for its column.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Unfit {
+pub(super) enum EncodeError {
     #[error("the value of an hstore column must be a map, or a JSON object of strings")]
     NoPairs,
-    #[error("the text is not base64, the form that bytes have in JSON")]
+    #[error("the string is not valid base64, which JSON values for bytea columns must be")]
     NoBase64,
     #[error(
-        "the text has the character NUL, for which Postgres has no place: send it as bytes, or leave the field out with the transform \
-         ReplaceField"
+        "the string contains a NUL character, which Postgres cannot store: send it as bytes, or exclude the \
+         field with the transform ReplaceField"
     )]
     Nul,
 }
 
-/// Writes a value for a column. Says whether it is one: nothing is written for null.
+/// Encodes a value for a column. For null, writes nothing and returns false.
 pub(super) fn write_value(
     text: &mut Vec<u8>,
     value: &Value,
     schema: Option<&Schema>,
     kind: &ColumnKind,
-) -> Result<bool, Unfit> {
+) -> Result<bool, EncodeError> {
     let logical = schema.and_then(LogicalType::of);
     match (value, kind) {
         (Value::Null, _) => return Ok(false),
@@ -81,7 +81,7 @@ pub(super) fn write_value(
         (Value::Float32(value), _) => write_plain(text, value),
         (Value::Float64(value), _) => write_plain(text, value),
         (Value::String(base64), ColumnKind::Bytes) if schema.is_none() => {
-            write_bytes(text, &STANDARD.decode(base64.as_bytes()).map_err(|_| Unfit::NoBase64)?);
+            write_bytes(text, &STANDARD.decode(base64.as_bytes()).map_err(|_| EncodeError::NoBase64)?);
         }
         (Value::String(letters), _) => write_string(text, letters, kind)?,
         (Value::Bytes(bytes), _) => match (logical, schema) {
@@ -126,15 +126,15 @@ pub(super) fn write_value(
     Ok(true)
 }
 
-/// Says whether a number is a time between 1973 and 2286 in milliseconds. Any other could be in seconds or microseconds, and is
-/// left for Postgres to reject.
+/// Returns whether a number, as epoch milliseconds, is between 1973 and 2286. Any other could be in seconds
+/// or microseconds, and is left for Postgres to reject.
 fn is_plausible_millis(number: i64) -> bool {
     (100_000_000_000..10_000_000_000_000).contains(&number)
 }
 
-fn write_string(text: &mut Vec<u8>, string: &str, kind: &ColumnKind) -> Result<(), Unfit> {
+fn write_string(text: &mut Vec<u8>, string: &str, kind: &ColumnKind) -> Result<(), EncodeError> {
     if string.as_bytes().contains(&0) {
-        return Err(Unfit::Nul);
+        return Err(EncodeError::Nul);
     }
     // Postgres reads ISO 8601, except for years with a sign and the year 0.
     let is_distant = matches!(kind, ColumnKind::Date | ColumnKind::Timestamp)
@@ -150,8 +150,8 @@ fn write_string(text: &mut Vec<u8>, string: &str, kind: &ColumnKind) -> Result<(
 }
 
 /// Writes a JSON object as an `hstore`.
-fn write_pairs(text: &mut Vec<u8>, json: &[u8]) -> Result<(), Unfit> {
-    let pairs: BTreeMap<String, Option<String>> = serde_json::from_slice(json).map_err(|_| Unfit::NoPairs)?;
+fn write_pairs(text: &mut Vec<u8>, json: &[u8]) -> Result<(), EncodeError> {
+    let pairs: BTreeMap<String, Option<String>> = serde_json::from_slice(json).map_err(|_| EncodeError::NoPairs)?;
     let quoted = |string: &String| format!("\"{}\"", string.replace('\\', "\\\\").replace('"', "\\\""));
     let pair = |(key, value): (_, &Option<String>)| {
         format!("{}=>{}", quoted(key), value.as_ref().map_or_else(|| "NULL".to_owned(), quoted))
@@ -159,9 +159,9 @@ fn write_pairs(text: &mut Vec<u8>, json: &[u8]) -> Result<(), Unfit> {
     write_string(text, &pairs.iter().map(pair).collect::<Vec<_>>().join(","), &ColumnKind::Other)
 }
 
-/// Writes what prints as Postgres reads it.
+/// Writes a value whose `Display` output is valid Postgres input.
 pub(super) fn write_plain(text: &mut Vec<u8>, value: impl fmt::Display) {
-    write!(text, "{value}").expect("memory takes everything");
+    write!(text, "{value}").expect("writing to a Vec cannot fail");
 }
 
 fn write_bytes(text: &mut Vec<u8>, bytes: &[u8]) {
@@ -171,9 +171,10 @@ fn write_bytes(text: &mut Vec<u8>, bytes: &[u8]) {
     hex::encode_to_slice(bytes, &mut text[start..]).expect("the slice has two digits per byte");
 }
 
-/// Debezium has the lowest byte first and omits leading zeros. They are restored if the type has a fixed length.
+/// Debezium sends bits little-endian and omits leading zeros. They are restored if the type has a fixed
+/// length.
 fn write_bits(text: &mut Vec<u8>, bytes: &[u8], schema: &Schema, kind: &ColumnKind) {
-    /// The greatest length of a bit string in Postgres.
+    /// The maximum length of a bit string in Postgres.
     const MAX_BITS: usize = 83_886_080;
     let bits = bytes.iter().rev().flat_map(|byte| (0..8).rev().map(move |bit| b'0' + ((byte >> bit) & 1)));
     let bits: Vec<u8> = bits.skip_while(|bit| *bit == b'0').collect();
@@ -189,7 +190,7 @@ fn write_array(
     elements: &[Value],
     schema: Option<&Schema>,
     kind: &ColumnKind,
-) -> Result<(), Unfit> {
+) -> Result<(), EncodeError> {
     let schema = match schema.map(|schema| &schema.kind) {
         Some(SchemaKind::Array(element)) => Some(&**element),
         _ => None,
@@ -217,7 +218,7 @@ fn write_array(
     Ok(())
 }
 
-/// Writes the structs that stand for one value.
+/// Encodes the logical types that represent a single value as a struct.
 fn struct_text(logical: LogicalType, value: &Value, schema: &Schema) -> Option<String> {
     let Value::Struct(values) = value else { return None };
     let field = |name| values.get(schema.position(name)?);
@@ -250,14 +251,14 @@ mod tests {
 
     use super::*;
 
-    fn written(value: &Value, schema: Option<&Schema>, kind: &ColumnKind) -> Result<String, Unfit> {
+    fn written(value: &Value, schema: Option<&Schema>, kind: &ColumnKind) -> Result<String, EncodeError> {
         let mut text = Vec::new();
         write_value(&mut text, value, schema, kind)?;
         Ok(String::from_utf8(text).unwrap())
     }
 
     #[test]
-    fn the_column_decides_how_a_value_is_written() {
+    fn encoding_depends_on_the_column_type() {
         let text =
             |value: Value, schema: Option<Schema>, kind| written(&value, schema.as_ref(), &kind).unwrap();
         let time = || Some(Schema::new(SchemaKind::Int64).named(TIMESTAMP));
@@ -275,17 +276,17 @@ mod tests {
     }
 
     #[test]
-    fn bits_have_the_highest_first() {
+    fn bit_strings_start_with_the_most_significant_bit() {
         let schema = Schema::new(SchemaKind::Bytes).named("io.debezium.data.Bits").parameter("length", 10);
         let value = Value::Bytes(Bytes::from_static(&[0b101, 0b10]));
         assert_eq!(written(&value, Some(&schema), &ColumnKind::Bits).unwrap(), "1000000101");
     }
 
     #[test]
-    fn a_text_with_the_character_nul_has_no_place() {
+    fn strings_with_nul_are_rejected() {
         let value = Value::from("a\0b");
-        assert_eq!(written(&value, None, &ColumnKind::Other), Err(Unfit::Nul));
+        assert_eq!(written(&value, None, &ColumnKind::Other), Err(EncodeError::Nul));
         let list = Value::Array(vec![value]);
-        assert_eq!(written(&list, None, &ColumnKind::Array(ColumnKind::Other.into())), Err(Unfit::Nul));
+        assert_eq!(written(&list, None, &ColumnKind::Array(ColumnKind::Other.into())), Err(EncodeError::Nul));
     }
 }

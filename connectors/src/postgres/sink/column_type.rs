@@ -1,4 +1,4 @@
-//! The types of columns that are created, by the schemas of their fields.
+//! Maps Connect schemas to the Postgres types of auto-created columns.
 
 use tidemill_connect_api::{LogicalType, Schema, SchemaKind};
 
@@ -19,7 +19,7 @@ pub(super) fn column_type(schema: &Schema) -> String {
     match &schema.kind {
         SchemaKind::Array(element) => {
             let element = column_type(element);
-            // Postgres has one type for arrays, however many dimensions they have.
+            // Postgres uses the same array type for any number of dimensions.
             if element.ends_with("[]") { element } else { format!("{element}[]") }
         }
         _ => named.unwrap_or_else(plain).to_owned(),
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_column_has_the_type_that_its_schema_means() {
+    fn schemas_map_to_column_types() {
         let named = |kind, name| column_type(&Schema::new(kind).named(name));
         assert_eq!(column_type(&Schema::new(SchemaKind::Int8)), "smallint");
         assert_eq!(named(SchemaKind::Int64, "io.debezium.time.MicroTimestamp"), "timestamp");

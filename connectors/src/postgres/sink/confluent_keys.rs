@@ -1,4 +1,4 @@
-//! The keys of Confluent's JDBC sink and of Aiven's, which is a fork of it.
+//! Configuration keys of Confluent's JDBC sink and of Aiven's fork of it.
 
 use std::collections::BTreeMap;
 
@@ -21,55 +21,55 @@ const fn list(name: &'static str, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, ConfigType::List, documentation).optional()
 }
 
-/// What has an effect, or is refused with other values than these.
+/// The supported keys, and those for which unsupported values must be rejected.
 pub(super) const KEYS: &[ConfigKey] = &[
     text("connection.url", "jdbc:postgresql://HOST:PORT/DATABASE, or postgres://…").group("Connection"),
-    text("connection.user", "The user; of the system, if not given.").optional().group("Connection"),
-    ConfigKey::new("connection.password", ConfigType::Password, "Their password.")
+    text("connection.user", "Database user. Defaults to the operating system user.").optional().group("Connection"),
+    ConfigKey::new("connection.password", ConfigType::Password, "Password of the database user.")
         .optional()
         .group("Connection"),
-    text("dialect.name", "The kind of database.")
+    text("dialect.name", "SQL dialect. Only PostgreSQL is supported.")
         .or("PostgreSqlDatabaseDialect")
         .one_of(&["PostgreSqlDatabaseDialect", ""])
         .group("Connection"),
-    text("insert.mode", "Whether rows are inserted, inserted or updated, or only updated.")
+    text("insert.mode", "Whether records are written as inserts, upserts or updates.")
         .or("insert")
         .one_of(&["insert", "upsert", "update"])
         .group("Writes"),
-    ConfigKey::new("batch.size", ConfigType::Int, "How many records are written in one transaction at most.")
+    ConfigKey::new("batch.size", ConfigType::Int, "Maximum number of records per transaction.")
         .or("3000")
         .at_least(1)
         .group("Writes"),
-    flag("delete.enabled", "Whether a null value deletes the row of its key.").or("false").group("Writes"),
+    flag("delete.enabled", "Whether a tombstone deletes the row with its key.").or("false").group("Writes"),
     EXACTLY_ONCE,
     PLACEHOLDER,
-    text("table.name.format", "The table; ${topic} stands for the topic.")
+    text("table.name.format", "Name of the target table. ${topic} is replaced by the topic name.")
         .or("${topic}")
         .group("Data Mapping"),
-    flag("table.name.normalize", "Whether all but letters, digits and _ becomes _ in names of tables.")
+    flag("table.name.normalize", "Whether characters other than letters, digits and _ become _ in table names.")
         .or("false")
         .group("Data Mapping"),
-    list("topics.to.tables.mapping", "Tables by topic, as TOPIC:TABLE.").group("Data Mapping"),
+    list("topics.to.tables.mapping", "Target table per topic, as TOPIC:TABLE.").group("Data Mapping"),
     text("pk.mode", "Where the primary key comes from.")
         .or("none")
         .one_of(&["none", "kafka", "record_key", "record_value"])
         .group("Data Mapping"),
-    list("pk.fields", "The columns of the primary key; all fields of what it comes from, if not given.")
+    list("pk.fields", "Primary key columns. Defaults to all fields of the source that pk.mode selects.")
         .group("Data Mapping"),
-    list("fields.whitelist", "The only other fields of the value that are written.").group("Data Mapping"),
-    flag("replace.null.with.default", "Whether a null becomes the default of its schema.")
+    list("fields.whitelist", "Non-key fields of the value to write. Defaults to all.").group("Data Mapping"),
+    flag("replace.null.with.default", "Whether null is replaced by the field's schema default.")
         .or("true")
         .group("Data Mapping"),
-    text("string.output.value.column.name", "The column for values that are texts.")
+    text("string.output.value.column.name", "Column that receives record values that are plain strings.")
         .or("record_value")
         .group("Data Mapping"),
-    list("timestamp.fields.list", "The fields whose numbers are times.").group("Data Mapping"),
-    text("timestamp.precision.mode", "What such a number counts since 1970.")
+    list("timestamp.fields.list", "Integer fields to write as timestamps.").group("Data Mapping"),
+    text("timestamp.precision.mode", "Unit of the epoch timestamps in timestamp.fields.list.")
         .or("microseconds")
         .one_of(&["microseconds", "nanoseconds"])
         .group("Data Mapping"),
-    text("db.timezone", "The zone of times without one.").or("UTC").one_of(UTC).group("Data Mapping"),
-    text("date.timezone", "The zone of dates.")
+    text("db.timezone", "Time zone of timestamps. Only UTC is supported.").or("UTC").one_of(UTC).group("Data Mapping"),
+    text("date.timezone", "Time zone of dates. Only UTC is supported.")
         .or("DB_TIMEZONE")
         .one_of(&["DB_TIMEZONE", "UTC"])
         .group("Data Mapping"),
@@ -77,22 +77,22 @@ pub(super) const KEYS: &[ConfigKey] = &[
     flag("auto.evolve", "Whether missing columns are added.").or("false").group("DDL Support"),
     text(
         "quote.sql.identifiers",
-        "Whether names keep their case; else they are written small, as SQL has it.",
+        "Whether identifiers keep their case. Otherwise they are folded to lower case, like unquoted SQL.",
     )
     .or("always")
     .one_of(&["always", "never"])
     .group("DDL Support"),
     flag("sql.quote.identifiers", "Aiven's name for quote.sql.identifiers.").or("true").group("DDL Support"),
-    text("jdbc.credentials.provider.class", "A Java class, which this worker cannot run.")
+    text("jdbc.credentials.provider.class", "Only the default is supported: Java classes cannot be loaded.")
         .optional()
         .one_of(&["io.confluent.connect.jdbc.util.DefaultJdbcCredentialsProvider"])
         .group("Connection"),
 ];
 
-/// Names for the only zone that is supported.
+/// Names of UTC, the only supported time zone.
 pub(super) const UTC: &[&str] = &["UTC", "GMT", "Z", "Etc/UTC"];
 
-/// Reads them.
+/// Parses the keys into [`Options`].
 pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>> {
     let connection = url::options("connection.user", settings).map_err(|problem| vec![problem])?;
     let keeps_case = settings.text("quote.sql.identifiers").trim().eq_ignore_ascii_case("always")

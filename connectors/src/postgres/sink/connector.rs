@@ -1,4 +1,4 @@
-//! The connector, once for each dialect of keys.
+//! The Postgres sink connector, in one variant for Confluent's and Aiven's keys and one for Debezium's.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use tidemill_connect_api::{
 
 use super::database::Database;
 use super::options::{Deletes, KeyMode, Options};
-use super::preparation::read_options;
+use super::batch_builder::read_options;
 use super::task::TableWriter;
 use super::{confluent_keys, debezium_keys, preflight};
 use crate::postgres::connection::failure;
 
-/// The names by which a Java connector is known, and its keys.
+/// The class names and keys of a Java connector that the sink is compatible with.
 #[derive(Debug)]
 pub(super) struct Dialect {
     class: &'static str,
@@ -37,18 +37,18 @@ const DEBEZIUM: Dialect = Dialect {
     options: debezium_keys::options,
 };
 
-/// See the module.
+/// A sink that writes records to PostgreSQL tables, configured like a JDBC sink connector.
 #[derive(Debug, Clone, Copy)]
 pub struct PostgresSink(&'static Dialect);
 
 impl PostgresSink {
-    /// Takes the keys of Confluent's and Aiven's JDBC sinks.
+    /// Creates the connector with the class names and keys of Confluent's and Aiven's JDBC sinks.
     #[must_use]
     pub const fn with_confluent_keys() -> Self {
         Self(&CONFLUENT)
     }
 
-    /// Takes the keys of Debezium's JDBC sink.
+    /// Creates the connector with the class name and keys of Debezium's JDBC sink.
     #[must_use]
     pub const fn with_debezium_keys() -> Self {
         Self(&DEBEZIUM)
@@ -85,7 +85,8 @@ impl Connector for PostgresSink {
         let options = Settings::read(self.0.keys, config).and_then(|settings| (self.0.options)(&settings));
         let skips_deletes = options
             .is_ok_and(|options| options.deletes == Deletes::Skipped && options.key == KeyMode::RecordKey);
-        let advice = "deletes are skipped, so deleted rows stay in the table. Set delete.enabled=true, or false to keep them";
+        let advice = "deletes are skipped, so deleted rows stay in the table. Set delete.enabled=true, or \
+             false to keep them";
         let is_due = skips_deletes && !config.contains_key("delete.enabled");
         Box::pin(std::future::ready(is_due.then(|| advice.to_owned()).into_iter().collect()))
     }

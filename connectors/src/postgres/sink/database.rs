@@ -1,8 +1,8 @@
-//! The session of a task. It writes batches, each in one transaction; if the database refuses one, it is divided until the record
-//! is found that is wrong.
+//! A sink task's database connection. Each batch is written in one transaction; a rejected batch is bisected
+//! to isolate the bad record.
 //!
-//! Every statement with parameters runs in a transaction, and no setting outlives one: a pooler in transaction mode may change the
-//! server connection between any two.
+//! Every parameterised statement runs in a transaction, and no setting outlives one, because a pooler in
+//! transaction mode may switch the server connection between transactions.
 
 use std::collections::{BTreeSet, HashMap};
 use std::iter;
@@ -18,26 +18,26 @@ use super::offsets::{Offsets, Owner};
 use super::options::Options;
 use super::plan::{Step, steps};
 use super::table::Table;
-use crate::postgres::connection::{Refusal, Verdict, connect, failure, place};
+use crate::postgres::connection::{DescribedError, Verdict, connect, failure, place};
 
-/// A session whose task is gone, and did not say so, must not hold locks for ever.
+/// The timeout keeps the session of a dead task from holding locks indefinitely.
 const BEGIN: &str = "BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'";
 
-/// See the module.
+/// The connection and its per-session state.
 pub(super) struct Database {
     pub(super) connection: PgConnection,
-    /// There if everything is to be written exactly once.
+    /// Present if `tidemill.exactly.once` is enabled.
     pub(super) offsets: Option<Offsets>,
-    /// The description of each table that was written, and its version.
+    /// The version and definition of each table that was written.
     tables: HashMap<String, (String, Table)>,
 }
 
 /// Why a transaction was not committed.
 #[derive(Debug, thiserror::Error)]
 enum Abandoned {
-    #[error("another task has taken over the partitions of this one: nothing was written twice")]
+    #[error("this task was fenced because another task owns its partitions; no rows were duplicated")]
     Fenced,
-    #[error("table {0} was altered; the task starts again to read its new definition")]
+    #[error("table {0} was altered; the task restarts to read its new definition")]
     Altered(String),
 }
 
@@ -53,7 +53,7 @@ impl Database {
         let offsets = if options.is_exactly_once {
             let owner = Owner { cluster: cluster_id.clone(), connector: connector.to_owned() };
             let opened = Offsets::open(&mut connection, owner).await;
-            let action = "prepare table __connect_offsets (tidemill.exactly.once=false does without)";
+            let action = "prepare table __connect_offsets (not needed with tidemill.exactly.once=false)";
             Some(opened.map_err(|error| failure(action, error))?)
         } else {
             None
@@ -61,13 +61,13 @@ impl Database {
         Ok(Self { connection, offsets, tables: HashMap::new() })
     }
 
-    /// Writes records in their order: what comes before a record that is refused is written when that is reported.
+    /// Writes records in order. A rejected record is reported only after all earlier records are committed.
     pub(super) async fn write(
         &mut self,
         mut batch: Batch,
         errant: &dyn ErrantRecords,
     ) -> Result<(), ConnectorError> {
-        // What is left, the next part last.
+        // A stack of the ranges that remain to be written.
         let mut parts: Vec<Range<usize>> = iter::once(0..batch.len()).collect();
         while let Some(part) = parts.pop() {
             let error = match self.transaction(&batch, part.clone()).await {
@@ -84,7 +84,7 @@ impl Database {
                 && batch.changes(part.clone()).next().is_some();
             if !is_about_a_row {
                 return Err(if is_outdated(&error) {
-                    ConnectorError::retriable("write rows", Refusal(error))
+                    ConnectorError::retriable("write rows", DescribedError(error))
                 } else {
                     failure("write rows", error)
                 });
@@ -100,8 +100,8 @@ impl Database {
                 return Err(ConnectorError::retriable("write rows", reason));
             }
             let table = steps.first().map_or("", |step| &step.statement.table);
-            report(errant, batch.origin(part.start), format!("table {table}: {}", Refusal(error))).await?;
-            // Its offset is still to be stored.
+            report(errant, batch.origin(part.start), format!("table {table}: {}", DescribedError(error))).await?;
+            // Its offset must still be committed.
             batch.drop_row(part.start);
             parts.push(part);
         }
@@ -114,7 +114,7 @@ impl Database {
         transaction.commit().await.map(|()| found)
     }
 
-    /// Writes rows and offsets, both or neither. Returns the reason if it wrote neither.
+    /// Writes rows and offsets atomically. Returns the reason if the transaction was rolled back.
     async fn transaction(
         &mut self,
         batch: &Batch,
@@ -128,7 +128,7 @@ impl Database {
         for step in &steps {
             execute::run(&mut transaction, step, batch.text()).await?;
         }
-        // After the statements, whose locks keep the tables as they are until the commit.
+        // Check after the statements, whose locks block DDL until the commit.
         if let Some(reason) = altered(&mut transaction, &mut self.tables, &steps).await? {
             return Ok(Some(reason));
         }
@@ -167,7 +167,7 @@ async fn altered(
     Ok(None)
 }
 
-/// Says whether `statement_timeout` has cancelled a statement, which fewer rows may avoid.
+/// Returns whether `statement_timeout` cancelled a statement, which a smaller batch may avoid.
 fn is_timeout(error: &sqlx::Error) -> bool {
     error.as_database_error().and_then(|error| error.code()).is_some_and(|code| code == "57014")
 }
@@ -178,13 +178,13 @@ fn violates_policy(error: &sqlx::Error) -> bool {
     error.is_some_and(|error| error.routine() == Some("ExecWithCheckOptions"))
 }
 
-/// Says whether a table or column went away or has another type: the next start looks anew.
+/// Returns whether a table or column was dropped or changed its type. A task restart rereads the catalog.
 fn is_outdated(error: &sqlx::Error) -> bool {
     let code = error.as_database_error().and_then(|error| error.code());
     code.is_some_and(|code| ["42P01", "42703", "42804"].contains(&&*code))
 }
 
-/// Returns when the record is stored elsewhere; an error ends the task.
+/// Reports a bad record and waits until it has been handled. An error fails the task.
 pub(super) async fn report(
     errant: &dyn ErrantRecords,
     origin: Origin,

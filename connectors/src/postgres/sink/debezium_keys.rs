@@ -1,4 +1,4 @@
-//! The keys of Debezium's JDBC sink.
+//! Configuration keys of Debezium's JDBC sink.
 
 use std::collections::BTreeMap;
 
@@ -18,37 +18,37 @@ const fn flag(name: &'static str, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, ConfigType::Boolean, documentation).or("false")
 }
 
-/// What has an effect, or is refused with other values than these.
+/// The supported keys, and those for which unsupported values must be rejected.
 pub(super) const KEYS: &[ConfigKey] = &[
     text("connection.url", "jdbc:postgresql://HOST:PORT/DATABASE, or postgres://…").group("Connection"),
-    text("connection.username", "The user; of the system, if not given.").optional().group("Connection"),
-    ConfigKey::new("connection.password", ConfigType::Password, "Their password.")
+    text("connection.username", "Database user. Defaults to the operating system user.").optional().group("Connection"),
+    ConfigKey::new("connection.password", ConfigType::Password, "Password of the database user.")
         .optional()
         .group("Connection"),
-    text("insert.mode", "Whether rows are inserted, inserted or updated, or only updated.")
+    text("insert.mode", "Whether records are written as inserts, upserts or updates.")
         .or("insert")
         .one_of(&["insert", "upsert", "update"])
         .group("Writes"),
-    ConfigKey::new("batch.size", ConfigType::Int, "How many records are written in one transaction at most.")
+    ConfigKey::new("batch.size", ConfigType::Int, "Maximum number of records per transaction.")
         .or("500")
         .at_least(1)
         .group("Writes"),
-    flag("delete.enabled", "Whether deletes delete; else they are skipped.").group("Writes"),
-    flag("truncate.enabled", "Whether truncations empty the table; else they are skipped.").group("Writes"),
+    flag("delete.enabled", "Whether delete events and tombstones are applied or skipped.").group("Writes"),
+    flag("truncate.enabled", "Whether truncate events are applied or skipped.").group("Writes"),
     EXACTLY_ONCE,
     PLACEHOLDER,
     text(
         "collection.name.format",
-        "The table; ${topic} stands for the topic, ${source.FIELD} for a field of the source.",
+        "Name of the target table. ${topic} is the topic name, ${source.FIELD} a field of the source block.",
     )
     .optional()
     .group("Data Mapping"),
-    text("table.name.format", "The old name of collection.name.format.").optional().group("Data Mapping"),
-    text("collection.naming.strategy", "How names of tables are made.")
+    text("table.name.format", "Deprecated alias of collection.name.format.").optional().group("Data Mapping"),
+    text("collection.naming.strategy", "Whether dots in the topic name become _ (default) or are kept.")
         .or(DOTS_TO_UNDERSCORES)
         .one_of(&[DOTS_TO_UNDERSCORES, TOPIC_AS_IS])
         .group("Data Mapping"),
-    text("column.naming.strategy", "How names of columns are made.")
+    text("column.naming.strategy", "Only the default is supported: columns are named after fields.")
         .or("io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy")
         .one_of(&["io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy"])
         .group("Data Mapping"),
@@ -59,38 +59,38 @@ pub(super) const KEYS: &[ConfigKey] = &[
     ConfigKey::new(
         "primary.key.fields",
         ConfigType::List,
-        "The columns of the primary key; all fields of what it comes from, if not given.",
+        "Primary key columns. Defaults to all fields of the source that primary.key.mode selects.",
     )
     .optional()
     .group("Data Mapping"),
     ConfigKey::new(
         "field.include.list",
         ConfigType::List,
-        "The only other fields that are written, as FIELD or TOPIC:FIELD.",
+        "Non-key fields to write, as FIELD or TOPIC:FIELD. Defaults to all.",
     )
     .optional()
     .group("Data Mapping"),
     ConfigKey::new(
         "field.exclude.list",
         ConfigType::List,
-        "Fields that are not written, as FIELD or TOPIC:FIELD.",
+        "Non-key fields to omit, as FIELD or TOPIC:FIELD.",
     )
     .optional()
     .group("Data Mapping"),
-    text("use.time.zone", "The zone of times without one.").or("UTC").one_of(UTC).group("Data Mapping"),
-    text("database.time_zone", "The old name of use.time.zone.").or("UTC").one_of(UTC).group("Data Mapping"),
+    text("use.time.zone", "Time zone of timestamps. Only UTC is supported.").or("UTC").one_of(UTC).group("Data Mapping"),
+    text("database.time_zone", "Deprecated alias of use.time.zone.").or("UTC").one_of(UTC).group("Data Mapping"),
     text("schema.evolution", "Whether missing tables and columns are created.")
         .or("none")
         .one_of(&["none", "basic"])
         .group("DDL Support"),
-    flag("quote.identifiers", "Whether names keep their case; else they are written small, as SQL has it.")
+    flag("quote.identifiers", "Whether identifiers keep their case. Otherwise they are folded to lower case.")
         .group("DDL Support"),
 ];
 
 const DOTS_TO_UNDERSCORES: &str = "io.debezium.sink.naming.DefaultCollectionNamingStrategy";
 const TOPIC_AS_IS: &str = "io.debezium.sink.naming.PassthroughCollectionNamingStrategy";
 
-/// Reads them.
+/// Parses the keys into [`Options`].
 pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>> {
     let connection = url::options("connection.username", settings).map_err(|problem| vec![problem])?;
     let given = ["collection.name.format", "table.name.format"].map(|key| settings.text(key).trim());
@@ -110,7 +110,7 @@ pub(super) fn options(settings: &Settings) -> Result<Options, Vec<ConfigProblem>
         [only, without] if without.is_empty() => FieldFilter::Only(only),
         [only, without] if only.is_empty() => FieldFilter::Without(without),
         _ => {
-            let message = "Give either field.include.list or field.exclude.list, not both";
+            let message = "set either field.include.list or field.exclude.list, not both";
             return Err(vec![ConfigProblem::new("field.exclude.list", message)]);
         }
     };

@@ -1,4 +1,5 @@
-//! What a record says about a row: as a row itself, or as a change in Debezium's envelope.
+//! Interprets a record, either a plain row or a Debezium change event, as an operation with key and value
+//! fields.
 
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
@@ -11,36 +12,37 @@ use crate::change_event::{Envelope, View, is_captured_row};
 /// The schemas of topic, partition and offset.
 static COORDINATES: LazyLock<[Schema; 3]> =
     LazyLock::new(|| [SchemaKind::String, SchemaKind::Int32, SchemaKind::Int64].map(Schema::new));
-/// Those of numbers that are times by configuration.
+/// The schemas of fields in `timestamp.fields.list`.
 static TIMESTAMPS: LazyLock<[Schema; 2]> = LazyLock::new(|| {
     [TimeUnit::Micros, TimeUnit::Nanos]
         .map(|unit| Schema::new(SchemaKind::Int64).optional().named(LogicalType::Timestamp(unit).name()))
 });
 
-/// Why a record cannot be a row.
+/// Why a record cannot be converted to a row.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum EventProblem {
     #[error(
-        "the record has no key, and the key's fields are the primary key: give it one, with the transform ValueToKey for example"
+        "the record key is null but supplies the primary key: set one, for example with the transform \
+         ValueToKey"
     )]
     NoKey,
-    #[error("the key is a single {found}: name one column for it in pk.fields (primary.key.fields)")]
+    #[error("the key is a primitive {found}: name exactly one column in pk.fields (primary.key.fields)")]
     UnnamedKey { found: &'static str },
-    #[error("the {place} has no field {field}, which is to be part of the primary key")]
+    #[error("the record {place} lacks the primary key field {field}")]
     NoKeyField { place: &'static str, field: String },
     #[error(
-        "the record deletes a row: set delete.enabled=true, or drop such records with the transform Filter"
+        "the record is a delete: set delete.enabled=true, or drop such records with the transform Filter"
     )]
     Delete,
-    #[error("the value is a {found} and not a row: a struct, or an object in JSON")]
+    #[error("the value has type {found}, but a row must be a struct or a JSON object")]
     NoRow { found: &'static str },
-    #[error("the value has no field that is to be written")]
+    #[error("the value has no fields to write")]
     Empty,
-    #[error("the record tells of a change of a schema and not of a row: leave its topic out")]
+    #[error("the record is a schema change event: exclude its topic from the sink")]
     SchemaChange,
 }
 
-/// A value on its way to a column.
+/// A named value to write to a column.
 #[derive(Debug, Clone)]
 pub(super) struct Field<'a> {
     pub(super) name: &'a str,
@@ -48,7 +50,7 @@ pub(super) struct Field<'a> {
     pub(super) value: Cow<'a, Value>,
 }
 
-/// What is to happen.
+/// The effect of a record on its table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Operation {
     Write,
@@ -56,14 +58,14 @@ pub(super) enum Operation {
     Truncate,
 }
 
-/// See the module.
+/// A record interpreted as a row operation.
 #[derive(Debug)]
 pub(super) struct Event<'a> {
     pub(super) operation: Operation,
-    /// Those of the primary key first.
+    /// The first `keys` fields form the primary key.
     pub(super) fields: Vec<Field<'a>>,
     pub(super) keys: usize,
-    /// Whether fields were left out because they have the placeholder of an unchanged value.
+    /// Whether fields were omitted because they hold the placeholder for an unchanged TOAST value.
     pub(super) is_partial: bool,
     /// Whether its schema describes a table of a source database: it is a change event, or the row of one.
     pub(super) is_captured: bool,
@@ -71,7 +73,7 @@ pub(super) struct Event<'a> {
 }
 
 impl<'a> Event<'a> {
-    /// Reads a record; nothing if it is to be skipped.
+    /// Interprets a record. Returns `None` if the configuration skips it.
     pub(super) fn read(record: &'a Record, options: &'a Options) -> Result<Option<Self>, EventProblem> {
         let value = View::of(&record.value);
         let schema_name = value.schema.and_then(|schema| schema.name.as_deref()).unwrap_or_default();
@@ -119,14 +121,14 @@ impl<'a> Event<'a> {
         }
     }
 
-    /// Returns what Debezium says of the change's source.
+    /// Returns a string field of the change event's `source` block.
     pub(super) fn source(&self, name: &str) -> Option<&'a str> {
         let fields = self.source?.fields()?;
         fields.into_iter().find(|(field, _)| *field == name).and_then(|(_, view)| view.value.as_text())
     }
 }
 
-/// The value of a record, out of its envelope.
+/// A record value with the envelope, if any, unwrapped.
 struct Change<'a> {
     operation: Operation,
     row: View<'a>,
@@ -251,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn the_fields_of_the_key_come_first_and_once() {
+    fn key_fields_come_first_and_are_not_repeated() {
         let (id, note) = (("id", Value::Int32(1)), ("note", Value::Boolean(true)));
         let whole = record(map(std::slice::from_ref(&id)), map(&[note.clone(), id.clone()]));
         assert_eq!(names(&whole, &options(&[])).unwrap(), "Write 1 id note");
@@ -264,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_is_no_row_says_what_is_missing() {
+    fn invalid_records_report_their_problem() {
         let row = || map(&[("id", Value::Int32(1))]);
         let single = || Datum::schemaless(Value::Int32(1));
         for (key, value, more, expected) in [

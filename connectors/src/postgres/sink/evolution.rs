@@ -1,4 +1,5 @@
-//! Under schema evolution, a table follows the source table of its change events: types are widened and `NOT NULL` is dropped.
+//! Schema evolution: widens column types and drops `NOT NULL`, so that a table follows the source table of
+//! its change events.
 //!
 //! Nothing here loses data: no column is dropped, and no type is narrowed. `catalog` adds the missing columns.
 
@@ -14,8 +15,8 @@ use crate::postgres::connection::quoted;
 
 /// A type as `format_type` names it, and the wider types as `column_type` names them.
 ///
-/// `numeric` is missing: `decimal.handling.mode` sends its values as doubles or strings without any change of the source table.
-/// So is `uuid`, whose values SQL sends as strings.
+/// `numeric` is omitted because `decimal.handling.mode` can send it as doubles or strings without any change
+/// to the source table. `uuid` is omitted because SQL queries emit it as a string.
 const WIDER: [(&str, &[&str]); 8] = [
     ("smallint", &["integer", "bigint", "numeric", "real", "double precision", "text"]),
     ("integer", &["bigint", "numeric", "double precision", "text"]),
@@ -38,7 +39,7 @@ struct ComparedField {
 }
 
 impl ComparedFields {
-    /// Remembers the fields of an event, unless the table does not evolve.
+    /// Records the field types of an event. Empty if the table does not evolve.
     pub(super) fn new(table: &Table, event: &Event<'_>, options: &Options) -> Self {
         let compared = |(index, field): (usize, &Field<'_>)| ComparedField {
             schema: field.schema.cloned(),
@@ -47,7 +48,7 @@ impl ComparedFields {
         Self(event.fields.iter().enumerate().filter(|_| evolves(event, options)).map(compared).collect())
     }
 
-    /// Says whether an event with the same field names needs no change of the table.
+    /// Returns whether an event with the same field names fits the table without DDL.
     pub(super) fn cover(&self, event: &Event<'_>) -> bool {
         !event.is_captured
             || self.0.iter().zip(&event.fields).all(|(known, field)| {
@@ -72,7 +73,7 @@ fn is_relaxable(column: &Column) -> bool {
     column.is_not_null && !column.is_identity && !column.is_generated
 }
 
-/// Returns the `ALTER TABLE` clauses that let the existing columns take an event.
+/// Returns the `ALTER TABLE` clauses that let the existing columns accept an event.
 pub(super) fn alterations(table: &Table, event: &Event<'_>, options: &Options) -> Vec<String> {
     let has_all_columns = event.operation == Operation::Write
         && !event.is_partial

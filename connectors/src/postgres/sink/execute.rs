@@ -1,4 +1,4 @@
-//! Runs statements with their rows.
+//! Executes one planned statement, passing its rows through `COPY` or as array parameters.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -7,7 +7,7 @@ use sqlx::AssertSqlSafe;
 use sqlx::postgres::{PgBindIterExt, PgConnection};
 
 use super::plan::Step;
-use super::row_text::take_counted;
+use super::row_text::take_length_prefixed;
 use super::statement::Action;
 
 /// Runs a statement, whose rows are in `text`.
@@ -24,21 +24,21 @@ pub(super) async fn run(
     let mut query = sqlx::query(AssertSqlSafe(statement.sql.as_str()));
     let mut rows: Vec<&[u8]> = rows.iter().map(|row| &text[row.clone()]).collect();
     for _ in 0..statement.columns {
-        query = query.bind(rows.iter_mut().map(take_counted).bind_iter());
+        query = query.bind(rows.iter_mut().map(take_length_prefixed).bind_iter());
     }
     let missing = (rows.len() as u64).saturating_sub(query.execute(connection).await?.rows_affected());
     if statement.action == Action::PartialUpsert && missing > 0 {
         tracing::warn!(
             table = statement.table,
             missing,
-            "skips updates of rows that do not exist: they lack the unchanged value of a NOT NULL column. Unless the source is \
-             replaying changes, set REPLICA IDENTITY FULL there"
+            "skipping updates of missing rows, which cannot be inserted without the unchanged TOAST value \
+             of a NOT NULL column; unless the source is replaying changes, set REPLICA IDENTITY FULL there"
         );
     }
     Ok(())
 }
 
-/// Returns the lines of rows, which mostly follow each other already.
+/// Returns the `COPY` data of `rows`, without copying if they are contiguous.
 fn lines<'a>(text: &'a [u8], rows: &[Range<usize>]) -> Cow<'a, [u8]> {
     let is_whole = rows.windows(2).all(|pair| pair[0].end == pair[1].start);
     match (rows.first(), rows.last()) {
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_sent_as_they_lie_there_unless_others_are_between_them() {
+    fn contiguous_lines_are_not_copied() {
         let neighbours = lines(b"1\n2\n3\n", &[0..2, 2..4]);
         assert!(matches!(neighbours, Cow::Borrowed(b"1\n2\n")), "{neighbours:?}");
         assert_eq!(*lines(b"1\n2\n3\n", &[0..2, 4..6]), *b"1\n3\n");

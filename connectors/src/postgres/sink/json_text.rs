@@ -1,19 +1,19 @@
-//! Values as JSON, for columns of that type and for whatever has parts but no type of its own.
+//! Encodes values as JSON, for JSON columns and for structs and maps without a matching Postgres type.
 
 use tidemill_connect_api::json::{write_bytes, write_list, write_text};
 use tidemill_connect_api::{DECIMAL, LogicalType, Schema, SchemaKind, Value, decimal_scale, decimal_text};
 
 use super::column_text::write_plain;
-use super::moment::write_number;
+use super::temporal_text::write_number;
 
-/// Writes a value: dates and times as texts, decimals as numbers with all their digits, bytes as base64.
+/// Writes a value: dates and times as strings, decimals as exact numbers, bytes as base64.
 pub(super) fn write_json(json: &mut Vec<u8>, value: &Value, schema: Option<&Schema>) {
     match value {
         Value::Null => json.extend_from_slice(b"null"),
         Value::Boolean(value) => write_plain(json, value),
         Value::Float32(value) if value.is_finite() => write_plain(json, value),
         Value::Float64(value) if value.is_finite() => write_plain(json, value),
-        // JSON has no such numbers.
+        // JSON cannot represent NaN or infinity as numbers.
         Value::Float32(value) => write_text(json, &value.to_string()),
         Value::Float64(value) => write_text(json, &value.to_string()),
         Value::String(text) => write_text(json, text),
@@ -61,7 +61,7 @@ pub(super) fn write_json(json: &mut Vec<u8>, value: &Value, schema: Option<&Sche
     }
 }
 
-/// Writes the key of a map, which JSON has as a text, whatever it is.
+/// Writes a map key of any type as a JSON string.
 fn write_name(json: &mut Vec<u8>, key: &Value, schema: Option<&Schema>) {
     if let Value::String(key) = key {
         return write_text(json, key);
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_keep_their_names_and_meanings() {
+    fn nested_values_keep_field_names_and_logical_types() {
         let price = Schema::new(SchemaKind::Bytes).named(DECIMAL).parameter("scale", 2);
         let schema = Schema::of_fields([
             ("day", Schema::new(SchemaKind::Int32).named(DATE)),

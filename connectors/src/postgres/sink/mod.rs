@@ -1,17 +1,22 @@
-//! Writes records to tables, with the keys of the JDBC sinks of Confluent, Aiven and Debezium.
+//! The Postgres sink, which accepts the configuration of Confluent's, Aiven's and Debezium's JDBC sinks.
 //!
 //! ```text
-//! record -> event (what it says) -> catalog (the table, its columns) -> batch (a statement and its row)
+//! record -> event (operation, fields) -> catalog (table, statement) -> batch (encoded rows)
 //!        -> writer -> plan (few statements, many rows) -> database (one transaction, with the offsets)
 //! ```
 //!
-//! In reading order: `options` is what can be configured, `confluent_keys` and `debezium_keys` are the two ways to say it, `url`
-//! says where the server is, `table_name` is the way from a topic to a table; `event` reads a record; `column_type`, `column_text`,
-//! `json_text` and `moment` are types and values, `row_text` the rows made of them; `table` and `catalog` know the tables,
-//! `evolution` alters them,
-//! `statement` writes the SQL, `batch` gathers rows, `plan` puts them together, `execute` sends them; `offsets` stores how far a task
-//! has come; `preparation` makes batches of records, `writer` has `database` write them meanwhile; `task` and `connector` are what the
-//! worker sees, `preflight` looks at a database before.
+//! In reading order:
+//!
+//! * `connector`, `task`: the Connect interface; `preflight`: validation against the database;
+//! * `options`: the parsed configuration; `confluent_keys`, `debezium_keys`: its keys; `url`:
+//!   `connection.url`;
+//! * `batch_builder`: turns records into batches, using `event` (row operations) and `table_name` (target
+//!   tables);
+//! * `table`, `catalog`, `evolution`, `column_type`: table definitions and DDL; `statement`: DML;
+//! * `column_text`, `json_text`, `temporal_text`: value encoding; `row_text`: row encoding; `batch`: the row
+//!   buffer;
+//! * `writer`: background writes; `plan`: grouping of rows into statements; `execute`: their execution;
+//! * `database`: transactions and error isolation; `offsets`: exactly-once offsets.
 
 mod batch;
 mod catalog;
@@ -25,12 +30,12 @@ mod event;
 mod evolution;
 mod execute;
 mod json_text;
-mod moment;
+mod temporal_text;
 mod offsets;
 mod options;
 mod plan;
 mod preflight;
-mod preparation;
+mod batch_builder;
 mod row_text;
 mod statement;
 mod table;

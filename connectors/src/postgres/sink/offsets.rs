@@ -1,15 +1,17 @@
-//! Exactly once: how far each partition is written stands in the database, and changes in the transaction of its rows.
+//! Exactly-once delivery: consumer offsets are stored in the target database, in the same transaction as the
+//! rows.
 //!
 //! ```text
 //! __connect_offsets
 //! cluster | connector | topic | partition | offset                     | epoch
-//! 5L6g3n… | orders    | o     | 0         | 42: the next one to write  | 3: counts the tasks that have had the partition
+//! 5L6g3n… | orders    | o     | 0         | 42: the next one to write  | 3: incremented on each assignment
 //! ```
 //!
-//! A task that takes a partition raises its epoch. One that had it before, and does not know yet that it has lost it, finds another
-//! epoch than its own, and its transaction fails.
+//! A task increments a partition's epoch when the partition is assigned to it. This fences the previous
+//! owner: its epoch no longer matches, so its transaction is rolled back.
 //!
-//! Earlier tables had no `cluster`. They get it, empty; the first connector of its name that takes such a partition goes on there.
+//! Older tables lack the `cluster` column. The migration adds it with an empty value, and the first connector
+//! with a matching name that is assigned the partition adopts the row.
 
 use std::collections::BTreeMap;
 
@@ -21,22 +23,22 @@ use super::catalog::change;
 
 pub(super) const TABLE: &str = "__connect_offsets";
 
-/// Says, if there is the table, whether it has its present form.
+/// Returns one row if the table exists: whether it has the current layout.
 const FORM: &str = "SELECT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attname = 'cluster') \
     FROM pg_class c WHERE oid = to_regclass('__connect_offsets')";
 const CREATE: &str = "CREATE TABLE IF NOT EXISTS __connect_offsets (cluster text, connector text, topic text, partition integer, \
     \"offset\" bigint, epoch bigint NOT NULL, PRIMARY KEY (cluster, connector, topic, partition))";
-/// Makes the present form of the earlier one.
+/// Upgrades the older layout.
 pub(super) const MIGRATE: &str = "ALTER TABLE __connect_offsets ADD COLUMN IF NOT EXISTS cluster text DEFAULT '', \
     DROP CONSTRAINT IF EXISTS __connect_offsets_pkey, ADD PRIMARY KEY (cluster, connector, topic, partition)";
 
-/// Says whether the table has its present form; nothing if there is none.
-pub(super) async fn has_present_form(connection: &mut PgConnection) -> Result<Option<bool>, sqlx::Error> {
+/// Returns whether the table has the current layout, or `None` if it does not exist.
+pub(super) async fn has_current_layout(connection: &mut PgConnection) -> Result<Option<bool>, sqlx::Error> {
     let rows = sqlx::raw_sql(FORM).fetch_all(connection).await?;
     rows.first().map(|row| row.try_get(0)).transpose()
 }
 
-/// Whose places they are: consumer groups and names of connectors belong to a cluster.
+/// The owner of stored offsets. Connector names are unique only within a cluster.
 #[derive(Debug)]
 pub(super) struct Owner {
     pub(super) cluster: String,
@@ -51,9 +53,9 @@ pub(super) struct Offsets {
 }
 
 impl Offsets {
-    /// Begins without partitions. Makes the table, if it is missing.
+    /// Creates or migrates the table if needed. No partitions are owned yet.
     pub(super) async fn open(connection: &mut PgConnection, owner: Owner) -> Result<Self, sqlx::Error> {
-        match has_present_form(connection).await? {
+        match has_current_layout(connection).await? {
             Some(true) => {}
             Some(false) => change(connection, MIGRATE).await?,
             None => change(connection, CREATE).await?,
@@ -61,7 +63,7 @@ impl Offsets {
         Ok(Self { owner, epochs: BTreeMap::new() })
     }
 
-    /// Takes partitions over, and returns where to begin with those that were written before.
+    /// Claims partitions by incrementing their epochs, and returns their stored offsets.
     pub(super) async fn take(
         &mut self,
         connection: &mut PgConnection,
@@ -97,7 +99,7 @@ impl Offsets {
         Ok(places)
     }
 
-    /// Changes which offsets are next. Partitions without one begin where the consumer group says.
+    /// Overwrites stored offsets. A partition set to `None` falls back to the consumer group's offset.
     pub(super) async fn alter(
         &mut self,
         connection: &mut PgConnection,
@@ -108,7 +110,7 @@ impl Offsets {
             FROM unnest($3::text[], $4::int[], $5::bigint[]) AS n (topic, partition, next)
             WHERE o.cluster = $1 AND o.connector = $2 AND o.topic = n.topic AND o.partition = n.partition";
         let partitions: Vec<TopicPartition> = next.keys().cloned().collect();
-        // Whoever had them, and does not know yet that it has ended, writes nothing more.
+        // Fence any zombie task that still writes these partitions.
         self.take(connection, &partitions).await?;
         let topics: Vec<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
         let numbers: Vec<i32> = partitions.iter().map(|partition| partition.partition).collect();
@@ -119,13 +121,13 @@ impl Offsets {
         transaction.commit().await
     }
 
-    /// Forgets partitions that others have from now on.
+    /// Releases revoked partitions.
     pub(super) fn leave(&mut self, partitions: &[TopicPartition]) {
         self.epochs.retain(|partition, _| !partitions.contains(partition));
     }
 
-    /// Stores, in the transaction of the rows, which offset of each partition is next. Says whether the partitions are still those
-    /// of the task.
+    /// Stores the next offset of each partition, inside the rows' transaction. Returns false if the task has
+    /// been fenced.
     pub(super) async fn store(
         &self,
         connection: &mut PgConnection,
@@ -137,7 +139,7 @@ impl Offsets {
             WHERE o.cluster = $1 AND o.connector = $2 AND o.topic = n.topic AND o.partition = n.partition AND o.epoch = n.epoch";
         let topics: Vec<&str> = next.keys().map(|partition| &*partition.topic).collect();
         let numbers: Vec<i32> = next.keys().map(|partition| partition.partition).collect();
-        // No task has the epoch 0.
+        // Epochs start at 1, so 0 never matches.
         let epochs: Vec<i64> =
             next.keys().map(|partition| self.epochs.get(*partition).copied().unwrap_or(0)).collect();
         let offsets: Vec<i64> = next.values().copied().collect();

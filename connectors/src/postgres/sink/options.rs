@@ -1,4 +1,4 @@
-//! What a sink is to do, in one form for both dialects of keys.
+//! The sink's parsed configuration, independent of whether Confluent's or Debezium's keys were used.
 
 use sqlx::postgres::PgConnectOptions;
 use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Placeholder, Settings, TimeUnit};
@@ -24,7 +24,7 @@ pub(super) enum KeyMode {
     RecordValue,
 }
 
-/// What becomes of records that say that a row is gone.
+/// How tombstones and delete events are handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Deletes {
     Applied,
@@ -33,7 +33,7 @@ pub(super) enum Deletes {
     Refused,
 }
 
-/// Chooses fields that are no keys, by `FIELD` or `TOPIC:FIELD`.
+/// Selects non-key fields, by `FIELD` or `TOPIC:FIELD`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum FieldFilter {
     All,
@@ -42,7 +42,7 @@ pub(super) enum FieldFilter {
 }
 
 impl FieldFilter {
-    /// Says whether a field is written.
+    /// Returns whether a field is written.
     pub(super) fn keeps(&self, topic: &str, field: &str) -> bool {
         let is_named = |entry: &String| match entry.split_once(':') {
             Some((of, name)) => of.trim() == topic && name.trim() == field,
@@ -56,14 +56,13 @@ impl FieldFilter {
     }
 }
 
-/// See the module.
 #[derive(Debug, Clone)]
 pub(super) struct Options {
     pub(super) connection: PgConnectOptions,
     pub(super) tls_files: TlsFiles,
     pub(super) write: WriteMode,
     pub(super) key: KeyMode,
-    /// The columns of the key; if there are none, all fields of what it comes from.
+    /// The primary key fields. Empty means all fields of the source that `key` selects.
     pub(super) key_fields: Vec<String>,
     pub(super) deletes: Deletes,
     pub(super) truncates: bool,
@@ -71,9 +70,9 @@ pub(super) struct Options {
     pub(super) creates_tables: bool,
     pub(super) adds_columns: bool,
     pub(super) fields: FieldFilter,
-    /// The column for values that are texts and not rows.
+    /// The column for record values that are plain strings.
     pub(super) text_column: String,
-    /// Numbers in these fields are times, in this unit.
+    /// Integer fields that hold epoch timestamps, and their unit.
     pub(super) timestamp_fields: (Vec<String>, TimeUnit),
     pub(super) placeholder: Placeholder,
     pub(super) replaces_nulls: bool,
@@ -81,7 +80,7 @@ pub(super) struct Options {
     pub(super) is_exactly_once: bool,
 }
 
-/// The names of the keys that are checked together.
+/// A dialect's names for the primary key settings, used in error messages.
 pub(super) struct KeyNames {
     pub(super) mode: &'static str,
     pub(super) fields: &'static str,
@@ -91,12 +90,12 @@ pub(super) struct KeyNames {
 pub(super) const EXACTLY_ONCE: ConfigKey = ConfigKey::new(
     "tidemill.exactly.once",
     ConfigType::Boolean,
-    "Whether offsets are stored in the database, in the table __connect_offsets and the transaction of the rows.",
+    "Whether to store offsets in the table __connect_offsets, in the same transaction as the rows.",
 )
 .or("true")
 .group("Writes");
 
-/// Topic, partition and offset as columns.
+/// Default column names for topic, partition and offset.
 pub(super) const COORDINATES: [&str; 3] = ["__connect_topic", "__connect_partition", "__connect_offset"];
 
 /// Reads `insert.mode`.
@@ -119,20 +118,20 @@ pub(super) fn key_mode(settings: &Settings, key: &str) -> KeyMode {
 }
 
 impl Options {
-    /// Fills in the columns of topic, partition and offset, and says which keys contradict each other.
+    /// Applies the default columns of `pk.mode=kafka` and rejects conflicting settings.
     pub(super) fn checked(mut self, names: &KeyNames) -> Result<Self, Vec<ConfigProblem>> {
         let KeyNames { mode, fields } = names;
         let mut problems = Vec::new();
         if self.write != WriteMode::Insert && self.key == KeyMode::None {
             let message = format!(
-                "insert.mode=upsert and update find rows by their primary key: set {mode}=record_key, or record_value \
+                "insert.mode=upsert and update require a primary key: set {mode}=record_key, or record_value \
                  with {fields}"
             );
             problems.push(ConfigProblem::new(mode, message));
         }
         if self.deletes == Deletes::Applied && self.key != KeyMode::RecordKey {
             let message =
-                format!("delete.enabled=true needs {mode}=record_key: a delete has nothing but its key");
+                format!("delete.enabled=true needs {mode}=record_key, because a tombstone has only a key");
             problems.push(ConfigProblem::new("delete.enabled", message));
         }
         if self.key == KeyMode::Kafka {
@@ -141,7 +140,7 @@ impl Options {
             }
             if self.key_fields.len() != COORDINATES.len() {
                 let message = format!(
-                    "{mode}=kafka needs three columns, for topic, partition and offset, or none for the usual"
+                    "{mode}=kafka needs three columns (topic, partition, offset), or none to use the defaults"
                 );
                 problems.push(ConfigProblem::new(fields, message));
             }

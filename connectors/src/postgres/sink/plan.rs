@@ -1,4 +1,5 @@
-//! Puts the rows of a batch together: few statements with many rows each, which leave every row as the records one by one would.
+//! Groups the rows of a batch into few multi-row statements, with the same result as applying the records one
+//! by one.
 
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
@@ -6,13 +7,13 @@ use std::ptr;
 
 use super::statement::{Action, Batching, Statement};
 
-/// What a record changes.
+/// The row change of one record.
 #[derive(Debug, Clone)]
 pub(super) struct Change<'a> {
     pub(super) statement: &'a Statement,
-    /// Empty if rows cannot meet.
+    /// The encoded primary key. Empty if rows cannot conflict.
     pub(super) key: &'a [u8],
-    /// Where it is in the text of the batch.
+    /// The row's range in the batch's buffer.
     pub(super) row: Range<usize>,
 }
 
@@ -23,15 +24,16 @@ pub(super) struct Step<'a> {
     pub(super) rows: Vec<Range<usize>>,
 }
 
-/// Returns the statements in the order in which they are to run.
+/// Returns the statements in execution order.
 ///
-/// A row whose table couples it to other rows keeps its place in the batch. Other rows of different keys may change places. Of several records of one key each has its statement behind those before it, and if
-/// it is the same statement, the last one is enough: a statement must not change a row twice.
+/// A row whose table couples it to other rows keeps its position in the batch. Other rows with different keys
+/// may be reordered. Records with the same key keep their order. If they use the same statement, only the
+/// last is kept, because a statement must not change a row twice.
 pub(super) fn steps<'a>(changes: impl IntoIterator<Item = Change<'a>>) -> Vec<Step<'a>> {
     let mut steps: Vec<Step<'a>> = Vec::new();
-    // Where the last row of a key is: its step, and its place in there.
+    // The step and row index of each key's last row.
     let mut places: HashMap<(&str, &[u8]), (usize, usize)> = HashMap::new();
-    // Behind the last statement that nothing may pass.
+    // The first step after the last ordering barrier.
     let mut start = 0;
     // The keys of the last step, if it takes consecutive rows.
     let mut consecutive_keys: HashSet<&[u8]> = HashSet::new();
@@ -90,7 +92,7 @@ mod tests {
 
     use super::*;
 
-    /// What two columns of each key have: the number of the change that has set them last.
+    /// For each key, the index of the change that last set each of two columns.
     type Rows = BTreeMap<u8, [Option<usize>; 2]>;
 
     /// The statements are an upsert of both columns, one of the first, and a delete.
@@ -107,7 +109,7 @@ mod tests {
 
     /// All sequences of five changes of two rows.
     #[test]
-    fn the_plan_leaves_every_row_as_the_records_one_by_one() {
+    fn the_plan_is_equivalent_to_applying_records_in_order() {
         const CHANGES: usize = 5;
         let statements = [Action::Upsert, Action::Upsert, Action::Delete].map(Statement::of_action);
         let choices = statements.len() * 2;
@@ -133,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_that_are_copied_stay_together_and_none_passes_a_truncation() {
+    fn copy_rows_are_grouped_but_never_cross_a_truncate() {
         let [copy, truncate] = [Action::Copy, Action::Truncate].map(Statement::of_action);
         let changes = [&copy, &copy, &truncate, &copy];
         let changes = changes.into_iter().map(|statement| Change { statement, key: b"", row: 0..1 });

@@ -1,4 +1,5 @@
-//! Looks at the database before a connector is created: all that would stop it, each with how to fix it.
+//! Validates the sink's configuration against the database (connectivity, tables, privileges, keys) and
+//! suggests fixes.
 
 use sqlx::Connection;
 use sqlx::postgres::PgConnection;
@@ -8,9 +9,9 @@ use super::offsets;
 use super::options::{Deletes, Options, WriteMode};
 use super::table::Table;
 use super::table_name::TableName;
-use crate::postgres::connection::{ConnectionKeys, Refusal, connect, no_connection, place, quoted};
+use crate::postgres::connection::{ConnectionKeys, DescribedError, connect, no_connection, place, quoted};
 
-/// Returns what is wrong.
+/// Returns all problems that would prevent the sink from writing.
 pub(super) async fn problems(options: &Options, topics: &[String]) -> Vec<ConfigProblem> {
     const KEYS: ConnectionKeys = ConnectionKeys {
         server: "connection.url",
@@ -24,10 +25,10 @@ pub(super) async fn problems(options: &Options, topics: &[String]) -> Vec<Config
         Err(error) => return vec![no_connection(&options.connection, &KEYS, error)],
     };
     let looked = async { look(&mut *connection.begin().await?, options, topics).await }.await;
-    // It was only to look.
+    // Nothing was written, so an error on close does not matter.
     drop(connection.close().await);
     looked.unwrap_or_else(|error| {
-        let message = format!("The database cannot be looked at: {}", Refusal(error));
+        let message = format!("cannot inspect the database: {}", DescribedError(error));
         vec![ConfigProblem::new("connection.url", message)]
     })
 }
@@ -40,48 +41,48 @@ async fn look(
     let mut problems = Vec::new();
     if sqlx::query_scalar("SELECT pg_is_in_recovery()").fetch_one(&mut *connection).await? {
         let place = place(&options.connection);
-        let message = format!("{place} is a standby, which takes no writes: name the primary");
+        let message = format!("{place} is a read-only standby: connect to the primary");
         problems.push(ConfigProblem::new("connection.url", message));
     }
     if options.is_exactly_once {
-        let wrong = wrong_with_offsets(connection, options).await?;
-        let advice = "or set tidemill.exactly.once=false, with which rows may be written twice";
+        let wrong = offsets_table_problem(connection, options).await?;
+        let advice = "or set tidemill.exactly.once=false, which allows duplicate rows";
         problems.extend(
             wrong.map(|wrong| ConfigProblem::new("tidemill.exactly.once", format!("{wrong}; {advice}"))),
         );
     }
     for topic in topics {
-        // A name that depends on the record is known when there is one.
+        // A table name that depends on the record cannot be checked in advance.
         let Ok(text) = options.tables.text(topic, |_| None) else { continue };
         let wrong = match options.tables.parse(&text) {
-            Ok(table) => wrong_with(connection, options, &table).await?,
-            Err(problem) => Some(format!("There is no table: {problem}")),
+            Ok(table) => table_problem(connection, options, &table).await?,
+            Err(problem) => Some(format!("invalid table name: {problem}")),
         };
-        problems.extend(wrong.map(|wrong| ConfigProblem::new("topics", format!("Topic {topic}: {wrong}"))));
+        problems.extend(wrong.map(|wrong| ConfigProblem::new("topics", format!("topic {topic}: {wrong}"))));
     }
     Ok(problems)
 }
 
-async fn wrong_with_offsets(
+async fn offsets_table_problem(
     connection: &mut PgConnection,
     options: &Options,
 ) -> Result<Option<String>, sqlx::Error> {
     const IS_OWNER: &str = "SELECT pg_has_role(relowner, 'USAGE') FROM pg_class WHERE oid = to_regclass($1)";
     let table = TableName { schema: None, table: offsets::TABLE.to_owned() };
-    match offsets::has_present_form(connection).await? {
+    match offsets::has_current_layout(connection).await? {
         None => cannot_create(connection, options, &table).await,
         Some(true) => lacks_privileges(connection, options, &table, &["SELECT", "INSERT", "UPDATE"]).await,
         Some(false) => {
             let is_owner: bool =
                 sqlx::query_scalar(IS_OWNER).bind(offsets::TABLE).fetch_one(connection).await?;
             let wrong =
-                || format!("Table {table} has an earlier form: have its owner run {}", offsets::MIGRATE);
+                || format!("table {table} has an outdated layout: have its owner run {}", offsets::MIGRATE);
             Ok((!is_owner).then(wrong))
         }
     }
 }
 
-async fn wrong_with(
+async fn table_problem(
     connection: &mut PgConnection,
     options: &Options,
     table: &TableName,
@@ -92,11 +93,11 @@ async fn wrong_with(
         }
         let fix = match other_case(connection, table).await? {
             Some(other) => {
-                format!("there is {other}, whose name differs in case: change the format of the name")
+                format!("found {other}, whose name differs in case; adjust the table name format")
             }
             None => "create it, or set auto.create=true (schema.evolution=basic)".to_owned(),
         };
-        return Ok(Some(format!("There is no table {table}: {fix}")));
+        return Ok(Some(format!("table {table} does not exist: {fix}")));
     };
     let mut needed = match options.write {
         WriteMode::Insert => vec!["INSERT"],
@@ -117,13 +118,13 @@ async fn wrong_with(
     if let Some(field) = options.key_fields.iter().find(is_missing).filter(|_| !options.adds_columns) {
         let fix = "add it, or set auto.evolve=true (schema.evolution=basic)";
         return Ok(Some(format!(
-            "Table {table} has no column {field}, which is to be part of the key: {fix}"
+            "table {table} lacks the primary key column {field}: {fix}"
         )));
     }
     if options.write == WriteMode::Upsert { lacks_key(connection, options, &found).await } else { Ok(None) }
 }
 
-/// Looks for the only table whose name differs in case alone.
+/// Finds a table whose name differs only in case, if there is exactly one.
 async fn other_case(connection: &mut PgConnection, table: &TableName) -> Result<Option<String>, sqlx::Error> {
     const ALIKE: &str = "
         SELECT quote_ident(nspname) || '.' || quote_ident(relname) FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
@@ -151,13 +152,13 @@ async fn cannot_create(
                 quoted(&schema),
                 quoted(options.connection.get_username())
             );
-            Some(format!("Table {table} cannot be created: {fix}"))
+            Some(format!("no privilege to create table {table}: {fix}"))
         }
         (None, Some(schema)) => {
-            Some(format!("There is no schema for table {table}: CREATE SCHEMA {}", quoted(schema)))
+            Some(format!("the schema of table {table} does not exist: CREATE SCHEMA {}", quoted(schema)))
         }
         (None, None) => {
-            Some(format!("There is no schema for table {table}: set currentSchema in connection.url"))
+            Some(format!("no default schema for table {table}: set currentSchema in connection.url"))
         }
     })
 }
@@ -174,10 +175,10 @@ async fn lacks_privileges(
     let missing = missing.fetch_all(connection).await?.join(", ");
     let user = quoted(options.connection.get_username());
     Ok((!missing.is_empty())
-        .then(|| format!("User {user} may not write {table}: GRANT {missing} ON {table} TO {user}")))
+        .then(|| format!("user {user} cannot write to {table}: GRANT {missing} ON {table} TO {user}")))
 }
 
-/// An upsert needs a unique index on just the columns of its key.
+/// An upsert needs a unique index on exactly its key columns.
 async fn lacks_key(
     connection: &mut PgConnection,
     options: &Options,
@@ -195,7 +196,7 @@ async fn lacks_key(
         None => options.tables.cased(field).into_owned(),
     };
     let key: Vec<String> = options.key_fields.iter().map(column).collect();
-    // Which fields the key of a record has is not known yet.
+    // Without `pk.fields` the key columns are not known yet, so any unique index passes.
     let is_key = |index: &Vec<String>| {
         key.is_empty() || (index.len() == key.len() && index.iter().all(|column| key.contains(column)))
     };
@@ -205,7 +206,7 @@ async fn lacks_key(
         key.iter().map(|column| quoted(column)).collect::<Vec<_>>().join(", ")
     };
     let wrong = || {
-        format!("Table {name} has no primary key for upserts: ALTER TABLE {name} ADD PRIMARY KEY ({columns})")
+        format!("table {name} has no primary key for upserts: ALTER TABLE {name} ADD PRIMARY KEY ({columns})")
     };
     Ok((!indexes.iter().any(is_key)).then(wrong))
 }

@@ -1,15 +1,15 @@
-//! The two forms in which a row lies in the text of its batch.
+//! The two row encodings in a batch's buffer.
 //!
 //! ```text
-//! a line, as COPY takes it:          7 TAB a\tb TAB \N LF
-//! counted, for arrays as parameters: 1 "7" 3 "a<tab>b" NULL     (lengths of 8 bytes; all bits are set for null)
+//! a line, for COPY:                      7 TAB a\tb TAB \N LF
+//! length-prefixed, for array parameters: 1 "7" 3 "a<tab>b" NULL     (8-byte lengths; all bits set for null)
 //! ```
 
 use std::str;
 
 const NULL: [u8; 8] = [0xff; 8];
 
-/// Puts a backslash before each byte from `start` on that has another form there.
+/// From `start` on, replaces each byte that `form` maps by a backslash and the mapped byte.
 pub(super) fn escape(text: &mut Vec<u8>, start: usize, form: impl Fn(u8) -> Option<u8>) {
     let Some(first) = text[start..].iter().position(|byte| form(*byte).is_some()) else { return };
     for byte in text.split_off(start + first) {
@@ -20,7 +20,7 @@ pub(super) fn escape(text: &mut Vec<u8>, start: usize, form: impl Fn(u8) -> Opti
     }
 }
 
-/// Adds a value to a line. `write` writes it, or says that it is null.
+/// Appends a value to a `COPY` line. `write` encodes the value, or returns false for null.
 pub(super) fn add_to_line<E>(
     text: &mut Vec<u8>,
     write: impl FnOnce(&mut Vec<u8>) -> Result<bool, E>,
@@ -41,15 +41,15 @@ pub(super) fn add_to_line<E>(
     Ok(())
 }
 
-/// Ends a line that has a value.
+/// Terminates a line that has at least one value.
 pub(super) fn end_line(text: &mut [u8]) {
     if let Some(last) = text.last_mut() {
         *last = b'\n';
     }
 }
 
-/// Adds a counted value. `write` writes it, or says that it is null.
-pub(super) fn add_counted<E>(
+/// Appends a length-prefixed value. `write` encodes the value, or returns false for null.
+pub(super) fn add_length_prefixed<E>(
     text: &mut Vec<u8>,
     write: impl FnOnce(&mut Vec<u8>) -> Result<bool, E>,
 ) -> Result<(), E> {
@@ -63,8 +63,8 @@ pub(super) fn add_counted<E>(
     Ok(())
 }
 
-/// Takes the next value from a row of counted ones.
-pub(super) fn take_counted<'a>(row: &mut &'a [u8]) -> Option<&'a str> {
+/// Removes the next length-prefixed value from a row.
+pub(super) fn take_length_prefixed<'a>(row: &mut &'a [u8]) -> Option<&'a str> {
     let (length, rest) = row.split_first_chunk().expect("a row has a value for each column");
     *row = rest;
     if *length == NULL {
@@ -72,7 +72,7 @@ pub(super) fn take_counted<'a>(row: &mut &'a [u8]) -> Option<&'a str> {
     }
     let value;
     (value, *row) = rest.split_at(usize::from_ne_bytes(*length));
-    Some(str::from_utf8(value).expect("all values are written as texts"))
+    Some(str::from_utf8(value).expect("values are encoded as UTF-8"))
 }
 
 #[cfg(test)]
@@ -95,17 +95,17 @@ mod tests {
     }
 
     #[test]
-    fn a_row_is_a_line_whatever_is_in_it() {
+    fn copy_lines_escape_special_characters() {
         let mut text = row(|text, value| add_to_line(text, |text| write(text, value)));
         end_line(&mut text);
         assert_eq!(String::from_utf8(text).unwrap(), "a\\tb\\\\\\n\t\\N\t\t\\\\N\n");
     }
 
     #[test]
-    fn counted_values_come_back_as_they_were() {
-        let text = row(|text, value| add_counted(text, |text| write(text, value)));
+    fn length_prefixed_values_round_trip() {
+        let text = row(|text, value| add_length_prefixed(text, |text| write(text, value)));
         let mut rest = text.as_slice();
-        assert_eq!(VALUES.map(|_| take_counted(&mut rest)), VALUES);
+        assert_eq!(VALUES.map(|_| take_length_prefixed(&mut rest)), VALUES);
         assert!(rest.is_empty());
     }
 }

@@ -1,12 +1,12 @@
-//! The SQL for records that have the same fields, and what it takes of each.
+//! Generates the SQL statement for records with the same operation and fields, and encodes their rows for it.
 
 use std::fmt::Write as _;
 
-use super::column_text::{ColumnKind, Unfit, write_value};
+use super::column_text::{ColumnKind, EncodeError, write_value};
 use super::event::{Event, Operation};
 use super::evolution::ComparedFields;
 use super::options::{Deletes, Options, WriteMode};
-use super::row_text::{add_counted, add_to_line, end_line};
+use super::row_text::{add_length_prefixed, add_to_line, end_line};
 use super::table::{Column, Coupling, Table};
 use super::table_name::TableName;
 use crate::postgres::connection::quoted;
@@ -14,7 +14,8 @@ use crate::postgres::connection::quoted;
 /// What a statement does with its rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Action {
-    /// Inserts them by the fastest way. Nothing else changes rows of such a table, unless it is emptied.
+    /// `COPY`, the fastest insert. Used only if the sink does not otherwise change the table, except by
+    /// truncating it.
     Copy,
     Insert,
     Upsert,
@@ -23,22 +24,22 @@ pub(super) enum Action {
     PartialUpsert,
     Update,
     Delete,
-    /// Takes none.
+    /// Has no rows.
     Truncate,
 }
 
 /// Which rows of a statement can be executed together with the same effect as one by one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Batching {
-    /// Any; rows of different keys may also change places.
+    /// Any rows. Rows with different keys may also be reordered.
     Free,
     /// Consecutive rows of different keys.
     Consecutive,
-    /// None.
+    /// One row per execution.
     Single,
 }
 
-/// The description of a table from which a statement was written.
+/// The table definition from which a statement was generated.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Basis {
     pub(super) name: TableName,
@@ -47,7 +48,7 @@ pub(super) struct Basis {
 }
 
 impl Basis {
-    /// Says whether the statement is still right for the table as it is now.
+    /// Returns whether the statement is still valid for the table's current definition.
     pub(super) fn holds_for(&self, table: &Table) -> bool {
         let is_same = |old: &Column| {
             table.columns.iter().any(|new| (&new.name, &new.type_name) == (&old.name, &old.type_name))
@@ -56,14 +57,14 @@ impl Basis {
     }
 }
 
-/// See the module.
+/// A generated statement and the record shape that it applies to.
 #[derive(Debug, PartialEq)]
 pub(super) struct Statement {
-    /// The table as SQL has it.
+    /// The quoted table name.
     pub(super) table: String,
     pub(super) action: Action,
     pub(super) sql: String,
-    /// So many values a row has.
+    /// Number of values per row.
     pub(super) columns: usize,
     pub(super) batching: Batching,
     /// The table's name and the parts of its description that the SQL relies on.
@@ -71,14 +72,14 @@ pub(super) struct Statement {
     is_partial: bool,
     compared: ComparedFields,
     operation: Operation,
-    /// So many fields are the key.
+    /// Number of key fields.
     keys: usize,
-    /// Of each field its name and its column's kind; nothing for a column that the database works out.
+    /// Each field's name and column kind. The kind is `None` for a generated column.
     fields: Vec<(String, Option<ColumnKind>)>,
 }
 
 impl Statement {
-    /// Writes the statement for events like this one, all of whose fields have columns.
+    /// Generates the statement for events shaped like this one. Every field must have a column.
     pub(super) fn new(table: &Table, event: &Event<'_>, options: &Options) -> Self {
         let is_written = |index: usize, column: &&Column| index < event.keys || !column.is_generated;
         let found = event.fields.iter().enumerate().map(|(index, field)| {
@@ -143,7 +144,7 @@ impl Statement {
         }
     }
 
-    /// Makes one to plan with.
+    /// Creates a stub for planner tests.
     #[cfg(test)]
     pub(super) fn of_action(action: Action) -> Self {
         let (table, sql, operation) = (String::new(), String::new(), Operation::Write);
@@ -162,7 +163,7 @@ impl Statement {
         }
     }
 
-    /// Says whether it is the one for an event of its table.
+    /// Returns whether this statement applies to an event for its table.
     pub(super) fn fits(&self, event: &Event<'_>) -> bool {
         self.operation == event.operation
             && self.keys == event.keys
@@ -172,9 +173,9 @@ impl Statement {
             && self.compared.cover(event)
     }
 
-    /// Writes the row of such an event, in the form that the action takes. Returns where its key ends: rows that are copied have
-    /// none. An error names the field.
-    pub(super) fn write_row(&self, event: &Event<'_>, text: &mut Vec<u8>) -> Result<usize, (String, Unfit)> {
+    /// Encodes an event's row for this statement's action, and returns the end of its key. `COPY` rows have
+    /// no key. An error names the field.
+    pub(super) fn write_row(&self, event: &Event<'_>, text: &mut Vec<u8>) -> Result<usize, (String, EncodeError)> {
         let mut key_end = text.len();
         for (index, ((name, kind), field)) in self.fields.iter().zip(&event.fields).enumerate() {
             let Some(kind) = kind else { continue };
@@ -184,7 +185,7 @@ impl Statement {
             if self.action == Action::Copy {
                 add_to_line(text, write)?;
             } else {
-                add_counted(text, write)?;
+                add_length_prefixed(text, write)?;
                 if index < self.keys {
                     key_end = text.len();
                 }
@@ -197,7 +198,7 @@ impl Statement {
     }
 }
 
-/// The parts of statements. Rows come as one array of texts for each column.
+/// Builds SQL fragments. Rows are passed as one text array per column.
 struct Sql<'a> {
     table: &'a str,
     columns: &'a [&'a Column],
@@ -218,7 +219,7 @@ impl Sql<'_> {
         Self::list(self.columns, ", ", |_, column| format!("{prefix}{}", quoted(&column.name)))
     }
 
-    /// The rows, with the names and types of their columns.
+    /// A subquery that yields the rows, with column names and types.
     fn rows(&self) -> String {
         let values = Self::list(self.columns, ", ", |index, column| {
             format!("c{index}::{} AS {}", column.type_name, quoted(&column.name))
@@ -262,7 +263,7 @@ impl Sql<'_> {
         if self.updatable().is_empty() {
             sql.push_str("NOTHING");
         } else {
-            write!(sql, "UPDATE SET {}", self.assignments("EXCLUDED")).expect("a string takes everything");
+            write!(sql, "UPDATE SET {}", self.assignments("EXCLUDED")).expect("writing to a String cannot fail");
         }
         sql
     }
@@ -277,7 +278,8 @@ impl Sql<'_> {
         )
     }
 
-    /// An upsert checks what a new row must have before it looks for the old one. Rows without such a value are updated first.
+    /// `ON CONFLICT` checks `NOT NULL` before it looks for a conflict, so rows that lack a required column
+    /// are updated first.
     fn update_or_insert(&self) -> String {
         let keys =
             Self::list(&self.columns[..self.keys], ", ", |_, column| format!("t.{}", quoted(&column.name)));

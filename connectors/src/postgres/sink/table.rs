@@ -1,4 +1,4 @@
-//! A table as the database describes it.
+//! Reads the definition of a target table from the Postgres catalog.
 
 use sqlx::Connection;
 use sqlx::postgres::PgConnection;
@@ -10,24 +10,24 @@ use super::table_name::TableName;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Column {
     pub(super) name: String,
-    /// The type as SQL has it, without a length or a domain: a cast would cut off a value that is too long.
+    /// The base type without length or domain, since a cast to those would silently truncate long values.
     pub(super) type_name: String,
     pub(super) kind: ColumnKind,
-    /// The database works its value out.
+    /// `GENERATED ALWAYS AS (…)`.
     pub(super) is_generated: bool,
     /// `GENERATED ALWAYS AS IDENTITY`: it takes a value in an insert, but not in an update.
     pub(super) is_identity: bool,
-    /// A new row must have a value for it.
+    /// `NOT NULL`, without a default or identity.
     pub(super) is_required: bool,
     pub(super) is_not_null: bool,
 }
 
-/// See the module.
+/// The definition of a table or view.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Table {
     pub(super) name: TableName,
     pub(super) columns: Vec<Column>,
-    /// Views and tables whose rows are secured take no `COPY`.
+    /// False for views and for tables with row-level security, which do not support `COPY FROM`.
     pub(super) takes_copy: bool,
     pub(super) coupling: Coupling,
 }
@@ -69,7 +69,7 @@ const COLUMNS: &str = "
     ORDER BY number";
 
 impl Table {
-    /// Looks for a table.
+    /// Returns `None` if the table does not exist.
     pub(super) async fn read(
         connection: &mut PgConnection,
         name: &TableName,
@@ -120,7 +120,7 @@ impl Table {
         sqlx::query_scalar(VERSION).bind(name).fetch_one(connection).await
     }
 
-    /// Returns the column for a field: that of its name, or the only one whose name differs in case alone.
+    /// Returns the column for a field: the exact match, or else the only case-insensitive match.
     pub(super) fn column(&self, field: &str) -> Option<&Column> {
         let same = self.columns.iter().find(|column| column.name == field);
         same.or_else(|| {

@@ -1,4 +1,4 @@
-//! The way from a topic to a table.
+//! Derives the target table of a record from its topic (`table.name.format`, `topics.to.tables.mapping`).
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -6,15 +6,15 @@ use std::fmt;
 
 use crate::postgres::connection::quoted;
 
-/// Postgres cuts longer names off, without an error.
+/// Postgres silently truncates longer identifiers.
 const MAX_NAME_BYTES: usize = 63;
 
-/// Says whether Postgres keeps a name as it is.
+/// Returns whether Postgres accepts an identifier unchanged.
 pub(super) fn fits(name: &str) -> bool {
     name.len() <= MAX_NAME_BYTES && !name.contains('\0')
 }
 
-/// A table. It prints as SQL.
+/// A table name. `Display` writes it as quoted SQL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct TableName {
     pub(super) schema: Option<String>,
@@ -30,51 +30,51 @@ impl fmt::Display for TableName {
     }
 }
 
-/// Why a topic has no table.
+/// Why no table name can be derived.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum NameProblem {
-    #[error("the format of the table's name gives nothing for topic {topic}: set table.name.format")]
+    #[error("the table name for topic {topic} is empty: set table.name.format")]
     Empty { topic: String },
     #[error("topic {topic} is not in topics.to.tables.mapping")]
     NotMapped { topic: String },
     #[error(
-        "{name} names a database, {database}, and not only schema and table: set the format of the table's name, or change the \
-         topic with the transform RegexRouter"
+        "{name} names a database, {database}, other than the connected one: set table.name.format, or rename \
+         the topic with the transform RegexRouter"
     )]
     OtherDatabase { name: String, database: String },
     #[error(
-        "{name} has more than 63 bytes, and Postgres would cut it off, or the character NUL: set the format of the table's name"
+        "{name} is not a valid identifier because it exceeds 63 bytes or contains NUL: set table.name.format"
     )]
     TooLong { name: String },
-    #[error("the format of the table's name has ${{source.{field}}}, which the record does not have")]
+    #[error("the table name format uses ${{source.{field}}}, which the record does not have")]
     NoSource { field: String },
 }
 
-/// What `${topic}` stands for.
+/// How `${topic}` is expanded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TopicText {
-    /// Dots divide schema and table.
+    /// Dots separate schema and table.
     AsIs,
     /// Dots become `_`.
     WithoutDots,
-    /// Whatever is no letter, digit or `_` becomes `_`, in the whole name.
+    /// Every character other than letters, digits and `_` becomes `_`, in the whole name.
     Normal,
 }
 
-/// See the module.
+/// The rules for naming tables.
 #[derive(Debug, Clone)]
 pub(super) struct TableNames {
     pub(super) format: String,
     pub(super) by_topic: BTreeMap<String, String>,
     pub(super) topic: TopicText,
-    /// Otherwise names are written small, as SQL does with those that are not quoted.
+    /// If false, names are folded to lower case, like unquoted SQL identifiers.
     pub(super) keeps_case: bool,
-    /// The one that is connected to.
+    /// The connected database.
     pub(super) database: Option<String>,
 }
 
 impl TableNames {
-    /// Returns the text that names the table of a topic; `source` has the fields that Debezium says of a change's source.
+    /// Expands the table name for a topic. `source` looks up fields of a change event's `source` block.
     pub(super) fn text<'a>(
         &'a self,
         topic: &'a str,
@@ -110,7 +110,7 @@ impl TableNames {
         if text.is_empty() { Err(NameProblem::Empty { topic: topic.to_owned() }) } else { Ok(text.into()) }
     }
 
-    /// Reads such a text: `TABLE` or `SCHEMA.TABLE`, each in quotes or not.
+    /// Parses `TABLE` or `SCHEMA.TABLE`. Each part may be quoted.
     pub(super) fn parse(&self, text: &str) -> Result<TableName, NameProblem> {
         let mut parts = vec![String::new()];
         let mut is_quoted = false;
@@ -118,11 +118,11 @@ impl TableNames {
         while let Some(letter) = letters.next() {
             match letter {
                 '"' if is_quoted && letters.next_if_eq(&'"').is_some() => {
-                    parts.last_mut().expect("there is always one").push(letter);
+                    parts.last_mut().expect("parts is never empty").push(letter);
                 }
                 '"' => is_quoted = !is_quoted,
                 '.' if !is_quoted => parts.push(String::new()),
-                _ => parts.last_mut().expect("there is always one").push(letter),
+                _ => parts.last_mut().expect("parts is never empty").push(letter),
             }
         }
         let mut parts = parts.into_iter().map(|part| self.cased(&part).into_owned());
@@ -141,7 +141,7 @@ impl TableNames {
         }
     }
 
-    /// Returns a name as the database has it.
+    /// Applies the configured case folding.
     pub(super) fn cased<'a>(&self, name: &'a str) -> Cow<'a, str> {
         if self.keeps_case { name.into() } else { name.to_lowercase().into() }
     }
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_topic_names_its_table_as_the_format_says() {
+    fn table_names_follow_the_format() {
         for (format, topic, expected) in [
             ("${topic}", TopicText::AsIs, r#""public"."Orders""#),
             ("new.copy_${topic}", TopicText::WithoutDots, r#""new"."copy_public_Orders""#),

@@ -1,4 +1,5 @@
-//! What the worker runs: it begins to write whatever it is given at once, because nobody knows when more will come.
+//! The Postgres sink task. It starts writing records as soon as it receives them, without waiting for a full
+//! batch.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,25 +10,24 @@ use tidemill_connect_api::{
 
 use super::connector::Dialect;
 use super::database::Database;
-use super::preparation::Preparation;
+use super::batch_builder::BatchBuilder;
 use crate::postgres::connection::failure;
 
-/// See the module.
 pub(super) struct TableWriter {
     dialect: &'static Dialect,
-    /// There from the start on.
-    running: Option<Preparation>,
+    /// Set by `start`.
+    running: Option<BatchBuilder>,
 }
 
 impl TableWriter {
-    /// Makes a task that is not started.
+    /// Creates a task that has not been started.
     pub(super) fn new(dialect: &'static Dialect) -> Self {
         Self { dialect, running: None }
     }
 
-    /// Returns the database when everything is written.
+    /// Waits for all pending writes, then returns the database.
     async fn settled(&mut self) -> Result<&mut Database, ConnectorError> {
-        self.running.as_mut().expect("a task is started first").writer.settled().await
+        self.running.as_mut().expect("the task was started").writer.settled().await
     }
 }
 
@@ -38,7 +38,7 @@ impl SinkTask for TableWriter {
         errant: Arc<dyn ErrantRecords>,
     ) -> BoxFuture<'_, Result<(), ConnectorError>> {
         Box::pin(async move {
-            self.running = Some(Preparation::open(self.dialect, &context, errant).await?);
+            self.running = Some(BatchBuilder::open(self.dialect, &context, errant).await?);
             Ok(())
         })
     }
@@ -53,14 +53,18 @@ impl SinkTask for TableWriter {
             };
             let taken = offsets.take(connection, partitions).await;
             let taken = taken.map_err(|error| failure("read offsets from __connect_offsets", error))?;
-            tracing::info!(partitions = ?taken, "goes on where the database says, not the consumer group");
+            let offset = |(TopicPartition { topic, partition }, offset): (&TopicPartition, &i64)| {
+                format!("{topic}-{partition}:{offset}")
+            };
+            let offsets = taken.iter().map(offset).collect::<Vec<_>>().join(",");
+            tracing::info!(offsets, "resuming from the offsets stored in the database");
             Ok(taken)
         })
     }
 
     fn put(&mut self, records: Vec<Record>) -> BoxFuture<'_, Result<(), ConnectorError>> {
         Box::pin(
-            async move { self.running.as_mut().expect("records come after the start").put(&records).await },
+            async move { self.running.as_mut().expect("put is called after start").put(&records).await },
         )
     }
 
@@ -76,7 +80,7 @@ impl SinkTask for TableWriter {
         partitions: &'a [TopicPartition],
     ) -> BoxFuture<'a, Result<(), ConnectorError>> {
         Box::pin(async move {
-            // There may be something to write still if others have the partitions already: the offsets know that.
+            // Writes may still be pending after the partitions were reassigned. The epochs fence them.
             if let Some(offsets) = &mut self.settled().await?.offsets {
                 offsets.leave(partitions);
             }

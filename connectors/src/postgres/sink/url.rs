@@ -1,4 +1,4 @@
-//! Where the server is: a JDBC URL, or one of libpq's form.
+//! Parses `connection.url`, which is a JDBC or libpq URL.
 
 use reqwest::Url;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
@@ -8,10 +8,10 @@ use crate::postgres::connection::TlsFiles;
 
 const KEY: &str = "connection.url";
 
-/// Reads `connection.url`, `connection.password` and the user, who has another key in each dialect.
+/// Reads `connection.url`, `connection.password` and the dialect's key for the user.
 pub(super) fn options(user: &str, settings: &Settings) -> Result<PgConnectOptions, ConfigProblem> {
     let mut options = parse(settings.text(KEY)).map_err(|message| ConfigProblem::new(KEY, message))?;
-    // What the URL says counts only where the keys say nothing, as with a JDBC driver.
+    // The keys take precedence over the URL, as with a JDBC driver.
     if !settings.text(user).is_empty() {
         options = options.username(settings.text(user));
     }
@@ -37,34 +37,34 @@ fn parse(text: &str) -> Result<PgConnectOptions, String> {
     let text = text.strip_prefix("jdbc:").unwrap_or(text);
     let Some((scheme @ ("postgresql" | "postgres"), place)) = text.split_once(':') else {
         let scheme = text.split_once(':').map_or("no scheme", |(scheme, _)| scheme);
-        return Err(format!("This sink writes PostgreSQL, the URL has {scheme}: {EXPECTED}"));
+        return Err(format!("this sink supports only PostgreSQL, but the URL has {scheme}: {EXPECTED}"));
     };
-    // JDBC's short forms name the database alone.
+    // JDBC's short forms contain only the database name.
     let place = if place.starts_with("//") {
         place.to_owned()
     } else {
         format!("//localhost/{}", place.trim_matches('/'))
     };
     if place.trim_start_matches('/').split(['/', '?']).next().is_some_and(|hosts| hosts.contains(',')) {
-        return Err("Name one host, the primary: this sink does not look for it among several".to_owned());
+        return Err("multiple hosts are not supported: specify only the primary".to_owned());
     }
-    // Neither the URL nor what its parser says is shown: there may be a password in it.
-    let unreadable = || format!("The URL cannot be read: {EXPECTED}, with %XX for special characters");
+    // Neither the URL nor the parser's error is shown, because they may contain a password.
+    let unreadable = || format!("invalid URL: {EXPECTED}, with special characters percent-encoded");
     let mut url = Url::parse(&format!("{scheme}:{place}")).map_err(|_| unreadable())?;
     let mut parameters: Vec<(String, String)> = url.query_pairs().into_owned().collect();
-    // `sslmode` takes precedence over `ssl`, wherever it stands.
+    // `sslmode` takes precedence over `ssl`, in either order.
     parameters.sort_by_key(|(name, _)| name == "sslmode");
     url.set_query(None);
     let options: PgConnectOptions = url.as_str().parse().map_err(|_| unreadable())?;
-    // The sink reads no floats, and PgBouncer refuses this startup parameter.
+    // The sink reads no floats, and PgBouncer rejects this startup parameter.
     let options = options.extra_float_digits(None);
     parameters.into_iter().try_fold(options, |options, (name, value)| with_parameter(options, &name, &value))
 }
 
-/// Those of the JDBC driver that matter to the server, and those of libpq for TLS.
+/// Applies a JDBC driver parameter that affects the session, or a libpq TLS parameter.
 fn with_parameter(options: PgConnectOptions, name: &str, value: &str) -> Result<PgConnectOptions, String> {
     let ssl_mode = |mode: &str| {
-        mode.parse::<PgSslMode>().map_err(|_| format!("{mode} is no sslmode: use require or verify-full"))
+        mode.parse::<PgSslMode>().map_err(|_| format!("invalid sslmode {mode}: use require or verify-full"))
     };
     Ok(match name {
         "user" => options.username(value),
@@ -80,7 +80,7 @@ fn with_parameter(options: PgConnectOptions, name: &str, value: &str) -> Result<
         "ApplicationName" | "application_name" => options.application_name(value),
         "currentSchema" => options.options([("search_path", value)]),
         _ => {
-            tracing::debug!(name, "a parameter of connection.url has no effect");
+            tracing::debug!(name, "ignoring unsupported parameter of connection.url");
             options
         }
     })
@@ -110,12 +110,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_url_is_said_without_showing_it() {
+    fn url_errors_do_not_reveal_the_url() {
         for (url, expected) in [
             ("jdbc:mysql://root:secret@db/shop", "the URL has mysql"),
-            ("jdbc:postgresql://a:1,b:2/shop", "Name one host"),
-            ("jdbc:postgresql://ann:secret@db:port/shop", "cannot be read"),
-            ("jdbc:postgresql://db/shop?sslmode=maybe", "maybe is no sslmode"),
+            ("jdbc:postgresql://a:1,b:2/shop", "multiple hosts are not supported"),
+            ("jdbc:postgresql://ann:secret@db:port/shop", "invalid URL"),
+            ("jdbc:postgresql://db/shop?sslmode=maybe", "invalid sslmode maybe"),
         ] {
             let message = parse(url).unwrap_err();
             assert!(message.contains(expected) && !message.contains("secret"), "{message}");

@@ -1,5 +1,5 @@
-//! Writes batches behind the calls of the task: while the database works, the next are read and prepared. Those that come
-//! meanwhile are written together.
+//! Writes batches in a background task, so that the next records are consumed and encoded while the database
+//! works. Queued batches are merged into one transaction.
 
 use std::sync::Arc;
 
@@ -11,31 +11,32 @@ use tokio::task::JoinSet;
 use super::batch::Batch;
 use super::database::Database;
 
-/// So many batches wait at most.
+/// Capacity of the batch queue.
 const MAX_WAITING: usize = 16;
 
-/// See the module. Dropping it ends what it does.
+/// The handle to the background writes, which are aborted on drop.
 pub(super) struct Writer {
-    /// There while nothing is written, unless something could not be.
+    /// Present while idle. `None` during writes and after a failure.
     database: Option<Database>,
     writing: Option<Writing>,
     max_rows: usize,
     errant: Arc<dyn ErrantRecords>,
 }
 
-/// A task that has the database until there are no more batches.
+/// A background task that owns the database until its channel is closed.
 struct Writing {
     batches: mpsc::Sender<Batch>,
     task: JoinSet<Result<Database, ConnectorError>>,
 }
 
 impl Writer {
-    /// Begins to write transactions of `max_rows` records at most.
+    /// Creates a writer whose transactions hold at most `max_rows` records.
     pub(super) fn new(database: Database, max_rows: usize, errant: Arc<dyn ErrantRecords>) -> Self {
         Self { database: Some(database), writing: None, max_rows, errant }
     }
 
-    /// Takes a batch of `max_rows` records at most; waits while too many are there. An error may be that of any before it.
+    /// Queues a batch of at most `max_rows` records, waiting while the queue is full. An error may belong to
+    /// an earlier batch.
     pub(super) async fn write(&mut self, batch: Batch) -> Result<(), ConnectorError> {
         if batch.len() == 0 {
             return Ok(());
@@ -53,24 +54,24 @@ impl Writer {
         if is_taken { Ok(()) } else { self.settled().await.map(drop) }
     }
 
-    /// Returns the database when everything is written.
+    /// Waits for all pending writes, then returns the database.
     pub(super) async fn settled(&mut self) -> Result<&mut Database, ConnectorError> {
         if let Some(Writing { batches, mut task }) = self.writing.take() {
             drop(batches);
-            let ended = task.join_next().await.expect("it was started with one task");
+            let ended = task.join_next().await.expect("the set has one task");
             let ended = ended.unwrap_or_else(|panic| Err(ConnectorError::failed("write rows", panic)));
             self.database = Some(ended?);
         }
-        let gone = || ConnectorError::retriable("write any more", "an earlier error ended it");
+        let gone = || ConnectorError::retriable("write rows", "the writer stopped after an earlier error");
         self.database.as_mut().ok_or_else(gone)
     }
 
-    /// Ends the session when everything is written.
+    /// Waits for all pending writes and closes the connection.
     pub(super) async fn close(mut self) {
         if self.settled().await.is_ok()
             && let Some(Database { connection, .. }) = self.database
         {
-            // The server notices the end of the connection in any case.
+            // The server detects the disconnect even if this fails.
             drop(connection.close().await);
         }
     }

@@ -1,4 +1,5 @@
-//! What the server's catalog says about tables and types.
+//! Queries the Postgres system catalogs for the source: published tables, columns, keys, types and
+//! replication slots.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -17,48 +18,49 @@ use super::snapshot::window::SeenTransactions;
 use super::start_plan::Slot;
 use crate::postgres::connection::{failure, quoted};
 
-/// How long a slot is left alone that a session still has.
+/// Delay between attempts on a slot that is still active in another session.
 pub(super) const PAUSE: Duration = Duration::from_millis(100);
 
-/// See the module.
+/// A SQL connection with a cache of column types.
 pub(super) struct Catalog {
     pub(super) connection: PgConnection,
     types: ColumnTypes,
     placeholder: Placeholder,
-    /// Columns of which was said that records do not have them.
+    /// Columns already reported as omitted for their unsupported type.
     left_out: HashSet<String>,
 }
 
-/// A table that sends changes, or one whose partitions do.
+/// A table in the publication, or a partitioned ancestor of one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct PublishedTable {
     pub(super) name: TableName,
     pub(super) id: u32,
-    /// Whether its rows lie in partitions.
+    /// Whether it is a partitioned table.
     pub(super) is_partitioned: bool,
 }
 
 impl PublishedTable {
-    /// Returns what SQL has behind `FROM` for the rows. Tables that inherit send changes of their own; partitions are the table.
+    /// Returns the `FROM` item for the table. It includes partitions, but not inheritance children, which
+    /// publish their own changes.
     pub(super) fn rows(&self) -> String {
         let only = if self.is_partitioned { "" } else { "ONLY " };
         format!("{only}{}.{}", quoted(&self.name.schema), quoted(&self.name.table))
     }
 }
 
-/// What the catalog says about a column, beside its type.
+/// A column's name, type OID, type modifier, nullability and default expression.
 type Attributes = (String, i64, i32, bool, Option<String>);
 
 impl Catalog {
-    /// Reads over a connection that has the parameters of [`replication`](super::replication::connection).
+    /// Wraps a connection that has the session parameters of [`replication`](super::replication::connection).
     pub(super) async fn new(mut connection: PgConnection, options: &Options) -> Result<Self, ConnectorError> {
-        // How many digits money has behind the point depends on the country that the server is set to.
-        // Only Postgres 17 and later know transaction_timeout, so it cannot be a startup parameter.
+        // The scale of `money` depends on the server's `lc_monetary`. `transaction_timeout` exists only from
+        // Postgres 17, so it cannot be a startup parameter.
         const SQL: &str = "SELECT scale('1'::money::numeric), \
              (SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout')";
         let query = sqlx::query_scalar::<_, i32>(SQL);
         let scale = query.fetch_one(&mut connection).await;
-        let scale = scale.map_err(|error| failure("ask the server how it writes money", error))?;
+        let scale = scale.map_err(|error| failure("read the scale of the money type", error))?;
         let types = ColumnTypes {
             representation: options.representation.clone(),
             server_money_scale: scale.unsigned_abs(),
@@ -68,7 +70,7 @@ impl Catalog {
         Ok(Self { connection, types, placeholder, left_out: HashSet::new() })
     }
 
-    /// Returns the tables that send changes and are to be read, in order.
+    /// Returns the published tables that pass the filters, in snapshot order.
     pub(super) async fn published_tables(
         &mut self,
         options: &Options,
@@ -76,7 +78,7 @@ impl Catalog {
         self.tables(options, false).await
     }
 
-    /// Returns the tables whose rows a snapshot has, in order: also those whose partitions send changes in their stead.
+    /// Returns the tables to snapshot, in order: the published tables and their partitioned ancestors.
     pub(super) async fn snapshot_tables(
         &mut self,
         options: &Options,
@@ -87,7 +89,7 @@ impl Catalog {
     async fn tables(
         &mut self,
         options: &Options,
-        has_wholes: bool,
+        includes_ancestors: bool,
     ) -> Result<Vec<PublishedTable>, ConnectorError> {
         const SQL: &str = "SELECT DISTINCT c.oid::int8, n.nspname::text, c.relname::text, c.relkind = 'p' \
              FROM pg_publication_tables p JOIN pg_namespace s ON s.nspname = p.schemaname \
@@ -96,9 +98,9 @@ impl Catalog {
              JOIN pg_class c ON c.oid = read.id JOIN pg_namespace n ON n.oid = c.relnamespace \
              WHERE p.pubname = $1";
         let query = sqlx::query_as::<_, (i64, String, String, bool)>(SQL);
-        let query = query.bind(&options.publication.name).bind(has_wholes);
+        let query = query.bind(&options.publication.name).bind(includes_ancestors);
         let rows = query.fetch_all(&mut self.connection).await;
-        let rows = rows.map_err(|error| failure("read which tables send changes", error))?;
+        let rows = rows.map_err(|error| failure("list the published tables", error))?;
         let table = |(id, schema, table, is_partitioned)| {
             let name = TableName { schema, table };
             let is_read = options.selection.has_table(&name) && !options.selection.is_signal_table(&name);
@@ -110,8 +112,8 @@ impl Catalog {
         Ok(tables)
     }
 
-    /// Finds the files of tables, with those of partitions and of tables that inherit. Foreign tables send no changes and
-    /// are left out, as are tables without files.
+    /// Finds the heap files of tables, including those of partitions and inheritance children. Foreign
+    /// tables, which publish no changes, and tables without storage are omitted.
     pub(super) async fn stored_tables(
         &mut self,
         tables: Vec<PublishedTable>,
@@ -128,12 +130,12 @@ impl Catalog {
         type Row = (i64, i64, String, String, i64, i64, bool);
         let ids: Vec<i64> = tables.iter().map(|table| table.id.into()).collect();
         let rows = sqlx::query_as::<_, Row>(SQL).bind(ids).fetch_all(&mut self.connection).await;
-        let rows = rows.map_err(|error| failure("look for the files of tables", error))?;
+        let rows = rows.map_err(|error| failure("read the storage details of tables", error))?;
         let mut files: HashMap<u32, Vec<TableFile>> = HashMap::new();
-        for (table, relation, schema, name, id, blocks, has_long_values) in rows {
+        for (table, relation, schema, name, id, blocks, has_toast) in rows {
             let name = TableName { schema, table: name };
             let (relation, blocks) = (object_id(relation), blocks.cast_unsigned());
-            let file = TableFile { name, relation, id, blocks, has_long_values };
+            let file = TableFile { name, relation, id, blocks, has_toast };
             files.entry(object_id(table)).or_default().push(file);
         }
         let stored =
@@ -169,14 +171,15 @@ impl Catalog {
         Ok(tables.iter().filter_map(statement).collect())
     }
 
-    /// Says whether a table has got another file since the snapshot that is read from: a snapshot sees none of its rows then.
+    /// Returns whether a table was rewritten since the current snapshot was taken. The snapshot then sees
+    /// none of its rows.
     pub(super) async fn is_rewritten(&mut self, relation: u32) -> Result<bool, ConnectorError> {
-        // The function knows the file of now, the table of the catalog that of the snapshot.
+        // The function returns the current filenode, and `pg_class` the one as of the snapshot.
         const SQL: &str = "SELECT relfilenode <> coalesce(pg_relation_filenode(oid), 0) \
              FROM pg_class WHERE oid = $1::oid";
         let query = sqlx::query_scalar(SQL).bind(i64::from(relation)).fetch_optional(&mut self.connection);
         let is_rewritten: Option<bool> =
-            query.await.map_err(|error| failure("ask whether a table was rewritten", error))?;
+            query.await.map_err(|error| failure("check whether a table was rewritten", error))?;
         Ok(is_rewritten.unwrap_or(true))
     }
 
@@ -191,7 +194,7 @@ impl Catalog {
             let snapshot = sqlx::query_scalar::<_, String>("SELECT pg_current_snapshot()::text")
                 .fetch_one(&mut self.connection)
                 .await;
-            let snapshot = snapshot.map_err(|error| failure("ask which transactions are visible", error))?;
+            let snapshot = snapshot.map_err(|error| failure("read the current transaction snapshot", error))?;
             if SeenTransactions::read(&snapshot).zip(transaction).is_none_or(|(seen, id)| seen.has(id)) {
                 break;
             }
@@ -200,10 +203,10 @@ impl Catalog {
         Ok(())
     }
 
-    /// Says whether the server only repeats what another writes.
+    /// Returns whether the server is in recovery.
     pub(super) async fn is_standby(&mut self) -> Result<bool, ConnectorError> {
         let query = sqlx::query_scalar("SELECT pg_is_in_recovery()").fetch_one(&mut self.connection);
-        query.await.map_err(|error| failure("ask whether the server is a standby", error))
+        query.await.map_err(|error| failure("check whether the server is a standby", error))
     }
 
     /// Returns the columns of the primary key, if a table has one.
@@ -227,19 +230,19 @@ impl Catalog {
              FROM pg_replication_slots WHERE slot_name = $1 AND slot_type = 'logical'";
         type Row = (Option<i64>, Option<bool>, Option<i64>, Option<i64>, bool);
         let slot = sqlx::query_as::<_, Row>(SQL).bind(name).fetch_optional(&mut self.connection).await;
-        let slot = slot.map_err(|error| failure(format!("look for the replication slot {name}"), error))?;
+        let slot = slot.map_err(|error| failure(format!("look up the replication slot {name}"), error))?;
         let lsn = |lsn: Option<i64>| lsn.unwrap_or_default().cast_unsigned();
         Ok(slot.map(|(confirmed, is_lost, end, restart, is_active)| Slot {
             confirmed_lsn: lsn(confirmed),
             is_lost: is_lost.unwrap_or_default(),
             end_lsn: lsn(end),
-            // A slot that is lost keeps nothing.
+            // An invalidated slot retains no WAL.
             kept_bytes: lsn(end).saturating_sub(lsn(restart.or(end))),
             is_active,
         }))
     }
 
-    /// Drops a slot. The session that had it may need a moment to let it go.
+    /// Drops a slot, retrying while the previous session releases it.
     pub(super) async fn drop_slot(&mut self, name: &str) -> Result<(), sqlx::Error> {
         const ATTEMPTS: usize = 30;
         const SQL: &str =
@@ -253,7 +256,8 @@ impl Catalog {
         sqlx::query(SQL).bind(name).execute(&mut self.connection).await.map(drop)
     }
 
-    /// Works out what becomes of the rows of a table that replication describes: that is how it was when they were written.
+    /// Builds the schemas and converters for a pgoutput `Relation` message, which describes the table at the
+    /// time of the change.
     pub(super) async fn table_of_relation(
         &mut self,
         relation: Relation,
@@ -267,7 +271,7 @@ impl Catalog {
             .map(|column| (column.0.clone(), column))
             .collect();
         let column = |RelationColumn { name, type_id, type_modifier, .. }| {
-            // A column that is gone by now may have had nulls.
+            // A column that has since been dropped may have been nullable.
             let (is_nullable, default) =
                 known.remove(&name).map_or((true, None), |(.., is_nullable, default)| (is_nullable, default));
             ColumnDefinition { name, type_id, type_modifier, is_nullable, default }
@@ -286,15 +290,15 @@ impl Catalog {
         self.define(TableDefinition { name, columns, key }, options).await
     }
 
-    /// Works out what becomes of the rows that a table has now. Returns its columns too, as they are read, those that are computed
-    /// only if asked for.
-    pub(super) async fn table_as_it_is(
+    /// Builds the schemas and converters for a table's current definition. Also returns the names of the
+    /// columns to select, which include generated columns only on request.
+    pub(super) async fn current_table(
         &mut self,
         published: &PublishedTable,
         options: &Options,
-        has_computed: bool,
+        includes_generated: bool,
     ) -> Result<(Table, Vec<String>), ConnectorError> {
-        let mut columns = self.columns(&published.name, published.id, has_computed).await?;
+        let mut columns = self.columns(&published.name, published.id, includes_generated).await?;
         let listed = publication::restriction(&mut self.connection, options, &published.name).await?.columns;
         let key = self.key(&published.name, published.id).await?;
         columns.retain(|(name, ..)| {
@@ -319,19 +323,19 @@ impl Catalog {
         definition: TableDefinition,
         options: &Options,
     ) -> Result<Table, ConnectorError> {
-        self.learn_types(definition.columns.iter().map(|column| column.type_id).collect()).await?;
-        self.tell_left_out(&definition.name, &definition.columns, options);
+        self.load_types(definition.columns.iter().map(|column| column.type_id).collect()).await?;
+        self.warn_about_omitted_columns(&definition.name, &definition.columns, options);
         Ok(Table::new(definition, &self.types, options, &self.placeholder))
     }
 
     /// Returns the name of each type; `None` for a type that records omit.
     pub(super) async fn type_names(&mut self, ids: Vec<u32>) -> Result<Vec<Option<String>>, ConnectorError> {
-        self.learn_types(ids.clone()).await?;
+        self.load_types(ids.clone()).await?;
         Ok(ids.into_iter().map(|id| self.types.resolve(id, -1).map(|found| found.name)).collect())
     }
 
-    /// Says once which columns are wanted that records do not have, because there is no type for them.
-    fn tell_left_out(&mut self, table: &TableName, columns: &[ColumnDefinition], options: &Options) {
+    /// Warns once for each selected column that is omitted for its unsupported type.
+    fn warn_about_omitted_columns(&mut self, table: &TableName, columns: &[ColumnDefinition], options: &Options) {
         for ColumnDefinition { name, type_id, type_modifier, .. } in columns {
             let has_type = self.types.resolve(*type_id, *type_modifier).is_some();
             let column = format!("{table}.{name}");
@@ -340,25 +344,26 @@ impl Catalog {
                 let kind = self.types.known.get(type_id).map_or("?", |known| known.name.as_str());
                 tracing::warn!(
                     column,
-                    "records have no type for {kind}: the column is left out, unless include.unknown.datatypes=true"
+                    "omitting a column of unsupported type {kind}; set include.unknown.datatypes=true to \
+                     include it"
                 );
             }
         }
     }
 
-    /// Returns the columns of a table. Replication does not send those that are computed.
+    /// Returns the columns of a table. Generated columns, which replication does not send, are optional.
     async fn columns(
         &mut self,
         table: &TableName,
         id: u32,
-        has_computed: bool,
+        includes_generated: bool,
     ) -> Result<Vec<Attributes>, ConnectorError> {
         const SQL: &str = "SELECT a.attname::text, a.atttypid::int8, a.atttypmod, NOT a.attnotnull, \
              CASE a.attgenerated WHEN '' THEN pg_get_expr(d.adbin, d.adrelid) END FROM pg_attribute a \
              LEFT JOIN pg_attrdef d ON d.adrelid = a.attrelid AND d.adnum = a.attnum \
              WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped \
              AND (a.attgenerated = '' OR $2) ORDER BY a.attnum";
-        let query = sqlx::query_as::<_, Attributes>(SQL).bind(i64::from(id)).bind(has_computed);
+        let query = sqlx::query_as::<_, Attributes>(SQL).bind(i64::from(id)).bind(includes_generated);
         let columns = query.fetch_all(&mut self.connection).await;
         columns.map_err(|error| failure(format!("read the columns of {table}"), error))
     }
@@ -384,9 +389,9 @@ impl Catalog {
             .map_err(|error| failure(format!("read the key of {table}"), error))
     }
 
-    /// Asks for types that are not known, and for those that they are made of. Enums are asked for each time: they grow, also within
-    /// others.
-    async fn learn_types(&mut self, ids: Vec<u32>) -> Result<(), ConnectorError> {
+    /// Loads unknown types with their element and base types. Enums, arrays and domains are reloaded each
+    /// time, because an enum can gain labels.
+    async fn load_types(&mut self, ids: Vec<u32>) -> Result<(), ConnectorError> {
         const SQL: &str = "WITH RECURSIVE needed(id) AS ( \
                SELECT unnest($1::int8[])::oid UNION \
                SELECT unnest(ARRAY[t.typelem, t.typbasetype]) FROM needed JOIN pg_type t ON t.oid = needed.id) \
@@ -409,7 +414,7 @@ impl Catalog {
             let kind = match kind.as_str() {
                 "e" => TypeKind::Enum(labels),
                 "d" => TypeKind::Domain { base: object_id(base), modifier },
-                // Vectors of the catalog are written without braces.
+                // The catalog's vector types are written without braces.
                 "b" if is_array && !["int2vector", "oidvector"].contains(&&*name) => {
                     let delimiter = delimiter.chars().next().unwrap_or(',');
                     TypeKind::Array { element: object_id(element), delimiter }
@@ -423,7 +428,7 @@ impl Catalog {
     }
 }
 
-/// Numbers of the catalog have 32 bits without a sign, which SQL has no type for.
+/// OIDs are unsigned 32-bit integers, so queries return them as `int8`.
 fn object_id(id: i64) -> u32 {
     u32::try_from(id).unwrap_or_default()
 }

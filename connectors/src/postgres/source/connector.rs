@@ -1,4 +1,4 @@
-//! The source as the worker sees it: it takes the configurations of Debezium's connector.
+//! The Postgres source connector: its keys, validation and task creation.
 
 use tidemill_connect_api::{BoxFuture, Config, ConfigKey, ConfigProblem, Connector, Settings, Task};
 
@@ -9,7 +9,8 @@ use super::preflight::preview::Preview;
 use super::preflight::server_checks;
 use super::task::DatabaseReader;
 
-/// See the module.
+/// A change data capture source for PostgreSQL, compatible with the configuration and events of Debezium's
+/// `PostgresConnector`.
 #[derive(Debug, Clone, Copy)]
 pub struct PostgresSource;
 

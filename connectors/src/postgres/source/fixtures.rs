@@ -1,4 +1,4 @@
-//! Types and tables for the tests of this folder.
+//! Settings, types and tables for the unit tests of the Postgres source.
 
 use tidemill_connect_api::{Config, Settings};
 
@@ -9,10 +9,10 @@ use super::config::options::Options;
 use super::config::selection::TableName;
 use super::events::table::{ColumnDefinition, Table, TableDefinition};
 
-/// The number of an enum with the labels `sad` and `happy`.
+/// The OID of an enum with the labels `sad` and `happy`.
 pub(super) const MOOD: u32 = 20_000;
 
-/// Returns a configuration with these keys beside those that it needs.
+/// Returns settings with the required keys plus `pairs`.
 pub(super) fn settings(pairs: &[(&str, &str)]) -> Settings {
     let required = ["database.hostname", "database.user", "database.dbname", "topic.prefix"];
     let pairs = required.map(|key| (key, "x")).into_iter().chain(pairs.iter().copied());
@@ -20,7 +20,7 @@ pub(super) fn settings(pairs: &[(&str, &str)]) -> Settings {
     Settings::read(KEYS, &config).unwrap()
 }
 
-/// Returns a table of columns that may be null, each with its type's number in Postgres. The first is the key if `has_key`.
+/// Returns a table of nullable columns with the given type OIDs. The first is the key if `has_key`.
 pub(super) fn table(columns: &[(&str, u32)], has_key: bool, options: &Options) -> Table {
     let column = |(name, type_id): &(&str, u32)| ColumnDefinition {
         name: (*name).to_owned(),
@@ -37,7 +37,7 @@ pub(super) fn table(columns: &[(&str, u32)], has_key: bool, options: &Options) -
     Table::new(definition, &types(), options, &tidemill_connect_api::Placeholder::new("?"))
 }
 
-/// Returns types with their numbers in Postgres, with Debezium's defaults.
+/// Returns common types by OID, with Debezium's default representation.
 pub(super) fn types() -> ColumnTypes {
     let base = |(id, name): (u32, &str)| (id, PostgresType { name: name.to_owned(), kind: TypeKind::Base });
     let known = [(16, "bool"), (20, "int8"), (23, "int4"), (25, "text"), (1700, "numeric"), (790, "money")];

@@ -1,17 +1,18 @@
-//! How far the source has come: what is stored with the records. A place lies always between two transactions.
+//! The source offset of the Postgres source. Its LSN is always on a transaction boundary.
 //!
 //! ```text
 //! partition {"server":"PREFIX"}
-//! offset    {"lsn":26523304,"lsn_commit":26523304,"lsn_proc":26523304}                                     changes
+//! offset    {"lsn":26523304,"lsn_commit":26523304,"lsn_proc":26523304}                   streaming
 //!           {"lsn":…, "snapshot":"INITIAL","snapshot_completed":false,
 //!            "snapshot_schema":"public","snapshot_table":"orders","snapshot_block":4096,"snapshot_file":16391,
-//!            "snapshot_xmin":742}                                                                       rows
+//!            "snapshot_xmin":742}                                                        snapshot
 //!           {"lsn":…, "incremental_snapshot_collections":"[…]","incremental_snapshot_last_key":["17"],
-//!            "incremental_snapshot_end_key":["99"]}                                                 rows between changes
+//!            "incremental_snapshot_end_key":["99"]}                                      incremental snapshot
 //! ```
 //!
-//! These are Debezium's names: ours goes on where Debezium stopped, and the other way round. Only a snapshot that was
-//! interrupted begins anew there, and an incremental one begins its table anew.
+//! The field names are compatible with Debezium's, so either connector can resume from the other's offset.
+//! After such a switch, an interrupted snapshot restarts from the beginning, and an incremental snapshot
+//! restarts its current table.
 
 use std::collections::VecDeque;
 
@@ -20,67 +21,69 @@ use tidemill_connect_api::OffsetMap;
 
 use super::config::selection::TableName;
 
-/// See the module.
+/// A parsed source offset.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Position {
-    /// Every transaction that was committed before this place in the write-ahead log is done.
+    /// Every transaction committed before this LSN has been emitted.
     pub(super) lsn: u64,
-    /// Nothing if no snapshot is under way.
+    /// `None` if no snapshot is in progress.
     pub(super) snapshot: Option<SnapshotPosition>,
     pub(super) incremental: IncrementalPosition,
 }
 
-/// How far a snapshot has come.
+/// The progress of an initial or blocking snapshot.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct SnapshotPosition {
-    /// The tables, as patterns, if somebody asked for some; otherwise all.
+    /// The table patterns of a blocking snapshot; `None` for all tables.
     pub(super) tables: Option<Vec<String>>,
-    /// The tables that are read before it are done. Nothing if none is.
+    /// Where to resume; earlier tables are complete. `None` at the start.
     pub(super) next: Option<NextRows>,
-    /// The first transaction that the snapshot may not have seen when it began; nothing before.
+    /// The `xmin` of the first attempt: the oldest transaction that it may not have seen. `None` until it has
+    /// started.
     pub(super) since: Option<u64>,
 }
 
-/// A place in a table.
+/// A position in a table's heap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NextRows {
     pub(super) table: TableName,
-    /// The blocks before it are done.
+    /// The first block that has not been read.
     pub(super) block: u64,
-    /// The file that has these blocks (`pg_relation_filenode`): rows lie elsewhere once the table has another.
+    /// The filenode of these blocks (`pg_relation_filenode`). If the table is rewritten, the block number is
+    /// no longer valid.
     pub(super) file: i64,
 }
 
-/// How far an incremental snapshot has come: one whose rows are read between changes.
+/// The progress of an incremental snapshot.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct IncrementalPosition {
     /// The tables that remain, the current one first.
-    pub(super) tables: VecDeque<AskedTable>,
-    /// What remains of the current table; nothing before it has begun.
+    pub(super) tables: VecDeque<RequestedTable>,
+    /// The remaining key range of the current table; `None` before its first chunk.
     pub(super) keys: Option<KeyRange>,
     pub(super) is_paused: bool,
 }
 
-/// A table whose rows somebody has asked for.
+/// A table requested by an `execute-snapshot` signal.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct AskedTable {
-    /// With its schema.
+pub(super) struct RequestedTable {
+    /// The schema-qualified name.
     pub(super) name: String,
-    /// SQL that holds for the rows.
+    /// A SQL condition that filters the rows.
     pub(super) condition: Option<String>,
 }
 
-/// Rows by their primary keys, which have a text for each column.
+/// A range of primary keys, each with one string per column.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct KeyRange {
-    /// The rows up to this one are done. Nothing if none is.
+    /// The last key that was read; `None` at the start.
     pub(super) last: Option<Vec<String>>,
-    /// The last row that there was when the table began: later ones are among the changes.
+    /// The greatest key when the table was started. Rows beyond it arrive as streamed changes.
     pub(super) end: Vec<String>,
 }
 
 impl Position {
-    /// Reads what is stored; nothing if no place is in it.
+    /// Parses a source offset. Returns `None` if it has no LSN.
     pub(super) fn read(offset: &OffsetMap) -> Option<Self> {
         let number = |key: &str| offset.get(key)?.as_u64();
         let lsn = number("lsn_commit").or_else(|| number("lsn_proc")).or_else(|| number("lsn"))?;
@@ -90,7 +93,7 @@ impl Position {
         Some(Self { lsn, snapshot, incremental: IncrementalPosition::read(offset) })
     }
 
-    /// Returns what is to be stored.
+    /// Serializes the position as a source offset.
     pub(super) fn offset(&self) -> OffsetMap {
         let mut offset = OffsetMap::new();
         for key in ["lsn", "lsn_commit", "lsn_proc"] {
@@ -141,7 +144,7 @@ impl SnapshotPosition {
     }
 }
 
-/// What Debezium calls the tables of an incremental snapshot, and the parts of each: all of them is a text of JSON.
+/// Debezium's offset fields for an incremental snapshot. The collections are stored as one JSON string.
 const COLLECTIONS: &str = "incremental_snapshot_collections";
 const ID: &str = "incremental_snapshot_collections_id";
 const CONDITION: &str = "incremental_snapshot_collections_additional_condition";
@@ -155,7 +158,7 @@ impl IncrementalPosition {
         let tables: Vec<Json> = tables.unwrap_or_default();
         let table = |table: &Json| {
             let text = |key: &str| table[key].as_str().map(str::to_owned);
-            Some(AskedTable { name: text(ID)?, condition: text(CONDITION).filter(|text| !text.is_empty()) })
+            Some(RequestedTable { name: text(ID)?, condition: text(CONDITION).filter(|text| !text.is_empty()) })
         };
         let key = |name: &str| serde_json::from_value::<Vec<String>>(offset.get(name)?.clone()).ok();
         Self {
@@ -166,7 +169,7 @@ impl IncrementalPosition {
     }
 
     fn write(&self, offset: &mut OffsetMap) {
-        let table = |table: &AskedTable| json!({ ID: table.name, CONDITION: table.condition });
+        let table = |table: &RequestedTable| json!({ ID: table.name, CONDITION: table.condition });
         let tables = Json::Array(self.tables.iter().map(table).collect());
         offset.insert(COLLECTIONS.to_owned(), tables.to_string().into());
         if let Some(KeyRange { last, end }) = &self.keys {
@@ -184,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn positions_are_found_again() {
+    fn positions_round_trip() {
         let table = TableName { schema: "public".to_owned(), table: "a.b".to_owned() };
         let next = Some(NextRows { table, block: 7, file: 9 });
         let snapshots = [
@@ -196,7 +199,7 @@ mod tests {
             let position = Position { lsn: 5, snapshot, ..Position::default() };
             assert_eq!(Position::read(&position.offset()), Some(position));
         }
-        let table = |name: &str, condition: Option<&str>| AskedTable {
+        let table = |name: &str, condition: Option<&str>| RequestedTable {
             name: name.to_owned(),
             condition: condition.map(str::to_owned),
         };
@@ -231,7 +234,7 @@ mod tests {
                 "[{\"incremental_snapshot_collections_id\":\"public.a\",\
                   \"incremental_snapshot_collections_additional_condition\":\"\"}]",
         });
-        let tables = VecDeque::from([AskedTable { name: "public.a".to_owned(), condition: None }]);
+        let tables = VecDeque::from([RequestedTable { name: "public.a".to_owned(), condition: None }]);
         assert_eq!(
             read(incremental).unwrap().incremental,
             IncrementalPosition { tables, ..Default::default() }

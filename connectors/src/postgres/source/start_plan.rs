@@ -1,37 +1,50 @@
-//! Where a task begins, worked out from what is stored, what the server has, and what is asked for.
+//! Decides how a task starts, from the stored offset, the state of the replication slot and `snapshot.mode`.
+
+use std::fmt;
 
 use super::config::snapshot_mode::SnapshotMode;
 use super::position::{Position, SnapshotPosition};
 use super::replication::missed_changes::MissedChanges;
 
-/// The slot as the server has it.
+/// The state of a slot in `pg_replication_slots`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Slot {
-    /// Changes before this place are gone for this slot.
+    /// `confirmed_flush_lsn`. The slot cannot resend earlier changes.
     pub(super) confirmed_lsn: u64,
-    /// Whether the server has thrown away changes that the slot still needed (`max_slot_wal_keep_size`).
+    /// Whether the slot was invalidated because its WAL was removed (`max_slot_wal_keep_size`).
     pub(super) is_lost: bool,
-    /// Nothing was written to the log of the server from there on.
+    /// The current end of the server's WAL.
     pub(super) end_lsn: u64,
-    /// How much of its log the server keeps for the slot.
+    /// The amount of WAL that the slot retains.
     pub(super) kept_bytes: u64,
-    /// Whether a session reads from it.
+    /// Whether a session is streaming from it.
     pub(super) is_active: bool,
 }
 
 /// What a task does first.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Plan {
-    /// It makes the slot, in the place of one that is lost, and reads the rows of the moment at which the slot begins, if there
-    /// is a snapshot.
+    /// Creates the slot, replacing an invalidated one, and reads its exported snapshot if one is needed.
     CreateSlot { snapshot: Option<SnapshotPosition> },
-    /// It reads changes from there on, and if there is a snapshot, the rows once it has all changes before them.
+    /// Streams from `lsn`. A snapshot, if needed, is read once the stream has caught up with it.
     Resume { lsn: u64, snapshot: Option<SnapshotPosition> },
-    /// There is nothing to do any more.
+    /// Does nothing: `initial_only` has completed.
     Rest,
 }
 
-/// Works out what to do first.
+impl fmt::Display for Plan {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::CreateSlot { snapshot: None } => write!(formatter, "create the slot"),
+            Self::CreateSlot { snapshot: Some(_) } => write!(formatter, "create the slot and take a snapshot"),
+            Self::Resume { lsn, snapshot: None } => write!(formatter, "resume at LSN {lsn}"),
+            Self::Resume { lsn, snapshot: Some(_) } => write!(formatter, "resume at LSN {lsn} and take a snapshot"),
+            Self::Rest => write!(formatter, "stay idle"),
+        }
+    }
+}
+
+/// Chooses the plan, or reports a gap in the change stream.
 pub(super) fn plan(
     mode: SnapshotMode,
     position: Option<Position>,
@@ -43,7 +56,8 @@ pub(super) fn plan(
             (None, snapshot) => Plan::CreateSlot { snapshot },
             (Some(slot), _) if slot.is_lost && mode.when_missed => Plan::CreateSlot { snapshot: all_rows },
             (Some(slot), _) if slot.is_lost => return Err(MissedChanges::Removed),
-            // Perhaps a task has sent rows and ended before anything was stored: what became of them since is in the changes.
+            // A task may have emitted rows and died before committing an offset. The slot holds all later
+            // changes to those rows.
             (Some(slot), snapshot) => Plan::Resume { lsn: slot.confirmed_lsn, snapshot },
         });
     };
@@ -54,7 +68,7 @@ pub(super) fn plan(
     let missed = match slot {
         None => MissedChanges::NoSlot,
         Some(slot) if slot.is_lost => MissedChanges::Removed,
-        // The server would begin there, once it has written so much, and skip all before.
+        // Once its WAL reached that LSN, the server would start there and skip all earlier changes.
         Some(slot) if slot.end_lsn < lsn => MissedChanges::OtherServer,
         Some(slot) if slot.confirmed_lsn > lsn => MissedChanges::Skipped(slot.confirmed_lsn - lsn),
         Some(_) => {
@@ -89,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_start_reads_rows_unless_told_otherwise() {
+    fn the_first_start_takes_a_snapshot_unless_disabled() {
         let rows = Some(SnapshotPosition::default());
         assert_eq!(plan("initial", None, None), Ok(Plan::CreateSlot { snapshot: rows }));
         assert_eq!(plan("no_data", None, None), Ok(Plan::CreateSlot { snapshot: None }));
@@ -99,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn later_starts_go_on_and_finish_the_snapshot_that_was_interrupted() {
+    fn later_starts_resume_and_finish_an_interrupted_snapshot() {
         let resume = |snapshot| Ok(Plan::Resume { lsn: 20, snapshot });
         let rows = Some(SnapshotPosition::default());
         assert_eq!(plan("initial", at(20), Some(SLOT)), resume(None));
@@ -110,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn changes_that_were_missed_are_never_skipped_in_silence() {
+    fn gaps_are_never_skipped_silently() {
         let lost = Slot { is_lost: true, ..SLOT };
         assert_eq!(plan("initial", at(20), None), Err(MissedChanges::NoSlot));
         assert_eq!(plan("initial", at(20), Some(lost.clone())), Err(MissedChanges::Removed));

@@ -1,11 +1,12 @@
-//! The task: reads rows first, if a snapshot is due, then changes (`streaming`).
+//! The Postgres source task: takes a snapshot if one is due, then streams changes (`replication::streaming`).
 //!
 //! ```text
-//!              make a slot -> rows of that moment -> changes from there on
-//! interrupted: make a temporary slot -> changes up to its moment -> the rest of the rows -> changes from there on
+//! first start: create the slot -> read its snapshot -> stream
+//! interrupted: create a temporary slot -> stream up to its LSN -> read the rest of its snapshot -> stream
 //! ```
 //!
-//! So every record shows its row later than the one before, whatever was interrupted.
+//! A record therefore never shows an older state of its row than the previous one, even after an
+//! interruption.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,17 +33,17 @@ use super::snapshot::rows::RowReader;
 use super::start_plan::{Plan, plan};
 use crate::postgres::connection::failure;
 
-/// How long a poll waits for something to come.
-pub(super) const PATIENCE: Duration = Duration::from_secs(1);
+/// Maximum time that a poll blocks.
+pub(super) const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// The source task.
 #[derive(Default)]
 pub(super) struct DatabaseReader {
-    /// There from the start on.
+    /// Set by `start`.
     running: Option<Running>,
 }
 
-/// A task that was started.
+/// The state of a started task.
 pub(super) struct Running {
     pub(super) options: Arc<Options>,
     pub(super) catalog: Catalog,
@@ -51,42 +52,42 @@ pub(super) struct Running {
     pub(super) clock: SystemClock,
     pub(super) phase: Phase,
     pub(super) changes: Changes,
-    /// An event that waits for the rows of a chunk.
+    /// An event held back until the current incremental snapshot chunk arrives.
     pub(super) held: Option<ReplicationEvent>,
-    /// How far the snapshot has come that is due or under way.
+    /// The progress of the pending or running snapshot.
     pub(super) snapshot: Option<SnapshotPosition>,
     pub(super) incremental: Incremental,
     guard: SlotGuard,
-    /// Everything before is stored.
+    /// The LSN of the committed source offset.
     stored_lsn: u64,
-    /// The place that was handed out last, and when.
+    /// The LSN of the last source offset returned to the worker, and when it was returned.
     pub(super) told: (u64, Duration),
-    /// Whether a place is to be handed out as soon as there is one.
-    pub(super) is_place_due: bool,
+    /// Whether to return a source offset at the next opportunity.
+    pub(super) is_offset_due: bool,
     pub(super) heartbeat: Duration,
-    /// How many records were made of changes.
+    /// Number of records emitted while streaming.
     pub(super) events: usize,
 }
 
-/// What a task is doing.
+/// The phase of a task.
 pub(super) enum Phase {
-    /// Waits for the server, which makes a slot once the transactions that run have ended. Changes before the slot, from `lsn`
-    /// on, are to be read first.
+    /// Waits for slot creation, which blocks until running transactions finish. If `lsn` is set, changes from
+    /// there up to the new slot must be streamed first.
     Opening {
         opening: JoinHandle<Result<Opened, ConnectorError>>,
         lsn: Option<u64>,
     },
-    /// Reads changes, up to the moment of a snapshot if there is one.
+    /// Streams changes, up to the LSN of the snapshot `next` if there is one.
     Changes {
         stream: ChangeStream,
         next: Option<Snapshot>,
     },
     Rows(RowReader),
-    /// Has nothing more to do.
+    /// Idle: the snapshot is complete and streaming is disabled.
     Rest,
 }
 
-/// A moment on which rows and changes agree.
+/// A new slot's consistent point, and the snapshot taken at it.
 pub(super) struct Opened {
     lsn: u64,
     snapshot: Option<Snapshot>,
@@ -114,7 +115,7 @@ impl SourceTask for DatabaseReader {
                 Phase::Changes { .. } => running.read_changes().await,
                 Phase::Rows(_) => running.read_rows().await,
                 Phase::Rest => {
-                    tokio::time::sleep(PATIENCE).await;
+                    tokio::time::sleep(POLL_TIMEOUT).await;
                     Ok(SourceBatch::default())
                 }
             }
@@ -168,13 +169,13 @@ impl Running {
         let is_lost = slot.as_ref().is_some_and(|slot| slot.is_lost);
         let plan =
             plan(options.snapshot.mode, position, slot).map_err(|missed| missed.into_error(&options))?;
-        tracing::info!(slot = options.slot, ?plan, "begins to read the database");
+        tracing::info!(slot = options.slot, %plan, "starting Postgres source");
         let (phase, lsn, snapshot) = match plan {
             Plan::Rest => (Phase::Rest, 0, None),
             Plan::CreateSlot { snapshot } => {
                 if is_lost {
                     let dropped = catalog.drop_slot(&options.slot).await;
-                    dropped.map_err(|error| failure("drop the slot that is lost", error))?;
+                    dropped.map_err(|error| failure("drop the invalidated replication slot", error))?;
                 }
                 (Phase::create(&options, snapshot.clone()), 0, snapshot)
             }
@@ -197,16 +198,16 @@ impl Running {
             guard: SlotGuard::default(),
             stored_lsn: lsn,
             told: (lsn, Duration::ZERO),
-            is_place_due: false,
+            is_offset_due: false,
             heartbeat: Duration::ZERO,
             events: 0,
         })
     }
 
-    /// Looks now and then what the server says about the slot.
+    /// Checks the replication slot every `status.update.interval.ms`.
     async fn watch_slot(&mut self) -> Result<(), ConnectorError> {
         let use_of_slot = match &self.phase {
-            // It may not exist yet.
+            // The slot may not exist yet.
             Phase::Opening { .. } => return Ok(()),
             Phase::Changes { .. } => Use::Reads,
             Phase::Rows(_) => Use::Needs,
@@ -219,13 +220,13 @@ impl Running {
         Ok(())
     }
 
-    /// Waits for the slot, then begins where it says.
+    /// Waits for the slot, then enters the snapshot or streaming phase.
     async fn open(&mut self) -> Result<SourceBatch, ConnectorError> {
         let Phase::Opening { opening, lsn } = &mut self.phase else { return Ok(SourceBatch::default()) };
-        let Ok(opened) = tokio::time::timeout(PATIENCE, opening).await else {
+        let Ok(opened) = tokio::time::timeout(POLL_TIMEOUT, opening).await else {
             return Ok(SourceBatch::default());
         };
-        let opened = opened.map_err(|error| ConnectorError::failed("make a slot", error))?;
+        let opened = opened.map_err(|error| ConnectorError::failed("create a replication slot", error))?;
         let (lsn, Opened { lsn: slot_lsn, snapshot }) = (*lsn, opened?);
         let begin = lsn.unwrap_or(slot_lsn);
         if lsn.is_none() {
@@ -245,7 +246,7 @@ impl Running {
         Ok(SourceBatch { records: Vec::new(), offsets: vec![self.offset(begin)] })
     }
 
-    /// Goes on with the rows of a snapshot, whose moment is reached.
+    /// Enters the snapshot phase, once the stream has reached the snapshot's LSN.
     pub(super) fn begin_rows(&mut self, snapshot: Snapshot) {
         self.gauges.set("SnapshotRunning", 1.0);
         self.gauges.set("SnapshotCompleted", 0.0);
@@ -254,11 +255,11 @@ impl Running {
         self.phase = Phase::Rows(RowReader::new(snapshot, now.wall_ms, now.monotonic));
     }
 
-    /// Reads rows of the snapshot; after the last, goes on with the changes since.
+    /// Returns the next snapshot records. After the last, switches to streaming.
     async fn read_rows(&mut self) -> Result<SourceBatch, ConnectorError> {
         let Phase::Rows(rows) = &mut self.phase else { return Ok(SourceBatch::default()) };
         let lsn = rows.lsn();
-        let Ok(read) = tokio::time::timeout(PATIENCE, rows.read(&mut self.changes.records)).await else {
+        let Ok(read) = tokio::time::timeout(POLL_TIMEOUT, rows.read(&mut self.changes.records)).await else {
             return Ok(SourceBatch::default());
         };
         let (read, now) = (read?, self.clock.now().monotonic);
@@ -266,7 +267,7 @@ impl Running {
         self.gauges.set("RowsScanned", rows.count() as f64);
         self.gauges.set("SnapshotDurationInSeconds", rows.progress.duration(now).as_secs_f64());
         let Some(next) = read else {
-            tracing::info!("has read all rows: {}", rows.progress.report(now));
+            tracing::info!("snapshot completed: {}", rows.progress.report(now));
             self.snapshot = None;
             self.gauges.set("SnapshotRunning", 0.0);
             self.gauges.set("SnapshotCompleted", 1.0);
@@ -278,7 +279,7 @@ impl Running {
             return Ok(SourceBatch { records: Vec::new(), offsets: vec![self.offset(lsn)] });
         };
         if rows.progress.is_due(now) {
-            tracing::info!("reads rows: {}", rows.progress.report(now));
+            tracing::info!("snapshot progress: {}", rows.progress.report(now));
         }
         let mut offsets = Vec::new();
         if let (Some(next), Some(snapshot)) = (next, &mut self.snapshot) {
@@ -288,7 +289,7 @@ impl Running {
         Ok(SourceBatch { records: self.changes.take().0, offsets })
     }
 
-    /// Returns the place behind everything before `lsn`.
+    /// Returns the source offset for `lsn`, including snapshot progress.
     pub(super) fn offset(&self, lsn: u64) -> SourceOffset {
         let (snapshot, incremental) = (self.snapshot.clone(), self.incremental.position().clone());
         let position = Position { lsn, snapshot, incremental };
@@ -297,7 +298,7 @@ impl Running {
 }
 
 impl Phase {
-    /// Makes the slot and begins with the rows of its moment, or if there is no snapshot, with changes.
+    /// Creates the slot and, if `snapshot` is set, opens its exported snapshot.
     fn create(options: &Arc<Options>, snapshot: Option<SnapshotPosition>) -> Self {
         let options = Arc::clone(options);
         let opening = async move {
@@ -312,7 +313,7 @@ impl Phase {
         Self::Opening { opening: tokio::spawn(opening), lsn: None }
     }
 
-    /// Makes a slot for a moment, to read the changes from `lsn` to it, and then its rows.
+    /// Creates a temporary slot for a new snapshot, which is read after streaming from `lsn` up to it.
     pub(super) fn catch_up(options: &Arc<Options>, from: SnapshotPosition, lsn: u64) -> Self {
         let options = Arc::clone(options);
         let opening = async move {

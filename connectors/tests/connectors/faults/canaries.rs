@@ -1,5 +1,5 @@
-//! Passwords of servers that configurations refer to. While servers crash and refuse them, they are looked for wherever a worker
-//! writes anything.
+//! Checks that externalised passwords do not leak into REST responses, logs or topics while servers crash or
+//! reject them.
 
 use std::path::Path;
 
@@ -16,13 +16,13 @@ use crate::search_sink::sink;
 use crate::topics::consume;
 use crate::worker::eventually;
 
-/// What the database takes, in a variable.
+/// The correct database password, supplied in an environment variable.
 const RIGHT: &str = "canary-4be1-right";
-/// What no server takes, in a file.
+/// A password that every server rejects, supplied in a file.
 const WRONG: &str = "canary-9d07-wrong";
 const USER: &str = "reader";
 
-/// Returns the configurations of connectors, and whether they are to fail.
+/// Returns each connector's name and configuration, and whether it is expected to fail.
 fn connectors(source: &Source, search: &FaultySearchServer, wrong: &str) -> [(&'static str, Json, bool); 4] {
     let right = "${env:CANARY}";
     let read = source.config(&json!({ "database.user": USER, "database.password": right }));
@@ -40,7 +40,7 @@ fn connectors(source: &Source, search: &FaultySearchServer, wrong: &str) -> [(&'
     [("db", read, false), ("refused", refused, true), ("rows", rows, true), ("documents", documents, true)]
 }
 
-/// Returns everything that the REST API says.
+/// Returns the REST responses that describe the connectors.
 fn answers(worker: &WorkerProcess, names: &[&str]) -> Vec<String> {
     let of_connector = |name: &&str| {
         let paths = ["", "/config", "/status", "/tasks", "/tasks/0/status", "/offsets", "/topics"];
@@ -56,7 +56,7 @@ fn answers(worker: &WorkerProcess, names: &[&str]) -> Vec<String> {
     paths.iter().map(answer).collect()
 }
 
-/// Returns what the files of a folder contain: those of the broker have every topic as it was written.
+/// Reads all files under a directory. The broker's files contain the raw data of every topic.
 fn files(folder: &Path) -> Vec<Vec<u8>> {
     let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     // The broker may have replaced a file meanwhile.
@@ -119,7 +119,7 @@ fn passwords_of_servers_are_nowhere_but_with_the_servers() {
             let found = text.windows(secret.len()).position(|window| window == secret.as_bytes());
             let around =
                 found.map(|at| String::from_utf8_lossy(&text[at.saturating_sub(200)..at]).into_owned());
-            assert_eq!(around, None, "{secret} stands behind this");
+            assert_eq!(around, None, "{secret} appears after this text");
         }
     }
     let size: usize = texts.iter().map(Vec::len).sum();

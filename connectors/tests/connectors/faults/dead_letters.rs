@@ -1,4 +1,5 @@
-//! Records that a sink cannot write, each for another reason, reach the dead letter queue once, and all others the server.
+//! Records that fail at different stages of a sink reach the dead letter queue exactly once; all others are
+//! indexed.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +12,7 @@ use crate::search_sink::sink;
 use crate::topics::consume_until;
 use crate::worker::{Connect, eventually};
 
-/// The key and the value of a record, and the stage at which it fails. Every tenth does.
+/// Returns a record's key and value, and the stage at which it fails. Every tenth record fails.
 fn record(number: usize) -> (String, String, Option<&'static str>) {
     let (key, value) = (number.to_string(), json!({ "n": number }).to_string());
     match number % 30 {
@@ -46,7 +47,7 @@ fn each_record_that_cannot_be_written_is_in_the_dead_letter_queue_once() {
                 None => documents[key] = serde_json::from_str(value).unwrap(),
             }
         }
-        // Somewhere in the middle of them.
+        // Restart while these records are being processed.
         connect.restart();
     }
     eventually(|| {
@@ -57,7 +58,7 @@ fn each_record_that_cannot_be_written_is_in_the_dead_letter_queue_once() {
     connect.send("mixed", &[("last", "{")]);
     let letters = consume_until(&connect, "dead", |read| read.last().is_some_and(|last| last.key == "last"));
     let letters = &letters[..letters.len() - 1];
-    assert_eq!(letters.len(), poison.len(), "some are there twice, or not at all");
+    assert_eq!(letters.len(), poison.len(), "dead-letter records are duplicated or missing");
     let stage = |headers: &[(String, String)]| {
         headers.iter().find(|(name, _)| name == "__connect.errors.stage").map(|(_, stage)| stage.clone())
     };

@@ -1,4 +1,5 @@
-//! Kafka Connect itself on our broker, and a worker of ours on the topics that it leaves behind, in turn.
+//! Apache Kafka Connect workers and Tidemill workers take turns on the same internal topics of a Tidemill
+//! broker.
 
 use std::fs::OpenOptions;
 use std::net::TcpListener;
@@ -12,7 +13,7 @@ use ureq::http::Request;
 use crate::topics::consume;
 use crate::worker::{Connect, eventually};
 
-/// What both kinds of workers are told.
+/// Configuration shared by both kinds of worker.
 const SHARED: [(&str, &str); 8] = [
     ("group.id", "connect-cluster"),
     ("config.storage.topic", "java-configs"),
@@ -24,7 +25,7 @@ const SHARED: [(&str, &str); 8] = [
     ("offset.flush.interval.ms", "50"),
 ];
 
-/// A worker of Kafka Connect. Dropping it has it leave its group and end.
+/// An Apache Kafka Connect worker. On drop it leaves its group and exits.
 struct JavaWorker {
     process: Child,
     url: String,
@@ -32,7 +33,7 @@ struct JavaWorker {
 }
 
 impl JavaWorker {
-    /// Starts one by `scripts/kafka`, and returns when it answers.
+    /// Starts a worker through `scripts/kafka` and waits until its REST API responds.
     fn start(script: &str, connect: &Connect) -> Self {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let url = format!("http://127.0.0.1:{port}");
@@ -64,7 +65,7 @@ impl JavaWorker {
         worker
     }
 
-    /// Returns the answer of a worker that is ready to give one.
+    /// Sends a request and returns the body of a successful response.
     fn ask(&self, method: &str, path: &str, body: Option<&Json>) -> Result<Json, String> {
         let request = Request::builder().method(method).uri(format!("{}{path}", self.url));
         let request = request.header("content-type", "application/json");
@@ -91,7 +92,7 @@ fn read(path: &Path) -> String {
     std::fs::read_to_string(path).unwrap()
 }
 
-/// Says whether the source has stored that it has read so many bytes.
+/// Succeeds if the source's committed offset is `bytes`.
 fn is_read(offsets: &Json, bytes: usize) -> Result<(), String> {
     let position = &offsets["offsets"][0]["offset"]["position"];
     if *position == json!(bytes) { Ok(()) } else { Err(offsets.to_string()) }
@@ -99,7 +100,7 @@ fn is_read(offsets: &Json, bytes: usize) -> Result<(), String> {
 
 #[test]
 #[ignore = "needs Apache Kafka; `make faults` runs it"]
-fn workers_of_kafka_connect_and_ours_go_on_where_the_others_ended() {
+fn java_and_tidemill_workers_resume_from_each_others_offsets() {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/kafka");
     let mut connect = Connect::start();
     connect.stop();

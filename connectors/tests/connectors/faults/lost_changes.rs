@@ -1,13 +1,14 @@
-//! Changes that the database has no more: the task ends and says what to do, and whoever does it has all rows again.
+//! When the replication slot is dropped or invalidated, the task fails with recovery steps, and those steps
+//! work.
 
 use serde_json::json;
 
 use crate::postgres_source::Source;
 use crate::worker::eventually;
 
-/// Does what a failure says, and checks that it helps.
+/// Follows the recovery steps in a task's error and checks that a new snapshot runs.
 fn do_as_told(source: &Source, failure: &str) {
-    let advice = "To read all rows anew, stop the connector, delete its offsets, run SELECT \
+    let advice = "To take a new snapshot, stop the connector, delete its offsets, run SELECT \
                   pg_drop_replication_slot('debezium') if the slot exists, and resume the connector";
     assert!(failure.contains(advice), "{failure}");
     assert_eq!(source.connect.ask("PUT", "/connectors/db/stop", None).0, 204);
@@ -27,12 +28,12 @@ fn a_task_whose_changes_are_gone_ends_with_what_to_do_and_that_helps() {
     source.create(&json!({}));
     source.wait_for_changes();
     eventually(|| {
-        // The session ends a moment later, and the task waits longer before it begins another.
+        // The session ends shortly afterwards, before the task's backoff lets it reconnect.
         drop(source.server.query("SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots"));
         source.server.psql("SELECT pg_drop_replication_slot('debezium')")
     });
     let dropped = source.failure();
-    assert!(dropped.starts_with("the replication slot does not exist any more"), "{dropped}");
+    assert!(dropped.starts_with("the replication slot no longer exists"), "{dropped}");
     do_as_told(&source, &dropped);
 
     source.server.query("ALTER SYSTEM SET max_slot_wal_keep_size = '1MB'");
@@ -47,7 +48,7 @@ fn a_task_whose_changes_are_gone_ends_with_what_to_do_and_that_helps() {
     });
     assert_eq!(source.connect.ask("PUT", "/connectors/db/resume", None).0, 202);
     let removed = source.failure();
-    assert!(removed.starts_with("the server has removed changes that the slot still needed"), "{removed}");
+    assert!(removed.starts_with("the replication slot was invalidated because the server removed WAL"), "{removed}");
     do_as_told(&source, &removed);
     println!("connect: slot dropped, log removed; FAILED with what to do, which helped both times");
 }

@@ -1,14 +1,15 @@
-//! What is promised holds whatever ends a worker or a server, and what cannot hold any more is said.
+//! Fault tests: delivery guarantees hold when workers or servers crash, and unrecoverable data loss is
+//! reported.
 //!
-//! Each test prints a line with its figures, which `make faults` collects.
+//! Each test prints a line of results, which `make faults` collects.
 //!
-//! * `worker_process`: a worker that can be killed; `mortal`: its sources, which kill it at a chosen step;
-//! * `worker_kills`: databases and search servers that killed workers were reading;
-//! * `postgres_restarts`: a database that crashes again and again while it changes;
-//! * `lost_changes`: changes that the database has no more;
-//! * `dead_letters`: records that cannot be written;
-//! * `canaries`: passwords of servers, looked for everywhere;
-//! * `java_workers`: Kafka Connect itself, and ours on its topics.
+//! * `worker_process`: a worker in a child process; `mortal`: source tasks that kill it at a chosen step;
+//! * `worker_kills`: workers killed while they read Postgres or Elasticsearch;
+//! * `postgres_restarts`: repeated Postgres crashes under a write load;
+//! * `lost_changes`: dropped and invalidated replication slots;
+//! * `dead_letters`: the dead letter queue;
+//! * `canaries`: password leaks;
+//! * `java_workers`: internal topics shared with Apache Kafka Connect.
 
 mod canaries;
 mod dead_letters;

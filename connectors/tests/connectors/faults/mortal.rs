@@ -1,5 +1,5 @@
-//! Connectors whose source tasks kill the process that runs them, at a chosen step: `kill -9` at a random moment rarely meets the
-//! one between two calls.
+//! Wraps a connector so that its source tasks kill the worker process at a chosen step. A randomly timed
+//! `kill -9` rarely hits the short window between two calls.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -12,14 +12,14 @@ use tidemill_connect_api::{
     SourceOffset, SourceTask, StoredOffsets, Task, TaskContext,
 };
 
-/// What has happened to records when their worker is killed.
+/// How far the records have progressed when the worker is killed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Step {
-    /// They are read, and none of them is sent.
+    /// Polled, but not produced.
     Read,
-    /// They are on their topic, and the place behind them is not stored: with transactions, in the middle of one.
+    /// Produced, but their source offset is not committed. With exactly-once, the transaction is open.
     Sent,
-    /// The place behind them is stored, and their source does not know.
+    /// Their source offset is committed, but the task has not been notified.
     Stored,
 }
 
@@ -33,18 +33,18 @@ pub(super) struct Death {
     pub(super) step: Step,
     /// The topic of the records.
     pub(super) topic: String,
-    /// Not before the task has read so many.
+    /// Number of records that the task must read first.
     pub(super) min_records: usize,
 }
 
 impl Death {
-    /// Tells another process.
+    /// Serializes the plan for the child process.
     pub(super) fn to_json(&self) -> Json {
         let step = Step::ALL.iter().position(|step| *step == self.step);
         json!({ "step": step, "topic": self.topic, "min_records": self.min_records })
     }
 
-    /// Reads what another process told, which may be nothing.
+    /// Parses the output of `to_json`. Returns `None` for null.
     pub(super) fn from_json(told: &Json) -> Option<Self> {
         let number = |key: &str| usize::try_from(told[key].as_u64()?).ok();
         let topic = told["topic"].as_str()?.to_owned();
@@ -52,11 +52,11 @@ impl Death {
     }
 }
 
-/// See the module.
+/// A connector whose source tasks kill the process as `death` specifies.
 pub(super) struct Mortal {
     pub(super) connector: Arc<dyn Connector>,
     pub(super) death: Death,
-    /// Says where topics end.
+    /// Used to query log end offsets.
     pub(super) admin: Admin,
 }
 
@@ -104,11 +104,11 @@ struct MortalTask {
     task: Box<dyn SourceTask>,
     death: Death,
     admin: Admin,
-    /// How many were read.
+    /// Number of records polled.
     records: usize,
-    /// Whether something of it is stored, so that the next worker begins later than this one.
+    /// Whether an offset has been committed, so that the next worker starts further on than this one.
     has_stored: bool,
-    /// Where the topic ends once the records are on it with which the worker dies.
+    /// The log end offset at which to kill the worker.
     due: Option<i64>,
 }
 
@@ -133,7 +133,8 @@ impl SourceTask for MortalTask {
             match self.death.step {
                 Step::Read if is_time && !batch.records.is_empty() => die(),
                 Step::Sent if is_time && !batch.records.is_empty() => {
-                    // The worker would store it before it polls again, if the next records take their time.
+                    // Otherwise the worker could commit the offsets before its next poll, if records are slow
+                    // to come.
                     batch.offsets.clear();
                     let count = i64::try_from(batch.records.len()).unwrap();
                     self.due = Some(end(&self.admin, &self.death.topic).await + count);
@@ -159,7 +160,7 @@ impl SourceTask for MortalTask {
     }
 }
 
-/// Returns the end of the only partition of a topic, transactions that are open in it included.
+/// Returns the log end offset of a single-partition topic, including open transactions.
 async fn end(admin: &Admin, topic: &str) -> i64 {
     let wanted = BTreeMap::from([(TopicPartition::new(topic, 0), OffsetSpec::Latest)]);
     let (_, found) = admin.list_offsets(&wanted).await.unwrap().pop().unwrap();
@@ -169,5 +170,5 @@ async fn end(admin: &Admin, topic: &str) -> i64 {
 fn die() -> ! {
     let process = std::process::id().to_string();
     Command::new("kill").args(["-KILL", &process]).status().unwrap();
-    unreachable!("nobody survives that")
+    unreachable!("the process survived SIGKILL")
 }

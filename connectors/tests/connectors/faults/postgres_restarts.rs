@@ -1,5 +1,5 @@
-//! A database crashes again and again while its rows change. Every row counts its changes, so that one that is missing, comes twice
-//! or comes too early shows at once.
+//! Crashes Postgres repeatedly under a write load. Each row has a version counter, so a missing, duplicated
+//! or reordered change event is detected immediately.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, sync_channel};
@@ -15,22 +15,22 @@ use crate::worker::eventually;
 
 /// Rows that each transaction changes.
 const CHANGED: usize = 1_000;
-/// Rows that change in turn.
+/// Total number of rows, which transactions update in rotation.
 const ROWS: usize = 10 * CHANGED;
-/// So many transactions after a row was added, it is deleted.
+/// Number of transactions after which an inserted row is deleted.
 const KEPT: usize = 5;
-/// How many transactions the writer may be ahead of what is on the topic.
+/// How many transactions the writer may be ahead of the topic.
 const MAX_AHEAD: usize = 5;
 const TOPIC: &str = "db.public.items";
 
-/// The table as the topic tells it.
+/// The table as reconstructed from the topic.
 struct Replica {
     consumer: BlockingConsumer,
     /// How often each row has changed.
     versions: BTreeMap<u64, u64>,
-    /// Where the last change stands in the log of the server.
+    /// LSN of the last change.
     lsn: u64,
-    /// The last transaction, and how many there were.
+    /// ID of the last transaction seen.
     transaction: Json,
     transactions: usize,
 }
@@ -47,13 +47,13 @@ impl Replica {
         Self { consumer, versions, lsn: 0, transaction: Json::Null, transactions: 0 }
     }
 
-    /// Takes what there is, and lets the writer go on for each transaction that is new.
+    /// Applies the available records and grants the writer one permit per new transaction.
     fn follow(&mut self, ahead: &Receiver<()>) {
         let before = self.transactions;
         for batch in self.consumer.poll(Duration::from_millis(100)).unwrap().batches() {
             for record in batch.records().map(Result::unwrap) {
                 let key: Json = serde_json::from_slice(record.key.unwrap()).unwrap();
-                // A deletion comes with a record that has no value.
+                // Skip the tombstone that follows a delete.
                 if let Some(value) = record.value {
                     self.apply(key["id"].as_u64().unwrap(), &serde_json::from_slice(value).unwrap());
                 }
@@ -65,7 +65,7 @@ impl Replica {
     fn apply(&mut self, id: u64, change: &Json) {
         let (source, version) = (&change["source"], change["after"]["version"].as_u64());
         let lsn = source["lsn"].as_u64().unwrap();
-        assert!(lsn >= self.lsn, "row {id} comes from {lsn}, behind one from {}", self.lsn);
+        assert!(lsn >= self.lsn, "row {id} has LSN {lsn}, but follows LSN {}", self.lsn);
         self.lsn = lsn;
         if change["op"] != "r" && source["txId"] != self.transaction {
             self.transaction = source["txId"].clone();
@@ -80,7 +80,8 @@ impl Replica {
     }
 }
 
-/// Changes a tenth of the rows, adds one and deletes one. It may be done twice: whether it was done is not known after a crash.
+/// Returns SQL that updates a tenth of the rows, inserts one and deletes one. It is safe to run twice,
+/// because its outcome is unknown after a crash.
 fn transaction(number: usize) -> String {
     let first = number % (ROWS / CHANGED) * CHANGED;
     let deleted = ROWS + number;
@@ -108,7 +109,7 @@ fn no_change_is_missing_nor_comes_twice_however_often_the_database_crashes() {
         let (may_write, ahead) = sync_channel(MAX_AHEAD);
         let writer = scope.spawn(move || {
             for number in 0..transactions {
-                // Nobody reads any more if the test has failed.
+                // The receiver is dropped if the test has failed.
                 if may_write.send(()).is_err() {
                     return;
                 }
@@ -127,7 +128,7 @@ fn no_change_is_missing_nor_comes_twice_however_often_the_database_crashes() {
                 source.server.restart();
             }
         }
-        // One that was done twice makes it late.
+        // A transaction that ran twice was counted twice, so the writer may not have finished.
         eventually(|| {
             replica.follow(&ahead);
             if writer.is_finished() { Ok(()) } else { Err("the writer is not done".to_owned()) }
@@ -145,7 +146,7 @@ fn no_change_is_missing_nor_comes_twice_however_often_the_database_crashes() {
     let rows = source.server.query("SELECT id, version FROM items ORDER BY id");
     let copied: Vec<String> =
         replica.versions.iter().map(|(id, version)| format!("{id}|{version}")).collect();
-    assert!(rows.lines().eq(copied), "the table is another one");
+    assert!(rows.lines().eq(copied), "the replica differs from the table");
     let changes = replica.transactions * CHANGED;
     println!(
         "connect: {restarts} crashes of Postgres during {changes} changes; 0 missing, 0 duplicated, all in the order of the log"

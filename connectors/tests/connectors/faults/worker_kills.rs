@@ -1,4 +1,5 @@
-//! Workers are killed while they read other systems; the next one goes on.
+//! Kills workers while their source tasks read Postgres or Elasticsearch, and checks that the next worker
+//! resumes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use crate::search_source::{put, source};
 use crate::topics::{Read, consume, consume_until};
 use crate::worker::Connect;
 
-/// Kills one worker after the other, at every step, while the source changes. Returns how many.
+/// Kills successive workers, at each [`Step`], while the source changes. Returns the number of kills.
 fn kill_workers(connect: &Connect, topic: &str, mut change: impl FnMut()) -> usize {
     let deaths = Step::ALL.repeat(rounds(1, 30));
     for step in &deaths {
@@ -27,12 +28,12 @@ fn id(entry: &Entry) -> u64 {
     entry.key["id"].as_u64().unwrap()
 }
 
-/// Has workers killed that read a table. Returns how many, and the numbers of the rows as they came.
+/// Kills workers that capture a table. Returns the number of kills and the row IDs in topic order.
 fn read_with_kills(exactly_once_support: &str) -> (usize, Vec<u64>) {
     let mut source = Source::start("CREATE TABLE items (id bigserial PRIMARY KEY, value int)");
     let properties = [
         ("exactly.once.source.support", exactly_once_support),
-        // As on a busy machine: each place is stored before the next change comes.
+        // As on a busy machine, each offset is committed before the next change arrives.
         ("offset.flush.interval.ms", "0"),
     ];
     source.connect.properties.extend(properties.map(|(key, value)| (key.to_owned(), value.to_owned())));
@@ -72,7 +73,7 @@ fn killed_workers_write_every_row_once_if_they_write_in_transactions() {
 
 #[test]
 fn a_snapshot_whose_worker_is_killed_halfway_goes_on_there() {
-    // A row fills a block: the rows are read in three parts.
+    // Each row fills a block, so the snapshot reads three block ranges.
     const ROWS: usize = 9_000;
     let mut source = Source::start(&format!(
         "CREATE TABLE items (id int PRIMARY KEY, value text, filler text);
@@ -80,7 +81,7 @@ fn a_snapshot_whose_worker_is_killed_halfway_goes_on_there() {
          INSERT INTO items SELECT id, 'old', repeat('x', 6000) FROM generate_series(1, {ROWS}) id"
     ));
     source.connect.stop();
-    // So the end of each part is stored before the rows behind it are read.
+    // Commit the offset after each range before the next range is read.
     source.connect.properties.insert("offset.flush.interval.ms".to_owned(), "0".to_owned());
     let death = Death { step: Step::Read, topic: "db.public.items".to_owned(), min_records: ROWS / 2 };
     let mut worker = WorkerProcess::start(&source.connect, &death);
@@ -98,7 +99,7 @@ fn a_snapshot_whose_worker_is_killed_halfway_goes_on_there() {
     let mut table = BTreeMap::new();
     fold(&mut table, &records);
     assert_eq!(table, rows_of(&source));
-    // Rows that changed lie elsewhere by now.
+    // Updated rows have moved to other blocks.
     let is_old = |entry: &&Entry| entry.value["op"] == "r" && !id(entry).is_multiple_of(5);
     let read: Vec<u64> = records.iter().filter(is_old).map(id).collect();
     let repeated = read.len() - read.iter().collect::<BTreeSet<_>>().len();

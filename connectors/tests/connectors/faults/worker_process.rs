@@ -1,4 +1,5 @@
-//! A worker in a process of its own. It is this test binary, started with one test and a variable that says how to run.
+//! Runs a worker in a child process: this test binary, started with one test and configured through the
+//! environment.
 
 use std::fs::OpenOptions;
 use std::io::{self, BufRead, BufReader};
@@ -18,27 +19,28 @@ use ureq::Agent;
 use super::mortal::{Death, Mortal};
 use crate::worker::{Connect, ask, eventually};
 
-/// What the process is told, as JSON.
+/// Environment variable with the child's configuration, as JSON.
 const ORDER: &str = "TIDEMILL_WORKER";
 const SIGKILL: i32 = 9;
 
-/// See the module. Dropping it kills the process.
+/// A worker in a child process, which is killed on drop.
 pub(super) struct WorkerProcess {
     process: Child,
     address: SocketAddr,
     agent: Agent,
     log: PathBuf,
-    /// The worker's end of its output stays open as long as it runs.
+    /// Keeps the child's stdout pipe open while it runs.
     _output: BufReader<ChildStdout>,
 }
 
 impl WorkerProcess {
-    /// Starts a worker as that of `connect`, which must not run meanwhile. It logs to `worker.log` in the folder of the test.
+    /// Starts a worker configured like that of `connect`, which must be stopped. It logs to `worker.log` in
+    /// the test's directory.
     pub(super) fn start(connect: &Connect, death: &Death) -> Self {
         Self::start_with(connect, Some(death), &[])
     }
 
-    /// Starts a worker that may live, with variables in its environment.
+    /// Starts a worker with extra environment variables. Without `death` it keeps running.
     pub(super) fn start_with(connect: &Connect, death: Option<&Death>, environment: &[(&str, &str)]) -> Self {
         let order = json!({
             "properties": connect.worker_properties(), "files": connect.dir.path(), "death": death.map(Death::to_json),
@@ -48,7 +50,7 @@ impl WorkerProcess {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args([
             "--exact",
-            "faults::worker_process::runs_a_worker_if_it_is_told_how",
+            "faults::worker_process::worker_process_main",
             "--ignored",
             "--nocapture",
         ]);
@@ -69,7 +71,7 @@ impl WorkerProcess {
         Self { process, address, agent, log, _output: output }
     }
 
-    /// Waits until it was killed, and does something again and again meanwhile.
+    /// Calls `meanwhile` repeatedly until the worker has been killed.
     pub(super) fn wait_for_death(&mut self, mut meanwhile: impl FnMut()) {
         let ended = eventually(|| {
             meanwhile();
@@ -87,7 +89,7 @@ impl WorkerProcess {
 
 impl Drop for WorkerProcess {
     fn drop(&mut self) {
-        // Both fail only if it has ended already.
+        // Both calls fail only if the process has already exited.
         drop(self.process.kill());
         drop(self.process.wait());
     }
@@ -95,7 +97,7 @@ impl Drop for WorkerProcess {
 
 #[test]
 #[ignore = "the entry point of worker processes, not a test"]
-fn runs_a_worker_if_it_is_told_how() {
+fn worker_process_main() {
     let order = std::env::var(ORDER).unwrap();
     let order: Json = serde_json::from_str(&order).unwrap();
     let filter = EnvFilter::builder().with_default_directive(LevelFilter::WARN.into()).from_env_lossy();
@@ -112,6 +114,6 @@ fn runs_a_worker_if_it_is_told_how() {
     }
     let worker = Worker::start(WorkerConfig::from_properties(&properties).unwrap(), Plugins::new(plugins));
     println!("READY connect={}", worker.as_ref().unwrap_or_else(|error| panic!("{error}")).address());
-    // It ends with its standard input, which nobody else holds.
+    // Exit when stdin closes; only the parent holds the pipe.
     io::stdin().read_line(&mut String::new()).unwrap();
 }

@@ -1,4 +1,4 @@
-//! Records and the lines of a request that they become.
+//! Tests of the conversion from records to bulk operations.
 
 use std::sync::Arc;
 
@@ -66,7 +66,7 @@ fn a_record_replaces_the_document_of_its_key_and_a_null_deletes_it() {
         lines(&upsert, &record(text("k"), value)).unwrap(),
         "{\"update\":{\"_index\":\"t\",\"_id\":\"k\",\"retry_on_conflict\":5}}\n{\"doc_as_upsert\":true,\"doc\":{\"a\":1}}\n"
     );
-    // A version would be compared with the number of updates.
+    // An external version would be compared with the internal one, which counts updates.
     assert_eq!(
         lines(&upsert, &record(text("k"), Datum::NULL)).unwrap(),
         "{\"delete\":{\"_index\":\"t\",\"_id\":\"k\"}}\n"
@@ -74,7 +74,7 @@ fn a_record_replaces_the_document_of_its_key_and_a_null_deletes_it() {
 }
 
 #[test]
-fn without_keys_the_place_in_the_topic_is_the_id() {
+fn ignored_keys_use_topic_partition_offset_as_id() {
     let mut config =
         DocumentConfig { key_ignored: Topics { all: false, names: vec!["T".to_owned()] }, ..config() };
     let record = record(Datum::NULL, object(&[]));
@@ -93,7 +93,7 @@ fn a_header_may_have_the_version() {
 }
 
 #[test]
-fn a_document_of_a_data_stream_has_one_time() {
+fn data_stream_documents_have_one_timestamp() {
     let all = Topics { all: true, names: Vec::new() };
     let mut config = DocumentConfig { time_fields: Some(Vec::new()), key_ignored: all, ..config() };
     let record = record(text("k"), object(&[("@timestamp", Value::Int64(1)), ("at", Value::Int64(2))]));
@@ -108,7 +108,7 @@ fn a_document_of_a_data_stream_has_one_time() {
 }
 
 #[test]
-fn what_can_be_no_document_is_refused_with_advice() {
+fn invalid_records_are_rejected_with_a_fix() {
     let refused = |record: &Record| lines(&config(), record).unwrap_err().to_string();
     let structure = Datum::new(Arc::new(Schema::of_fields([])), Value::Struct(Vec::new()));
     assert!(refused(&record(structure, object(&[]))).contains("ExtractField$Key"));
@@ -119,7 +119,7 @@ fn what_can_be_no_document_is_refused_with_advice() {
 }
 
 #[test]
-fn values_are_written_as_their_schemas_mean_them() {
+fn values_are_serialized_according_to_their_schemas() {
     let string = || Arc::new(Schema::new(SchemaKind::String));
     let bytes = || Schema::new(SchemaKind::Bytes);
     let counts = SchemaKind::Map(string(), Arc::new(Schema::new(SchemaKind::Int32)));

@@ -1,4 +1,4 @@
-//! Days, and the texts of dates and times: Postgres' (`DateStyle` ISO) are read, those of ISO 8601 written as Java does.
+//! Parses Postgres dates and times (`DateStyle` ISO) and formats them in ISO 8601 as Java does.
 //!
 //! ```text
 //! 2016-11-04 13:51:30.5       21016-11-04 00:00:00       0044-03-15 12:00:00 BC       13:51:30+02
@@ -13,34 +13,34 @@ use tidemill_connect_api::{date_of_days, days_of_date};
 pub(super) const MICROS_PER_SECOND: i64 = 1_000_000;
 pub(super) const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
 
-/// A text of Postgres for a date or a time, or for both.
+/// A parsed date, time or timestamp.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Reading {
-    /// Since 1970.
+pub(crate) struct ParsedTime {
+    /// Days since 1970-01-01.
     pub(crate) days: i64,
-    /// Since midnight; a whole day for `24:00:00`.
+    /// Microseconds since midnight; a whole day for `24:00:00`.
     pub(super) micros: i64,
-    /// East of Greenwich; 0 if the text has no zone.
+    /// Offset east of UTC; 0 if the text has no time zone.
     pub(super) offset_seconds: i64,
 }
 
-/// How many digits a second has behind the point.
+/// The number of fractional second digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Fraction {
-    /// As many as it takes.
+    /// As many as needed.
     Needed,
-    /// So many, at most 6.
+    /// A fixed number, at most 6.
     Fixed(u32),
 }
 
-impl Reading {
-    /// Reads `YEAR-MM-DD`, perhaps with ` BC` behind.
+impl ParsedTime {
+    /// Parses `YEAR-MM-DD`, optionally followed by ` BC`.
     pub(crate) fn date(text: &str) -> Option<Self> {
         let (text, is_before_christ) = without_era(text);
         Some(Self { days: days_of(text, is_before_christ)?, ..Self::default() })
     }
 
-    /// Reads `HH:MM:SS`, perhaps with a fraction and a zone.
+    /// Parses `HH:MM:SS`, with an optional fraction and offset.
     pub(crate) fn time(text: &str) -> Option<Self> {
         let zone = text.find(['+', '-']).unwrap_or(text.len());
         let (time, zone) = text.split_at(zone);
@@ -59,21 +59,21 @@ impl Reading {
         Some(Self { micros, offset_seconds: offset(zone)?, ..Self::default() })
     }
 
-    /// Reads a date and a time.
+    /// Parses a timestamp.
     pub(crate) fn moment(text: &str) -> Option<Self> {
         let (text, is_before_christ) = without_era(text);
         let (date, time) = text.split_once(' ')?;
         Some(Self { days: days_of(date, is_before_christ)?, ..Self::time(time)? })
     }
 
-    /// Returns the microseconds since 1970, at Greenwich.
+    /// Returns the microseconds since the Unix epoch.
     pub(super) fn epoch_micros(self) -> Option<i64> {
         let micros = self.micros - self.offset_seconds * MICROS_PER_SECOND;
         self.days.checked_mul(MICROS_PER_DAY)?.checked_add(micros)
     }
 
-    /// Returns the microseconds since midnight at Greenwich.
-    pub(super) fn micros_at_greenwich(self) -> i64 {
+    /// Returns the microseconds since midnight UTC.
+    pub(super) fn micros_in_utc(self) -> i64 {
         (self.micros - self.offset_seconds * MICROS_PER_SECOND).rem_euclid(MICROS_PER_DAY)
     }
 }
@@ -86,11 +86,11 @@ fn days_of(date: &str, is_before_christ: bool) -> Option<i64> {
     let mut parts = date.split('-');
     let mut next = || parts.next()?.parse::<i64>().ok();
     let (year, month, day) = (next()?, next()?, next()?);
-    // There is no year 0: 1 BC stands before 1 AD.
+    // Postgres has no year 0: 1 BC precedes 1 AD.
     days_of_date(if is_before_christ { 1 - year } else { year }, month, day).filter(|_| year <= 6_000_000)
 }
 
-/// Reads `+HH`, `+HH:MM` or `+HH:MM:SS`, or nothing.
+/// Parses `+HH`, `+HH:MM` or `+HH:MM:SS`. An empty string is 0.
 fn offset(zone: &str) -> Option<i64> {
     if zone.is_empty() {
         return Some(0);
@@ -111,14 +111,14 @@ pub(super) fn write_date(text: &mut String, days: i64) {
         0.. => write!(text, "{year:04}-{month:02}-{day:02}"),
         _ => write!(text, "-{:04}-{month:02}-{day:02}", -year),
     };
-    written.expect("a text in memory takes more");
+    written.expect("writing to a String cannot fail");
 }
 
 /// Writes a time.
 pub(super) fn write_time(text: &mut String, micros: i64, fraction: Fraction) {
     let (seconds, micros) = (micros / MICROS_PER_SECOND, micros % MICROS_PER_SECOND);
     let (hours, minutes, seconds) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    write!(text, "{hours:02}:{minutes:02}:{seconds:02}").expect("a text in memory takes more");
+    write!(text, "{hours:02}:{minutes:02}:{seconds:02}").expect("writing to a String cannot fail");
     let digits = format!("{micros:06}");
     let digits = match fraction {
         Fraction::Needed => digits.trim_end_matches('0'),
@@ -130,8 +130,8 @@ pub(super) fn write_time(text: &mut String, micros: i64, fraction: Fraction) {
     }
 }
 
-/// Returns the text of a moment at Greenwich.
-pub(super) fn moment_text(epoch_micros: i64, fraction: Fraction) -> String {
+/// Formats a timestamp in UTC.
+pub(super) fn timestamp_text(epoch_micros: i64, fraction: Fraction) -> String {
     let mut text = String::with_capacity(27);
     write_date(&mut text, epoch_micros.div_euclid(MICROS_PER_DAY));
     text.push('T');
@@ -140,9 +140,9 @@ pub(super) fn moment_text(epoch_micros: i64, fraction: Fraction) -> String {
     text
 }
 
-/// Writes anew what the server says of a moment at Greenwich, which has all parts in their order; seconds get so many digits behind
-/// the point, at most 6. Nothing if the text has another form.
-pub(super) fn greenwich_text(text: &str, digits: u32) -> Option<Arc<str>> {
+/// Fast path that reformats a `+00` timestamp without date arithmetic, with `digits` (at most 6) fractional
+/// digits. Returns `None` if the text has another form.
+pub(super) fn utc_text(text: &str, digits: u32) -> Option<Arc<str>> {
     const WHOLE: usize = "0000-00-00T00:00:00".len();
     let mut written = *b"0000-00-00T00:00:00.000000Z";
     let moment = text.strip_suffix("+00").filter(|text| (WHOLE..written.len()).contains(&text.len()))?;
@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_are_counted_and_found_again_in_all_centuries() {
+    fn dates_round_trip_in_all_centuries() {
         assert_eq!(days_of_date(1970, 1, 1).unwrap(), 0);
         assert_eq!(days_of_date(2000, 3, 1).unwrap(), 11_017);
         for days in (-4_000_000..4_000_000).step_by(97) {
@@ -174,9 +174,9 @@ mod tests {
     }
 
     #[test]
-    fn moments_are_written_as_java_writes_them() {
+    fn timestamps_are_formatted_like_java() {
         let text = |moment, fraction| {
-            moment_text(Reading::moment(moment).unwrap().epoch_micros().unwrap(), fraction)
+            timestamp_text(ParsedTime::moment(moment).unwrap().epoch_micros().unwrap(), fraction)
         };
         let fixed = Fraction::Fixed(6);
         assert_eq!(text("2016-11-04 13:51:30.1234+02", fixed), "2016-11-04T11:51:30.123400Z");
@@ -188,34 +188,34 @@ mod tests {
     }
 
     #[test]
-    fn a_moment_at_greenwich_has_the_same_text_without_being_counted() {
+    fn the_utc_fast_path_matches_the_general_one() {
         for text in ["2016-11-04 13:51:30+00", "2016-11-04 13:51:30.1234+00", "0001-01-01 00:00:00.0001+00"] {
-            let micros = Reading::moment(text).unwrap().epoch_micros().unwrap();
+            let micros = ParsedTime::moment(text).unwrap().epoch_micros().unwrap();
             for digits in 0..=6 {
-                let expected = moment_text(micros, Fraction::Fixed(digits));
-                assert_eq!(greenwich_text(text, digits).as_deref(), Some(&*expected));
+                let expected = timestamp_text(micros, Fraction::Fixed(digits));
+                assert_eq!(utc_text(text, digits).as_deref(), Some(&*expected));
             }
         }
         for text in ["2016-11-04 13:51:30+02", "21016-11-04 13:51:30+00", "0044-03-15 12:00:00+00 BC"] {
-            assert_eq!(greenwich_text(text, 6), None, "{text}");
+            assert_eq!(utc_text(text, 6), None, "{text}");
         }
     }
 
     #[test]
     fn a_time_with_a_zone_wraps_around_midnight() {
-        let greenwich = |text| Reading::time(text).unwrap().micros_at_greenwich() / MICROS_PER_SECOND;
+        let greenwich = |text| ParsedTime::time(text).unwrap().micros_in_utc() / MICROS_PER_SECOND;
         assert_eq!(greenwich("01:00:00+02"), 23 * 3600);
         assert_eq!(greenwich("23:00:00-05:30"), 4 * 3600 + 1800);
-        assert_eq!(Reading::time("24:00:00").unwrap().micros, MICROS_PER_DAY);
+        assert_eq!(ParsedTime::time("24:00:00").unwrap().micros, MICROS_PER_DAY);
     }
 
     #[test]
-    fn texts_that_are_no_dates_are_refused() {
+    fn invalid_dates_and_times_are_rejected() {
         for text in ["", "2016", "2016-13-01", "x-01-01", "99999999999999999999-01-01", "infinity"] {
-            assert_eq!(Reading::date(text), None, "{text}");
+            assert_eq!(ParsedTime::date(text), None, "{text}");
         }
         for text in ["", "1:2", "1:2:x", "1:2:3.x", "1:2:3+x"] {
-            assert_eq!(Reading::time(text), None, "{text}");
+            assert_eq!(ParsedTime::time(text), None, "{text}");
         }
     }
 }

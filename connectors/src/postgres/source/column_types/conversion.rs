@@ -1,4 +1,5 @@
-//! How the texts of Postgres become values. Which text has which conversion: `column_type`.
+//! Parses values from Postgres's text format into Connect values. `mapping` selects the conversion for each
+//! type.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
@@ -6,14 +7,14 @@ use bytes::Bytes;
 use tidemill_connect_api::{Value, decimal_text};
 use tidemill_connect_api::{days_of_date, decimal_from_text, decimal_from_unscaled};
 
-use super::calendar::{self, Fraction, MICROS_PER_DAY, Reading};
+use super::calendar::{self, Fraction, MICROS_PER_DAY, ParsedTime};
 use super::decimal;
 use super::geometry::{Shape, hexadecimal};
 use super::interval::Interval;
 use super::lists;
 use super::structured::Structured;
 
-/// See the module.
+/// How the text of one column is parsed.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Conversion {
     Boolean,
@@ -25,25 +26,25 @@ pub(crate) enum Conversion {
     Text,
     /// An enum with these labels.
     Enum(Vec<String>),
-    /// A single bit: true or false. `varbit(1)` may have none.
+    /// A single bit, as a boolean. `varbit(1)` may be empty.
     Bit,
-    /// Bytes, the lowest first, without zeros behind the last bit that is set.
+    /// A bit string as little-endian bytes, without high zero bytes.
     Bits,
     /// `bytea`.
     Binary(Binary),
-    /// A type that is not known: its text as bytes.
+    /// An unknown type, whose text is passed on as bytes.
     Opaque(Binary),
-    /// So many digits stand behind the point.
+    /// A decimal with a fixed scale.
     Decimal {
         scale: i32,
     },
-    /// Each value says itself how many digits stand behind the point.
+    /// A decimal whose values each carry their own scale.
     VariableDecimal,
-    /// At least so many digits stand behind the point.
+    /// A decimal as a string with at least `digits` fractional digits.
     DecimalText {
         digits: usize,
     },
-    /// Of the digits of the server's texts, and of the values, so many stand behind the point.
+    /// `money`, rescaled from `server_scale` to `scale`.
     Money {
         server_scale: u32,
         scale: u32,
@@ -58,7 +59,7 @@ pub(crate) enum Conversion {
     },
     Duration,
     IntervalText,
-    /// Dates and times as structs; seconds have so many digits behind the point.
+    /// A date or time as a struct, with `digits` of fractional second precision.
     Structured {
         kind: Structured,
         digits: u32,
@@ -95,7 +96,7 @@ pub(crate) enum Amount {
     Text,
 }
 
-/// What dates and times without a zone become.
+/// The representation of dates and times without a time zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TimeForm {
     Milliseconds,
@@ -105,7 +106,7 @@ pub(crate) enum TimeForm {
 }
 
 impl Conversion {
-    /// Reads a text; nothing if there is no value for it.
+    /// Parses a value. Returns `None` if it is invalid or cannot be represented.
     pub(crate) fn read(&self, text: &str) -> Option<Value> {
         Some(match self {
             Self::Boolean => Value::Boolean(text == "t"),
@@ -153,7 +154,7 @@ impl Conversion {
         })
     }
 
-    /// Returns the text of zero, of nothing, or of the smallest value there is.
+    /// Returns the text of the type's zero or empty value.
     pub(crate) fn zero(&self) -> &'static str {
         match self {
             Self::Boolean => "f",
@@ -175,7 +176,7 @@ impl Conversion {
 }
 
 impl Binary {
-    /// Makes a value of bytes.
+    /// Encodes bytes in this representation.
     pub(crate) fn value(self, bytes: Bytes) -> Value {
         match self {
             Self::Bytes => Value::Bytes(bytes),
@@ -204,7 +205,7 @@ fn bits(text: &str) -> Bytes {
     bytes.map(|byte| byte.iter().fold(0, |bits, digit| bits << 1 | (digit & 1))).collect()
 }
 
-/// Returns a decimal with at least so many digits behind the point: a default may have fewer than its column.
+/// Pads a decimal to `digits` fractional digits: a column default may have fewer than the column's scale.
 fn plain_text(text: &str, digits: usize) -> String {
     match text {
         "NaN" => return "NAN".to_owned(),
@@ -224,7 +225,7 @@ fn date(text: &str, form: TimeForm) -> Option<Value> {
     let days = match text {
         "infinity" => days_of_date(5_877_611, 6, 21)?,
         "-infinity" => days_of_date(-5_877_611, 6, 22)?,
-        _ => Reading::date(text)?.days,
+        _ => ParsedTime::date(text)?.days,
     };
     if form != TimeForm::IsoText {
         return Some(Value::Int32(days.try_into().ok()?));
@@ -236,7 +237,7 @@ fn date(text: &str, form: TimeForm) -> Option<Value> {
 }
 
 fn time(text: &str, form: TimeForm) -> Option<Value> {
-    let micros = Reading::time(text)?.micros;
+    let micros = ParsedTime::time(text)?.micros;
     Some(match form {
         TimeForm::Milliseconds => Value::Int32((micros / 1000).try_into().ok()?),
         TimeForm::Microseconds => Value::Int64(micros),
@@ -253,13 +254,13 @@ fn time_text(micros: i64) -> String {
 }
 
 fn zoned_time(text: &str) -> Option<String> {
-    let time = Reading::time(text)?;
+    let time = ParsedTime::time(text)?;
     let is_end_of_day = time.micros == MICROS_PER_DAY && time.offset_seconds == 0;
-    Some(time_text(if is_end_of_day { MICROS_PER_DAY } else { time.micros_at_greenwich() }))
+    Some(time_text(if is_end_of_day { MICROS_PER_DAY } else { time.micros_in_utc() }))
 }
 
 fn timestamp(text: &str, form: TimeForm) -> Option<Value> {
-    /// What Java's driver makes of them in milliseconds, the greatest and the smallest number, and the driver's as a text.
+    /// Infinity as the JDBC driver's milliseconds, as the extreme `i64`, and as the driver's text.
     const FUTURE: (i64, i64, &str) = (9_223_372_036_825_200_000, i64::MAX, "+292278994-08-16T23:00:00Z");
     const PAST: (i64, i64, &str) = (-9_223_372_036_832_400_000, i64::MIN, "-292275055-05-16T23:00:00Z");
     if is_infinite(text) {
@@ -270,21 +271,21 @@ fn timestamp(text: &str, form: TimeForm) -> Option<Value> {
             TimeForm::IsoText => Value::from(text),
         });
     }
-    let micros = Reading::moment(text)?.epoch_micros()?;
+    let micros = ParsedTime::moment(text)?.epoch_micros()?;
     Some(match form {
         TimeForm::Milliseconds => Value::Int64(micros.div_euclid(1000)),
         TimeForm::Microseconds => Value::Int64(micros),
         TimeForm::Nanoseconds => Value::Int64(micros.checked_mul(1000)?),
-        TimeForm::IsoText => Value::from(calendar::moment_text(micros, Fraction::Needed)),
+        TimeForm::IsoText => Value::from(calendar::timestamp_text(micros, Fraction::Needed)),
     })
 }
 
 fn zoned_timestamp(text: &str, digits: u32) -> Option<Value> {
-    if let Some(text) = calendar::greenwich_text(text, digits) {
+    if let Some(text) = calendar::utc_text(text, digits) {
         return Some(Value::String(text));
     }
-    let micros = Reading::moment(text)?.epoch_micros()?;
-    Some(Value::from(calendar::moment_text(micros, Fraction::Fixed(digits))))
+    let micros = ParsedTime::moment(text)?.epoch_micros()?;
+    Some(Value::from(calendar::timestamp_text(micros, Fraction::Fixed(digits))))
 }
 
 fn pairs_text(text: &str) -> Option<String> {
@@ -320,7 +321,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bits_are_bytes_with_the_lowest_first() {
+    fn bit_strings_are_little_endian() {
         let bytes = |text| bits(text).to_vec();
         assert_eq!(bytes("11"), [3]);
         assert_eq!(bytes("1000000"), [64]);
@@ -330,20 +331,20 @@ mod tests {
     }
 
     #[test]
-    fn decimals_as_texts_have_the_digits_of_their_column() {
+    fn decimal_strings_are_padded_to_the_column_scale() {
         let texts = ["1.1", "0", "-2.345", "NaN"].map(|text| plain_text(text, 2));
         assert_eq!(texts, ["1.10", "0.00", "-2.345", "NAN"]);
         assert_eq!(plain_text("1000", 0), "1000");
     }
 
     #[test]
-    fn a_single_bit_that_is_not_there_is_neither_true_nor_false() {
+    fn an_empty_varbit_has_no_boolean_value() {
         let values = ["1", "0", ""].map(|text| Conversion::Bit.read(text));
         assert_eq!(values, [Some(Value::Boolean(true)), Some(Value::Boolean(false)), None]);
     }
 
     #[test]
-    fn times_without_a_zone_have_the_form_that_is_asked_for() {
+    fn local_times_use_the_configured_representation() {
         let forms =
             [TimeForm::Milliseconds, TimeForm::Microseconds, TimeForm::Nanoseconds, TimeForm::IsoText];
         let all = |read: fn(&str, TimeForm) -> Option<Value>, text| {

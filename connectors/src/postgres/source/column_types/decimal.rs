@@ -1,13 +1,13 @@
 //! The parts of decimal conversion that are specific to Postgres: unconstrained `numeric`, and `money`.
 
-/// Returns the digits behind the point, the zeros at the end left out.
+/// Returns the number of fractional digits, ignoring trailing zeros.
 pub(super) fn shortest_scale(text: &str) -> i32 {
     let fraction = text.split_once('.').map_or("", |(_, fraction)| fraction.trim_end_matches('0'));
     i32::try_from(fraction.len()).unwrap_or(i32::MAX)
 }
 
-/// Reads an amount of money, whatever the signs of its currency: all its digits, `scale` of which stand behind the point, and
-/// returns them with `new_scale`, rounded half up.
+/// Parses a `money` value with `scale` fractional digits in any locale. Returns the unscaled amount at
+/// `new_scale`, rounded half up.
 pub(crate) fn money(text: &str, scale: u32, new_scale: u32) -> Option<i128> {
     let mut digits = text.chars().filter_map(|letter| letter.to_digit(10));
     let amount =
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn money_has_the_signs_of_its_country() {
+    fn money_is_parsed_in_any_locale() {
         assert_eq!(money("$1,234.11", 2, 2), Some(123_411));
         assert_eq!(money("-$1,234.11", 2, 2), Some(-123_411));
         assert_eq!(money("1.234,15 €", 2, 1), Some(12_342));

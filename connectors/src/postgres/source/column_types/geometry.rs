@@ -1,8 +1,8 @@
-//! Shapes: Postgres' own types and PostGIS', as the structs of `io.debezium.data.geometry`.
+//! Converts the geometric types of Postgres and PostGIS to the structs of `io.debezium.data.geometry`.
 //!
-//! Shapes that are lists of points become WKB ("well-known binary" of the OGC), the lowest byte first:
-//! `01`, type (uint32), then for a line the count of points (uint32) and the points, two doubles each; for a polygon the count of
-//! its rings before that.
+//! Shapes made of points are encoded as little-endian WKB (the OGC's well-known binary): `01`, the type
+//! (uint32), then for a line string the number of points (uint32) and two doubles per point. For a polygon
+//! the number of rings comes before that.
 
 use bytes::Bytes;
 use tidemill_connect_api::{Schema, SchemaKind, Value};
@@ -11,7 +11,7 @@ const POINT: u32 = 1;
 const LINE_STRING: u32 = 2;
 const POLYGON: u32 = 3;
 
-/// The types.
+/// A geometric type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shape {
     Point,
@@ -80,7 +80,7 @@ impl Shape {
         }
     }
 
-    /// Returns the text of a small shape, which stands for one that is not known.
+    /// Returns the text of a minimal shape, used in place of a missing value.
     pub(crate) fn any(self) -> &'static str {
         match self {
             Self::Point => "(0,0)",
@@ -94,7 +94,7 @@ impl Shape {
         }
     }
 
-    /// Reads a text.
+    /// Parses a value.
     pub(crate) fn read(self, text: &str) -> Option<Value> {
         if matches!(self, Self::Geometry | Self::Geography) {
             return self.read_postgis(text);
@@ -136,7 +136,7 @@ impl Shape {
         })
     }
 
-    /// Reads PostGIS' extended WKB in hexadecimal digits: the type has a flag if the number of the coordinate system follows.
+    /// Parses PostGIS's hex-encoded extended WKB. A flag in the type field indicates that an SRID follows.
     fn read_postgis(self, text: &str) -> Option<Value> {
         const HAS_SRID: u32 = 0x2000_0000;
         let bytes = hexadecimal(text)?;
@@ -175,7 +175,7 @@ fn wkb(kind: u32, points: &[[f64; 2]]) -> Bytes {
     bytes.into()
 }
 
-/// Reads hexadecimal digits.
+/// Decodes hex digits.
 pub(super) fn hexadecimal(text: &str) -> Option<Bytes> {
     hex::decode(text).ok().map(Bytes::from)
 }
@@ -207,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn a_point_is_there_twice_as_numbers_and_as_wkb() {
+    fn a_point_has_both_coordinates_and_wkb() {
         let Some(Value::Struct(fields)) = Shape::Point.read("(1,1)") else { panic!("no point") };
         let one = Value::Float64(1.0);
         let wkb = hexadecimal("0101000000000000000000f03f000000000000f03f").map(Value::Bytes).unwrap();

@@ -1,8 +1,9 @@
-//! Intervals: `1 year 2 mons 3 days 04:05:06.78` (`IntervalStyle` postgres).
+//! Parses intervals such as `1 year 2 mons 3 days 04:05:06.78` (`IntervalStyle` postgres) and formats them as
+//! Debezium does.
 
-use super::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, Reading};
+use super::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, ParsedTime};
 
-/// See the module. All parts may be negative.
+/// An interval. Each part may be negative.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Interval {
     years: i64,
@@ -12,14 +13,14 @@ pub(super) struct Interval {
 }
 
 impl Interval {
-    /// Reads a text.
+    /// Parses the text format.
     pub(crate) fn read(text: &str) -> Option<Self> {
         let mut interval = Self::default();
         let mut words = text.split(' ').filter(|word| !word.is_empty());
         while let Some(word) = words.next() {
             if word.contains(':') {
                 let time = word.trim_start_matches(['+', '-']);
-                let micros = Reading::time(time)?.micros;
+                let micros = ParsedTime::time(time)?.micros;
                 interval.micros = if word.starts_with('-') { -micros } else { micros };
                 continue;
             }
@@ -34,7 +35,8 @@ impl Interval {
         Some(interval)
     }
 
-    /// Returns how many microseconds it lasts about, with months of 365.25 / 12 days: `io.debezium.time.MicroDuration`.
+    /// Returns the approximate length in microseconds, with months of 365.25 / 12 days:
+    /// `io.debezium.time.MicroDuration`.
     pub(super) fn approximate_micros(self) -> i64 {
         const MICROS_PER_MONTH: i128 = 2_629_800 * MICROS_PER_SECOND as i128;
         let months = i128::from(self.years) * 12 + i128::from(self.months);
@@ -58,7 +60,7 @@ impl Interval {
         ]
     }
 
-    /// Returns the text of ISO 8601 with all parts, as `io.debezium.time.Interval` has it.
+    /// Formats the interval in ISO 8601 with all parts, as in `io.debezium.time.Interval`.
     pub(super) fn iso_text(self) -> String {
         let Self { years, months, days, micros } = self;
         let seconds = micros / MICROS_PER_SECOND;

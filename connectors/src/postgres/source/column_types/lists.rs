@@ -1,8 +1,8 @@
-//! Texts of several values: arrays (`{1,NULL,"a \"b\""}`) and the pairs of `hstore` (`"a"=>"1", "b"=>NULL`).
+//! Parses the text formats of arrays (`{1,NULL,"a \"b\""}`) and `hstore` (`"a"=>"1", "b"=>NULL`).
 
-/// Reads an array with one dimension; nothing if it has more, for which there is no schema.
+/// Parses a one-dimensional array. Returns `None` for more dimensions, which the schema cannot represent.
 pub(crate) fn array(text: &str, delimiter: char) -> Option<Vec<Option<String>>> {
-    // Bounds other than from 1 on stand in front: [0:2]={1,2,3}.
+    // A lower bound other than 1 appears as a prefix: [0:2]={1,2,3}.
     let list = if text.starts_with('[') { text.split_once('=')?.1 } else { text };
     let mut rest = list.strip_prefix('{')?.strip_suffix('}')?;
     let mut elements = Vec::new();
@@ -29,7 +29,7 @@ pub(crate) fn array(text: &str, delimiter: char) -> Option<Vec<Option<String>>> 
     Some(elements)
 }
 
-/// Reads the pairs of an `hstore`, in the order of the server.
+/// Parses the pairs of an `hstore`, in the server's order.
 pub(crate) fn pairs(text: &str) -> Option<Vec<(String, Option<String>)>> {
     let (mut rest, mut pairs) = (text.trim(), Vec::new());
     while !rest.is_empty() {
@@ -46,7 +46,7 @@ pub(crate) fn pairs(text: &str) -> Option<Vec<(String, Option<String>)>> {
     Some(pairs)
 }
 
-/// Takes a text between quotes, in which a backslash stands before what it protects.
+/// Parses a double-quoted string with backslash escapes. Returns it and the remaining input.
 fn quoted(text: &str) -> Option<(String, &str)> {
     let mut letters = text.char_indices();
     letters.next().filter(|(_, quote)| *quote == '"')?;

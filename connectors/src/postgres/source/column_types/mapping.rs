@@ -1,4 +1,5 @@
-//! Which schema and which conversion a type of Postgres has: the table of types in Debezium's documentation of its connector.
+//! Selects the Connect schema and conversion of each Postgres type, following the type table in Debezium's
+//! documentation.
 
 use std::collections::HashMap;
 
@@ -8,7 +9,7 @@ use super::conversion::{Amount, Binary, Conversion, TimeForm};
 use super::geometry::Shape;
 use super::structured::Structured;
 
-/// How values are represented where there is a choice.
+/// The settings that control how values are represented.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Representation {
     /// `decimal.handling.mode`.
@@ -39,7 +40,7 @@ pub(crate) enum TimeMode {
     Structured,
 }
 
-/// A type as the server's catalog has it.
+/// A type from `pg_type`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PostgresType {
     pub(crate) name: String,
@@ -63,31 +64,31 @@ pub(crate) enum TypeKind {
     Other,
 }
 
-/// All types that are known so far, by their ids.
+/// The types loaded so far, by OID.
 #[derive(Debug)]
 pub(crate) struct ColumnTypes {
     pub(crate) representation: Representation,
-    /// How many digits money has behind the point in the texts of the server (`lc_monetary`).
+    /// The scale of `money` in the server's output (`lc_monetary`).
     pub(crate) server_money_scale: u32,
     pub(crate) known: HashMap<u32, PostgresType>,
 }
 
-/// What becomes of a column's values.
+/// The schema and conversion of a column.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ColumnType {
-    /// Of values that are never null.
+    /// The schema, not yet marked optional.
     pub(crate) schema: Schema,
     pub(crate) conversion: Conversion,
-    /// The name of the type, that of its base if it is a domain.
+    /// The type name; for a domain, that of its base type.
     pub(crate) name: String,
-    /// What stands in brackets behind it.
+    /// The type modifier (`atttypmod`).
     pub(crate) modifier: i32,
 }
 
 impl ColumnTypes {
-    /// Returns what becomes of the values of a type; nothing if its columns are left out.
+    /// Returns the schema and conversion of a type, or `None` if its columns are omitted.
     ///
-    /// The modifier is what stands in brackets behind a type, in the encoding of that type; -1 if there is nothing.
+    /// `modifier` is the `atttypmod`, which encodes length, precision or scale; -1 if there is none.
     pub(crate) fn resolve(&self, id: u32, modifier: i32) -> Option<ColumnType> {
         let PostgresType { name, kind } = self.known.get(&id)?;
         let found = match kind {
@@ -150,7 +151,7 @@ impl ColumnTypes {
         Some((Schema::new(kind), conversion))
     }
 
-    /// The modifier of `numeric(PRECISION, SCALE)` has both, the scale with 11 bits and a sign.
+    /// The modifier of `numeric(PRECISION, SCALE)` packs both, with the scale as a signed 11-bit number.
     fn decimal(&self, modifier: i32) -> (Schema, Conversion) {
         let form = self.representation.decimals;
         let packed = modifier - 4;
@@ -176,7 +177,7 @@ impl ColumnTypes {
         }
     }
 
-    /// The modifier of times ends with the number of digits behind the point of the seconds.
+    /// The low 16 bits of a temporal type's modifier are its fractional second precision.
     fn date_or_time(&self, name: &str, modifier: i32) -> Option<(Schema, Conversion)> {
         let digits = (modifier & 0xffff).min(6).cast_unsigned();
         let mode = self.representation.times;
@@ -228,7 +229,7 @@ impl ColumnTypes {
         })
     }
 
-    /// The modifier of bits is their number.
+    /// The modifier of a bit string is its length.
     fn text_or_bytes(&self, name: &str, modifier: i32) -> Option<(Schema, Conversion)> {
         let text = |logical: LogicalType| named(SchemaKind::String, logical.name());
         let schema = match name {
@@ -294,7 +295,7 @@ mod tests {
     use crate::postgres::source::fixtures::types;
 
     #[test]
-    fn the_digits_of_a_decimal_are_in_its_schema_if_it_names_them() {
+    fn declared_precision_and_scale_are_in_the_schema() {
         let types = types();
         let fixed = types.resolve(1700, (6 << 16 | 4) + 4).unwrap();
         let parameters: Vec<String> =
@@ -306,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn money_is_rounded_only_if_its_schema_has_the_digits() {
+    fn money_is_rounded_only_in_precise_mode() {
         let mut types = types();
         types.representation.money_scale = 1;
         let mut read = |form| {

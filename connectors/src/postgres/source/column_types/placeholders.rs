@@ -1,4 +1,4 @@
-//! What stands for a value that is not there: the default of a column, a value that was not sent, a long value that did not change.
+//! Substitutes for missing values: column defaults, and the placeholder for unchanged TOAST values.
 
 use std::sync::LazyLock;
 
@@ -8,7 +8,7 @@ use tidemill_connect_api::{Placeholder, Schema, Value};
 use super::conversion::Conversion;
 use super::mapping::ColumnType;
 
-/// Types whose defaults are in the schema, beside enums.
+/// Types whose defaults are included in the schema, in addition to enums and intervals.
 const WITH_DEFAULT: [&str; 20] = [
     "bit",
     "varbit",
@@ -34,13 +34,13 @@ const WITH_DEFAULT: [&str; 20] = [
 
 /// Returns the default of a column, from the expression in the server's catalog, such as `'a'::text` or `now()`.
 ///
-/// What a function computes has the zero of its type.
+/// A function call yields the type's zero value.
 pub(crate) fn default_value(column: &ColumnType, expression: &str) -> Option<Value> {
     static FUNCTION: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"^\(?[A-Za-z0-9_.]+\(.*\)|^(?i:current_|local)(?i:timestamp|time|date)$")
-            .expect("it is one")
+            .expect("the pattern is valid")
     });
-    static LITERAL: LazyLock<Regex> = LazyLock::new(|| Regex::new("'((?:[^']|'')*)'").expect("it is one"));
+    static LITERAL: LazyLock<Regex> = LazyLock::new(|| Regex::new("'((?:[^']|'')*)'").expect("the pattern is valid"));
     let is_enum = column.schema.is_named("io.debezium.data.Enum");
     let has_default = is_enum || WITH_DEFAULT.contains(&&*column.name) || column.name == "interval";
     if !has_default || expression.starts_with("NULL::") {
@@ -61,11 +61,11 @@ pub(crate) fn default_value(column: &ColumnType, expression: &str) -> Option<Val
         let text = if column.name == "bool" { &expression[..1.min(expression.len())] } else { expression };
         column.conversion.read(text)
     };
-    // The default of a struct is no struct in Kafka Connect (KAFKA-12694).
+    // Kafka Connect cannot validate a struct as a default value (KAFKA-12694).
     value.filter(|value| !matches!(value, Value::Struct(_)) && value.check(&column.schema).is_ok())
 }
 
-/// Returns what stands for a long value that a change did not touch, and that was therefore not sent.
+/// Returns the placeholder for an unchanged TOAST value, which Postgres omits from the change.
 pub(crate) fn unchanged(conversion: &Conversion, schema: &Schema, placeholder: &Placeholder) -> Value {
     if *conversion == Conversion::PairsText { placeholder.of_pairs() } else { placeholder.of(schema) }
 }
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn what_did_not_change_has_a_value_that_fits() {
+    fn toast_placeholders_conform_to_the_schema() {
         let placeholder = Placeholder::new("__debezium_unavailable_value");
         let mut types = types();
         let kind = TypeKind::Array { element: 23, delimiter: ',' };

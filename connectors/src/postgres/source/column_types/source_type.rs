@@ -1,5 +1,5 @@
-//! What a schema says about the column that it comes from, where that is asked for (`column.propagate.source.type`,
-//! `datatype.propagate.source.type`): name, type, length and scale, as Java's driver tells them. Sinks make columns of it.
+//! Adds the source column's name, type, length and scale to its schema, as the JDBC driver reports them
+//! (`column.propagate.source.type`, `datatype.propagate.source.type`). Sinks use them to create columns.
 
 use regex::RegexSet;
 use tidemill_connect_api::{ConfigProblem, Schema, Settings};
@@ -8,15 +8,15 @@ use super::mapping::{ColumnType, ColumnTypes};
 use crate::postgres::source::config::selection::{TableName, patterns};
 use crate::postgres::source::events::table::ColumnDefinition;
 
-/// The columns whose schemas say it, by their names and by those of their types.
+/// Selects the columns to annotate, by column name or type name.
 #[derive(Debug, Clone)]
-pub(crate) struct Described {
+pub(crate) struct SourceTypePropagation {
     columns: RegexSet,
     types: RegexSet,
 }
 
-impl Described {
-    /// Reads the lists.
+impl SourceTypePropagation {
+    /// Compiles both pattern lists.
     pub(crate) fn new(settings: &Settings) -> Result<Self, ConfigProblem> {
         let read = |key| patterns(key, settings.list(key));
         Ok(Self {
@@ -25,7 +25,7 @@ impl Described {
         })
     }
 
-    /// Adds to the schema of a column where it comes from, if it is one of those.
+    /// Adds the source type parameters to the schema of a selected column.
     pub(crate) fn describe(
         &self,
         schema: Schema,
@@ -55,10 +55,10 @@ impl Described {
     }
 }
 
-/// Returns length and scale of a column with this type and what stands in brackets behind it.
+/// Returns the length and scale of a column with this type name and modifier.
 pub(crate) fn size(name: &str, modifier: i32) -> (i32, i32) {
     let digits = (modifier & 0xffff).min(6);
-    // The point takes a place too.
+    // The decimal point counts towards the length.
     let with_seconds = |length| (if digits == 0 { length } else { length + 1 + digits }, digits);
     match name {
         "bool" | "char" => (1, 0),

@@ -1,8 +1,9 @@
-//! Dates and times as structs of their parts: `time.precision.mode=structured`. Parts that a value does not have are null.
+//! Represents dates and times as structs of their components (`time.precision.mode=structured`). Missing
+//! components are null.
 
 use tidemill_connect_api::{Field, Schema, SchemaKind, Value};
 
-use super::calendar::{MICROS_PER_SECOND, Reading};
+use super::calendar::{MICROS_PER_SECOND, ParsedTime};
 use super::interval::Interval;
 
 /// The types that become structs.
@@ -73,7 +74,7 @@ impl Structured {
         Schema::new(SchemaKind::Struct(fields)).named(&name).versioned(1)
     }
 
-    /// Reads a text of a column whose seconds have so many digits behind the point.
+    /// Parses a value of a column with `digits` of fractional second precision.
     pub(crate) fn read(self, text: &str, digits: u32) -> Option<Value> {
         let special = match text {
             "infinity" => Some("POSITIVE_INFINITY"),
@@ -82,14 +83,14 @@ impl Structured {
         };
         let known: Vec<(&str, i64)> = match self {
             _ if special.is_some() => Vec::new(),
-            Self::Date => date(Reading::date(text)?.days).into(),
-            Self::Time => clock(Reading::time(text)?.micros).into(),
+            Self::Date => date(ParsedTime::date(text)?.days).into(),
+            Self::Time => clock(ParsedTime::time(text)?.micros).into(),
             Self::ZonedTime => {
-                let time = Reading::time(text)?;
+                let time = ParsedTime::time(text)?;
                 [&clock(time.micros)[..], &[("offsetSeconds", time.offset_seconds)]].concat()
             }
             Self::Timestamp | Self::ZonedTimestamp => {
-                let micros = Reading::moment(text)?.epoch_micros()?;
+                let micros = ParsedTime::moment(text)?.epoch_micros()?;
                 let (days, micros) = (micros.div_euclid(DAY), micros.rem_euclid(DAY));
                 [&date(days)[..], &clock(micros), &[("offsetSeconds", 0)]].concat()
             }
@@ -98,7 +99,7 @@ impl Structured {
         let value = |(name, kind): (&str, SchemaKind)| match name {
             "precision" => Some(Value::Int32(digits.cast_signed())),
             "specialValue" => Some(special.map_or(Value::Null, Value::from)),
-            // The zero that stands for a null has none.
+            // The zero value that replaces a null has no zone.
             "zoneId" if text.contains('+') => Some(Value::from("Z")),
             _ => match known.iter().find(|(known, _)| *known == name) {
                 Some((_, number)) => integer(&kind, *number),
@@ -108,7 +109,7 @@ impl Structured {
         Some(Value::Struct(self.parts().1.into_iter().map(value).collect::<Option<_>>()?))
     }
 
-    /// Returns the text of its zero.
+    /// Returns the text of the type's zero value.
     pub(crate) fn zero(self) -> &'static str {
         match self {
             Self::Date => "1970-01-01",

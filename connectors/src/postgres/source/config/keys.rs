@@ -1,4 +1,5 @@
-//! The keys of the source: those of Debezium's connector that have an effect. The others: `docs/compatibility.md`.
+//! The Postgres source's configuration keys, which follow Debezium's connector. `docs/compatibility.md`
+//! covers the Debezium keys that have no effect.
 
 use tidemill_connect_api::ConfigKey;
 use tidemill_connect_api::ConfigType::{self, Boolean, Class, Int, List, Long, Password, Short, String};
@@ -17,7 +18,7 @@ const fn key(
     ConfigKey::new(name, kind, documentation).or(default).group(group)
 }
 
-/// Keys whose names have parts of their own.
+/// A family of keys that share a prefix.
 const fn several(name: &'static str, group: &'static str, documentation: &'static str) -> ConfigKey {
     ConfigKey::new(name, String, documentation).optional().group(group)
 }
@@ -30,136 +31,138 @@ const VALUES: &str = "Values";
 const RECORDS: &str = "Records";
 const SIGNALS: &str = "Signals";
 
-/// See the module.
+/// The keys that have an effect.
 pub(crate) const KEYS: &[ConfigKey] = &[
     required(
         "database.hostname",
         CONNECTION,
-        "The name or address of the server, or the folder of its socket.",
+        "Host name or IP address of the server, or the directory of its Unix socket.",
     ),
     key("database.port", (Int, "5432"), CONNECTION, "The port of the server.").at_least(1),
-    required("database.user", CONNECTION, "Who connects; needs the attribute REPLICATION."),
+    required("database.user", CONNECTION, "Database user. Requires the REPLICATION attribute."),
     key("database.password", (Password, ""), CONNECTION, "The password of the user."),
-    required("database.dbname", CONNECTION, "The database whose changes are read."),
+    required("database.dbname", CONNECTION, "The database to capture."),
     key(
         "database.sslmode",
         (String, "prefer"),
         CONNECTION,
-        "Whether connections are encrypted and what is verified, as in libpq.",
+        "TLS mode, with the same values as libpq's sslmode.",
     )
     .one_of(&["disable", "allow", "prefer", "require", "verify-ca", "verify-full"]),
     key(
         "database.sslrootcert",
         (String, ""),
         CONNECTION,
-        "A file with the certificates that are trusted, in PEM.",
+        "PEM file with the trusted CA certificates.",
     ),
-    key("database.sslcert", (String, ""), CONNECTION, "A file with the certificate of the user, in PEM."),
-    key("database.sslkey", (String, ""), CONNECTION, "A file with the key of that certificate, in PEM."),
-    key("plugin.name", (String, "pgoutput"), REPLICATION, "The output plugin; pgoutput is used whatever the value."),
+    key("database.sslcert", (String, ""), CONNECTION, "PEM file with the client certificate."),
+    key("database.sslkey", (String, ""), CONNECTION, "PEM file with the private key of the client certificate."),
+    key("plugin.name", (String, "pgoutput"), REPLICATION, "Logical decoding plugin. pgoutput is always used."),
     key(
         "slot.name",
         (String, "debezium"),
         REPLICATION,
-        "The replication slot, for which the server keeps changes.",
+        "Name of the logical replication slot. It is created if missing.",
     ),
     key(
         "slot.drop.on.stop",
         (Boolean, "false"),
         REPLICATION,
-        "Whether each stop drops the slot, and so loses changes. For tests.",
+        "Whether to drop the slot whenever the task stops, which loses changes. For tests only.",
     ),
     key(
         "slot.failover",
         (Boolean, "false"),
         REPLICATION,
-        "Whether the server copies the slot to its standbys, from Postgres 17 on.",
+        "Whether to create a failover slot, which is synchronised to standbys. Requires Postgres 17.",
     ),
     key(
         "publication.name",
         (String, "dbz_publication"),
         REPLICATION,
-        "The publication that says which tables send changes.",
+        "Name of the publication that determines which tables are streamed.",
     ),
     key(
         "publication.autocreate.mode",
         (String, "all_tables"),
         REPLICATION,
-        "For which tables a missing publication is made, if at all.",
+        "Whether a missing publication is created, and for which tables.",
     )
     .one_of(&["all_tables", "filtered", "no_tables", "disabled"]),
     key(
         "publish.via.partition.root",
         (Boolean, "false"),
         REPLICATION,
-        "Whether changes of partitions are those of their table, if a publication is made.",
+        "Whether a newly created publication publishes changes of partitions under their root table.",
     ),
     key(
         "status.update.interval.ms",
         (Int, "10000"),
         REPLICATION,
-        "How often the server is told what it need not keep any more.",
+        "How often the flushed LSN is confirmed to the server, which lets it remove WAL.",
     )
     .at_least(1),
     key(
         "slot.lag.max.bytes",
         (Long, "10737418240"),
         REPLICATION,
-        "How much of its log the server may keep for the slot before something is done about it; 0 for any amount.",
+        "Amount of WAL retained by the slot above which slot.lag.action applies. 0 means no limit.",
     )
     .at_least(0),
     key(
         "slot.lag.action",
         (String, "warn"),
         REPLICATION,
-        "What is done about a server that keeps more: a warning in the log, or the task fails.",
+        "Whether exceeding slot.lag.max.bytes logs a warning or fails the task.",
     )
     .one_of(&["warn", "fail"]),
     key(
         "lsn.flush.mode",
         (String, "connector"),
         REPLICATION,
-        "Who tells the server what it need not keep any more: the connector.",
+        "Accepted for compatibility. With either value, the connector confirms flushed LSNs.",
     )
     .one_of(&["connector", "connector_and_driver"]),
-    key("schema.include.list", (List, ""), TABLES, "Patterns for the schemas that are read."),
-    key("schema.exclude.list", (List, ""), TABLES, "Patterns for the schemas that are not read."),
-    key("table.include.list", (List, ""), TABLES, "Patterns for the tables that are read, as SCHEMA.TABLE."),
+    key("schema.include.list", (List, ""), TABLES, "Regular expressions for the schemas to capture."),
+    key("schema.exclude.list", (List, ""), TABLES, "Regular expressions for the schemas to exclude."),
+    key("table.include.list", (List, ""), TABLES, "Regular expressions for the tables to capture, as SCHEMA.TABLE."),
     key(
         "table.exclude.list",
         (List, ""),
         TABLES,
-        "Patterns for the tables that are not read, as SCHEMA.TABLE.",
+        "Regular expressions for the tables to exclude, as SCHEMA.TABLE.",
     ),
     key(
         "column.include.list",
         (List, ""),
         TABLES,
-        "Patterns for the columns that are read, as SCHEMA.TABLE.COLUMN.",
+        "Regular expressions for the columns to capture, as SCHEMA.TABLE.COLUMN.",
     ),
     key(
         "column.exclude.list",
         (List, ""),
         TABLES,
-        "Patterns for the columns that are not read, as SCHEMA.TABLE.COLUMN.",
+        "Regular expressions for the columns to exclude, as SCHEMA.TABLE.COLUMN.",
     ),
     several(
         "column.mask.*",
         TABLES,
-        "Patterns for the columns whose texts become asterisks (with.N.chars) or hashes (hash.ALGORITHM.with.salt.SALT).",
+        "Regular expressions for string columns to replace with asterisks (with.N.chars) or hashes \
+         (hash.ALGORITHM.with.salt.SALT).",
     ),
-    several("column.truncate.*", TABLES, "Patterns for the columns whose texts are cut (to.N.chars)."),
+    several("column.truncate.*", TABLES, "Regular expressions for string columns to truncate (to.N.chars)."),
     key(
         "message.key.columns",
         (String, ""),
         TABLES,
-        "Keys other than the primary ones: PATTERN:COLUMN,COLUMN;PATTERN:COLUMN.",
+        "Record key columns that override the primary key: PATTERN:COLUMN,COLUMN;PATTERN:COLUMN.",
     ),
     key(
         "snapshot.mode",
         (String, "initial"),
         SNAPSHOT,
-        "When existing rows are read: always, never (no_data), or as its other values say.",
+        "When to snapshot existing rows: on the first start (initial), on every start (always), once without \
+         streaming (initial_only), on the first start and after lost changes (when_needed), or never (no_data).",
     )
     .one_of(&[
         "initial",
@@ -174,45 +177,45 @@ pub(crate) const KEYS: &[ConfigKey] = &[
         "snapshot.mode.configuration.based.snapshot.data",
         (Boolean, "false"),
         SNAPSHOT,
-        "Whether existing rows are read, if the mode is configuration_based.",
+        "With snapshot.mode=configuration_based, whether to snapshot existing rows.",
     ),
     key(
         "snapshot.mode.configuration.based.start.stream",
         (Boolean, "false"),
         SNAPSHOT,
-        "Whether changes are read, if the mode is configuration_based.",
+        "With snapshot.mode=configuration_based, whether to stream changes.",
     ),
     key(
         "snapshot.mode.configuration.based.snapshot.on.data.error",
         (Boolean, "false"),
         SNAPSHOT,
-        "Whether existing rows are read when changes are missing, if the mode is configuration_based.",
+        "With snapshot.mode=configuration_based, whether to take a snapshot when changes were lost.",
     ),
     key(
         "snapshot.include.collection.list",
         (List, ""),
         SNAPSHOT,
-        "Patterns for the tables whose existing rows are read.",
+        "Regular expressions for the tables to snapshot. Defaults to all captured tables.",
     ),
-    key("snapshot.fetch.size", (Int, "10240"), SNAPSHOT, "How many rows are read at a time.").at_least(1),
-    key("snapshot.max.threads", (Int, "1"), SNAPSHOT, "How many connections read rows at the same time.")
+    key("snapshot.fetch.size", (Int, "10240"), SNAPSHOT, "Maximum rows per snapshot batch.").at_least(1),
+    key("snapshot.max.threads", (Int, "1"), SNAPSHOT, "Number of connections that read the snapshot in parallel.")
         .at_least(1),
     key(
         "snapshot.select.statement.overrides",
         (List, ""),
         SNAPSHOT,
-        "Tables whose rows come from SELECT statements.",
+        "Tables whose snapshot uses a custom SELECT statement.",
     ),
     several(
         "snapshot.select.statement.overrides.*",
         SNAPSHOT,
-        "The statement of such a table, by SCHEMA.TABLE.",
+        "The custom SELECT statement of a table. The key ends with SCHEMA.TABLE.",
     ),
-    key("decimal.handling.mode", (String, "precise"), VALUES, "What numeric and money become.")
+    key("decimal.handling.mode", (String, "precise"), VALUES, "Representation of numeric and money columns.")
         .one_of(&["precise", "double", "string"]),
-    key("money.fraction.digits", (Short, "2"), VALUES, "How many digits money has behind the point.")
+    key("money.fraction.digits", (Short, "2"), VALUES, "Scale of money values in precise mode.")
         .at_least(0),
-    key("time.precision.mode", (String, "adaptive"), VALUES, "What dates and times without a zone become.")
+    key("time.precision.mode", (String, "adaptive"), VALUES, "Representation of dates, times and timestamps.")
         .one_of(&[
             "adaptive",
             "adaptive_time_microseconds",
@@ -226,163 +229,165 @@ pub(crate) const KEYS: &[ConfigKey] = &[
         "interval.handling.mode",
         (String, "numeric"),
         VALUES,
-        "What intervals become: microseconds or a text.",
+        "Representation of intervals: microseconds (numeric) or ISO 8601 (string).",
     )
     .one_of(&["numeric", "string"]),
-    key("binary.handling.mode", (String, "bytes"), VALUES, "What bytea becomes.").one_of(&[
+    key("binary.handling.mode", (String, "bytes"), VALUES, "Representation of bytea columns.").one_of(&[
         "bytes",
         "base64",
         "base64-url-safe",
         "hex",
     ]),
-    key("hstore.handling.mode", (String, "json"), VALUES, "What hstore becomes.").one_of(&["json", "map"]),
+    key("hstore.handling.mode", (String, "json"), VALUES, "Representation of hstore columns.").one_of(&["json", "map"]),
     key(
         "include.unknown.datatypes",
         (Boolean, "false"),
         VALUES,
-        "Whether columns of unknown types are there, as bytes.",
+        "Whether columns of unknown types are emitted as bytes. Otherwise they are omitted.",
     ),
     key(
         "column.propagate.source.type",
         (List, ""),
         VALUES,
-        "Patterns for the columns whose schemas say their types, as SCHEMA.TABLE.COLUMN.",
+        "Regular expressions for columns whose schemas include the source type, as SCHEMA.TABLE.COLUMN.",
     ),
     key(
         "datatype.propagate.source.type",
         (List, ""),
         VALUES,
-        "Patterns for the types of such columns, as SCHEMA.TABLE.TYPE.",
+        "Regular expressions for types whose columns' schemas include the source type, as SCHEMA.TABLE.TYPE.",
     ),
-    key("converters", (List, ""), VALUES, "Converters in Java: there are none."),
+    key("converters", (List, ""), VALUES, "Not supported: custom Java converters are rejected."),
     key(
         "unavailable.value.placeholder",
         (String, "__debezium_unavailable_value"),
         VALUES,
-        "What stands for a long value that did not change and was not sent.",
+        "Placeholder for an unchanged TOASTed column, which Postgres omits from the change event.",
     ),
     key(
         "replica.identity.autoset.values",
         (List, ""),
         VALUES,
-        "Entries such as public.*:FULL; the task sets that replica identity on the captured tables that match.",
+        "Entries such as public.*:FULL; the task sets that replica identity on the captured tables that \
+         match.",
     ),
-    key("post.processors", (List, ""), VALUES, "The name of a ReselectColumnsPostProcessor, which queries unchanged long values."),
-    several("post.processors.*", VALUES, "The keys of that post processor, after its name."),
-    several("reselector.*", VALUES, "The same keys in the form of Debezium 2, if its name is reselector."),
-    required("topic.prefix", RECORDS, "Names the database in topics and records."),
-    key("topic.delimiter", (String, "."), RECORDS, "What stands between the parts of a topic's name."),
+    key("post.processors", (List, ""), VALUES, "Name of a ReselectColumnsPostProcessor, which queries unchanged TOAST values."),
+    several("post.processors.*", VALUES, "Settings of the post processor, as post.processors.NAME.KEY."),
+    several("reselector.*", VALUES, "Debezium 2 form of those settings, for a post processor named reselector."),
+    required("topic.prefix", RECORDS, "Logical name of the database, used in topic names and the source block."),
+    key("topic.delimiter", (String, "."), RECORDS, "Separator between the parts of a topic name."),
     key(
         "topic.naming.strategy",
         (Class, "io.debezium.schema.SchemaTopicNamingStrategy"),
         RECORDS,
-        "How topics are named: PREFIX.SCHEMA.TABLE.",
+        "Only the default is supported: topics are named PREFIX.SCHEMA.TABLE.",
     )
     .one_of(&["io.debezium.schema.SchemaTopicNamingStrategy"]),
     key(
         "schema.name.adjustment.mode",
         (String, "none"),
         RECORDS,
-        "Whether names of schemas have only the letters of Avro.",
+        "Whether schema names are adjusted to be valid in Avro.",
     )
     .one_of(&["none", "avro"]),
     key(
         "field.name.adjustment.mode",
         (String, "none"),
         RECORDS,
-        "Whether names of fields have only the letters of Avro.",
+        "Whether field names are adjusted to be valid in Avro.",
     )
     .one_of(&["none", "avro"]),
     key(
         "topic.transaction",
         (String, "transaction"),
         RECORDS,
-        "The topic for transactions, behind the prefix.",
+        "Name of the transaction metadata topic, appended to topic.prefix.",
     ),
     key(
         "topic.heartbeat.prefix",
         (String, "__debezium-heartbeat"),
         RECORDS,
-        "What the topic for heartbeats begins with.",
+        "Prefix of the heartbeat topic's name.",
     ),
     key(
         "tombstones.on.delete",
         (Boolean, "true"),
         RECORDS,
-        "Whether a delete is followed by a record without a value.",
+        "Whether a delete event is followed by a tombstone.",
     ),
-    key("skipped.operations", (List, "t"), RECORDS, "The changes that are left out: c, u, d, t, or none."),
+    key("skipped.operations", (List, "t"), RECORDS, "Operations to skip: c (insert), u (update), d (delete), t (truncate), or none."),
     key(
         "skip.messages.without.change",
         (Boolean, "false"),
         RECORDS,
-        "Whether updates without an effect are left out; needs REPLICA IDENTITY FULL.",
+        "Whether to skip updates that change no captured column. Requires REPLICA IDENTITY FULL.",
     ),
     key(
         "provide.transaction.metadata",
         (Boolean, "false"),
         RECORDS,
-        "Whether records name their transaction, which has records of its own.",
+        "Whether to emit BEGIN and END records and add transaction metadata to change events.",
     ),
     key(
         "message.prefix.include.list",
         (List, ""),
         RECORDS,
-        "Patterns for the prefixes of logical messages that are read.",
+        "Regular expressions for the prefixes of logical decoding messages to capture.",
     ),
     key(
         "message.prefix.exclude.list",
         (List, ""),
         RECORDS,
-        "Patterns for the prefixes of logical messages that are not read.",
+        "Regular expressions for the prefixes of logical decoding messages to exclude.",
     ),
-    key("heartbeat.interval.ms", (Int, "0"), RECORDS, "How often a heartbeat is sent; 0 for never.")
+    key("heartbeat.interval.ms", (Int, "0"), RECORDS, "Interval between heartbeat records. 0 disables them.")
         .at_least(0),
     key("heartbeat.action.query", (String, ""), RECORDS, "SQL that runs with each heartbeat."),
     key(
         "event.processing.failure.handling.mode",
         (String, "fail"),
         RECORDS,
-        "Whether a change that has no record ends the task or is left out.",
+        "Whether a change that cannot be converted to a record fails the task or is skipped.",
     )
     .one_of(&["fail", "warn", "skip"]),
     key(
         "event.converting.failure.handling.mode",
         (String, "warn"),
         RECORDS,
-        "Whether a value that its type in records has not ends the task or is a null.",
+        "Whether a column value that cannot be converted fails the task or becomes null.",
     )
     .one_of(&["fail", "warn", "skip"]),
     key(
         "max.batch.size",
         (Int, "2048"),
         RECORDS,
-        "How many records are read at a time, if no transaction has more.",
+        "Target number of records per batch. A batch is extended to the end of its last transaction.",
     )
     .at_least(1),
     key(
         "max.queue.size",
         (Int, "8192"),
         RECORDS,
-        "How many changes wait, and how many records of a transaction until its end.",
+        "Maximum number of buffered changes. Larger transactions are emitted in parts.",
     )
     .at_least(1),
     key(
         "signal.data.collection",
         (String, ""),
         SIGNALS,
-        "The table with the rows that ask for snapshots, as SCHEMA.TABLE.",
+        "The signal table, as SCHEMA.TABLE. Inserts into it trigger snapshots.",
     ),
     key(
         "incremental.snapshot.chunk.size",
         (Int, "1024"),
         SIGNALS,
-        "How many rows are read at a time between the changes.",
+        "Maximum number of rows per incremental snapshot chunk.",
     )
     .at_least(1),
 ];
 
-/// Keys of Debezium's connector that are accepted and have no effect: what they steer is not there, or is always so.
+/// Returns Debezium keys that are accepted but have no effect, because the feature is absent or its behaviour
+/// is fixed.
 pub(crate) fn ignored() -> impl Iterator<Item = &'static str> {
     const NAMES: &str = "custom.metric.tags database.connection.factory.class \
         database.initial.statements database.query.timeout.ms database.sslfactory database.sslpassword \
@@ -408,8 +413,8 @@ mod tests {
 
     #[test]
     fn every_key_is_in_the_documentation() {
-        let documentation = include_str!("../../../../../docs/compatibility.md");
-        let section = documentation.split("## Postgres source").nth(1).unwrap();
+        let documentation = include_str!("../../../../../docs/connectors/postgres-source.md");
+        let section = documentation.split("\n## Keys\n").nth(1).unwrap();
         let section = section.split("\n## ").next().unwrap();
         let keys = KEYS.iter().map(|key| key.name).chain(ignored());
         let missing: Vec<&str> = keys.filter(|key| !section.contains(&format!("`{key}`"))).collect();

@@ -1,5 +1,5 @@
-//! Texts that do not leave the database as they are: `column.mask.with.N.chars`, `column.mask.hash.ALGORITHM.with.salt.SALT`,
-//! `column.mask.hash.v2.…` and `column.truncate.to.N.chars`.
+//! Masks, hashes or truncates string columns: `column.mask.with.N.chars`,
+//! `column.mask.hash.ALGORITHM.with.salt.SALT`, `column.mask.hash.v2.…` and `column.truncate.to.N.chars`.
 
 use regex::RegexSet;
 use sha2::{Digest, Sha256, Sha512};
@@ -7,7 +7,7 @@ use tidemill_connect_api::{ConfigProblem, Schema, SchemaKind, Value};
 
 use super::selection::patterns;
 
-/// What is done to the texts of some columns.
+/// A mask and the columns that it applies to.
 #[derive(Debug, Clone)]
 pub(crate) struct MaskRule {
     pub(crate) key: String,
@@ -15,30 +15,30 @@ pub(crate) struct MaskRule {
     mask: Mask,
 }
 
-/// What is done to a text.
+/// A transformation of a string value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Mask {
-    /// It becomes so many asterisks, even where there is none.
+    /// Replaces the value, even a null, with this many asterisks.
     Asterisks(usize),
-    /// It keeps so many letters.
+    /// Keeps this many characters.
     Truncate(usize),
-    /// It becomes a hash in hexadecimal digits, so many at most.
+    /// Replaces the value with its salted hash, as at most `max_length` hex digits.
     Hash { is_sha512: bool, salt: String, is_serialized: bool, max_length: usize },
 }
 
 impl MaskRule {
-    /// Reads a rule from its key and the patterns of its columns.
+    /// Parses a rule from its key and its comma-separated column patterns.
     pub(crate) fn new(key: &str, columns: &str) -> Result<Self, ConfigProblem> {
         let columns: Vec<&str> = columns.split(',').collect();
         let mask = mask(key).ok_or_else(|| {
             let known = "column.mask.with.N.chars, column.truncate.to.N.chars, column.mask.hash.SHA-256.with.salt.SALT \
                          (also SHA-512, also column.mask.hash.v2)";
-            ConfigProblem::new(key, format!("{key} is none of {known}"))
+            ConfigProblem::new(key, format!("invalid mask {key}: expected one of {known}"))
         })?;
         Ok(Self { key: key.to_owned(), columns: patterns(key, &columns)?, mask })
     }
 
-    /// Returns what is done to the texts of a column, named with its table.
+    /// Returns the mask of a fully qualified column, if any.
     pub(crate) fn mask_of<'a>(rules: &'a [Self], column: &str) -> Option<&'a Mask> {
         rules.iter().find(|rule| rule.columns.is_match(column)).map(|rule| &rule.mask)
     }
@@ -65,7 +65,7 @@ fn mask(key: &str) -> Option<Mask> {
 }
 
 impl Mask {
-    /// Returns what is done to the texts of a column with so many letters: a hash has no more.
+    /// Limits a hash to the column's length.
     pub(crate) fn within(mut self, letters: i32) -> Self {
         if let Self::Hash { max_length, .. } = &mut self {
             *max_length = usize::try_from(letters).unwrap_or(usize::MAX);
@@ -73,7 +73,7 @@ impl Mask {
         self
     }
 
-    /// Says in the schema of a column what is done to it.
+    /// Adds the schema parameter that marks a column as masked or truncated.
     pub(crate) fn mark(&self, schema: Schema) -> Schema {
         match self {
             Self::Truncate(length) => schema.parameter("truncateLength", length),
@@ -81,7 +81,7 @@ impl Mask {
         }
     }
 
-    /// Masks a value of a column with this schema; only texts are.
+    /// Masks a value. Only strings are affected.
     pub(crate) fn apply(&self, value: Value, schema: &SchemaKind) -> Value {
         match (self, value) {
             (Self::Asterisks(count), _) if *schema == SchemaKind::String => Value::from("*".repeat(*count)),
@@ -106,7 +106,7 @@ impl Mask {
     }
 }
 
-/// Returns the bytes that Java's `ObjectOutputStream` writes for a text: hashes of the first version are made of them.
+/// Returns the Java `ObjectOutputStream` serialization of a string, which version 1 hashes take as input.
 fn serialized(text: &str) -> Vec<u8> {
     let mut bytes = vec![0xac, 0xed, 0, 5];
     match u16::try_from(text.len()) {

@@ -1,4 +1,4 @@
-//! The configuration of the source, read once into typed values.
+//! Parses and validates the Postgres source's configuration into typed values.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -15,11 +15,11 @@ use super::snapshot_mode::SnapshotMode;
 use crate::postgres::connection::{Server, TlsFiles};
 use crate::postgres::source::column_types::conversion::{Amount, Binary};
 use crate::postgres::source::column_types::mapping::{Representation, TimeMode};
-use crate::postgres::source::column_types::source_type::Described;
+use crate::postgres::source::column_types::source_type::SourceTypePropagation;
 use crate::postgres::source::replication::replica_identity::IdentityRule;
 use crate::postgres::source::replication::reselect::Reselection;
 
-/// See the module.
+/// The parsed configuration.
 #[derive(Clone)]
 pub(crate) struct Options {
     pub(crate) server: Server,
@@ -27,8 +27,8 @@ pub(crate) struct Options {
     pub(crate) prefix: String,
     pub(crate) slot: String,
     pub(crate) drops_slot: bool,
-    /// `slot.failover`: whether the server copies the slot to its standbys.
-    pub(crate) is_for_standbys: bool,
+    /// `slot.failover`: whether the slot is synchronised to standbys.
+    pub(crate) is_failover_slot: bool,
     pub(crate) slot_lag: SlotLag,
     pub(crate) publication: Publication,
     pub(crate) selection: Selection,
@@ -36,12 +36,12 @@ pub(crate) struct Options {
     pub(crate) identity_rules: Vec<IdentityRule>,
     pub(crate) reselection: Reselection,
     pub(crate) masks: Vec<MaskRule>,
-    pub(crate) described: Described,
+    pub(crate) described: SourceTypePropagation,
     pub(crate) representation: Representation,
     pub(crate) placeholder: String,
-    /// `event.converting.failure.handling.mode`: whether a null stands for a value that its type in records has not.
+    /// `event.converting.failure.handling.mode`: whether a value that cannot be converted becomes null.
     pub(crate) has_null_for_unreadable: bool,
-    /// Whether names have only the letters that Avro has.
+    /// Whether schema names are adjusted to be valid in Avro.
     pub(crate) has_avro_schemas: bool,
     pub(crate) has_avro_fields: bool,
     pub(crate) snapshot: SnapshotOptions,
@@ -51,10 +51,10 @@ pub(crate) struct Options {
     pub(crate) status_interval: Duration,
 }
 
-/// How much of its log the server may keep for the slot.
+/// The limit on WAL retained by the slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SlotLag {
-    /// Nothing stands for any amount.
+    /// `None` means no limit.
     pub(crate) max_bytes: Option<u64>,
     pub(crate) ends_task: bool,
 }
@@ -75,7 +75,7 @@ pub(crate) enum Creation {
     Disabled,
 }
 
-/// Columns that are the key of some tables.
+/// One entry of `message.key.columns`.
 #[derive(Debug, Clone)]
 pub(crate) struct KeyRule {
     pub(crate) tables: RegexSet,
@@ -85,29 +85,29 @@ pub(crate) struct KeyRule {
 #[derive(Debug, Clone)]
 pub(crate) struct SnapshotOptions {
     pub(crate) mode: SnapshotMode,
-    /// Nothing stands for all tables.
+    /// `None` means all tables.
     pub(crate) tables: Option<RegexSet>,
     pub(crate) max_rows: usize,
-    /// How many connections read at the same time.
+    /// Number of parallel connections.
     pub(crate) readers: usize,
-    /// What stands for the rows of some tables, by their names.
+    /// `SELECT` overrides by table name.
     pub(crate) statements: BTreeMap<String, String>,
-    /// How many rows are read at a time between changes.
+    /// Rows per chunk of an incremental snapshot.
     pub(crate) chunk_size: usize,
 }
 
-/// What records there are beside one for each change.
+/// Settings for topic names, skipped events, tombstones, transaction metadata, messages and heartbeats.
 #[derive(Debug, Clone)]
 pub(crate) struct RecordOptions {
     pub(crate) delimiter: String,
     pub(crate) transaction_topic: String,
     pub(crate) heartbeat_topic: String,
     pub(crate) has_tombstones: bool,
-    /// The letters of operations that are left out.
+    /// The `op` codes in `skipped.operations`.
     pub(crate) skipped: Vec<String>,
     pub(crate) skips_unchanged: bool,
     pub(crate) has_transactions: bool,
-    /// Patterns of prefixes, and whether those that match are read.
+    /// Patterns for logical message prefixes, and whether they are an include list.
     pub(crate) messages: Option<(RegexSet, bool)>,
     pub(crate) heartbeat_interval: Option<Duration>,
     pub(crate) heartbeat_query: String,
@@ -115,7 +115,7 @@ pub(crate) struct RecordOptions {
 }
 
 impl Options {
-    /// Reads settings whose values are valid one by one.
+    /// Parses settings that are individually valid, and checks them in combination.
     pub(crate) fn read(settings: &Settings) -> Result<Self, Vec<ConfigProblem>> {
         let mut problems = Vec::new();
         let selection = Selection::new(settings).map_err(|more| problems.extend(more)).ok();
@@ -123,7 +123,7 @@ impl Options {
         let identity_rules = collected(IdentityRule::read(settings), &mut problems).unwrap_or_default();
         let reselection = collected(Reselection::read(settings), &mut problems).unwrap_or_default();
         let masks = collected(masks(settings), &mut problems);
-        let described = collected(Described::new(settings), &mut problems);
+        let described = collected(SourceTypePropagation::new(settings), &mut problems);
         let records = collected(RecordOptions::read(settings), &mut problems);
         let snapshot = collected(SnapshotOptions::read(settings), &mut problems);
         problems.extend(name_problems(settings));
@@ -144,7 +144,7 @@ impl Options {
             prefix: settings.text("topic.prefix").to_owned(),
             slot: settings.text("slot.name").to_owned(),
             drops_slot: settings.is_set("slot.drop.on.stop"),
-            is_for_standbys: settings.is_set("slot.failover"),
+            is_failover_slot: settings.is_set("slot.failover"),
             slot_lag: SlotLag {
                 max_bytes: Some(settings.count("slot.lag.max.bytes") as u64).filter(|max| *max > 0),
                 ends_task: choice(settings, "slot.lag.action") == "fail",
@@ -184,13 +184,13 @@ impl Options {
     pub(crate) fn of_task(settings: &Settings) -> Result<Arc<Self>, ConnectorError> {
         Self::read(settings).map(Arc::new).map_err(|problems| {
             let problems: Vec<String> = problems.iter().map(ToString::to_string).collect();
-            ConnectorError::failed("use the configuration", problems.join("; "))
+            ConnectorError::failed("apply the configuration", problems.join("; "))
         })
     }
 
-    /// Returns by which name the server shows our sessions.
+    /// Returns the `application_name` of the connector's sessions.
     pub(crate) fn application_name(&self) -> String {
-        // The server cuts it off after 63 bytes; the prefix is ASCII.
+        // The server truncates it to 63 bytes. The prefix is ASCII.
         format!("tidemill {:.54}", self.prefix)
     }
 
@@ -200,14 +200,14 @@ impl Options {
         rule.map(|rule| rule.columns.as_slice())
     }
 
-    /// Says whether the source reads a column of a table whose own key is `key`.
+    /// Returns whether the source reads a column of a table whose own key is `key`.
     pub(crate) fn reads_column(&self, table: &TableName, column: &String, key: &[String]) -> bool {
         self.selection.has_column(table, column)
             || key.contains(column)
             || self.custom_key(table).is_some_and(|key| key.contains(column))
     }
 
-    /// Returns the topic of a table; what a topic's name cannot have becomes `_`.
+    /// Returns the topic of a table. Characters that are invalid in topic names become `_`.
     pub(crate) fn topic(&self, table: &TableName) -> String {
         const MAX_LENGTH: usize = 249;
         let (prefix, delimiter) = (&self.prefix, &self.records.delimiter);
@@ -221,7 +221,7 @@ fn collected<T>(read: Result<T, ConfigProblem>, problems: &mut Vec<ConfigProblem
     read.map_err(|problem| problems.push(problem)).ok()
 }
 
-/// Returns a text that is one of a few, in lower case.
+/// Returns the value of an enumerated key, in lower case.
 pub(super) fn choice(settings: &Settings, key: &str) -> String {
     settings.text(key).trim().to_ascii_lowercase()
 }
@@ -235,22 +235,23 @@ fn name_problems(settings: &Settings) -> Vec<ConfigProblem> {
     let slot = settings.text("slot.name");
     if !is_of(slot, &['_']) || slot.len() > 63 || slot.contains(|letter: char| letter.is_ascii_uppercase()) {
         let message =
-            format!("{slot} is no name of a slot: use lower-case letters, digits and _, at most 63");
+            format!("invalid slot name {slot}: use at most 63 lower-case letters, digits and underscores");
         problems.push(ConfigProblem::new("slot.name", message));
     }
     if settings.text("publication.name").len() > 63 {
         problems.push(ConfigProblem::new(
             "publication.name",
-            "Postgres cuts off a name of more than 63 bytes: choose a shorter one",
+            "the publication name has more than 63 bytes, so Postgres would truncate it: choose a \
+             shorter one",
         ));
     }
     let prefix = settings.text("topic.prefix");
     if !is_of(prefix, &['.', '_', '-']) {
-        let message = format!("{prefix} cannot begin the name of a topic: use letters, digits, ., _ and -");
+        let message = format!("invalid topic prefix {prefix}: use only letters, digits, '.', '_' and '-'");
         problems.push(ConfigProblem::new("topic.prefix", message));
     }
     if !settings.list("converters").is_empty() {
-        let message = "Converters in Java cannot run here: use transforms, or column.exclude.list".to_owned();
+        let message = "custom Java converters are not supported: use transforms or column.exclude.list".to_owned();
         problems.push(ConfigProblem::new("converters", message));
     }
     problems
@@ -307,7 +308,7 @@ fn key_rules(settings: &Settings) -> Result<Vec<KeyRule>, ConfigProblem> {
     const KEY: &str = "message.key.columns";
     let rules = settings.text(KEY).split(';').map(str::trim).filter(|rule| !rule.is_empty());
     let rule = |rule: &str| {
-        let message = || format!("{rule} is not PATTERN:COLUMN,COLUMN");
+        let message = || format!("invalid entry {rule}: expected PATTERN:COLUMN,COLUMN");
         let (tables, columns) = rule.rsplit_once(':').ok_or_else(|| ConfigProblem::new(KEY, message()))?;
         let columns = columns.split(',').map(|column| column.trim().to_owned()).collect();
         Ok(KeyRule { tables: patterns(KEY, &[tables])?, columns })
@@ -326,7 +327,7 @@ impl SnapshotOptions {
         let given = settings.several("snapshot.select.statement.overrides.*");
         let statement = |table: &String| {
             let key = format!("{STATEMENTS}.{table}");
-            let missing = || ConfigProblem::new(&key, format!("{table} has no SELECT statement: give {key}"));
+            let missing = || ConfigProblem::new(&key, format!("{table} has no SELECT statement: set {key}"));
             let statement = given.get(&key).ok_or_else(missing)?;
             Ok((table.clone(), statement.trim_end_matches([';', ' ', '\n']).to_owned()))
         };
@@ -355,7 +356,7 @@ impl RecordOptions {
             (only, []) => Some((patterns(include, only)?, true)),
             ([], except) => Some((patterns(exclude, except)?, false)),
             _ => {
-                let message = format!("Give either {include} or {exclude}, not both");
+                let message = format!("set either {include} or {exclude}, not both");
                 return Err(ConfigProblem::new(include, message));
             }
         };

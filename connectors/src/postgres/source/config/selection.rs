@@ -1,11 +1,12 @@
-//! Which tables and columns are read, by lists of regular expressions: each has to match a whole name, whatever its case.
+//! Include and exclude lists for schemas, tables and columns. Each regular expression must match the whole
+//! name, ignoring case.
 
 use std::fmt;
 
 use regex::{RegexSet, RegexSetBuilder};
 use tidemill_connect_api::{ConfigProblem, Settings};
 
-/// A table.
+/// A schema-qualified table name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct TableName {
     pub(crate) schema: String,
@@ -25,17 +26,17 @@ impl fmt::Display for TableName {
     }
 }
 
-/// What the lists choose.
+/// The filters of a connector.
 #[derive(Debug, Clone)]
 pub(crate) struct Selection {
     schemas: Filter,
     tables: Filter,
     columns: Filter,
-    /// `signal.data.collection`: read for what it says to the connector, whatever the lists say.
+    /// `signal.data.collection`, which is captured regardless of the filters.
     signals: Option<String>,
 }
 
-/// A pair of keys, of which one may be given.
+/// An include list or an exclude list.
 #[derive(Debug, Clone)]
 enum Filter {
     All,
@@ -44,7 +45,7 @@ enum Filter {
 }
 
 impl Selection {
-    /// Reads the lists.
+    /// Compiles the filters.
     pub(crate) fn new(settings: &Settings) -> Result<Self, Vec<ConfigProblem>> {
         let mut problems = Vec::new();
         let mut read = |include, exclude| {
@@ -62,7 +63,7 @@ impl Selection {
         if problems.is_empty() { Ok(selection) } else { Err(problems) }
     }
 
-    /// Says whether a table is read.
+    /// Returns whether a table is captured.
     pub(crate) fn has_table(&self, name: &TableName) -> bool {
         let TableName { schema, .. } = name;
         let is_of_system = schema == "information_schema" || schema.starts_with("pg_");
@@ -70,18 +71,19 @@ impl Selection {
             || self.is_signal_table(name)
     }
 
-    /// Returns the place of the pattern that chooses a table: tables are read in this order, and then in that of their names.
+    /// Returns the index of the first include pattern that matches a table. Snapshots order tables by it,
+    /// then by name.
     pub(crate) fn place(&self, name: &TableName) -> usize {
         let matches = self.wanted_tables().map(|patterns| patterns.matches(&name.to_string()));
         matches.and_then(|matches| matches.iter().next()).unwrap_or(usize::MAX)
     }
 
-    /// Says whether a table is read before another.
+    /// Returns whether `table` precedes `other` in snapshot order.
     pub(crate) fn is_before(&self, table: &TableName, other: &TableName) -> bool {
         (self.place(table), table) < (self.place(other), other)
     }
 
-    /// Returns the patterns for the tables that are read, unless there are only some for others.
+    /// Returns the patterns of `table.include.list`, if it is set.
     pub(crate) fn wanted_tables(&self) -> Option<&RegexSet> {
         match &self.tables {
             Filter::Only(patterns) => Some(patterns),
@@ -89,7 +91,7 @@ impl Selection {
         }
     }
 
-    /// Returns the patterns for columns, with their key.
+    /// Returns the column filter's key and patterns.
     pub(crate) fn column_patterns(&self) -> Option<(&'static str, &RegexSet)> {
         match &self.columns {
             Filter::All => None,
@@ -98,12 +100,12 @@ impl Selection {
         }
     }
 
-    /// Says whether a table tells the connector what to do.
+    /// Returns whether this is the signal table.
     pub(crate) fn is_signal_table(&self, name: &TableName) -> bool {
         self.signals.as_ref().is_some_and(|signals| *signals == name.to_string())
     }
 
-    /// Says whether the rows of a table have this column.
+    /// Returns whether a column passes the column filter.
     pub(crate) fn has_column(&self, table: &TableName, column: &str) -> bool {
         self.columns.has(&format!("{table}.{column}"))
     }
@@ -115,7 +117,7 @@ impl Filter {
             ([], []) => Ok(Self::All),
             (only, []) => patterns(include, only).map(Self::Only),
             ([], except) => patterns(exclude, except).map(Self::Except),
-            _ => Err(ConfigProblem::new(include, format!("Give either {include} or {exclude}, not both"))),
+            _ => Err(ConfigProblem::new(include, format!("set either {include} or {exclude}, not both"))),
         }
     }
 
@@ -128,15 +130,15 @@ impl Filter {
     }
 }
 
-/// Compiles regular expressions for whole names.
+/// Compiles case-insensitive regular expressions that match whole names.
 pub(crate) fn patterns<T: AsRef<str>>(key: &str, patterns: &[T]) -> Result<RegexSet, ConfigProblem> {
     let whole = patterns.iter().map(|pattern| format!("^(?:{})$", pattern.as_ref().trim()));
     let compiled = RegexSetBuilder::new(whole).case_insensitive(true).build();
     compiled
-        .map_err(|error| ConfigProblem::new(key, format!("{key} is no list of regular expressions: {error}")))
+        .map_err(|error| ConfigProblem::new(key, format!("invalid regular expression in {key}: {error}")))
 }
 
-/// Returns a pattern of such a set as it was given.
+/// Strips the anchors that [`patterns`] adds.
 pub(crate) fn given(pattern: &str) -> &str {
     let inner = pattern.strip_prefix("^(?:").and_then(|pattern| pattern.strip_suffix(")$"));
     inner.unwrap_or(pattern)
@@ -170,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn the_table_of_signals_is_read_in_any_case_and_those_of_the_system_never() {
+    fn the_signal_table_is_always_captured_and_system_tables_never() {
         let lists = [("schema.exclude.list", "own"), ("signal.data.collection", "own.signals")];
         let selection = selection(&lists).unwrap();
         assert!(selection.has_table(&table("own", "signals")) && !selection.has_table(&table("own", "a")));
@@ -180,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_that_contradict_or_are_no_patterns_are_named() {
+    fn conflicting_and_invalid_lists_are_reported() {
         let wrong = [("table.include.list", "a"), ("table.exclude.list", "b"), ("column.include.list", "(")];
         let keys: Vec<String> =
             selection(&wrong).unwrap_err().into_iter().map(|problem| problem.key).collect();

@@ -1,4 +1,4 @@
-//! When the rows are read that exist, and whether changes are: `snapshot.mode`.
+//! `snapshot.mode`: when a snapshot is taken, and whether changes are streamed.
 
 use tidemill_connect_api::{ConfigProblem, Settings};
 
@@ -6,21 +6,21 @@ use super::options::choice;
 
 const KEY: &str = "snapshot.mode";
 
-/// See the module.
+/// The behaviour that a mode selects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SnapshotMode {
-    /// Whether rows are read on the first start.
+    /// Whether to snapshot on the first start.
     pub(crate) at_first: bool,
-    /// Whether they are read on every start.
+    /// Whether to snapshot on every start.
     pub(crate) at_each: bool,
-    /// Whether they are read if changes are missing.
+    /// Whether to snapshot when the slot can no longer supply all changes.
     pub(crate) when_missed: bool,
-    /// Whether changes are read.
+    /// Whether to stream changes.
     pub(crate) has_changes: bool,
 }
 
 impl SnapshotMode {
-    /// Reads the mode. One that is `configuration_based` has keys of its own.
+    /// Parses the mode, including the extra keys of `configuration_based`.
     pub(crate) fn read(settings: &Settings) -> Result<Self, ConfigProblem> {
         let name = choice(settings, KEY);
         if name != "configuration_based" {
@@ -30,7 +30,7 @@ impl SnapshotMode {
         let (has_rows, has_changes) = (is_set("snapshot.data"), is_set("start.stream"));
         if !has_rows && !has_changes {
             let message = format!(
-                "Neither rows nor changes would be read: set {KEY}.configuration.based.start.stream=true"
+                "both snapshot and streaming are disabled: set {KEY}.configuration.based.start.stream=true"
             );
             return Err(ConfigProblem::new(KEY, message));
         }
@@ -42,7 +42,7 @@ impl SnapshotMode {
         })
     }
 
-    /// Returns the mode of a name.
+    /// Returns a predefined mode.
     pub(crate) fn named(name: &str) -> Self {
         let initial = Self { at_first: true, at_each: false, when_missed: false, has_changes: true };
         match name {
@@ -61,7 +61,7 @@ mod tests {
     use crate::postgres::source::fixtures::settings;
 
     #[test]
-    fn a_mode_of_ones_own_is_made_of_its_parts() {
+    fn configuration_based_mode_combines_its_flags() {
         let read = |parts: &[&str]| {
             let keys = parts.iter().map(|part| format!("{KEY}.configuration.based.{part}"));
             let keys: Vec<String> = keys.collect();

@@ -1,4 +1,5 @@
-//! The schemas around rows: Debezium's envelope, and those of its other records.
+//! The schemas of Debezium's change event envelope and of its transaction, heartbeat and logical message
+//! records.
 //!
 //! ```text
 //! { before, after, source { version, connector, name, .. }, transaction, op, ts_ms, ts_us, ts_ns }
@@ -8,7 +9,7 @@ use std::sync::{Arc, LazyLock};
 
 use tidemill_connect_api::{Field, Schema, SchemaKind, Value};
 
-/// The schema of what every record says about where it comes from.
+/// The schema of the `source` block.
 pub(super) static SOURCE: LazyLock<Arc<Schema>> = LazyLock::new(|| {
     let snapshots = "true,first,first_in_data_collection,last_in_data_collection,last,false,incremental";
     let snapshot =
@@ -35,18 +36,18 @@ pub(super) static SOURCE: LazyLock<Arc<Schema>> = LazyLock::new(|| {
     named(Schema::of_fields(fields), "io.debezium.connector.postgresql.Source")
 });
 
-/// The schema of what a record says about its transaction.
+/// The schema of an event's `transaction` block.
 static TRANSACTION: LazyLock<Arc<Schema>> = LazyLock::new(|| {
     let fields = [("id", text()), ("total_order", long()), ("data_collection_order", long())];
     named(Schema::of_fields(fields).optional(), "event.block")
 });
 
-/// The keys of the records of transactions.
+/// The key schema of transaction metadata records.
 pub(super) static TRANSACTION_KEY: LazyLock<Arc<Schema>> = LazyLock::new(|| {
     named(Schema::of_fields([("id", text())]), "io.debezium.connector.common.TransactionMetadataKey")
 });
 
-/// The records of transactions.
+/// The value schema of transaction metadata records.
 pub(super) static TRANSACTION_VALUE: LazyLock<Arc<Schema>> = LazyLock::new(|| {
     let count = Schema::of_fields([("data_collection", text()), ("event_count", long())]).optional();
     let counts = Schema::new(SchemaKind::Array(named(count, "event.collection"))).optional();
@@ -60,22 +61,22 @@ pub(super) static TRANSACTION_VALUE: LazyLock<Arc<Schema>> = LazyLock::new(|| {
     named(Schema::of_fields(fields), "io.debezium.connector.common.TransactionMetadataValue")
 });
 
-/// The keys of heartbeats.
+/// The key schema of heartbeats.
 pub(super) static HEARTBEAT_KEY: LazyLock<Arc<Schema>> = LazyLock::new(|| {
     named(Schema::of_fields([("serverName", text())]), "io.debezium.connector.common.ServerNameKey")
 });
 
-/// Heartbeats.
+/// The value schema of heartbeats.
 pub(super) static HEARTBEAT: LazyLock<Arc<Schema>> =
     LazyLock::new(|| named(Schema::of_fields([("ts_ms", long())]), "io.debezium.connector.common.Heartbeat"));
 
-/// The keys of logical messages.
+/// The key schema of logical decoding messages.
 pub(super) static MESSAGE_KEY: LazyLock<Arc<Schema>> = LazyLock::new(|| {
     let fields = [("prefix", text().optional())];
     named(Schema::of_fields(fields), "io.debezium.connector.postgresql.MessageKey")
 });
 
-/// Returns the schema of the changes of a table.
+/// Returns the envelope schema of a table's change events.
 pub(crate) fn schema(topic: &str, row: Schema) -> Arc<Schema> {
     let row = Arc::new(row);
     let time = Arc::new(long().optional());
@@ -93,7 +94,7 @@ pub(crate) fn schema(topic: &str, row: Schema) -> Arc<Schema> {
     Arc::new(schema.named(&format!("{topic}.Envelope")).versioned(2))
 }
 
-/// Returns the schema of logical messages with contents of this schema.
+/// Returns the value schema of logical decoding messages with the given content schema.
 pub(crate) fn message(content: Schema) -> Arc<Schema> {
     let message = Schema::of_fields([("prefix", text().optional()), ("content", content.optional())]);
     let fields = [

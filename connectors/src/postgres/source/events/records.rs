@@ -1,4 +1,5 @@
-//! The records of changes, in the form of Debezium's connector.
+//! Builds Debezium-format records: change events, tombstones, logical messages, heartbeats and transaction
+//! metadata.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,10 +14,10 @@ use crate::postgres::source::column_types::conversion::Binary;
 use crate::postgres::source::column_types::mapping::binary_schema;
 use crate::postgres::source::config::options::{Options, RecordOptions};
 
-/// A change of a table.
+/// A row change or truncation.
 #[derive(Debug)]
 pub(crate) enum Change {
-    /// A row that was there before: one of a snapshot.
+    /// A row read by a snapshot.
     Read(Row),
     Create(Row),
     Update {
@@ -27,7 +28,7 @@ pub(crate) enum Change {
     Truncate,
 }
 
-/// What one record says.
+/// The contents of one change event.
 struct Event {
     operation: &'static str,
     before: Option<Row>,
@@ -35,7 +36,7 @@ struct Event {
     header: Option<Header>,
 }
 
-/// Makes records and keeps them until they are taken.
+/// Builds records and buffers them until they are taken.
 pub(crate) struct Records {
     options: RecordOptions,
     sources: SourceBlocks,
@@ -45,9 +46,9 @@ pub(crate) struct Records {
     message_schema: Arc<Schema>,
     message_topic: Arc<str>,
     transaction_topic: Arc<str>,
-    /// What the records of the transaction that is read are counted by; nothing before its first message.
+    /// Event counts of the current transaction; `None` before its first message.
     counts: Option<Counts>,
-    /// Milliseconds since 1970.
+    /// The processing time, in epoch milliseconds.
     pub(crate) now_ms: i64,
     made: Vec<Record>,
 }
@@ -76,12 +77,12 @@ impl Records {
         }
     }
 
-    /// Makes room for so many more.
+    /// Reserves capacity for `count` more records.
     pub(crate) fn reserve(&mut self, count: usize) {
         self.made.reserve(count);
     }
 
-    /// Returns how many records were made and not taken.
+    /// Returns the number of buffered records.
     pub(crate) fn count(&self) -> usize {
         self.made.len()
     }
@@ -91,7 +92,8 @@ impl Records {
         std::mem::take(&mut self.made)
     }
 
-    /// Makes the records of a change: one, or several if a row goes or gets another key.
+    /// Emits the records of a change. A delete adds a tombstone, and a key change becomes a delete and a
+    /// create.
     pub(crate) fn change(&mut self, table: &Table, origin: &Origin, change: Change) {
         let event = |operation| Event { operation, before: None, after: None, header: None };
         match change {
@@ -143,7 +145,7 @@ impl Records {
         self.made.extend(tombstone);
     }
 
-    /// Makes the record of a logical message.
+    /// Emits a logical decoding message.
     pub(crate) fn message(&mut self, origin: &Origin, prefix: &str, content: Bytes) {
         let is_wanted =
             |(patterns, are_wanted): &(regex::RegexSet, bool)| patterns.is_match(prefix) == *are_wanted;
@@ -164,7 +166,7 @@ impl Records {
         self.made.push(Record { key, ..Record::new(Arc::clone(&self.message_topic), value) });
     }
 
-    /// Makes a heartbeat.
+    /// Emits a heartbeat.
     pub(crate) fn heartbeat(&mut self) {
         let key = Value::Struct(vec![Value::String(Arc::clone(&self.prefix))]);
         let value = Value::Struct(vec![Value::Int64(self.now_ms)]);
@@ -176,7 +178,8 @@ impl Records {
         self.made.push(Record { key, partition: Some(0), ..record });
     }
 
-    /// Told that a message of a transaction has come: the first is preceded by a record of the transaction's own.
+    /// Called for each message of a transaction. Emits the `BEGIN` record before the first one, if
+    /// transaction metadata is enabled.
     pub(crate) fn begin_transaction(&mut self, origin: &Origin) {
         let (true, None, Some(id)) = (self.options.has_transactions, &self.counts, origin.transaction) else {
             return;
@@ -185,7 +188,7 @@ impl Records {
         self.push_transaction("BEGIN", &format!("{id}:{}", origin.lsn), origin, [Value::Null, Value::Null]);
     }
 
-    /// Counts a record of a transaction and says which it is.
+    /// Counts an event and returns its `transaction` block.
     fn transaction(&mut self, collection: impl FnOnce() -> String, origin: &Origin) -> Value {
         let Some((counts, id)) = self.counts.as_mut().zip(origin.transaction) else { return Value::Null };
         counts.total += 1;
@@ -195,7 +198,7 @@ impl Records {
         Value::Struct(vec![id, Value::Int64(counts.total), Value::Int64(*of_collection)])
     }
 
-    /// Told that a transaction has ended.
+    /// Emits the `END` record, if the transaction had a `BEGIN` record.
     pub(crate) fn end_transaction(&mut self, origin: &Origin) {
         let Some((Counts { total, collections }, id)) = self.counts.take().zip(origin.transaction) else {
             return;
@@ -215,7 +218,7 @@ impl Records {
     }
 }
 
-/// Returns the header by which a row that got another key is found under the other.
+/// Returns the header that links the delete and create events of a key change.
 fn key_header(table: &Table, name: &str, row: &Row) -> Header {
     let schema = table.key_schema.clone();
     let datum = schema.map_or(Datum::NULL, |schema| Datum::new(schema, Value::Struct(row.key.clone())));
@@ -242,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_has_its_records_also_if_none_of_its_changes_are_read() {
+    fn begin_and_end_are_emitted_even_without_captured_changes() {
         let options = Options::read(&settings(&[("provide.transaction.metadata", "true")])).unwrap();
         let mut records = Records::new(&options);
         let origin = Origin { transaction: Some(7), lsn: 9, ..Origin::default() };

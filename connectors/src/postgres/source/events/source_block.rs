@@ -1,6 +1,6 @@
-//! Where changes come from, and the block `source` that says so in each record.
+//! Builds the `source` block of change events.
 //!
-//! The block is longer than many rows, and most of its texts are the same in all of them: records share these.
+//! The block is larger than many rows and most of its strings rarely change, so records share them.
 
 use std::sync::Arc;
 
@@ -8,23 +8,23 @@ use tidemill_connect_api::Value;
 
 use crate::postgres::source::config::options::Options;
 
-/// Where a change comes from.
+/// The origin of a change.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Origin {
-    /// When it was committed, in microseconds since 1970.
+    /// The commit time, in epoch microseconds.
     pub(crate) timestamp_us: i64,
-    /// Whether it is a row of a snapshot, and which; `false` if not.
+    /// Debezium's snapshot marker, such as `first` or `incremental`; `false` for a streamed change.
     pub(crate) snapshot: &'static str,
-    /// The place in the write-ahead log.
+    /// The LSN of the change.
     pub(crate) lsn: u64,
-    /// The place where the transaction before ended.
+    /// The end LSN of the previous transaction.
     pub(crate) last_commit_lsn: Option<u64>,
     pub(crate) transaction: Option<u32>,
-    /// The server where the transaction was made, if it is another, and its place there.
+    /// The replication origin's name and LSN, if the transaction was replicated from another server.
     pub(crate) server: Option<(String, u64)>,
 }
 
-/// Makes the blocks, in the form of `envelope::SOURCE`.
+/// Builds values of the schema `envelope::SOURCE`.
 pub(super) struct SourceBlocks {
     version: Arc<str>,
     connector: Arc<str>,
@@ -46,7 +46,7 @@ impl SourceBlocks {
         }
     }
 
-    /// Makes the block of a change of `table` in `schema`.
+    /// Builds the block for a change of `table` in `schema`.
     pub(crate) fn block(&mut self, [schema, table]: &[Arc<str>; 2], origin: &Origin) -> Value {
         let text = |text: &Arc<str>| Value::String(Arc::clone(text));
         let lsn = |lsn: u64| Value::Int64(lsn.cast_signed());
@@ -82,12 +82,12 @@ fn sequence((last_commit, lsn): &(Option<u64>, u64)) -> Arc<str> {
     }
 }
 
-/// A text that records have in common until something else is to be said.
+/// Caches the string for the most recent key, so that consecutive records share it.
 #[derive(Default)]
 pub(super) struct LastText<T>(Option<(T, Arc<str>)>);
 
 impl<T: PartialEq> LastText<T> {
-    /// Returns the text for something; it is written anew only if it was another one before.
+    /// Returns the string for `wanted`, calling `write` only if the key has changed.
     pub(crate) fn get(&mut self, wanted: T, write: impl FnOnce(&T) -> Arc<str>) -> Value {
         Value::String(match &self.0 {
             Some((last, text)) if *last == wanted => Arc::clone(text),
@@ -106,12 +106,12 @@ mod tests {
     use crate::postgres::source::fixtures::settings;
 
     #[test]
-    fn records_share_a_text_until_another_one_is_right() {
+    fn consecutive_records_share_unchanged_strings() {
         let mut blocks = SourceBlocks::new(&Options::read(&settings(&[])).unwrap());
         let table: [Arc<str>; 2] = ["public", "people"].map(Arc::from);
         let sequence = |(last_commit_lsn, lsn)| {
             let origin = Origin { last_commit_lsn, lsn, ..Origin::default() };
-            let Value::Struct(fields) = blocks.block(&table, &origin) else { panic!("it is a struct") };
+            let Value::Struct(fields) = blocks.block(&table, &origin) else { panic!("expected a struct") };
             match &fields[6] {
                 Value::String(text) => Arc::clone(text),
                 other => panic!("{other:?}"),

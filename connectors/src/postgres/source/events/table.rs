@@ -1,4 +1,4 @@
-//! A table as records show it: the schemas of its keys and rows, and how cells become fields.
+//! The key and row schemas of a captured table, and the conversion of its column values to record fields.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::replication::pgoutput::{Cell, DecodeError};
 
-/// A table as the catalog has it.
+/// A table's definition from the catalog.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TableDefinition {
     pub(crate) name: TableName,
@@ -30,38 +30,38 @@ pub(crate) struct ColumnDefinition {
     pub(crate) type_id: u32,
     pub(crate) type_modifier: i32,
     pub(crate) is_nullable: bool,
-    /// The expression.
+    /// The default expression.
     pub(crate) default: Option<String>,
 }
 
-/// See the module.
+/// A captured table: its topic, schemas and column converters.
 #[derive(Debug)]
 pub(crate) struct Table {
     pub(crate) name: TableName,
-    /// Schema and table, as records say them.
+    /// Schema and table name, shared by the `source` blocks.
     pub(super) name_texts: [Arc<str>; 2],
     pub(crate) topic: Arc<str>,
-    /// Nothing if the table has no key.
+    /// `None` if the table has no key.
     pub(super) key_schema: Option<Arc<Schema>>,
     pub(crate) envelope: Arc<Schema>,
     columns: Vec<Column>,
-    /// Whether a null stands for a value that its type in records has not.
+    /// Whether a value that cannot be converted becomes null.
     has_null_for_unreadable: bool,
 }
 
 #[derive(Debug)]
 struct Column {
     name: String,
-    /// Nothing if records do not have the column.
+    /// `None` if the column is omitted from records.
     conversion: Option<Conversion>,
     kind: SchemaKind,
-    key_place: Option<usize>,
-    /// Whether the column is a field of rows, not only of keys.
+    key_index: Option<usize>,
+    /// Whether the column is in the row value, and not only in the key.
     is_field: bool,
     mask: Option<Mask>,
-    /// What stands for a null.
+    /// The value emitted for a NULL cell.
     null: Value,
-    /// What stands for a value that did not change and was not sent.
+    /// The placeholder for an unchanged TOAST value.
     unchanged: Value,
 }
 
@@ -72,12 +72,12 @@ pub(crate) struct Row {
     pub(crate) fields: Vec<Value>,
 }
 
-/// A row that has no record.
+/// Why a row cannot be converted to a record.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RowError {
     #[error(transparent)]
     Decode(#[from] DecodeError),
-    #[error("a row of {table} has not the columns of its table")]
+    #[error("a row of {table} has a different number of columns than the table")]
     OtherColumns { table: TableName },
     #[error(
         "a change of {table} does not carry the key column {column}, which is not part of the table's replica identity: run ALTER \
@@ -89,7 +89,7 @@ pub(crate) enum RowError {
 }
 
 impl Table {
-    /// Works out what becomes of the rows of a table. The placeholder stands for what is not sent.
+    /// Builds the schemas and converters of a table. `placeholder` replaces unchanged TOAST values.
     pub(crate) fn new(
         definition: TableDefinition,
         types: &ColumnTypes,
@@ -102,16 +102,16 @@ impl Table {
         let (mut key_fields, mut row_fields) = (vec![None; key.len()], Vec::new());
         let mut plans = Vec::with_capacity(columns.len());
         for definition in columns {
-            let key_place = key.iter().position(|column| *column == definition.name);
+            let key_index = key.iter().position(|column| *column == definition.name);
             let is_field = options.selection.has_column(&name, &definition.name);
             let column_type = types.resolve(definition.type_id, definition.type_modifier);
-            let Some(column_type) = column_type.filter(|_| is_field || key_place.is_some()) else {
+            let Some(column_type) = column_type.filter(|_| is_field || key_index.is_some()) else {
                 plans.push(Column::left_out(definition.name));
                 continue;
             };
             let schema = column_schema(&definition, &column_type);
             let field = avro_name(&definition.name, options.has_avro_fields, "_");
-            if let Some(place) = key_place {
+            if let Some(place) = key_index {
                 key_fields[place] = Some(Field::new(&field, schema.clone()));
             }
             let (length, _) = source_type::size(&column_type.name, column_type.modifier);
@@ -132,18 +132,18 @@ impl Table {
                 name: definition.name,
                 conversion: Some(column_type.conversion),
                 kind: schema.kind,
-                key_place,
+                key_index,
                 is_field,
                 mask,
             });
         }
         let prefix = avro_name(&topic, options.has_avro_schemas, "_.");
         let named = |fields, part| Schema::new(SchemaKind::Struct(fields)).named(&format!("{prefix}.{part}"));
-        // A key of columns that do not exist is none.
+        // If a key column does not exist, the table has no key.
         let key_fields: Option<Vec<Field>> = key_fields.into_iter().collect();
         let key_schema = key_fields.filter(|fields| !fields.is_empty()).map(|fields| named(fields, "Key"));
         if key_schema.is_none() {
-            plans.iter_mut().for_each(|column| column.key_place = None);
+            plans.iter_mut().for_each(|column| column.key_index = None);
         }
         let row_schema = named(row_fields, "Value").optional();
         Self {
@@ -157,7 +157,8 @@ impl Table {
         }
     }
 
-    /// Makes a row of its cells. Of `old`, the whole row before, come the values that did not change and were not sent.
+    /// Converts cells to a row. Unchanged TOAST values are copied from `old`, the complete previous row, if
+    /// it is available.
     pub(crate) fn row<'a>(
         &self,
         cells: impl Iterator<Item = Result<Cell<'a>, DecodeError>>,
@@ -183,7 +184,7 @@ impl Table {
                     None => self.unreadable(column, conversion)?,
                 },
             };
-            if let Some(place) = column.key_place {
+            if let Some(place) = column.key_index {
                 row.key[place] = value.clone();
             }
             if column.is_field {
@@ -196,15 +197,16 @@ impl Table {
         if columns.next().is_some() { Err(other_columns()) } else { Ok(row) }
     }
 
-    /// Rejects a partial old row that lacks a key column for which a zero or a default would stand: its record would name another row.
-    /// A nullable column of `message.key.columns` is null, as in Debezium's records.
+    /// Rejects a partial old row that lacks a key column which would be replaced by a zero or a default: its
+    /// record would identify another row. A nullable column of `message.key.columns` becomes null, as in
+    /// Debezium.
     pub(crate) fn check_old_key<'a>(
         &self,
         cells: impl Iterator<Item = Result<Cell<'a>, DecodeError>>,
     ) -> Result<(), RowError> {
         let key_fields = self.key_schema.as_deref().map_or(&[][..], Schema::fields);
         for (column, cell) in self.columns.iter().zip(cells) {
-            let (Some(place), Ok(Cell::Null)) = (column.key_place, cell) else { continue };
+            let (Some(place), Ok(Cell::Null)) = (column.key_index, cell) else { continue };
             if !column.null.is_null() || key_fields[place].schema.default.is_some() {
                 return Err(RowError::KeyNotSent { table: self.name.clone(), column: column.name.clone() });
             }
@@ -213,15 +215,15 @@ impl Table {
         Ok(())
     }
 
-    /// Takes an unchanged long key column from the old row, which always carries it.
+    /// Copies an unchanged TOASTed key column from the old row, which always carries it.
     pub(crate) fn restore_key(&self, old: &Row, new: &mut Row) {
         let mut field = 0;
         for column in &self.columns {
-            let may_be_long =
+            let may_be_toasted =
                 !matches!(column.unchanged, Value::Boolean(_) | Value::Float32(_) | Value::Float64(_))
                     && column.unchanged.as_integer().is_none();
             if let Some(place) =
-                column.key_place.filter(|place| may_be_long && new.key[*place] == column.unchanged)
+                column.key_index.filter(|place| may_be_toasted && new.key[*place] == column.unchanged)
             {
                 new.key[place] = old.key[place].clone();
                 if column.is_field {
@@ -232,7 +234,7 @@ impl Table {
         }
     }
 
-    /// Says whether rows have the column at this position.
+    /// Returns whether the column at `position` is in the row value.
     pub(crate) fn is_field(&self, position: usize) -> bool {
         self.columns.get(position).is_some_and(|column| column.is_field)
     }
@@ -242,12 +244,12 @@ impl Table {
         self.columns.len()
     }
 
-    /// Says whether a column is an enum.
+    /// Returns whether any column is an enum.
     pub(crate) fn has_enums(&self) -> bool {
         self.columns.iter().any(|column| matches!(column.conversion, Some(Conversion::Enum(_))))
     }
 
-    /// Returns a label of an enum that had no such label when the table was described.
+    /// Returns an enum label in the row that was unknown when the table was loaded.
     pub(crate) fn new_label<'a>(
         &self,
         cells: impl Iterator<Item = Result<Cell<'a>, DecodeError>>,
@@ -261,7 +263,7 @@ impl Table {
         })
     }
 
-    /// Returns a null for a value that has none in records, if one may be there.
+    /// Returns null for a value that cannot be converted, if the configuration and the schema allow it.
     fn unreadable(&self, column: &Column, conversion: &Conversion) -> Result<Value, RowError> {
         let error = RowError::Unreadable {
             table: self.name.clone(),
@@ -271,7 +273,7 @@ impl Table {
         if !self.has_null_for_unreadable || !column.null.is_null() {
             return Err(error);
         }
-        tracing::warn!("a value is replaced by NULL: {error}");
+        tracing::warn!("replacing a value with NULL: {error}");
         Ok(Value::Null)
     }
 }
@@ -282,7 +284,7 @@ impl Column {
             name,
             conversion: None,
             kind: SchemaKind::Boolean,
-            key_place: None,
+            key_index: None,
             is_field: false,
             mask: None,
             null: Value::Null,
@@ -291,7 +293,7 @@ impl Column {
     }
 
     fn copy(&self, old: &Row, new: &mut Row) {
-        if let Some(place) = self.key_place {
+        if let Some(place) = self.key_index {
             new.key[place] = old.key[place].clone();
         }
         if self.is_field {
@@ -300,7 +302,7 @@ impl Column {
     }
 }
 
-/// Names of Avro have letters, digits and a few others, and no digit in front.
+/// Makes a name valid for Avro: only letters, digits and `others`, and no leading digit.
 fn avro_name<'a>(name: &'a str, is_avro: bool, others: &str) -> Cow<'a, str> {
     if !is_avro {
         return name.into();
@@ -317,13 +319,14 @@ fn column_schema(definition: &ColumnDefinition, column_type: &ColumnType) -> Sch
     Schema { is_optional, default, ..column_type.schema.clone() }
 }
 
-/// An old row has nulls for columns that are not in its key, even where none may be: their default or a zero stands there.
+/// Returns the value for a NULL cell. An old row has NULL for columns outside the replica identity, even `NOT
+/// NULL` ones, which get their default or zero value.
 fn null(schema: &Schema, conversion: &Conversion) -> Value {
     if schema.is_optional {
         return Value::Null;
     }
     let zero = || match conversion {
-        // The one moment that has no fraction, whatever its column.
+        // This zero value has no fractional seconds, regardless of the column's precision.
         Conversion::ZonedTimestamp { .. } => Value::from("1970-01-01T00:00:00Z"),
         _ => conversion.read(conversion.zero()).unwrap_or(Value::Null),
     };
@@ -338,8 +341,8 @@ fn remedy(conversion: &Conversion) -> &'static str {
         Conversion::Timestamp(_) | Conversion::Date(_) => {
             "set time.precision.mode to microseconds or isostring"
         }
-        Conversion::Array { .. } => "arrays of several dimensions need column.exclude.list",
-        _ => "leave the column out with column.exclude.list",
+        Conversion::Array { .. } => "multidimensional arrays are not supported; use column.exclude.list",
+        _ => "exclude the column with column.exclude.list",
     }
 }
 
@@ -349,7 +352,7 @@ mod tests {
     use crate::postgres::source::fixtures::{self, settings, table};
 
     #[test]
-    fn a_null_stands_for_what_records_have_no_value_for_unless_that_is_an_error() {
+    fn unconvertible_values_become_null_or_fail() {
         let read = |mode| {
             let options = Options::read(&settings(&[("event.converting.failure.handling.mode", mode)]));
             let table = table(&[("id", 23), ("price", 1700)], true, &options.unwrap());
@@ -361,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_avro_begin_with_no_digit_and_only_those_of_schemas_have_points() {
+    fn avro_names_have_no_leading_digit_and_only_schema_names_keep_dots() {
         let names = |others| ["1st.a-b", "_a"].map(|name| avro_name(name, true, others).into_owned());
         assert_eq!(names("_"), ["_1st_a_b", "_a"]);
         assert_eq!(names("_."), ["_1st.a_b", "_a"]);
@@ -369,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn a_label_that_an_enum_has_got_since_is_found() {
+    fn new_enum_labels_are_detected() {
         let options = Options::read(&settings(&[])).unwrap();
         let table = table(&[("id", 23), ("mood", fixtures::MOOD)], true, &options);
         let new_label = |label: &'static str| {
@@ -380,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn a_moment_that_is_not_told_but_must_be_there_has_no_fraction() {
+    fn the_zero_timestamp_of_a_required_column_has_no_fraction() {
         let schema = Schema::new(SchemaKind::String);
         let moment = null(&schema, &Conversion::ZonedTimestamp { digits: 6 });
         assert_eq!(moment, Value::from("1970-01-01T00:00:00Z"));

@@ -10,12 +10,13 @@ use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::replication::connection::PARAMETERS;
 
-/// A type that the default of a key represents with a loss: the type, the key and the warning.
+/// Types that the default configuration represents lossily: the type, the key and the warning.
 const LOSSY_TYPES: [[&str; 3]; 2] = [
     [
         "interval",
         "interval.handling.mode",
-        "intervals become microseconds, with a month of average length. To keep months and days, set interval.handling.mode=string",
+        "intervals become microseconds, with a month of average length. To keep months and days, set \
+         interval.handling.mode=string",
     ],
     [
         "numeric",
@@ -24,7 +25,7 @@ const LOSSY_TYPES: [[&str; 3]; 2] = [
     ],
 ];
 
-/// Returns the warnings. A key that the configuration sets to its default is a decision, and gets none.
+/// Returns the warnings. A key that is explicitly set to its default is a deliberate choice and gets none.
 pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<String>, ConnectorError> {
     let failed = |error| failure("check the tables", error);
     let mut connection =
@@ -54,7 +55,8 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
     warnings.extend(of_types(&mut Catalog::new(connection, options).await?, options, config).await?);
     if !config.contains_key("skipped.operations") && options.snapshot.mode.has_changes {
         warnings.push(
-            "TRUNCATE is not captured, so copies keep the rows. Set skipped.operations=none, and truncate.enabled=true on a Postgres sink".to_owned(),
+            "TRUNCATE is not captured, so sinks keep the rows. Set skipped.operations=none, and \
+             truncate.enabled=true on a Postgres sink".to_owned(),
         );
     }
     if let Some(plugin) = config.get("plugin.name").filter(|plugin| plugin.trim() != "pgoutput") {
@@ -90,7 +92,11 @@ async fn of_types(
     let defaults = LOSSY_TYPES.iter().filter(|[_, key, _]| !config.contains_key(*key));
     let mut warnings: Vec<String> =
         defaults.filter_map(|[name, _, consequence]| about(Some(name), consequence)).collect();
-    warnings.extend(about(None, "records have no type for these columns and omit them. Set include.unknown.datatypes=true, or exclude them"));
+    warnings.extend(about(
+        None,
+        "these columns have unsupported types and are omitted. Set include.unknown.datatypes=true, or \
+         exclude them",
+    ));
     warnings.extend(about(
         Some("varbit"),
         "records omit the leading zeros of a varbit value. If they matter, store the bits as text",

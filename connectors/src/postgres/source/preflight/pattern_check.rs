@@ -1,6 +1,8 @@
-//! Patterns that match nothing in the database. A column that is not there is misspelt: what it was to hide would be sent. A pattern
-//! for many names may be meant for what comes later, and so may a table, unless it is called nearly as another one of its schema:
-//! these are only warned about.
+//! Finds table and column patterns that match nothing in the database.
+//!
+//! A literal column name that does not exist is an error, because a misspelt mask or exclusion would leak
+//! data. Wildcard patterns and missing tables may be meant for objects created later, so they only cause
+//! warnings, unless the table's name is close to that of another table in its schema.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +20,7 @@ pub(crate) struct TableColumns {
     pub(crate) columns: Vec<String>,
 }
 
-/// Returns all tables of the database that could be read.
+/// Returns all tables of the database that can be captured.
 pub(crate) async fn tables(connection: &mut PgConnection) -> Result<Vec<TableColumns>, sqlx::Error> {
     const SQL: &str = "SELECT n.nspname::text, c.relname::text, ARRAY(SELECT a.attname::text FROM pg_attribute a \
            WHERE a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum) \
@@ -30,7 +32,7 @@ pub(crate) async fn tables(connection: &mut PgConnection) -> Result<Vec<TableCol
     Ok(tables.into_iter().map(table).collect())
 }
 
-/// Returns what is wrong with the patterns of a configuration.
+/// Returns the errors in a configuration's patterns.
 pub(crate) fn problems(options: &Options, tables: &[TableColumns]) -> Vec<ConfigProblem> {
     check(options, tables, &mut Vec::new())
 }
@@ -81,7 +83,7 @@ fn unmatched(
     let matched: BTreeSet<usize> = names.iter().flat_map(|name| patterns.matches(name).into_iter()).collect();
     let unmatched = patterns.patterns().iter().enumerate().filter(|(index, _)| !matched.contains(index));
     let problem = |(_, pattern): (usize, &String)| {
-        let name = single_name(given(pattern)).filter(|name| kind != "table" || !may_come(name, names));
+        let name = single_name(given(pattern)).filter(|name| kind != "table" || !may_be_created_later(name, names));
         let Some(name) = name else {
             warnings.push(format!("{} in {key} matches no {kind} of the database", given(pattern)));
             return None;
@@ -92,15 +94,15 @@ fn unmatched(
     unmatched.filter_map(problem).collect()
 }
 
-/// Says whether a table may be created later: no other one of its schema has nearly its name.
-fn may_come(name: &str, tables: &[String]) -> bool {
+/// Returns whether a missing table may be created later, that is, no table in its schema has a similar name.
+fn may_be_created_later(name: &str, tables: &[String]) -> bool {
     let (schema, table) = name.rsplit_once('.').unwrap_or(("", name));
     let others = tables.iter().filter_map(|known| known.rsplit_once('.'));
     let others = others.filter(|(known, _)| known.eq_ignore_ascii_case(schema)).map(|(_, table)| table);
     nearest(table, others, |known| known).is_none()
 }
 
-/// Returns the name that a pattern stands for, if it is a single one.
+/// Returns the literal name of a pattern without wildcards.
 fn single_name(pattern: &str) -> Option<String> {
     let name = pattern.replace("\\.", ".");
     let is_plain = |letter: char| letter.is_alphanumeric() || "._- ".contains(letter);
@@ -112,7 +114,7 @@ fn hint(name: &str, known: &[String]) -> String {
     meant.map(|meant| format!(" Did you mean {meant}?")).unwrap_or_default()
 }
 
-/// A key with a column that a table has not would be none.
+/// Reports columns of `message.key.columns` that do not exist, which would leave the table without a key.
 fn missing_keys(rule: &KeyRule, tables: &[TableColumns]) -> Vec<ConfigProblem> {
     if !rule.tables.patterns().iter().all(|pattern| single_name(given(pattern)).is_some()) {
         return Vec::new();
@@ -150,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_are_not_there_are_answered_with_the_nearest() {
+    fn unknown_names_get_suggestions() {
         let wrong = [
             ("table.include.list", "public.people, public.oders"),
             ("column.exclude.list", "public\\.people\\.nmae,public.orders.id"),
@@ -159,15 +161,17 @@ mod tests {
         ];
         let expected = [
             "table.include.list: The database has no table public.oders. Did you mean public.orders?",
-            "column.exclude.list: The database has no column public.people.nmae. Did you mean public.people.Name?",
-            "column.mask.with.3.chars: The database has no column public.people.email. Did you mean public.people.mail?",
+            "column.exclude.list: The database has no column public.people.nmae. Did you mean \
+             public.people.Name?",
+            "column.mask.with.3.chars: The database has no column public.people.email. Did you mean \
+             public.people.mail?",
             "message.key.columns: public.people has no column emial.",
         ];
         assert_eq!(messages(&wrong), expected);
     }
 
     #[test]
-    fn patterns_for_many_names_names_in_another_case_and_tables_to_come_are_right() {
+    fn wildcards_other_case_and_future_tables_are_accepted() {
         let right = [
             ("table.include.list", "PUBLIC.people,archive.*,public.later,archive.people"),
             ("column.truncate.to.9.chars", "public.people.name,.*secret.*"),

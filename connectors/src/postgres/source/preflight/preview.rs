@@ -1,5 +1,5 @@
-//! Shows the first rows of each table as records, and leaves nothing behind: one transaction makes the publication that is missing,
-//! reads what it would publish, and is rolled back. There is no slot.
+//! The preview task, which returns the first rows of each table as records without changing the database. It
+//! creates a missing publication inside a transaction that is rolled back, and uses no replication slot.
 
 use std::sync::Arc;
 
@@ -17,29 +17,29 @@ use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::publication;
 use crate::postgres::source::snapshot::copy_text::copy;
 use crate::postgres::source::snapshot::reader::row;
-use crate::postgres::source::task::PATIENCE;
+use crate::postgres::source::task::POLL_TIMEOUT;
 
-/// How many bytes of rows are kept of each table.
+/// Maximum bytes of rows per table.
 const MAX_BYTES: usize = 16 * 1024 * 1024;
 
-/// See the module.
+/// The preview task.
 pub(crate) struct Preview {
-    /// Of each table.
+    /// Row limit per table.
     max_rows: usize,
-    /// There from the start on.
+    /// Set by `start`.
     reading: Option<Reading>,
 }
 
 struct Reading {
     options: Arc<Options>,
     catalog: Catalog,
-    /// Those that remain.
+    /// The tables that remain to be read.
     tables: std::vec::IntoIter<PublishedTable>,
     records: Records,
 }
 
 impl Preview {
-    /// Shows so many rows of each table at most.
+    /// Creates a task that returns at most `max_rows` rows per table.
     pub(crate) fn new(max_rows: usize) -> Self {
         Self { max_rows, reading: None }
     }
@@ -66,7 +66,7 @@ impl SourceTask for Preview {
                     return Ok(SourceBatch { records, offsets: Vec::new() });
                 }
             }
-            tokio::time::sleep(PATIENCE).await;
+            tokio::time::sleep(POLL_TIMEOUT).await;
             Ok(SourceBatch::default())
         })
     }
@@ -76,8 +76,8 @@ impl SourceTask for Preview {
             if let Some(mut reading) = self.reading.take()
                 && let Err(error) = execute(&mut reading.catalog.connection, "ROLLBACK".to_owned()).await
             {
-                // Without its connection the transaction ends as well.
-                tracing::debug!("a preview was not rolled back: {error}");
+                // Closing the connection also rolls the transaction back.
+                tracing::debug!("cannot roll back the preview transaction: {error}");
             }
         })
     }
@@ -93,7 +93,7 @@ impl Reading {
         execute(&mut catalog.connection, begin).await.map_err(failed)?;
         publication::prepare(&mut catalog.connection, &options).await?;
         let tables = catalog.published_tables(&options).await?;
-        // Nobody has to wait for the locks of the publication while rows are read.
+        // Release the publication's locks before rows are read.
         let undo = "ROLLBACK TO unpublished".to_owned();
         execute(&mut catalog.connection, undo).await.map_err(failed)?;
         let mut records = Records::new(&options);
@@ -107,7 +107,7 @@ impl Reading {
         published: &PublishedTable,
         max_rows: usize,
     ) -> Result<Vec<Record>, ConnectorError> {
-        let (table, columns) = self.catalog.table_as_it_is(published, &self.options, true).await?;
+        let (table, columns) = self.catalog.current_table(published, &self.options, true).await?;
         let columns: Vec<String> = columns.iter().map(|column| quoted(column)).collect();
         let statement = self.options.snapshot.statements.get(&published.name.to_string());
         let rows = statement.map_or_else(|| published.rows(), |statement| format!("({statement}) AS rows"));

@@ -1,20 +1,21 @@
-//! Looks at the server before the connector runs, and says all that is wrong at once, with the SQL that mends it.
+//! Validates the server's settings, the user's privileges, the slot and the publication. All problems are
+//! reported together, each with the SQL that fixes it.
 
 use sqlx::postgres::PgConnection;
 use tidemill_connect_api::ConfigProblem;
 
 use super::pattern_check::{self, TableColumns};
 use super::table_checks::Tables;
-use crate::postgres::connection::{ConnectionKeys, Refusal, no_connection, quoted};
+use crate::postgres::connection::{ConnectionKeys, DescribedError, no_connection, quoted};
 use crate::postgres::source::config::options::{Creation, Options};
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::publication::find;
 
-/// Logical messages and reading parts of tables need this version.
+/// Logical decoding messages in pgoutput and TID range scans need this version.
 const MIN_VERSION: i32 = 14;
 
-/// What the server says about itself and the user.
+/// The state of the server and the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Facts {
     version: i32,
@@ -23,19 +24,20 @@ struct Facts {
     may_replicate: bool,
     may_create: bool,
     free_slots: i64,
-    /// Whether it keeps any amount of changes for slots.
+    /// Whether slots may retain unlimited WAL (`max_slot_wal_keep_size = -1`).
     keeps_all: bool,
-    /// The plugin of the slot, if it exists, and which session has it, if one has.
+    /// If the slot exists, its plugin (or why it is unusable) and the `application_name` of its active
+    /// session.
     slot: Option<(String, Option<String>)>,
-    /// Whether the publication is one for all tables; nothing if it does not exist.
+    /// Whether the publication is `FOR ALL TABLES`; `None` if it does not exist.
     publication: Option<bool>,
     selected: Vec<TableName>,
     table_problems: Vec<ConfigProblem>,
-    /// Partitions, too.
+    /// Includes partitions.
     columns: Vec<TableColumns>,
 }
 
-/// Returns all that is wrong.
+/// Returns all problems that would prevent the connector from running.
 pub(crate) async fn problems(options: &Options) -> Vec<ConfigProblem> {
     const KEYS: ConnectionKeys = ConnectionKeys {
         server: "database.hostname",
@@ -64,14 +66,14 @@ pub(crate) async fn problems(options: &Options) -> Vec<ConfigProblem> {
             problems
         }
         Err(error) => {
-            let message = format!("Cannot look at the database: {}", Refusal(error));
+            let message = format!("Cannot inspect the database: {}", DescribedError(error));
             vec![ConfigProblem::new("database.dbname", message)]
         }
     }
 }
 
 async fn look(connection: &mut PgConnection, options: &Options) -> Result<Facts, sqlx::Error> {
-    // The services of clouds have roles of their own that may replicate.
+    // Managed cloud services grant replication through their own roles.
     const SERVER: &str = "SELECT current_setting('server_version_num')::int / 10000, \
          current_setting('wal_level'), r.rolsuper OR EXISTS (SELECT FROM pg_roles g WHERE g.rolname = 'rds_superuser' \
            AND pg_has_role(g.oid, 'member')), r.rolreplication OR EXISTS (SELECT FROM pg_roles g \
@@ -111,7 +113,7 @@ fn server_problems(options: &Options, facts: &Facts) -> Vec<ConfigProblem> {
     let mut wrong = |key: &str, message: String| problems.push(ConfigProblem::new(key, message));
     let Facts { version, wal_level, .. } = facts;
     if *version < MIN_VERSION {
-        let message = format!("The server is Postgres {version}: at least {MIN_VERSION} is needed");
+        let message = format!("Postgres {version} is too old: {MIN_VERSION} or later is required");
         wrong("database.hostname", message);
     }
     if wal_level != "logical" {
@@ -120,7 +122,7 @@ fn server_problems(options: &Options, facts: &Facts) -> Vec<ConfigProblem> {
     }
     if !facts.is_superuser && !facts.may_replicate {
         let user = quoted(&options.server.user);
-        wrong("database.user", format!("The user may not replicate: run ALTER ROLE {user} REPLICATION;"));
+        wrong("database.user", format!("The user lacks the REPLICATION attribute: run ALTER ROLE {user} REPLICATION;"));
     }
     problems
 }
@@ -129,15 +131,16 @@ fn slot_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem> {
     let slot = &options.slot;
     let message = match &facts.slot {
         Some((plugin, _)) if plugin != "pgoutput" => format!(
-            "The slot {slot} is one for {plugin}: choose another, or run SELECT pg_drop_replication_slot('{slot}');"
+            "The slot {slot} was created for {plugin}: choose another, or run SELECT \
+             pg_drop_replication_slot('{slot}');"
         ),
-        // Our own session has the slot while the connector runs.
+        // A running connector holds its own slot.
         Some((_, Some(holder))) if *holder != options.application_name() => {
             format!("The slot {slot} is in use by {holder}: choose another")
         }
         None if facts.free_slots < 1 => {
             let remedy = "drop one, or raise max_replication_slots and restart it";
-            format!("The server has no replication slot left: {remedy}")
+            format!("The server has no free replication slot: {remedy}")
         }
         _ => return None,
     };
@@ -153,15 +156,15 @@ fn publication_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem
     };
     let message = match (facts.publication, options.publication.creation) {
         (Some(_), _) => return None,
-        (None, Creation::Disabled) => format!("There is no publication {name}: run {create}"),
+        (None, Creation::Disabled) => format!("The publication {name} does not exist: run {create}"),
         (None, Creation::AllTables) if !facts.is_superuser => {
             let remedy = format!("set publication.autocreate.mode=filtered, or run {create}");
-            format!("Only a superuser can make a publication for all tables: {remedy}")
+            format!("Only a superuser can create a publication for all tables: {remedy}")
         }
         (None, _) if !facts.may_create && !facts.is_superuser => {
             let (database, user) = (quoted(&options.server.database), quoted(&options.server.user));
             let grant = format!("GRANT CREATE ON DATABASE {database} TO {user};");
-            format!("The user may not make a publication: run {grant} or {create}")
+            format!("The user lacks the privilege to create a publication: run {grant} or {create}")
         }
         _ => return None,
     };

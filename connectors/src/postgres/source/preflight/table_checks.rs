@@ -1,4 +1,4 @@
-//! Preflight of the tables: set-ups that would lose changes or block the application's writes, each with its remedy.
+//! Checks tables for set-ups that would lose changes or block the application's writes, and suggests fixes.
 
 use std::collections::BTreeMap;
 
@@ -61,7 +61,7 @@ impl KnownTable<'_> {
         TableName { schema: self.0.get("schema"), table: self.0.get("name") }
     }
 
-    /// Returns the table that it is a partition of, or itself.
+    /// Returns the root of the table's partition tree, or the table itself.
     fn root(self) -> TableName {
         TableName { schema: self.0.get("root_schema"), table: self.0.get("root_name") }
     }
@@ -102,13 +102,13 @@ impl<'a> Tables<'a> {
         [table.name(), table.root()].iter().any(|name| self.options.selection.has_table(name))
     }
 
-    /// Says whether records come under the table's own name; those of a partition may come under its root's.
+    /// Returns whether records use the table's own topic. Those of a partition may use its root's.
     fn has_own_topic(&self, table: KnownTable<'_>) -> bool {
         let is_via_root = self.via_root.unwrap_or(self.options.publication.is_via_root);
         self.options.selection.has_table(&table.name()) && (table.name() == table.root() || !is_via_root)
     }
 
-    /// Returns the selected tables that are no partitions.
+    /// Returns the selected tables that are not partitions.
     pub(crate) fn selected(&self) -> Vec<TableName> {
         let roots = self.all().filter(|table| table.name() == table.root() && self.is_selected(*table));
         roots.map(KnownTable::name).collect()
@@ -148,12 +148,13 @@ impl<'a> Tables<'a> {
         ))
     }
 
-    /// Says whether a table may be an append-only log that the user wants captured; then blocked updates are only a warning.
+    /// Returns whether a table may be an append-only log that the user wants captured. Blocked updates are
+    /// then only a warning.
     fn may_be_a_log(&self, table: KnownTable<'_>) -> bool {
         self.is_selected(table) && !table.flag("was_changed") && self.identity(table) != "f"
     }
 
-    /// Returns the set-ups that the connector refuses.
+    /// Returns the set-ups that the connector rejects.
     pub(crate) fn problems(&self) -> Vec<ConfigProblem> {
         let mut messages = Vec::new();
         let mut topics = BTreeMap::new();
@@ -190,16 +191,17 @@ impl<'a> Tables<'a> {
             .any(|column| self.options.reads_column(&name, column, &key))
         {
             return Some(format!(
-                "The user may not read {name}: run GRANT SELECT ON {} TO {user};",
+                "The user cannot read {name}: run GRANT SELECT ON {} TO {user};",
                 name.quoted()
             ));
         }
         let reads_rows = self.options.snapshot.mode.at_first;
         (reads_rows && table.flag("has_policies"))
-            .then(|| format!("Row-level security would hide rows of {name} from the snapshot: run ALTER ROLE {user} BYPASSRLS;"))
+            .then(|| format!("Row-level security would hide rows of {name} from the snapshot: run ALTER \
+                 ROLE {user} BYPASSRLS;"))
     }
 
-    /// Returns why changes of a table would not arrive, or not with their keys.
+    /// Returns why changes of a table would be lost or would lack their keys.
     fn lost_changes(&self, table: KnownTable<'_>) -> Option<String> {
         let (name, root, publication) = (table.name(), table.root(), quoted(&self.options.publication.name));
         if !self.options.snapshot.mode.has_changes || table.flag("is_partitioned") {
@@ -222,7 +224,8 @@ impl<'a> Tables<'a> {
                 None => "set publish.via.partition.root=true".to_owned(),
             };
             return Some(format!(
-                "Changes of {root} would come under the names of its partitions, which are not captured: {remedy}"
+                "Changes of {root} would be published under the names of its partitions, which are not \
+                 captured: {remedy}"
             ));
         }
         self.unpublished(table).filter(|_| self.is_named(&root))
@@ -243,7 +246,7 @@ impl<'a> Tables<'a> {
         })
     }
 
-    /// Says whether `table.include.list` names a table itself, not by a wider pattern.
+    /// Returns whether `table.include.list` names a table literally, rather than through a wildcard.
     fn is_named(&self, table: &TableName) -> bool {
         let patterns = self.options.selection.wanted_tables().map_or(&[][..], regex::RegexSet::patterns);
         patterns
@@ -277,8 +280,8 @@ impl<'a> Tables<'a> {
                         .any(|column| may_be_missing(&table.root(), column))
             },
             &format!(
-                "an update does not carry a value of over 2 kB that it leaves unchanged. Tidemill's sinks and SQL tables keep the old \
-                 value; other consumers see a placeholder. To send whole rows, set {}=.*:FULL",
+                "updates omit unchanged TOAST values (over 2 kB). Tidemill's sinks and SQL tables keep the \
+                 old value; other consumers see a placeholder. To send whole rows, set {}=.*:FULL",
                 replica_identity::KEY
             ),
         );
@@ -287,7 +290,8 @@ impl<'a> Tables<'a> {
                 let (sent, key) = (table.columns("identity_columns"), options.custom_key(&table.root()));
                 lacks_old_rows(table) && key.unwrap_or_default().iter().any(|column| !sent.contains(column))
             },
-            "the replica identity lacks a column of message.key.columns, so a delete has no key: it has NULL there, or fails the task. Use REPLICA IDENTITY FULL",
+            "the replica identity lacks a column of message.key.columns, so a delete has no key: the \
+             column is NULL, or the task fails. Use REPLICA IDENTITY FULL",
         );
         about(
             &|table| replaces_nulls && table.flag("has_nullable_default"),
@@ -314,7 +318,8 @@ impl<'a> Tables<'a> {
                     && self.unpublished(table).is_some()
                     && !self.is_named(&table.root())
             },
-            "not in the publication, and therefore not captured. Use ALTER PUBLICATION .. ADD TABLE, or exclude them",
+            "not in the publication, and therefore not captured. Use ALTER PUBLICATION .. ADD TABLE, or \
+             exclude them",
         );
         warnings
     }

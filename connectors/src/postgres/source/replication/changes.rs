@@ -1,4 +1,5 @@
-//! Follows the events of replication, transaction by transaction, and makes records of their changes.
+//! Converts the logical replication stream to records, transaction by transaction, and merges in the rows of
+//! incremental snapshots.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -14,54 +15,55 @@ use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::events::records::{Change, Records};
 use crate::postgres::source::events::source_block::Origin;
 use crate::postgres::source::events::table::{Row, RowError, Table};
-use crate::postgres::source::snapshot::chunks::{Chunk, MARK};
+use crate::postgres::source::snapshot::chunks::{Chunk, WATERMARK_PREFIX};
 use crate::postgres::source::snapshot::signals::Signal;
 use crate::postgres::source::snapshot::window::Window;
 
-/// Postgres counts from 2000 on: so many microseconds after 1970.
+/// The Postgres epoch (2000-01-01) in microseconds since the Unix epoch.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
-/// How many of the last transactions are known: more than may wait for a standby at the end of their commit.
+/// Number of recent transaction IDs to keep. It exceeds the number of commits that can be waiting for a
+/// synchronous standby.
 const KNOWN_TRANSACTIONS: usize = 4096;
 
-/// A change that has no record.
+/// Why a change cannot be converted to a record.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ChangeError {
     #[error(transparent)]
     Decode(#[from] DecodeError),
     #[error(transparent)]
     Row(#[from] RowError),
-    #[error("a change is one of table {0}, which was not described")]
+    #[error("received a change for table OID {0} before its Relation message")]
     UnknownTable(u32),
 }
 
-/// See the module.
+/// The state of the change stream.
 pub(crate) struct Changes {
     options: Arc<Options>,
-    /// By their ids; nothing stands for tables that are not read.
+    /// Tables by OID; `None` for tables that are not captured.
     tables: HashMap<u32, Option<Arc<Table>>>,
-    /// The columns of those that are read, as they were described last.
+    /// The columns of captured tables, from their latest `Relation` message.
     columns: HashMap<u32, Vec<RelationColumn>>,
-    /// Labels of enums for which a table was described anew.
+    /// Enum labels that have already caused a table to be reloaded.
     new_labels: HashSet<(u32, String)>,
     pub(crate) records: Records,
     origin: Origin,
     is_in_transaction: bool,
-    /// Transactions before this place are done.
+    /// Transactions committed before this LSN are complete.
     lsn: u64,
-    /// Where the transaction that is read was committed; otherwise as `lsn`.
+    /// The commit LSN of the current transaction; between transactions, equal to `lsn`.
     reached_lsn: u64,
     known: VecDeque<u32>,
-    /// How many transactions were read to their end.
+    /// Number of completed transactions.
     pub(crate) transactions: usize,
-    /// Rows that were read between changes and wait for their place, with their table.
+    /// The pending chunk of an incremental snapshot, with its table.
     window: Option<(Window, Arc<Table>)>,
     signals: Vec<Signal>,
-    /// Values for the next update.
+    /// Reselected values for the next update.
     pub(super) reselected: Vec<Reselected>,
 }
 
 impl Changes {
-    /// Goes on behind `lsn`.
+    /// Resumes after `lsn`.
     pub(crate) fn new(options: Arc<Options>, lsn: u64) -> Self {
         let records = Records::new(&options);
         let origin = Origin { snapshot: "false", ..Origin::default() };
@@ -83,12 +85,12 @@ impl Changes {
         }
     }
 
-    /// Returns the place before which everything is done, if it is one between two transactions.
+    /// Returns the LSN up to which all changes are complete, or `None` inside a transaction.
     pub(crate) fn position(&self) -> Option<u64> {
         (!self.is_in_transaction).then_some(self.lsn)
     }
 
-    /// Moves on without changes.
+    /// Advances the position without emitting changes.
     pub(crate) fn skip_to(&mut self, lsn: u64) {
         (self.lsn, self.is_in_transaction) = (self.lsn.max(lsn), false);
         self.reach(self.lsn);
@@ -99,28 +101,29 @@ impl Changes {
         self.origin.transaction
     }
 
-    /// Returns the last transactions that were read.
+    /// Returns the IDs of recently read transactions.
     pub(super) fn known_transactions(&self) -> impl Iterator<Item = u32> {
         self.known.iter().copied()
     }
 
-    /// Takes rows that were read between changes: they come once all changes have come that they have.
+    /// Accepts an incremental snapshot chunk. Its rows are emitted after all changes that they already
+    /// include.
     pub(super) fn open_window(&mut self, Chunk { table, window, .. }: Chunk) {
         self.window = Some((window, table));
         self.reach(self.reached_lsn);
     }
 
-    /// Says whether rows that were read between changes wait.
+    /// Returns whether a chunk is pending.
     pub(super) fn has_window(&self) -> bool {
         self.window.is_some()
     }
 
-    /// Says whether only some of these rows have come.
+    /// Returns whether the pending chunk is partly emitted.
     pub(super) fn is_window_begun(&self) -> bool {
         self.window.as_ref().is_some_and(|(window, _)| window.is_begun())
     }
 
-    /// Forgets the rows that wait.
+    /// Discards the pending chunk.
     pub(super) fn drop_window(&mut self) {
         self.window = None;
     }
@@ -143,7 +146,7 @@ impl Changes {
         rows.into_iter().for_each(|row| self.records.change(table, &origin, Change::Read(row)));
     }
 
-    /// Told that old rows change: those that wait and do not have the change come before it.
+    /// Before an update, delete or truncate, emits the affected chunk rows that do not include it.
     fn precede(&mut self, relation: u32, old: Option<Tuple<'_>>) {
         if let Some((window, table)) = &mut self.window {
             let columns = self.columns.get(&relation).map(Vec::as_slice);
@@ -158,13 +161,13 @@ impl Changes {
         self.records.now_ms - self.origin.timestamp_us.div_euclid(1000)
     }
 
-    /// Takes the records, and the signals of their transactions.
+    /// Takes the buffered records, and the signals of completed transactions.
     pub(crate) fn take(&mut self) -> (Vec<Record>, Vec<Signal>) {
         let signals = if self.is_in_transaction { Vec::new() } else { std::mem::take(&mut self.signals) };
         (self.records.take(), signals)
     }
 
-    /// Says whether the event is beyond a place: whether it and what follows were committed there or later.
+    /// Returns whether this event and all later ones were committed at or after `lsn`.
     pub(super) fn is_beyond(&self, lsn: u64, event: &ReplicationEvent) -> bool {
         !self.is_in_transaction
             && match event {
@@ -174,8 +177,8 @@ impl Changes {
             }
     }
 
-    /// Returns a table that has to be [defined](Self::define) anew before the event, which has a label that an enum got since: the
-    /// server does not tell.
+    /// Returns a table that must be [redefined](Self::define) because the event contains a new enum label.
+    /// The server sends no `Relation` message for that.
     pub(super) fn outdated(&mut self, event: &ReplicationEvent) -> Option<Relation> {
         let ReplicationEvent::XLogData { data, .. } = event else { return None };
         let [b'I' | b'U', rest @ ..] = &data[..] else { return None };
@@ -187,7 +190,7 @@ impl Changes {
         let label = table.new_label(new.cells())?;
         let TableName { schema, table } = table.name.clone();
         let columns = self.columns.get(&id)?.clone();
-        // One that was renamed since is in no description.
+        // Reload once per label: a label that was renamed since will never be found.
         self.new_labels.insert((id, label)).then_some(Relation {
             id,
             schema,
@@ -201,7 +204,7 @@ impl Changes {
     pub(crate) fn reselection(&self, event: &ReplicationEvent) -> Option<Request> {
         let ReplicationEvent::XLogData { data, .. } = event else { return None };
         let reselection = &self.options.reselection;
-        // `K` precedes an old key, `N` a new row; `O` precedes a whole old row, which has the values.
+        // `K` precedes an old key, `N` a new row; `O` precedes a complete old row, which has the values.
         let (([b'U', _, _, _, _, b'K', ..], _) | ([b'U', _, _, _, _, b'N', ..], true)) =
             (&data[..], reselection.is_enabled)
         else {
@@ -212,7 +215,7 @@ impl Changes {
         reselection.request(table, columns, old.map(|old| old.row), new)
     }
 
-    /// Takes an event. Returns a table that has to be [defined](Self::define) before the next.
+    /// Processes an event. Returns a table that must be [defined](Self::define) before the next one.
     pub(crate) fn event(&mut self, event: ReplicationEvent) -> Result<Option<Relation>, ChangeError> {
         match event {
             ReplicationEvent::Begin { final_lsn, xid, commit_time_micros } => {
@@ -227,7 +230,7 @@ impl Changes {
             }
             ReplicationEvent::XLogData { wal_start, data, .. } => {
                 self.origin.lsn = wal_start.as_u64();
-                // What only describes a table has no place.
+                // `Relation` and `Type` messages have no LSN.
                 if self.origin.lsn > 0 {
                     self.records.begin_transaction(&self.origin);
                 }
@@ -241,7 +244,7 @@ impl Changes {
                 self.transactions += 1;
                 self.skip_to(end_lsn.as_u64());
             }
-            ReplicationEvent::Message { prefix, .. } if prefix == MARK => {}
+            ReplicationEvent::Message { prefix, .. } if prefix == WATERMARK_PREFIX => {}
             ReplicationEvent::Message { transactional, lsn, prefix, content } => {
                 self.logical_message(transactional, lsn.as_u64(), &prefix, content);
             }
@@ -253,7 +256,8 @@ impl Changes {
         Ok(None)
     }
 
-    /// One that belongs to no transaction is done at once. Its LSN is the end of its record, where a commit may begin.
+    /// Emits a logical decoding message. A non-transactional one is complete immediately. Its LSN is the end
+    /// of its WAL record, where a commit may begin.
     fn logical_message(&mut self, is_transactional: bool, lsn: u64, prefix: &str, content: Bytes) {
         self.origin.lsn = lsn;
         if is_transactional {
@@ -306,7 +310,7 @@ impl Changes {
         Ok(None)
     }
 
-    /// Told what becomes of the rows of a table from now on.
+    /// Sets the schemas and converters for subsequent changes of a table.
     pub(crate) fn define(&mut self, relation: u32, table: Table) {
         self.tables.insert(relation, Some(Arc::new(table)));
     }
@@ -332,14 +336,14 @@ impl Changes {
         match read(table) {
             Ok(change) => Ok(Some((Arc::clone(table), change))),
             Err(error) if self.options.records.skips_failures => {
-                tracing::warn!(lsn = self.origin.lsn, "leaves out a change: {error}");
+                tracing::warn!(lsn = self.origin.lsn, "skipping change: {error}");
                 Ok(None)
             }
             Err(error) => Err(error.into()),
         }
     }
 
-    /// A row (id, type, data) of the table of signals asks for something.
+    /// Parses an insert into the signal table (id, type, data).
     fn signal(&mut self, table: &Table, change: &Change) {
         let (true, Change::Create(row)) = (self.options.selection.is_signal_table(&table.name), change)
         else {

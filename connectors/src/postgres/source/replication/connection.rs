@@ -1,16 +1,17 @@
-//! The replication protocol: sessions that make slots, export snapshots and receive changes.
+//! Replication protocol connections, which create slots, export snapshots and stream changes.
 
 use bytes::Bytes;
 use pgwire_replication::{Lsn, PgWireError, ReplicationClient, ReplicationConfig, ReplicationEvent};
 use tidemill_connect_api::ConnectorError;
 
 use super::missed_changes::MissedChanges;
-use crate::postgres::connection::{OBJECT_IN_USE, Server, may_pass, quoted};
+use crate::postgres::connection::{OBJECT_IN_USE, Server, is_transient, quoted};
 use crate::postgres::source::catalog::PAUSE;
 use crate::postgres::source::config::options::Options;
 use crate::postgres::tls;
 
-/// What holds for every session: the texts that the conversions read, and no end by a timeout of the server.
+/// Session parameters for all connections: the text formats that the conversions expect, and no server-side
+/// timeouts.
 pub(crate) const PARAMETERS: [(&str, &str); 9] = [
     ("TimeZone", "UTC"),
     ("DateStyle", "ISO"),
@@ -24,32 +25,32 @@ pub(crate) const PARAMETERS: [(&str, &str); 9] = [
     ("idle_in_transaction_session_timeout", "0"),
 ];
 
-/// The rows of one moment. Others see them while this exists.
+/// A snapshot exported by a new slot. Other sessions can import it while this value exists.
 pub(crate) struct ExportedSnapshot {
     /// Its name, for `SET TRANSACTION SNAPSHOT`.
     pub(crate) name: String,
-    /// It has every transaction that was committed before this place, and no other.
+    /// The slot's consistent point: the snapshot sees exactly the transactions committed before it.
     pub(crate) lsn: u64,
     /// The session that holds it.
     _session: ReplicationClient,
 }
 
-/// Makes a slot and exports the snapshot of the moment at which it begins. A temporary slot ends with the snapshot; others are
-/// copied to standbys if that is asked for and the server can do it.
+/// Creates a slot and exports its snapshot. A temporary slot is dropped with the snapshot. Other slots become
+/// failover slots if `slot.failover` is set and the server supports it.
 pub(crate) async fn export_snapshot(
     options: &Options,
     slot: &str,
     is_temporary: bool,
 ) -> Result<ExportedSnapshot, ConnectorError> {
     const FAILOVER_SLOTS: u32 = 170_000;
-    let action = || format!("make the replication slot {slot}");
+    let action = || format!("create the replication slot {slot}");
     let temporary = if is_temporary { "TEMPORARY " } else { "" };
     let create = &format!("CREATE_REPLICATION_SLOT {slot} {temporary}LOGICAL pgoutput");
-    let is_for_standbys = options.is_for_standbys && !is_temporary;
+    let is_failover_slot = options.is_failover_slot && !is_temporary;
     let open = |config| async move {
         let mut session = ReplicationClient::connect_gated(config).await?;
         let mut form = "EXPORT_SNAPSHOT";
-        if is_for_standbys {
+        if is_failover_slot {
             let version = session.simple_query("SHOW server_version_num").await?;
             let version: Option<u32> = text(&version, 0).and_then(|version| version.parse().ok());
             if version >= Some(FAILOVER_SLOTS) {
@@ -61,7 +62,7 @@ pub(crate) async fn export_snapshot(
     };
     let opened = log_in(config(options, 0, 0), open).await;
     let (session, rows) = opened.map_err(|error| failure(action(), error))?;
-    let unexpected = || ConnectorError::failed(action(), "the server does not say where it begins");
+    let unexpected = || ConnectorError::failed(action(), "the server returned no consistent point or snapshot name");
     let lsn = text(&rows, 1).and_then(|lsn| lsn.parse::<Lsn>().ok()).ok_or_else(unexpected)?.as_u64();
     let name = text(&rows, 2).ok_or_else(unexpected)?;
     Ok(ExportedSnapshot { name, lsn, _session: session })
@@ -73,13 +74,14 @@ fn text(rows: &[Vec<Option<Bytes>>], column: usize) -> Option<String> {
     std::str::from_utf8(value).ok().map(str::to_owned)
 }
 
-/// Changes as they come.
+/// A streaming replication connection.
 pub(crate) struct ChangeStream(ReplicationClient);
 
 impl ChangeStream {
-    /// Begins with the first transaction that was committed after `lsn`; everything before `stored_lsn` is stored.
+    /// Starts with the first transaction committed after `lsn`. `stored_lsn` is the committed source offset,
+    /// which is confirmed to the server.
     pub(crate) async fn open(options: &Options, lsn: u64, stored_lsn: u64) -> Result<Self, ConnectorError> {
-        /// How often it tries to get the slot from a session that is ending.
+        /// Attempts to acquire the slot while a previous session is exiting.
         const ATTEMPTS: usize = 30;
         for _ in 1..ATTEMPTS {
             match Self::try_open(options, lsn, stored_lsn).await {
@@ -95,7 +97,8 @@ impl ChangeStream {
         opened.map_err(|error| Self::failure(options, MissedChanges::NoSlot, error))
     }
 
-    /// Makes the error of the task. What the server does not know any more depends on what it was asked for.
+    /// Converts a replication error. `unknown` is the meaning of "undefined object", which depends on the
+    /// command.
     fn failure(options: &Options, unknown: MissedChanges, error: PgWireError) -> ConnectorError {
         const UNDEFINED_OBJECT: &str = "42704";
         const UNDEFINED_FILE: &str = "58P01";
@@ -117,25 +120,26 @@ impl ChangeStream {
 
     /// Waits for the next event.
     pub(crate) async fn next(&mut self, options: &Options) -> Result<ReplicationEvent, ConnectorError> {
-        // The server looks for the publication when there is something to send.
+        // The server looks up the publication only when it has a change to send.
         let failure = |error| Self::failure(options, MissedChanges::NoPublication, error);
         let event = self.0.recv().await.map_err(failure)?;
-        event.ok_or_else(|| ConnectorError::retriable("read changes", "the server has ended the connection"))
+        event.ok_or_else(|| ConnectorError::retriable("read changes", "the server closed the connection"))
     }
 
-    /// Tells the server that it need not keep the changes before `lsn` for us.
+    /// Confirms `lsn` as flushed, which lets the server remove earlier WAL.
     pub(crate) fn confirm(&self, lsn: u64) {
         self.0.update_applied_lsn(Lsn::from_u64(lsn));
     }
 
-    /// Ends the session, so that others can have the slot.
+    /// Closes the connection, which releases the slot.
     pub(crate) async fn close(mut self) {
-        // What it has to say about its end changes nothing.
+        // Errors during shutdown are irrelevant.
         drop(self.0.shutdown().await);
     }
 }
 
-/// Opens a session. SCRAM needs the password normalised by SASLprep, which the library omits; MD5 needs it as it is.
+/// Opens a session. SCRAM needs the password normalised by SASLprep, which the library omits; MD5 needs it
+/// unchanged.
 async fn log_in<T, F: Future<Output = Result<T, PgWireError>>>(
     config: ReplicationConfig,
     open: impl Fn(ReplicationConfig) -> F + Copy,
@@ -157,7 +161,7 @@ fn config(options: &Options, lsn: u64, stored_lsn: u64) -> ReplicationConfig {
     let Server { host, port, user, password, database, ssl_mode, tls_files } = &options.server;
     let parameters: Vec<String> =
         PARAMETERS.iter().map(|(name, value)| format!("-c {name}={value}")).collect();
-    // Unquoted, the server takes the name in lower case.
+    // The server folds an unquoted name to lower case.
     let publication = quoted(&options.publication.name);
     ReplicationConfig::new(host, user, password, database, &options.slot, publication)
         .with_port(*port)
@@ -172,9 +176,10 @@ fn config(options: &Options, lsn: u64, stored_lsn: u64) -> ReplicationConfig {
 
 fn failure(action: impl Into<String>, error: PgWireError) -> ConnectorError {
     let is_retriable = match &error {
-        // Internal is an error whose reason was lost, with a wait for the end of its session: the next session has it too.
+        // `Internal` means that the cause was lost while waiting for the session to end. A lasting cause
+        // recurs in the next session.
         PgWireError::Io(_) | PgWireError::Task(_) | PgWireError::Internal(_) => true,
-        error => sqlstate(error).is_some_and(may_pass),
+        error => sqlstate(error).is_some_and(is_transient),
     };
     if is_retriable {
         ConnectorError::retriable(action, error)
@@ -183,7 +188,7 @@ fn failure(action: impl Into<String>, error: PgWireError) -> ConnectorError {
     }
 }
 
-/// Returns the code of a server's error. The library keeps it in the text alone.
+/// Extracts the SQLSTATE of a server error, which the library exposes only in the message.
 fn sqlstate(error: &PgWireError) -> Option<&str> {
     let PgWireError::Server(text) = error else { return None };
     text.rsplit_once("(SQLSTATE ").and_then(|(_, code)| code.strip_suffix(')'))

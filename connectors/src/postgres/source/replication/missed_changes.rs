@@ -1,4 +1,5 @@
-//! Changes that cannot be read any more. They are never skipped: each kind has its error, which says what to do.
+//! Gaps in the change stream, such as a dropped or invalidated slot. A gap is never skipped silently: the
+//! task fails with recovery steps.
 
 use tidemill_connect_api::ConnectorError;
 
@@ -8,18 +9,21 @@ use crate::postgres::source::config::options::Options;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum MissedChanges {
     #[error(
-        "the replication slot does not exist any more: somebody has dropped it, or another server has taken over without it"
+        "the replication slot no longer exists: it was dropped, or the database failed over to a server \
+         without it"
     )]
     NoSlot,
     #[error(
-        "the server has removed changes that the slot still needed (wal_status=lost, max_slot_wal_keep_size)"
+        "the replication slot was invalidated because the server removed WAL that it needed \
+         (wal_status=lost, max_slot_wal_keep_size)"
     )]
     Removed,
     #[error(
-        "the slot begins {0} bytes of changes behind the last one that was read: somebody else has used it, or made it anew"
+        "the replication slot is {0} bytes of WAL ahead of the stored offset: another client consumed or \
+         recreated it"
     )]
     Skipped(u64),
-    #[error("the server has not yet written what was read from it before: it is another, or an older copy")]
+    #[error("the stored offset is beyond the end of the WAL: this is a different server, or an older backup")]
     OtherServer,
     #[error("the publication did not exist when the next changes were made")]
     NoPublication,
@@ -28,26 +32,27 @@ pub(crate) enum MissedChanges {
 }
 
 impl MissedChanges {
-    /// Makes the error of the task.
+    /// Converts the gap to a fatal error with recovery steps.
     pub(crate) fn into_error(self, options: &Options) -> ConnectorError {
         let (slot, publication) = (&options.slot, &options.publication.name);
         let first = match self {
             Self::NoSlot => {
-                "If a standby has taken over, a slot is there in time only if the server copies it \
-                 (failover slots, Postgres 17). "
+                "To survive a failover, the slot must be synchronised to the standby (slot.failover=true, \
+                 Postgres 17). "
                     .to_owned()
             }
             Self::Removed => "Raise max_slot_wal_keep_size. ".to_owned(),
             Self::NoPublication => format!(
-                "Restart the task, which makes the publication {publication} unless publication.autocreate.mode=disabled. If \
-                 tables have changed while there was none, the same is said again. "
+                "Restart the task, which creates the publication {publication} unless \
+                 publication.autocreate.mode=disabled. If tables changed while it was missing, this error \
+                 recurs. "
             ),
             Self::Skipped(_) | Self::OtherServer | Self::PublicationDropped => String::new(),
         };
         let action = format!(
-            "go on without a gap. {first}To read all rows anew, stop the connector, delete its offsets, run SELECT \
-             pg_drop_replication_slot('{slot}') if the slot exists, and resume the connector (snapshot.mode=when_needed does so \
-             by itself where it can)"
+            "continue without losing changes. {first}To take a new snapshot, stop the connector, delete its \
+             offsets, run SELECT pg_drop_replication_slot('{slot}') if the slot exists, and resume the \
+             connector (snapshot.mode=when_needed does this automatically where possible)"
         );
         ConnectorError::failed(action, self)
     }

@@ -1,5 +1,5 @@
-//! What logical replication sends about tables and rows: the format of the plugin `pgoutput`, protocol version 1
-//! (Postgres manual, "Logical Replication Message Formats").
+//! Decodes the messages of the `pgoutput` plugin, protocol version 1 (Postgres manual, "Logical Replication
+//! Message Formats").
 //!
 //! ```text
 //! R id schema\0 table\0 identity count { flags name\0 type modifier }     a table, before its first row
@@ -7,22 +7,22 @@
 //! row = count { 'n' | 'u' | 't' length text }
 //! ```
 //!
-//! Begin, commit and logical messages do not come here: the replication client reads them.
+//! The replication client decodes begin, commit and logical messages itself.
 
 use std::borrow::Cow;
 
-/// A message that is not what the manual says.
+/// A malformed message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum DecodeError {
-    #[error("a replication message ends too early")]
+    #[error("a replication message is truncated")]
     Truncated,
     #[error("a replication message has the unknown tag {tag:#04x}")]
     UnknownTag { tag: u8 },
-    #[error("a replication message holds text that is no UTF-8")]
-    NoText,
+    #[error("a replication message contains invalid UTF-8")]
+    InvalidUtf8,
 }
 
-/// A message.
+/// A decoded pgoutput message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Message<'a> {
     Relation(Relation),
@@ -30,7 +30,7 @@ pub(crate) enum Message<'a> {
         relation: u32,
         new: Tuple<'a>,
     },
-    /// The old row is there if its key changed, or if the table has `REPLICA IDENTITY FULL`.
+    /// `old` is present if the key changed, or if the table has `REPLICA IDENTITY FULL`.
     Update {
         relation: u32,
         old: Option<OldRow<'a>>,
@@ -43,16 +43,16 @@ pub(crate) enum Message<'a> {
     Truncate {
         relations: Vec<u32>,
     },
-    /// The transaction came from another server.
+    /// The transaction was replicated from another server.
     Origin {
         lsn: u64,
         name: String,
     },
-    /// Something that says nothing new.
+    /// A `Type` message, which is ignored.
     Other,
 }
 
-/// A table as it was when the rows that follow were written.
+/// A table's definition at the time of the changes that follow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Relation {
     pub(crate) id: u32,
@@ -68,35 +68,35 @@ pub(crate) struct RelationColumn {
     pub(crate) name: String,
     pub(crate) type_id: u32,
     pub(crate) type_modifier: i32,
-    /// Whether rows are found by it (`REPLICA IDENTITY`): old rows have its value.
+    /// Whether the column is part of the replica identity, so that old rows carry its value.
     pub(crate) is_identity: bool,
 }
 
 /// A row as it was before a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct OldRow<'a> {
-    /// Whether it has all its values (`REPLICA IDENTITY FULL`); otherwise only those of its key.
+    /// Whether it has all columns (`REPLICA IDENTITY FULL`) or only those of the replica identity.
     pub(super) is_whole: bool,
     pub(crate) row: Tuple<'a>,
 }
 
-/// A row. Its bytes were checked: they hold `columns` cells.
+/// An undecoded row, validated to hold `columns` cells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Tuple<'a> {
     columns: u16,
     bytes: &'a [u8],
 }
 
-/// A value of a row, as text in Postgres' own format.
+/// A column value in Postgres's text format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Cell<'a> {
     Null,
-    /// A long value that the change did not touch: it is not sent.
+    /// An unchanged TOAST value, which is not sent.
     Unchanged,
     Text(Cow<'a, str>),
 }
 
-/// Reads a message.
+/// Decodes a message.
 pub(crate) fn decode(message: &[u8]) -> Result<Message<'_>, DecodeError> {
     let mut reader = Reader(message);
     let message = match reader.u8()? {
@@ -134,7 +134,7 @@ pub(crate) fn decode(message: &[u8]) -> Result<Message<'_>, DecodeError> {
     Ok(message)
 }
 
-/// Says whether a message may change rows of a table that were there before, without reading all of it.
+/// Returns whether a message may update, delete or truncate rows of a table, without decoding it fully.
 pub(crate) fn changes_rows(message: &[u8], relation: u32) -> bool {
     match message {
         [b'U' | b'D', rest @ ..] => rest.starts_with(&relation.to_be_bytes()),
@@ -150,7 +150,7 @@ impl<'a> Tuple<'a> {
     }
 }
 
-/// What is left of a message.
+/// The unread rest of a message.
 struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -187,10 +187,10 @@ impl<'a> Reader<'a> {
         if tag == expected { Ok(()) } else { Err(DecodeError::UnknownTag { tag }) }
     }
 
-    /// A text that ends with a zero.
+    /// Reads a NUL-terminated string.
     fn text(&mut self) -> Result<String, DecodeError> {
         let length = self.0.iter().position(|byte| *byte == 0).ok_or(DecodeError::Truncated)?;
-        let text = std::str::from_utf8(self.take(length)?).map_err(|_| DecodeError::NoText)?;
+        let text = std::str::from_utf8(self.take(length)?).map_err(|_| DecodeError::InvalidUtf8)?;
         self.u8()?;
         Ok(text.to_owned())
     }
@@ -244,7 +244,7 @@ impl<'a> Reader<'a> {
             _ => {
                 let length = self.u32()?;
                 let text = std::str::from_utf8(self.take(length as usize)?);
-                Cell::Text(Cow::Borrowed(text.map_err(|_| DecodeError::NoText)?))
+                Cell::Text(Cow::Borrowed(text.map_err(|_| DecodeError::InvalidUtf8)?))
             }
         })
     }
@@ -310,13 +310,13 @@ mod tests {
     }
 
     #[test]
-    fn whether_old_rows_change_is_known_without_reading_them() {
+    fn row_changes_are_detected_without_decoding() {
         assert!(changes_rows(&update(), 0x4001) && !changes_rows(&update(), 0x4002));
         assert!(changes_rows(b"T\0", 1) && !changes_rows(b"I\0\0\x40\x01N", 0x4001));
     }
 
     #[test]
-    fn a_message_cut_anywhere_is_an_error_and_costs_nothing() {
+    fn truncated_messages_are_errors() {
         let message = update();
         for end in 0..message.len() {
             assert_eq!(decode(&message[..end]), Err(DecodeError::Truncated), "cut at {end}");

@@ -1,4 +1,5 @@
-//! The publication: which tables send changes (`publication.autocreate.mode`).
+//! Creates and updates the publication (`publication.autocreate.mode`), and reads its row filters and column
+//! lists.
 
 use sqlx::postgres::PgConnection;
 use tidemill_connect_api::ConnectorError;
@@ -8,13 +9,13 @@ use crate::postgres::connection::{execute, failure, quoted};
 use crate::postgres::source::config::options::{Creation, Options};
 use crate::postgres::source::config::selection::TableName;
 
-/// Says whether the publication exists, and whether it is one for all tables.
+/// Returns whether the publication is `FOR ALL TABLES`, or `None` if it does not exist.
 pub(crate) async fn find(connection: &mut PgConnection, name: &str) -> Result<Option<bool>, sqlx::Error> {
     let query = sqlx::query_scalar("SELECT puballtables FROM pg_publication WHERE pubname = $1").bind(name);
     query.fetch_optional(connection).await
 }
 
-/// Returns the tables of the database that are to be read, in order. Partitions come with their table.
+/// Returns the tables that pass the filters, sorted. Partitions are covered by their root.
 pub(super) async fn selected_tables(
     connection: &mut PgConnection,
     options: &Options,
@@ -29,7 +30,8 @@ pub(super) async fn selected_tables(
     Ok(tables)
 }
 
-/// Makes the publication if it is missing, as far as that is allowed. One for the tables of the lists is brought up to date.
+/// Creates a missing publication, unless that is disabled. In `filtered` mode, an existing one is updated to
+/// match the filters.
 pub(crate) async fn prepare(connection: &mut PgConnection, options: &Options) -> Result<(), ConnectorError> {
     let name = &options.publication.name;
     let action = || format!("prepare the publication {name}");
@@ -52,16 +54,16 @@ pub(crate) async fn prepare(connection: &mut PgConnection, options: &Options) ->
         }
     }
     for sql in statements {
-        tracing::info!(publication = name, "runs {sql}");
+        tracing::info!(publication = name, "executing {sql}");
         execute(connection, sql).await.map_err(|error| failure(action(), error))?;
     }
     Ok(())
 }
 
-/// The part of a table that a publication sends.
+/// The row filter and column list of a published table.
 #[derive(Debug, Default)]
 pub(crate) struct Restriction {
-    /// A condition in SQL.
+    /// A SQL condition.
     pub(crate) filter: Option<String>,
     pub(crate) columns: Option<Vec<String>>,
 }
@@ -102,7 +104,7 @@ pub(crate) async fn check_not_skipping(
     const SQL: &str = "SELECT current_setting('server_version_num')::int >= 180000 \
          AND NOT EXISTS (SELECT FROM pg_publication WHERE pubname = $1)";
     let is_skipping = sqlx::query_scalar(SQL).bind(&options.publication.name).fetch_one(connection).await;
-    if is_skipping.map_err(|error| failure("look for the publication", error))? {
+    if is_skipping.map_err(|error| failure("look up the publication", error))? {
         return Err(MissedChanges::PublicationDropped.into_error(options));
     }
     Ok(())

@@ -33,7 +33,8 @@ impl IdentityRule {
                 ("INDEX", index) if !index.is_empty() => "i",
                 _ => {
                     let message = format!(
-                        "{entry} is not SCHEMA.TABLE: followed by DEFAULT, FULL, NOTHING or INDEX name"
+                        "invalid entry {entry}: expected SCHEMA.TABLE: followed by DEFAULT, FULL, \
+                         NOTHING or INDEX name"
                     );
                     return Err(ConfigProblem::new(KEY, message));
                 }
@@ -80,7 +81,7 @@ pub(crate) async fn apply(connection: &mut PgConnection, options: &Options) -> R
                 "SET LOCAL lock_timeout = '5s'; ALTER TABLE {name} REPLICA IDENTITY {}",
                 rule.clause()
             );
-            tracing::info!("runs {sql}");
+            tracing::info!("executing {sql}");
             execute(connection, sql).await.map_err(failed)?;
         }
     }

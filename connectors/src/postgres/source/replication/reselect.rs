@@ -48,7 +48,7 @@ impl Reselection {
             _ => {
                 return Err(ConfigProblem::new(
                     KEY,
-                    format!("Name one post processor: only {CLASS} is supported"),
+                    format!("Too many post processors: only a single {CLASS} is supported"),
                 ));
             }
         };
@@ -60,7 +60,7 @@ impl Reselection {
         if let Some(class) = value("type").filter(|class| *class != CLASS) {
             return Err(ConfigProblem::new(
                 KEY,
-                format!("There is no post processor {class}: only {CLASS} is supported"),
+                format!("Unknown post processor {class}: only {CLASS} is supported"),
             ));
         }
         let list =
@@ -74,7 +74,7 @@ impl Reselection {
         })
     }
 
-    /// Says whether the values of a column are reselected in every update.
+    /// Returns whether the values of a column are reselected in every update.
     pub(crate) fn covers(&self, table: &TableName, column: &str) -> bool {
         let name = format!("{table}:{column}");
         self.is_enabled
@@ -119,7 +119,8 @@ impl Reselection {
         })
     }
 
-    /// Runs a query. Returns no value for a column that has been dropped, and none at all if the row or the table is gone.
+    /// Runs a query. Returns no value for a dropped column, and none at all if the row or the table no longer
+    /// exists.
     pub(crate) async fn run(
         &self,
         connection: &mut PgConnection,

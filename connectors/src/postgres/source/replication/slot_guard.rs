@@ -1,4 +1,5 @@
-//! Watches the slot while the task runs: the server keeps its log for it, until the disk is full.
+//! Monitors the replication slot while the task runs. A lagging slot retains WAL, which can fill the server's
+//! disk.
 
 use std::time::Duration;
 
@@ -9,22 +10,22 @@ use crate::postgres::source::catalog::Catalog;
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::start_plan::Slot;
 
-/// How long the server may take to answer. One that never does is gone, even if nobody has told the connection.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout of the slot query. It detects a dead server whose TCP connection was never closed.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 const MEBIBYTE: u64 = 1024 * 1024;
 
-/// What the task does with its slot.
+/// How the task currently uses its slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Use {
-    /// It reads changes.
+    /// It is streaming.
     Reads,
-    /// It will read changes later.
+    /// It will stream after the snapshot.
     Needs,
-    /// It has no use for it any more.
+    /// It no longer needs the slot.
     None,
 }
 
-/// See the module.
+/// Rate-limits the checks and the lag warning.
 #[derive(Default)]
 pub(crate) struct SlotGuard {
     looked: Duration,
@@ -32,7 +33,7 @@ pub(crate) struct SlotGuard {
 }
 
 impl SlotGuard {
-    /// Says whether it is time to look, and that it is done.
+    /// Returns whether a check is due, and if so restarts the interval.
     pub(crate) fn is_due(&mut self, now: Duration, options: &Options) -> bool {
         let is_due = now.saturating_sub(self.looked) >= options.status_interval;
         if is_due {
@@ -41,7 +42,8 @@ impl SlotGuard {
         is_due
     }
 
-    /// Looks at the slot.
+    /// Updates the slot's metrics, and fails if it is missing, invalidated or, with `slot.lag.action=fail`,
+    /// lagging.
     pub(crate) async fn look(
         &mut self,
         catalog: &mut Catalog,
@@ -49,9 +51,9 @@ impl SlotGuard {
         use_of_slot: Use,
         gauges: &dyn Gauges,
     ) -> Result<(), ConnectorError> {
-        let slot = tokio::time::timeout(PATIENCE, catalog.slot(&options.slot)).await;
+        let slot = tokio::time::timeout(QUERY_TIMEOUT, catalog.slot(&options.slot)).await;
         let slot =
-            slot.map_err(|error| ConnectorError::retriable("ask the server for the slot", error))??;
+            slot.map_err(|error| ConnectorError::retriable("query the replication slot", error))??;
         gauges.set("ReplicationSlotKeptBytes", slot.as_ref().map_or(0.0, |slot| slot.kept_bytes as f64));
         let behind = slot.as_ref().map_or(0, |slot| slot.end_lsn.saturating_sub(slot.confirmed_lsn));
         gauges.set("BytesBehindSource", behind as f64);
@@ -79,22 +81,22 @@ impl SlotGuard {
             return Err(MissedChanges::Removed.into_error(options));
         }
         if use_of_slot == Use::Reads && !slot.is_active {
-            let reason = "the server has ended the session that sends changes";
+            let reason = "the server terminated the replication session";
             return Err(ConnectorError::retriable(format!("read from the replication slot {name}"), reason));
         }
         let max = options.slot_lag.max_bytes.unwrap_or(u64::MAX);
         let is_over = slot.kept_bytes > max;
         if is_over && (options.slot_lag.ends_task || !self.is_warned) {
             let reason = format!(
-                "the server keeps {} MiB of its log for the replication slot {name}, more than slot.lag.max.bytes={max}",
+                "the replication slot {name} retains {} MiB of WAL, more than slot.lag.max.bytes={max}",
                 slot.kept_bytes / MEBIBYTE
             );
             let remedy = format!(
-                "Look for transactions that are open for long and for what slows the connector down. To give the slot up before \
-                 the disk is full, stop the connector and run SELECT pg_drop_replication_slot('{name}')"
+                "Check for long-running transactions and for a slow connector. To release the WAL before \
+                 the disk fills up, stop the connector and run SELECT pg_drop_replication_slot('{name}')"
             );
             if options.slot_lag.ends_task {
-                let action = format!("go on within slot.lag.max.bytes (slot.lag.action=fail). {remedy}");
+                let action = format!("stay within slot.lag.max.bytes (slot.lag.action=fail). {remedy}");
                 return Err(ConnectorError::failed(action, reason));
             }
             tracing::warn!("{reason}. {remedy}");

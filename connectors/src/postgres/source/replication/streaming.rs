@@ -1,4 +1,5 @@
-//! How the task follows changes: until a snapshot is due, with the rows between them that signals ask for.
+//! The task's streaming phase: receives changes until a snapshot is due, and handles signals, incremental
+//! snapshot chunks and heartbeats.
 
 use pgwire_replication::ReplicationEvent;
 use tidemill_connect_api::{ConnectorError, SourceBatch};
@@ -10,10 +11,10 @@ use crate::postgres::connection::{execute, failure};
 use crate::postgres::source::position::SnapshotPosition;
 use crate::postgres::source::snapshot::reader::Snapshot;
 use crate::postgres::source::snapshot::signals::Signal;
-use crate::postgres::source::task::{PATIENCE, Phase, Running};
+use crate::postgres::source::task::{POLL_TIMEOUT, Phase, Running};
 
 impl Running {
-    /// Reads whole transactions, or a part of one that is too large.
+    /// Returns complete transactions, or part of one that exceeds `max.queue.size`.
     pub(crate) async fn read_changes(&mut self) -> Result<SourceBatch, ConnectorError> {
         let is_at_snapshot = self.follow_changes().await?;
         let Some(lsn) = self.changes.position() else {
@@ -25,41 +26,43 @@ impl Running {
         let (records, signals) = self.changes.take();
         let now = self.clock.now().monotonic;
         let has_moved = lsn > self.told.0 && now.saturating_sub(self.told.1) >= self.options.status_interval;
-        self.is_place_due |= !records.is_empty() || !signals.is_empty() || is_at_snapshot || has_moved;
-        let at_once = self.obey(signals).await?;
-        if !at_once.is_empty() {
+        self.is_offset_due |= !records.is_empty() || !signals.is_empty() || is_at_snapshot || has_moved;
+        let blocking_tables = self.handle_signals(signals).await?;
+        if !blocking_tables.is_empty() {
             let whole = self.snapshot.as_ref().is_some_and(|due| due.tables.is_none());
-            let due = SnapshotPosition { tables: (!whole).then_some(at_once), ..SnapshotPosition::default() };
+            let due = SnapshotPosition { tables: (!whole).then_some(blocking_tables), ..SnapshotPosition::default() };
             self.snapshot = Some(due.clone());
             self.end_changes().await;
             self.phase = Phase::catch_up(&self.options, due, lsn);
         } else if is_at_snapshot && let Some(next) = self.end_changes().await {
             self.begin_rows(next);
         }
-        // The rows of a chunk have one place to go on from, behind all of them.
-        let is_told = self.is_place_due && !self.changes.is_window_begun();
-        if is_told {
-            (self.told, self.is_place_due) = ((lsn, now), false);
+        // A chunk has a single resume point, after all its rows, so no offset is emitted in the middle of
+        // one.
+        let emits_offset = self.is_offset_due && !self.changes.is_window_begun();
+        if emits_offset {
+            (self.told, self.is_offset_due) = ((lsn, now), false);
         }
         self.events += records.len();
         self.gauges.set("TotalNumberOfEventsSeen", self.events as f64);
         self.gauges.set("NumberOfCommittedTransactions", self.changes.transactions as f64);
-        Ok(SourceBatch { records, offsets: if is_told { vec![self.offset(lsn)] } else { Vec::new() } })
+        Ok(SourceBatch { records, offsets: if emits_offset { vec![self.offset(lsn)] } else { Vec::new() } })
     }
 
-    /// Takes events until there are enough records, or none for a while. Says whether the moment of the snapshot is reached.
+    /// Processes events until there are enough records or the poll times out. Returns whether the LSN of the
+    /// pending snapshot was reached.
     async fn follow_changes(&mut self) -> Result<bool, ConnectorError> {
-        /// After so many events, the clock is looked at.
-        const LOOK: usize = 1024;
-        let deadline = self.clock.now().monotonic + PATIENCE;
-        let patience = tokio::time::sleep(PATIENCE);
-        tokio::pin!(patience);
+        /// Number of events between checks of the deadline.
+        const DEADLINE_CHECK_EVENTS: usize = 1024;
+        let deadline = self.clock.now().monotonic + POLL_TIMEOUT;
+        let timeout = tokio::time::sleep(POLL_TIMEOUT);
+        tokio::pin!(timeout);
         for taken in 1_usize.. {
-            let (has_place, known) = (!self.changes.has_window(), self.changes.known_transactions());
-            self.incremental.advance(has_place, known, &mut self.catalog).await?;
+            let (is_emitted, known) = (!self.changes.has_window(), self.changes.known_transactions());
+            self.incremental.advance(is_emitted, known, &mut self.catalog).await?;
             let (count, is_whole) = (self.changes.records.count(), self.changes.position().is_some());
             let is_enough = count >= self.options.max_queue || is_whole && count >= self.options.max_batch;
-            if is_enough || taken.is_multiple_of(LOOK) && self.clock.now().monotonic > deadline {
+            if is_enough || taken.is_multiple_of(DEADLINE_CHECK_EVENTS) && self.clock.now().monotonic > deadline {
                 break;
             }
             let Phase::Changes { stream, next } = &mut self.phase else { return Ok(false) };
@@ -77,7 +80,7 @@ impl Running {
                     }
                 }), if !is_reading || held.is_none() => event?,
                 () = std::future::ready(()), if is_whole && count > 0 => break,
-                () = &mut patience => break,
+                () = &mut timeout => break,
             };
             if self.incremental.holds(&event) {
                 self.held = Some(event);
@@ -99,7 +102,7 @@ impl Running {
 
     async fn take_event(&mut self, event: ReplicationEvent) -> Result<(), ConnectorError> {
         let is_idle = matches!(event, ReplicationEvent::KeepAlive { .. });
-        let failed = |error: ChangeError| ConnectorError::failed("make a record of a change", error);
+        let failed = |error: ChangeError| ConnectorError::failed("convert a change to a record", error);
         if let Some(relation) = self.changes.outdated(&event) {
             self.define(relation).await?;
         }
@@ -117,7 +120,7 @@ impl Running {
         Ok(())
     }
 
-    /// Works out what becomes of the rows of a table from now on.
+    /// Loads the schemas and converters for subsequent changes of a table.
     async fn define(&mut self, relation: Relation) -> Result<(), ConnectorError> {
         let id = relation.id;
         self.catalog.wait_until_visible(self.changes.transaction()).await?;
@@ -125,22 +128,23 @@ impl Running {
         Ok(())
     }
 
-    /// Does what signals ask for. Returns the tables whose rows are to be read at one moment, while changes wait.
-    async fn obey(&mut self, signals: Vec<Signal>) -> Result<Vec<String>, ConnectorError> {
-        let mut at_once = Vec::new();
+    /// Executes signals. Returns the tables that need a blocking snapshot.
+    async fn handle_signals(&mut self, signals: Vec<Signal>) -> Result<Vec<String>, ConnectorError> {
+        let mut blocking_tables = Vec::new();
         for signal in signals {
-            at_once.extend(self.incremental.obey(signal, &mut self.catalog).await?);
+            blocking_tables.extend(self.incremental.handle_signal(signal, &mut self.catalog).await?);
             if !self.incremental.has_chunk() {
                 self.changes.drop_window();
             }
         }
         self.gauges.set("SnapshotPaused", if self.incremental.position().is_paused { 1.0 } else { 0.0 });
-        Ok(at_once)
+        Ok(blocking_tables)
     }
 
-    /// Ends the stream of changes. Returns the snapshot whose rows follow. Those of a chunk are older: they are read anew.
+    /// Closes the change stream and returns the pending snapshot. A pending incremental chunk is older than
+    /// that snapshot, so it is discarded and read again later.
     async fn end_changes(&mut self) -> Option<Snapshot> {
-        self.incremental.give_up_chunk();
+        self.incremental.discard_chunk();
         self.changes.drop_window();
         self.held = None;
         let Phase::Changes { stream, next } = std::mem::replace(&mut self.phase, Phase::Rest) else {

@@ -1,7 +1,8 @@
-//! Reads rows of a table between its changes, some at a time, in the order of its primary key.
+//! Reads the chunks of an incremental snapshot, in primary key order.
 //!
-//! Each chunk is one transaction that only reads, and tells which transactions it has seen. A mark in the log behind it lets the
-//! server send changes up to there at once, also if nobody writes.
+//! Each chunk is read in one read-only transaction, which also reports the transactions that it can see. A
+//! watermark message is then written to the WAL, so that the change stream reaches that point promptly even
+//! if the database is idle.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,61 +17,60 @@ use crate::postgres::connection::{execute, failure, quoted};
 use crate::postgres::source::catalog::{Catalog, PublishedTable};
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::events::table::Table;
-use crate::postgres::source::position::{AskedTable, KeyRange};
+use crate::postgres::source::position::{RequestedTable, KeyRange};
 use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::pgoutput::Cell;
 use crate::postgres::source::replication::publication;
 
-/// The prefix of the logical messages that are marks, of whichever connector.
-pub(crate) const MARK: &str = "tidemill.mark";
-/// How many bytes of rows are kept; those behind are read again with the next chunk.
+/// The logical message prefix of watermarks, shared by all connectors.
+pub(crate) const WATERMARK_PREFIX: &str = "tidemill.mark";
+/// Maximum bytes of rows per chunk. Rows beyond it are read again with the next chunk.
 const MAX_BYTES: usize = 16 * 1024 * 1024;
-/// How long to wait for transactions whose changes are known already, but which have not quite ended.
+/// Delay while a transaction that was already streamed is not yet visible.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Rows that follow each other by their keys.
+/// Rows with consecutive primary keys.
 pub(crate) struct Chunk {
     pub(crate) table: Arc<Table>,
     pub(crate) window: Window,
-    /// What remains of the table; nothing behind its end.
+    /// The remaining key range; `None` after the last chunk.
     pub(crate) next: Option<KeyRange>,
 }
 
-/// What is to be read.
+/// The parameters of one chunk.
 pub(super) struct ChunkRequest {
     pub(crate) table: PublishedTable,
-    pub(super) asked: AskedTable,
-    /// Nothing at the beginning of the table.
+    pub(super) asked: RequestedTable,
+    /// `None` for a table's first chunk.
     pub(crate) keys: Option<KeyRange>,
-    /// The transactions whose changes were read last: the chunk has to see them.
+    /// Recently streamed transactions, which must be visible to the chunk.
     pub(crate) known: Vec<u32>,
 }
 
-/// See the module.
+/// A dedicated connection for reading chunks.
 pub(super) struct ChunkReader {
     catalog: Catalog,
     options: Arc<Options>,
 }
 
 impl ChunkReader {
-    /// Connects.
     pub(crate) async fn connect(options: &Arc<Options>) -> Result<Self, ConnectorError> {
-        // The mark has to be on the server's disk, no matter what standbys have.
+        // The watermark must be flushed locally, but must not wait for standbys.
         let parameters = [PARAMETERS.as_slice(), &[("synchronous_commit", "local")]].concat();
         let connected = options.server.connect(&options.application_name(), &parameters).await;
-        let connection = connected.map_err(|error| failure("connect to read rows between changes", error))?;
+        let connection = connected.map_err(|error| failure("connect for an incremental snapshot", error))?;
         Ok(Self { catalog: Catalog::new(connection, options).await?, options: Arc::clone(options) })
     }
 
     /// Reads a chunk.
     pub(crate) async fn read(&mut self, request: &ChunkRequest) -> Result<Chunk, ConnectorError> {
         let (seen, end_lsn) = self.begin(&request.known).await?;
-        let (table, columns) = self.catalog.table_as_it_is(&request.table, &self.options, false).await?;
+        let (table, columns) = self.catalog.current_table(&request.table, &self.options, false).await?;
         let key = self.catalog.primary_key(&request.table).await?;
         let places = places(&columns, &key);
         if places.is_empty() || places.len() < key.len() {
-            let action = format!("read the rows of {} between changes", request.table.name);
-            return Err(ConnectorError::failed(action, "it has no primary key that is sent with changes"));
+            let action = format!("take an incremental snapshot of {}", request.table.name);
+            return Err(ConnectorError::failed(action, "the table has no primary key whose columns are all published"));
         }
         let restriction =
             publication::restriction(&mut self.catalog.connection, &self.options, &request.table.name);
@@ -93,9 +93,9 @@ impl ChunkReader {
             }
             None => Copied::default(),
         };
-        let mark = format!("COMMIT; SELECT pg_logical_emit_message(true, '{MARK}', '')");
+        let mark = format!("COMMIT; SELECT pg_logical_emit_message(true, '{WATERMARK_PREFIX}', '')");
         let marked = execute(&mut self.catalog.connection, mark).await;
-        marked.map_err(|error| failure("write a mark into the log", error))?;
+        marked.map_err(|error| failure("write a watermark to the WAL", error))?;
         let is_last = count < chunk_size && lines.len() == count;
         let (mut rows, mut last) = (Vec::with_capacity(lines.len()), None);
         for line in lines {
@@ -110,18 +110,19 @@ impl ChunkReader {
         })
     }
 
-    /// Begins a transaction that sees those that are known. Returns what it sees, and a place in the log behind all of that.
+    /// Begins a transaction that sees all `known` transactions. Returns its visibility, and an LSN after
+    /// every commit that it sees.
     async fn begin(&mut self, known: &[u32]) -> Result<(SeenTransactions, u64), ConnectorError> {
         const SQL: &str =
             "SELECT pg_current_snapshot()::text, (pg_current_wal_insert_lsn() - '0/0'::pg_lsn)::int8";
-        let failed = |error| failure("begin to read rows between changes", error);
+        let failed = |error| failure("begin an incremental snapshot chunk", error);
         loop {
             let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY".to_owned();
             execute(&mut self.catalog.connection, begin).await.map_err(failed)?;
             let query = sqlx::query_as::<_, (String, i64)>(SQL).fetch_one(&mut self.catalog.connection);
             let (seen, end_lsn) = query.await.map_err(failed)?;
             let unreadable =
-                || ConnectorError::failed("read rows between changes", format!("what is {seen}?"));
+                || ConnectorError::failed("parse the result of pg_current_snapshot()", format!("unexpected value {seen}"));
             let seen = SeenTransactions::read(&seen).ok_or_else(unreadable)?;
             if known.iter().all(|transaction| seen.has(*transaction)) {
                 return Ok((seen, end_lsn.cast_unsigned()));
@@ -131,21 +132,22 @@ impl ChunkReader {
         }
     }
 
-    /// Has the server read the condition as a part of a single statement: elsewhere it could be more than that.
+    /// Checks the condition in a prepared statement, which rejects multiple statements. The `COPY` command
+    /// would not.
     async fn check_condition(&mut self, query: &Query) -> Result<(), ConnectorError> {
         let sql = AssertSqlSafe(format!("SELECT 1 FROM {} WHERE {} LIMIT 0", query.table, query.condition));
         let checked = sqlx::query(sql).fetch_optional(&mut self.catalog.connection).await;
-        checked.map(drop).map_err(|error| failure(format!("use the condition {}", query.condition), error))
+        checked.map(drop).map_err(|error| failure(format!("apply the condition {}", query.condition), error))
     }
 }
 
-/// The parts of the SQL for a table.
+/// The SQL fragments of a table's chunk queries.
 struct Query {
     table: String,
     columns: String,
-    /// The key as a row, and its columns in falling order.
+    /// The key columns, as a list and as a descending sort order.
     key: String,
-    falling_key: String,
+    descending_key: String,
     condition: String,
 }
 
@@ -159,8 +161,8 @@ impl Query {
             table: request.table.rows(),
             columns: names(columns, ""),
             key: names(key, ""),
-            falling_key: names(key, " DESC"),
-            // What it says may end with a comment.
+            descending_key: names(key, " DESC"),
+            // The condition may end with a line comment.
             condition: format!(
                 "({}\n) AND {}",
                 request.asked.condition.as_deref().unwrap_or("true"),
@@ -170,8 +172,8 @@ impl Query {
     }
 
     fn last_key(&self) -> String {
-        let Self { table, key, falling_key, .. } = self;
-        format!("SELECT {key} FROM {table} ORDER BY {falling_key} LIMIT 1")
+        let Self { table, key, descending_key, .. } = self;
+        format!("SELECT {key} FROM {table} ORDER BY {descending_key} LIMIT 1")
     }
 
     fn rows(&self, last: Option<&[String]>, end: &[String], count: usize) -> String {
@@ -184,18 +186,18 @@ impl Query {
     }
 }
 
-/// Returns texts as a list of SQL literals.
+/// Formats strings as a list of SQL literals.
 pub(crate) fn literals(texts: &[String]) -> String {
     let literal = |text: &String| format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''"));
     texts.iter().map(literal).collect::<Vec<String>>().join(", ")
 }
 
-/// Returns where the columns of the key are among all.
+/// Returns the indexes of the key columns in `columns`.
 fn places(columns: &[String], key: &[String]) -> Vec<usize> {
     key.iter().filter_map(|key| columns.iter().position(|column| column == key)).collect()
 }
 
-/// Returns some cells of a line.
+/// Returns the cells at the given indexes of a `COPY` line.
 fn texts(line: &[u8], places: impl IntoIterator<Item = usize>) -> Result<Vec<String>, ConnectorError> {
     let cells: Result<Vec<Cell<'_>>, _> = cells(line).collect();
     let cells = cells.map_err(|error| ConnectorError::failed("read the key of a row", error))?;
@@ -212,11 +214,11 @@ mod tests {
     use crate::postgres::source::config::selection::TableName;
 
     #[test]
-    fn a_chunk_is_asked_for_by_its_keys_whatever_is_in_them() {
+    fn chunk_queries_escape_key_values() {
         let name = TableName { schema: "public".to_owned(), table: "a".to_owned() };
         let request = ChunkRequest {
             table: PublishedTable { name, id: 7, is_partitioned: false },
-            asked: AskedTable { name: "public.a".to_owned(), condition: Some("x > 1 -- all".to_owned()) },
+            asked: RequestedTable { name: "public.a".to_owned(), condition: Some("x > 1 -- all".to_owned()) },
             keys: None,
             known: Vec::new(),
         };

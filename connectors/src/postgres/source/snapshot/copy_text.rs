@@ -1,5 +1,5 @@
-//! Rows as `COPY .. TO STDOUT` sends them: a line each, tabs between the values, `\N` for null, a backslash before what could be
-//! mistaken (Postgres manual, "COPY", text format).
+//! Parses the text format of `COPY .. TO STDOUT`: one line per row, tab-separated values, `\N` for null, and
+//! backslash escapes (Postgres manual, "COPY").
 
 use std::borrow::Cow;
 use std::future::poll_fn;
@@ -11,11 +11,11 @@ use tidemill_connect_api::ConnectorError;
 use crate::postgres::connection::failure;
 use crate::postgres::source::replication::pgoutput::{Cell, DecodeError};
 
-/// The rows of a query, as many as may be kept.
+/// The rows of a query, up to a size limit.
 #[derive(Debug, Default)]
 pub(crate) struct Copied {
     pub(crate) lines: Vec<Bytes>,
-    /// How many there were, with those that were not kept.
+    /// The total number of rows, including discarded ones.
     pub(crate) count: usize,
 }
 
@@ -43,16 +43,17 @@ pub(crate) async fn copy(
 /// Returns the cells of a row.
 pub(crate) fn cells(line: &[u8]) -> impl Iterator<Item = Result<Cell<'_>, DecodeError>> {
     let line = line.strip_suffix(b"\n").unwrap_or(line);
-    // A table without columns has rows too.
+    // A table without columns can still have rows.
     let cells = (!line.is_empty()).then(|| line.split(|byte| *byte == b'\t')).into_iter().flatten();
-    // The whole line is looked at once, which takes less time than each cell. One that is no text may have cells that are.
+    // Validating the whole line is faster than validating each cell. An invalid line may still have valid
+    // cells.
     let (whole, has_escapes, mut begin) = (std::str::from_utf8(line).ok(), line.contains(&b'\\'), 0);
     cells.map(move |cell| {
         let place = begin..begin + cell.len();
         begin = place.end + 1;
         let text = match whole.and_then(|line| line.get(place)) {
             Some(text) => text,
-            None => std::str::from_utf8(cell).map_err(|_| DecodeError::NoText)?,
+            None => std::str::from_utf8(cell).map_err(|_| DecodeError::InvalidUtf8)?,
         };
         Ok(match text {
             "\\N" => Cell::Null,
@@ -97,7 +98,7 @@ mod tests {
         assert_eq!(texts, ["1", "Null", "a\tb\\N\n", "", "z"]);
         assert_eq!(cells(b"\n").count(), 0);
         let mut cells = cells(b"\xff\t\xc3\xa9\n");
-        assert!(matches!(cells.next(), Some(Err(DecodeError::NoText))));
+        assert!(matches!(cells.next(), Some(Err(DecodeError::InvalidUtf8))));
         assert!(matches!(cells.next(), Some(Ok(Cell::Text(text))) if text == "é"));
     }
 }

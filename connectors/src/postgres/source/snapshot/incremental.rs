@@ -1,11 +1,12 @@
-//! Snapshots that signals ask for, whose rows are read between changes: which table is next, and what becomes of each chunk.
+//! Incremental snapshots, which are requested by signals and read in chunks while streaming continues. This
+//! module schedules their tables and chunks.
 //!
 //! ```text
-//! advance -> a chunk is read, while changes go on -> arrival -> its rows wait for their place -> advance
+//! advance -> a chunk is read while streaming continues -> arrival -> its rows are merged into the stream -> advance
 //! ```
 //!
-//! Only changes of rows of the very table wait until the chunk is there. A table that cannot be read ends its part of the snapshot,
-//! with an error in the log, and not the changes.
+//! Only updates, deletes and truncates of the table being read wait for the chunk. A table that cannot be
+//! read is skipped with a logged error, and streaming continues.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -19,53 +20,54 @@ use super::signals::{Condition, Signal};
 use crate::postgres::source::catalog::{Catalog, PublishedTable};
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::patterns;
-use crate::postgres::source::position::{AskedTable, IncrementalPosition, KeyRange};
+use crate::postgres::source::position::{RequestedTable, IncrementalPosition, KeyRange};
 use crate::postgres::source::replication::pgoutput::changes_rows;
 
-/// See the module.
+/// The state of incremental snapshots.
 pub(crate) struct Incremental {
     options: Arc<Options>,
     position: IncrementalPosition,
-    /// The current table as the catalog has it, once it was looked for.
+    /// The current table, once it has been looked up.
     table: Option<PublishedTable>,
     chunk: State,
-    /// Rests between chunks.
+    /// The connection, kept here between chunks.
     reader: Option<ChunkReader>,
-    /// Of the current table.
+    /// Rows read from the current table.
     rows: usize,
 }
 
-/// What becomes of a chunk.
+/// The state of the current chunk.
 enum State {
     None,
     Reading(JoinHandle<Result<(ChunkReader, Chunk), ConnectorError>>),
-    /// Its rows wait for their place; behind them it goes on there, or with the next table.
+    /// Its rows are waiting to be emitted. Holds the remaining key range, or `None` after the table's last
+    /// chunk.
     Read(Option<KeyRange>),
 }
 
 impl Incremental {
-    /// Goes on from a position.
+    /// Resumes from a position.
     pub(crate) fn new(options: &Arc<Options>, position: IncrementalPosition) -> Self {
         let options = Arc::clone(options);
         Self { options, position, table: None, chunk: State::None, reader: None, rows: 0 }
     }
 
-    /// Returns how far it has come with the rows that have their place.
+    /// Returns the progress, counting only chunks that were completely emitted.
     pub(crate) fn position(&self) -> &IncrementalPosition {
         &self.position
     }
 
-    /// Says whether a chunk is being read.
+    /// Returns whether a chunk is being read.
     pub(crate) fn is_reading(&self) -> bool {
         matches!(self.chunk, State::Reading(_))
     }
 
-    /// Says whether a chunk is being read, or was and waits for its place.
+    /// Returns whether a chunk is being read or is waiting to be emitted.
     pub(crate) fn has_chunk(&self) -> bool {
         !matches!(self.chunk, State::None)
     }
 
-    /// Says whether a change has to wait for the chunk that is read.
+    /// Returns whether a change must wait for the chunk that is being read.
     pub(crate) fn holds(&self, event: &ReplicationEvent) -> bool {
         let (true, Some(table), ReplicationEvent::XLogData { data, .. }) =
             (self.is_reading(), &self.table, event)
@@ -75,16 +77,16 @@ impl Incremental {
         changes_rows(data, table.id)
     }
 
-    /// Begins to read the next chunk if one is due. The last must have its place: `has_place` says whether it has. The new one sees
-    /// the transactions that are known.
+    /// Starts reading the next chunk if one is due. `is_emitted` indicates that the previous chunk was
+    /// completely emitted. The new chunk will see the `known` transactions.
     pub(crate) async fn advance(
         &mut self,
-        has_place: bool,
+        is_emitted: bool,
         known: impl Iterator<Item = u32>,
         catalog: &mut Catalog,
     ) -> Result<(), ConnectorError> {
         if let State::Read(next) = &mut self.chunk
-            && has_place
+            && is_emitted
         {
             match next.take() {
                 Some(next) => self.position.keys = Some(next),
@@ -99,7 +101,7 @@ impl Incremental {
             self.table = tables.into_iter().find(|table| table.name.to_string() == asked.name);
         }
         let Some(table) = self.table.clone() else {
-            tracing::error!(table = asked.name, "the table sends no changes any more: its rows are not read");
+            tracing::error!(table = asked.name, "skipping the incremental snapshot of a table that is no longer published");
             self.end_table();
             return Ok(());
         };
@@ -117,13 +119,13 @@ impl Incremental {
         Ok(())
     }
 
-    /// Waits for the chunk that is read, for ever if there is none. Nothing comes if its table cannot be read. Nothing is lost if it
-    /// is not waited for.
+    /// Waits for the chunk that is being read, or forever if there is none. Returns `None` if its table
+    /// cannot be read. Cancellation safe.
     pub(crate) async fn arrival(&mut self) -> Result<Option<Chunk>, ConnectorError> {
         let State::Reading(reading) = &mut self.chunk else { return std::future::pending().await };
         let read = reading.await;
         self.chunk = State::None;
-        match read.map_err(|error| ConnectorError::failed("read rows between changes", error))? {
+        match read.map_err(|error| ConnectorError::failed("read an incremental snapshot chunk", error))? {
             Ok((reader, mut chunk)) => {
                 self.reader = Some(reader);
                 self.rows += chunk.window.count();
@@ -133,15 +135,15 @@ impl Incremental {
             Err(error @ ConnectorError::Retriable { .. }) => Err(error),
             Err(error) => {
                 let table = self.position.tables.front().map(|table| table.name.as_str());
-                tracing::error!(table, error = &error as &dyn Error, "gives up the rows of a table");
+                tracing::error!(table, error = &error as &dyn Error, "abandoning the incremental snapshot of a table");
                 self.end_table();
                 Ok(None)
             }
         }
     }
 
-    /// Forgets the chunk that is under way: it is read anew.
-    pub(crate) fn give_up_chunk(&mut self) {
+    /// Discards the current chunk, which will be read again.
+    pub(crate) fn discard_chunk(&mut self) {
         self.chunk = State::None;
     }
 
@@ -152,30 +154,30 @@ impl Incremental {
                 table = table.name,
                 rows = self.rows,
                 remaining,
-                "has ended a table between changes"
+                "incremental snapshot of a table ended"
             );
         }
         (self.position.keys, self.table, self.rows) = (None, None, 0);
         if self.position.tables.is_empty() {
-            // What is asked for next does not pause.
+            // A pause does not carry over to the next snapshot.
             (self.reader, self.position.is_paused) = (None, false);
         }
     }
 
-    /// Does what a signal asks for. Returns the tables, as patterns, that are to be read at one moment instead.
-    pub(crate) async fn obey(
+    /// Executes a signal. Returns the patterns of tables that need a blocking snapshot instead.
+    pub(crate) async fn handle_signal(
         &mut self,
         signal: Signal,
         catalog: &mut Catalog,
     ) -> Result<Vec<String>, ConnectorError> {
-        tracing::info!(?signal, "obeys a signal");
+        tracing::info!(%signal, "received signal");
         match signal {
             Signal::Execute { tables, is_blocking: true, .. } => return Ok(tables),
             Signal::Execute { tables, conditions, .. } => {
                 return self.add(&tables, &conditions, catalog).await;
             }
             Signal::Stop(tables) => self.remove(&tables),
-            // Only what goes on can pause.
+            // Only a snapshot in progress can be paused.
             Signal::Pause => self.position.is_paused = !self.position.tables.is_empty(),
             Signal::Resume => self.position.is_paused = false,
         }
@@ -188,45 +190,45 @@ impl Incremental {
         conditions: &[Condition],
         catalog: &mut Catalog,
     ) -> Result<Vec<String>, ConnectorError> {
-        let mut at_once = Vec::new();
+        let mut blocking_tables = Vec::new();
         let is_standby = catalog.is_standby().await?;
         let mut tables = catalog.published_tables(&self.options).await?;
         tables.retain(|table| wanted.iter().any(|pattern| matches(pattern, &table.name.to_string())));
         if tables.is_empty() {
-            tracing::warn!(?wanted, "no table that sends changes is meant by a signal");
+            tracing::warn!(patterns = wanted.join(","), "the signal matches no published table");
         }
         for table in tables {
             let name = table.name.to_string();
-            // Without a key there is no order to go by; a standby writes no marks.
+            // Chunks need a primary key for their order, and a standby cannot write watermarks.
             if is_standby || catalog.primary_key(&table).await?.is_empty() {
-                tracing::warn!(table = name, "changes wait while the rows of this table are read");
-                at_once.push(regex::escape(&name));
+                tracing::warn!(table = name, "using a blocking snapshot: the table has no primary key, or the server is a standby");
+                blocking_tables.push(regex::escape(&name));
                 continue;
             }
             let condition = conditions.iter().find(|condition| matches(&condition.table, &name));
-            let asked = AskedTable { condition: condition.map(|condition| condition.sql.clone()), name };
+            let asked = RequestedTable { condition: condition.map(|condition| condition.sql.clone()), name };
             if !self.position.tables.contains(&asked) {
                 self.position.tables.push_back(asked);
             }
         }
-        Ok(at_once)
+        Ok(blocking_tables)
     }
 
     fn remove(&mut self, unwanted: &[String]) {
-        let is_wanted = |table: &AskedTable| {
+        let is_wanted = |table: &RequestedTable| {
             !unwanted.is_empty() && !unwanted.iter().any(|pattern| matches(pattern, &table.name))
         };
         let is_current_wanted = self.position.tables.front().is_some_and(is_wanted);
         self.position.tables.retain(is_wanted);
         self.position.is_paused &= !self.position.tables.is_empty();
         if !is_current_wanted {
-            self.give_up_chunk();
+            self.discard_chunk();
             (self.position.keys, self.table, self.rows) = (None, None, 0);
         }
     }
 }
 
-/// What is no pattern matches nothing: a signal must not end the task.
+/// An invalid pattern matches nothing, because a signal must not fail the task.
 fn matches(pattern: &str, name: &str) -> bool {
     patterns("data-collections", &[pattern]).is_ok_and(|patterns| patterns.is_match(name))
 }

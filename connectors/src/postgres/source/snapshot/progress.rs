@@ -1,12 +1,12 @@
-//! How far a snapshot has come, for whoever waits for it.
+//! Tracks the progress of a snapshot for periodic log lines, with an estimate of the remaining time.
 
 use std::fmt;
 use std::time::Duration;
 
-/// How often it is said.
+/// Interval between log lines.
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// See the module. Times are those of a clock that never goes back.
+/// The progress of a snapshot. Times are monotonic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Progress {
     pub(crate) tables: usize,
@@ -19,22 +19,22 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Begins with so many tables and blocks to read.
+    /// Starts tracking a snapshot of the given size.
     pub(crate) fn new(tables: usize, blocks: u64, now: Duration) -> Self {
         Self { tables, remaining_tables: tables, rows: 0, blocks, done_blocks: 0, began: now, told: now }
     }
 
-    /// Told that blocks were read.
+    /// Counts completed blocks.
     pub(super) fn add_blocks(&mut self, blocks: u64) {
         self.done_blocks += blocks;
     }
 
-    /// Returns for how long it has been going on.
+    /// Returns the elapsed time.
     pub(crate) fn duration(&self, now: Duration) -> Duration {
         now.saturating_sub(self.began)
     }
 
-    /// Says whether it is time to tell.
+    /// Returns whether a log line is due, and if so restarts the interval.
     pub(crate) fn is_due(&mut self, now: Duration) -> bool {
         let is_due = now.saturating_sub(self.told) >= INTERVAL;
         if is_due {
@@ -43,7 +43,7 @@ impl Progress {
         is_due
     }
 
-    /// Returns what there is to tell.
+    /// Returns the progress in displayable form.
     pub(crate) fn report(&self, now: Duration) -> Report<'_> {
         Report { progress: self, duration: self.duration(now) }
     }
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn progress_is_told_now_and_then_with_the_time_that_is_left() {
+    fn progress_is_reported_periodically_with_an_estimate() {
         let second = Duration::from_secs;
         let mut progress = Progress::new(3, 1000, second(5));
         assert_eq!(progress.report(second(6)).to_string(), "0 of 3 tables, 0 rows, 0 rows/s");

@@ -1,12 +1,13 @@
-//! Divides tables into ranges of their blocks, in the order in which they lie on the disk: what is read at a time, and places to
-//! go on from.
+//! Splits tables into ranges of heap blocks, in physical order. A range is the unit of parallel reading and
+//! of resumption.
 //!
 //! ```text
 //! interrupted here:      | done | done | next | …
-//! goes on, later, with:  what has moved into the done blocks since | next | …
+//! resumes with:          rows written to the done blocks since | next | …
 //! ```
 //!
-//! Whatever became of a row in between is among the changes, but a long value that did not change is not sent with them.
+//! The change stream covers all writes in between, but omits unchanged TOAST values. Rows that moved into
+//! finished blocks are therefore read again.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -15,10 +16,10 @@ use crate::postgres::source::catalog::PublishedTable;
 use crate::postgres::source::config::selection::TableName;
 use crate::postgres::source::position::{NextRows, SnapshotPosition};
 
-/// How many blocks of 8 KiB there are in a range.
+/// Number of 8 KiB blocks per range.
 const BLOCKS: u64 = 512;
 
-/// A table with the files that have its rows: its own, and those of its partitions and of tables that inherit from it.
+/// A table and its heap files, including those of its partitions and inheritance children.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct StoredTable {
     pub(crate) published: PublishedTable,
@@ -27,27 +28,27 @@ pub(crate) struct StoredTable {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TableFile {
-    /// The table that it belongs to, and its number in the catalog.
+    /// The name and OID of the relation that owns the file.
     pub(crate) name: TableName,
     pub(crate) relation: u32,
-    /// The number of the file: `pg_relation_filenode`.
+    /// The filenode (`pg_relation_filenode`).
     pub(crate) id: i64,
     pub(crate) blocks: u64,
-    /// Whether it may have values that are not sent when they do not change.
-    pub(crate) has_long_values: bool,
+    /// Whether the relation has a TOAST table.
+    pub(crate) has_toast: bool,
 }
 
-/// Rows that are read together.
+/// Rows that are read by one query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Range {
-    /// The number of its table.
+    /// The index of its table.
     pub(crate) table: usize,
-    /// What SQL has behind `FROM`.
+    /// The query text after `FROM`.
     pub(crate) rows: String,
-    /// The table or partition whose file is read; nothing if a statement stands for it.
+    /// The OID of the table or partition; `None` if a `SELECT` override is used.
     pub(crate) relation: Option<u32>,
     pub(crate) blocks: u64,
-    /// Where to go on behind it; nothing behind the last.
+    /// The resume position after this range; `None` after the last.
     pub(crate) next: Option<NextRows>,
     pub(super) is_last_of_table: bool,
 }
@@ -63,13 +64,13 @@ pub(super) struct Ranges {
 }
 
 impl Ranges {
-    /// Begins where a snapshot was interrupted. Statements stand for the rows of some tables.
+    /// Starts at the position `from`. `statements` holds the `SELECT` overrides by table name.
     pub(crate) fn new(
         tables: Vec<StoredTable>,
         statements: BTreeMap<String, String>,
         from: &SnapshotPosition,
     ) -> Self {
-        // With another file, rows lie elsewhere: the table is read anew.
+        // If the filenode has changed, the table was rewritten and is read from its beginning.
         let place = from.next.as_ref().and_then(|next| {
             let table = tables.first().filter(|table| table.published.name == next.table)?;
             Some((table.files.iter().position(|file| file.id == next.file)?, next))
@@ -82,7 +83,7 @@ impl Ranges {
         Self { tables, statements, moved, table: 0, file, block }
     }
 
-    /// Returns the tables, by their numbers.
+    /// Returns the tables that [`Range::table`] indexes.
     pub(crate) fn tables(&self) -> &[StoredTable] {
         &self.tables
     }
@@ -140,7 +141,7 @@ impl Iterator for Ranges {
     }
 }
 
-/// Returns the SQL for the rows in some blocks; without `end`, in all from `start` on.
+/// Returns the SQL for the rows in a block range. Without `end`, the range is unbounded.
 fn rows(file: &TableFile, start: u64, end: Option<u64>) -> String {
     let mut conditions = Vec::new();
     if start > 0 {
@@ -150,18 +151,18 @@ fn rows(file: &TableFile, start: u64, end: Option<u64>) -> String {
     rows_where(file, &conditions)
 }
 
-/// Each file is read by itself.
+/// Uses `ONLY`, because each file is read separately.
 fn rows_where(file: &TableFile, conditions: &[String]) -> String {
     let name = format!("ONLY {}.{}", quoted(&file.name.schema), quoted(&file.name.table));
     if conditions.is_empty() { name } else { format!("{name} WHERE {}", conditions.join(" AND ")) }
 }
 
-/// Returns ranges of the rows that were written since a transaction into blocks that are done.
+/// Returns ranges for the rows that were written to finished blocks since transaction `since`.
 fn moved_rows(table: &StoredTable, file: usize, next: &NextRows, since: u64) -> VecDeque<Range> {
     let done = table.files.iter().take(file + 1).enumerate();
-    let done = done.filter(|(index, done)| done.has_long_values && (*index < file || next.block > 0));
+    let done = done.filter(|(index, done)| done.has_toast && (*index < file || next.block > 0));
     let range = |(index, done): (usize, &TableFile)| {
-        // Rows know the lower half of the number alone; an age is a difference of two.
+        // `xmin` holds only the low 32 bits of the transaction ID. Comparing ages handles wraparound.
         let mut conditions = vec![format!("age(xmin) <= age('{}'::xid)", since & u64::from(u32::MAX))];
         if index == file {
             conditions.push(format!("ctid < '({},0)'", next.block));
@@ -184,7 +185,7 @@ mod tests {
 
     fn file(table: &str, id: i64, blocks: u64) -> TableFile {
         let name = TableName { schema: "public".to_owned(), table: table.to_owned() };
-        TableFile { name, relation: 7, id, blocks, has_long_values: true }
+        TableFile { name, relation: 7, id, blocks, has_toast: true }
     }
 
     fn table(name: &str, files: Vec<TableFile>) -> StoredTable {
@@ -207,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn tables_and_their_partitions_are_read_in_parts_with_places_to_go_on_from() {
+    fn tables_and_partitions_are_split_into_resumable_ranges() {
         let ranges = Ranges::new(tables(), BTreeMap::new(), &SnapshotPosition::default());
         assert_eq!(ranges.blocks(), 601);
         let expected = [
@@ -235,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_statement_stands_for_a_whole_table() {
+    fn a_select_override_is_a_single_range() {
         let statements = BTreeMap::from([("public.parts".to_owned(), "SELECT 1".to_owned())]);
         let ranges = shown(Ranges::new(tables(), statements, &SnapshotPosition::default()));
         assert_eq!(ranges, ["(SELECT 1) AS rows -> public.small 0/0", "ONLY \"small\" -> the end"]);

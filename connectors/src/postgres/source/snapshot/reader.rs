@@ -1,13 +1,13 @@
-//! Reads the rows of tables as they were at one moment, over several connections at the same time.
+//! Reads a consistent snapshot of tables over several parallel connections.
 //!
 //! ```text
-//! reader 1   range 1 ········ range 3 ···            each range into a queue of its own
+//! reader 1   range 1 ········ range 3 ···            each range has its own queue
 //! reader 2   range 2 ··· range 4 ········
 //! rows       range 1, range 2, range 3, range 4      always in the order of `ranges`
 //! ```
 //!
-//! So a row comes once, in the same order whatever the number of readers, and behind each range there is one place to go on from,
-//! with the rows of a later moment. A reader is ahead by a few portions at most.
+//! Each row is therefore emitted once, in an order that does not depend on the number of readers, and the end
+//! of each range is a point at which a later snapshot can resume. A reader is at most a few portions ahead.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -29,37 +29,37 @@ use crate::postgres::source::replication::connection::{ExportedSnapshot, PARAMET
 use crate::postgres::source::replication::pgoutput::Cell;
 use crate::postgres::source::replication::publication;
 
-/// How many bytes of rows are read at a time at most, unless a single one has more.
+/// A portion is complete once its rows reach this size.
 const MAX_BYTES: usize = 1024 * 1024;
-/// How many portions of a range wait to be taken.
+/// Capacity of a range's queue, in portions.
 const MAX_PORTIONS: usize = 8;
 
-/// Rows of a table that follow each other.
+/// Consecutive rows of a table.
 pub(crate) struct Portion {
     pub(crate) table: Arc<Table>,
     pub(crate) rows: Vec<Row>,
-    /// Where to go on, if that is a place.
+    /// The resume position, if the portion ends a range.
     pub(crate) next: Option<NextRows>,
     pub(super) is_first_of_table: bool,
     pub(super) is_last_of_table: bool,
-    /// How many blocks are done with it that were not before.
+    /// Number of blocks that this portion completes.
     pub(crate) blocks: u64,
     /// How many tables remain, this one included.
     pub(crate) remaining_tables: usize,
 }
 
-/// The rows of one moment.
+/// A consistent snapshot that is being read.
 pub(crate) struct Snapshot {
-    /// Changes from there on are not in the rows.
+    /// Changes from this LSN on are not included in the rows.
     pub(crate) lsn: u64,
-    /// The first transaction that may not be in the rows.
+    /// The snapshot's `xmin`: the oldest transaction that it may not include.
     pub(crate) since: u64,
     pub(crate) tables: usize,
     pub(crate) blocks: u64,
-    /// Readers start when the first rows are asked for. Earlier, their table locks could block a migration, which would in turn block
-    /// the reselection of the changes that precede the rows.
+    /// Readers start only when the first rows are requested. Earlier, their table locks could block a
+    /// migration, which would in turn block the reselection of the changes that precede the snapshot.
     waiting: Vec<(Reader, Arc<Mutex<Work>>)>,
-    /// Those that a reader has begun, in order.
+    /// The ranges that readers have started, in order.
     ranges: mpsc::Receiver<RangeRows>,
     current: Option<RangeRows>,
     held: Option<Portion>,
@@ -71,7 +71,7 @@ struct RangeRows {
     rows: mpsc::Receiver<Result<ReadRows, ConnectorError>>,
 }
 
-/// Rows of a range. Without the last of them, its reader is gone.
+/// Rows of a range. If the channel closes before `is_last`, the reader has died.
 struct ReadRows {
     table: Arc<Table>,
     rows: Vec<Row>,
@@ -79,7 +79,7 @@ struct ReadRows {
 }
 
 impl Snapshot {
-    /// Begins to read the rows of the moment that `exported` has, from `from` on.
+    /// Imports the snapshot `exported` and prepares to read from the position `from`.
     pub(crate) async fn open(
         options: &Arc<Options>,
         exported: ExportedSnapshot,
@@ -93,7 +93,7 @@ impl Snapshot {
         let ranges = Ranges::new(tables, statements, from);
         let (tables, blocks) = (ranges.tables().len(), ranges.blocks());
         let count = options.snapshot.readers;
-        tracing::info!(tables, blocks, readers = count, lsn = exported.lsn, "begins to read rows");
+        tracing::info!(tables, blocks, readers = count, lsn = exported.lsn, "starting snapshot");
         let mut readers = vec![first];
         for _ in 1..count {
             readers.push(Reader::connect(options, &exported).await?);
@@ -113,10 +113,10 @@ impl Snapshot {
         })
     }
 
-    /// Returns the next rows; nothing after the last. Nothing is lost if it is not waited for.
+    /// Returns the next rows, or `None` at the end. Cancellation safe.
     pub(crate) async fn next(&mut self) -> Result<Option<Portion>, ConnectorError> {
         for (reader, work) in self.waiting.drain(..) {
-            // They end when the work or the snapshot does.
+            // Readers exit when no ranges remain or the snapshot is dropped.
             drop(tokio::spawn(reader.run(work)));
         }
         loop {
@@ -127,7 +127,7 @@ impl Snapshot {
                 self.current = self.ranges.recv().await;
             }
             let Some(RangeRows { range, rows }) = &mut self.current else { return Ok(None) };
-            let gone = || ConnectorError::retriable("read rows", "a reader has ended");
+            let gone = || ConnectorError::retriable("read the snapshot", "a reader exited unexpectedly");
             let ReadRows { table, rows, is_last } = rows.recv().await.ok_or_else(gone)??;
             let portion = Portion {
                 table,
@@ -145,7 +145,8 @@ impl Snapshot {
         }
     }
 
-    /// Holds a portion back until it is known whether it is the last of its table. One without rows says only where to go on.
+    /// Holds a portion back until it is known whether it is the last of its table. An empty portion only
+    /// updates the resume position.
     fn hold(&mut self, portion: Portion) {
         let is_last_of_table = portion.is_last_of_table;
         let held = match self.held.take() {
@@ -171,16 +172,16 @@ impl Snapshot {
     }
 }
 
-/// What remains to be read.
+/// The work queue shared by the readers.
 struct Work {
     ranges: Ranges,
-    /// The table of the last range that was begun, by its number.
+    /// The index and description of the most recently started table.
     table: Option<(usize, Description)>,
     begun: mpsc::Sender<RangeRows>,
 }
 
 impl Work {
-    /// Begins the next range; there is none at the end, or if nobody wants the rows any more.
+    /// Claims the next range. Returns `None` at the end, or if the snapshot was dropped.
     async fn begin(&mut self) -> Option<(Range, mpsc::Sender<Result<ReadRows, ConnectorError>>)> {
         let range = self.ranges.next()?;
         let (sender, rows) = mpsc::channel(MAX_PORTIONS);
@@ -192,7 +193,7 @@ impl Work {
 #[derive(Clone)]
 struct Description {
     table: Arc<Table>,
-    /// As SQL.
+    /// The quoted, comma-separated column list.
     columns: Arc<str>,
     /// The row filter of the publication.
     filter: Option<String>,
@@ -207,7 +208,7 @@ struct Reader {
 
 impl Reader {
     async fn connect(options: &Arc<Options>, exported: &ExportedSnapshot) -> Result<Self, ConnectorError> {
-        let action = "begin to read rows";
+        let action = "start the snapshot";
         let connected = options.server.connect(&options.application_name(), &PARAMETERS).await;
         let mut connection = connected.map_err(|error| failure(action, error))?;
         let begin = format!(
@@ -221,13 +222,13 @@ impl Reader {
     async fn first_unseen(&mut self) -> Result<u64, ConnectorError> {
         const SQL: &str = "SELECT pg_snapshot_xmin(pg_current_snapshot())::text::int8";
         let first = sqlx::query_scalar::<_, i64>(SQL).fetch_one(&mut self.catalog.connection).await;
-        Ok(first.map_err(|error| failure("ask what the snapshot sees", error))?.cast_unsigned())
+        Ok(first.map_err(|error| failure("read the xmin of the snapshot", error))?.cast_unsigned())
     }
 
     /// Returns the tables that remain, in order.
     async fn tables(&mut self, from: &SnapshotPosition) -> Result<Vec<StoredTable>, ConnectorError> {
         let asked = from.tables.as_ref().map(|tables| patterns("data-collections", tables));
-        let asked = asked.transpose().map_err(|problem| ConnectorError::failed("choose tables", problem))?;
+        let asked = asked.transpose().map_err(|problem| ConnectorError::failed("select the tables to snapshot", problem))?;
         let wanted = asked.as_ref().or(self.options.snapshot.tables.as_ref());
         let mut tables = self.catalog.snapshot_tables(&self.options).await?;
         tables.retain(|table| {
@@ -250,14 +251,14 @@ impl Reader {
                 Err(error) => Err(error),
             };
             if let Err(error) = read {
-                // Nobody takes it if the task has ended.
+                // The send fails if the task has stopped.
                 drop(output.send(Err(error)).await);
                 return;
             }
         }
     }
 
-    /// Describes the table of a range, unless that was done for the one before.
+    /// Describes the table of a range, reusing the previous range's description if possible.
     async fn describe(&mut self, work: &mut Work, range: &Range) -> Result<Description, ConnectorError> {
         if let Some((table, description)) = &work.table
             && *table == range.table
@@ -266,7 +267,7 @@ impl Reader {
         }
         let StoredTable { published, files } = &work.ranges.tables()[range.table];
         let relations = files.iter().map(|file| file.relation).collect();
-        let (table, columns) = self.catalog.table_as_it_is(published, &self.options, true).await?;
+        let (table, columns) = self.catalog.current_table(published, &self.options, true).await?;
         let columns: Vec<String> = columns.iter().map(|column| quoted(column)).collect();
         let restriction =
             publication::restriction(&mut self.catalog.connection, &self.options, &published.name);
@@ -307,17 +308,18 @@ impl Reader {
         drop(copied);
         for relation in if range.relation.is_some() { range.relation.as_slice() } else { relations } {
             if self.catalog.is_rewritten(*relation).await? {
-                let reason = "a table was rewritten after the snapshot had begun, which does not see its rows any more";
+                let reason = "the table was rewritten after the snapshot started, so its rows are no longer visible";
                 return Err(ConnectorError::retriable(format!("read rows with {sql}"), reason));
             }
         }
-        // Nobody takes them if the task has ended.
+        // The send fails if the task has stopped.
         drop(output.send(Ok(rows(table, lines, skips_failures).await?)).await);
         Ok(())
     }
 }
 
-/// Makes the last rows of a range of lines, beside the other readers.
+/// Converts `COPY` lines to rows on a blocking thread, in parallel with other readers. The result is marked
+/// as the last of its range.
 async fn rows(
     table: &Arc<Table>,
     lines: Vec<Bytes>,
@@ -329,24 +331,25 @@ async fn rows(
         Ok(ReadRows { rows: rows.collect::<Result<_, ConnectorError>>()?, table, is_last: true })
     };
     let read = tokio::task::spawn_blocking(read).await;
-    read.map_err(|error| ConnectorError::failed("make records of rows", error))?
+    read.map_err(|error| ConnectorError::failed("convert snapshot rows to records", error))?
 }
 
-/// Makes a row of a line of `COPY`. One that has no record ends the task, or is left out if that is asked for.
+/// Converts a `COPY` line to a row. An invalid row fails the task, or is skipped if `skips_failures` is set.
 pub(crate) fn row(table: &Table, line: &[u8], skips_failures: bool) -> Result<Option<Row>, ConnectorError> {
     // An empty line is a row without columns, or a single empty string.
     let empty = (line == b"\n" && table.width() == 1).then(|| Ok(Cell::Text("".into())));
     match table.row(copy_text::cells(line).chain(empty), None) {
         Ok(row) => Ok(Some(row)),
         Err(error) if skips_failures => {
-            tracing::warn!("leaves out a row: {error}");
+            tracing::warn!("skipping row: {error}");
             Ok(None)
         }
-        Err(error) => Err(ConnectorError::failed("make a record of a row", error)),
+        Err(error) => Err(ConnectorError::failed("convert a snapshot row to a record", error)),
     }
 }
 
-/// A table that others have changed or dropped before it is read is another one at the next attempt.
+/// A table that was altered or dropped before it was read is a retriable error, since the next attempt
+/// rereads the catalog.
 fn read_failure(sql: &str, range: &Range, error: sqlx::Error) -> ConnectorError {
     const UNDEFINED: [&str; 2] = ["42P01", "42703"];
     let code = error.as_database_error().and_then(|error| error.code());

@@ -1,4 +1,4 @@
-//! Makes records of the rows of a snapshot.
+//! Converts snapshot rows to read events (`op: r`) with Debezium's snapshot markers, and tracks progress.
 
 use std::time::Duration;
 
@@ -10,25 +10,25 @@ use crate::postgres::source::events::records::{Change, Records};
 use crate::postgres::source::events::source_block::Origin;
 use crate::postgres::source::position::NextRows;
 
-/// See the module.
+/// The task's snapshot phase.
 pub(crate) struct RowReader {
     snapshot: Snapshot,
     origin: Origin,
     is_begun: bool,
-    /// Of the table that is read.
+    /// Rows read from the current table.
     rows: usize,
     pub(crate) progress: Progress,
 }
 
 impl RowReader {
-    /// Begins at `now_ms`, which becomes the time of all its records; `now` is that of a clock that never goes back.
+    /// `now_ms` becomes the source timestamp of all records. `now` is monotonic.
     pub(crate) fn new(snapshot: Snapshot, now_ms: i64, now: Duration) -> Self {
         let origin = Origin { timestamp_us: now_ms * 1000, lsn: snapshot.lsn, ..Origin::default() };
         let progress = Progress::new(snapshot.tables, snapshot.blocks, now);
         Self { snapshot, origin, is_begun: false, rows: 0, progress }
     }
 
-    /// Returns the place at which changes go on behind the rows.
+    /// Returns the LSN at which streaming starts after the snapshot.
     pub(crate) fn lsn(&self) -> u64 {
         self.snapshot.lsn
     }
@@ -38,7 +38,8 @@ impl RowReader {
         self.rows
     }
 
-    /// Makes records of the next rows. Returns where to go on behind them, if that is a place; nothing at all at the end.
+    /// Emits the records of the next portion. Returns `None` at the end, or else the resume position if the
+    /// portion ends a range.
     pub(crate) async fn read(
         &mut self,
         records: &mut Records,
@@ -67,7 +68,7 @@ impl RowReader {
         self.progress.remaining_tables = remaining_tables - usize::from(is_last_of_table);
         if is_last_of_table {
             let remaining = self.progress.remaining_tables;
-            tracing::info!(table = %table.name, rows = self.rows, remaining, "has read a table");
+            tracing::info!(table = %table.name, rows = self.rows, remaining, "finished the snapshot of a table");
         }
         Ok(Some(next))
     }

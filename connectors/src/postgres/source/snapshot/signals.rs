@@ -1,4 +1,4 @@
-//! What the rows of the table of signals ask for (`signal.data.collection`), in the words of Debezium.
+//! Parses rows of the signal table (`signal.data.collection`), in Debezium's format.
 //!
 //! ```text
 //! id  type               data
@@ -7,30 +7,50 @@
 //! 2   stop-snapshot      {"data-collections": ["public.orders"]}
 //! ```
 
+use std::fmt;
+
 use serde_json::Value as Json;
 
-/// Something that is asked for. Tables are patterns.
+/// A snapshot signal. Tables are given as regular expressions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Signal {
-    /// To read the rows of tables: between changes, or all at one moment, while changes wait.
+    /// Starts an incremental snapshot, or a blocking one that suspends streaming.
     Execute { tables: Vec<String>, conditions: Vec<Condition>, is_blocking: bool },
-    /// To read the rows of tables no more; of all if none is named.
+    /// Stops the incremental snapshot of the given tables, or of all if the list is empty.
     Stop(Vec<String>),
-    /// To read no rows for the moment.
+    /// Pauses the incremental snapshot.
     Pause,
-    /// To go on.
+    /// Resumes it.
     Resume,
 }
 
-/// SQL that holds for the rows that are asked for.
+/// A SQL filter for the rows of matching tables.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Condition {
     pub(crate) table: String,
     pub(crate) sql: String,
 }
 
+impl fmt::Display for Signal {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Execute { tables, conditions, is_blocking } => {
+                let kind = if *is_blocking { "blocking" } else { "incremental" };
+                write!(formatter, "execute-snapshot ({kind}) of {}", tables.join(","))?;
+                conditions
+                    .iter()
+                    .try_for_each(|Condition { table, sql }| write!(formatter, "; {table} where {sql}"))
+            }
+            Self::Stop(tables) if tables.is_empty() => write!(formatter, "stop-snapshot"),
+            Self::Stop(tables) => write!(formatter, "stop-snapshot of {}", tables.join(",")),
+            Self::Pause => write!(formatter, "pause-snapshot"),
+            Self::Resume => write!(formatter, "resume-snapshot"),
+        }
+    }
+}
+
 impl Signal {
-    /// Reads a signal. One that asks for nothing, or for something that is not known, is none.
+    /// Parses a signal. Returns `None` if it is unknown or requires no action.
     pub(crate) fn read(kind: &str, data: &str) -> Option<Self> {
         let data: Json = serde_json::from_str(data).unwrap_or_default();
         let tables: Vec<String> =
@@ -43,16 +63,16 @@ impl Signal {
             "stop-snapshot" => return Some(Self::Stop(tables)),
             "pause-snapshot" => return Some(Self::Pause),
             "resume-snapshot" => return Some(Self::Resume),
-            "log" => tracing::info!("a signal says: {}", data["message"]),
-            // Debezium writes them for itself.
+            "log" => tracing::info!("log signal: {}", data["message"]),
+            // Debezium's own watermarks.
             "snapshot-window-open" | "snapshot-window-close" => {}
-            _ => tracing::warn!(kind, "a signal is not known, or names no data-collections"),
+            _ => tracing::warn!(kind, "ignoring a signal that has an unknown type or no data-collections"),
         }
         None
     }
 }
 
-/// Earlier versions had one condition for all tables.
+/// Reads `additional-conditions`, and Debezium's older `additional-condition`, which applies to all tables.
 fn conditions(data: &Json) -> Vec<Condition> {
     let text = |value: &Json| value.as_str().map(str::to_owned).filter(|text| !text.trim().is_empty());
     let condition = |entry: &Json| {
@@ -68,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn signals_are_read_in_the_words_of_debezium() {
+    fn debezium_signals_are_parsed() {
         let data = r#"{"data-collections": ["public.a"], "type": "INCREMENTAL", "additional-conditions":
             [{"data-collection": "public.a", "filter": "id > 1"}, {"data-collection": "public.b", "filter": ""}]}"#;
         let condition = Condition { table: "public.a".to_owned(), sql: "id > 1".to_owned() };

@@ -1,32 +1,32 @@
-//! The rows of a chunk wait for their place among the changes.
+//! Orders the rows of an incremental snapshot chunk relative to concurrent changes.
 //!
 //! ```text
 //! log        T1 (seen)  T2 (not seen, changes row 5)  T3 (seen)  | end | T4
 //! records    T1         row 5, T2                     T3         the other rows   T4
 //! ```
 //!
-//! A snapshot sees most transactions that were committed before `end` and none behind it. Those that it does not see were ending
-//! just then; nobody who was seen has changed their rows after them. So each row stands behind the changes that it has, and before
-//! those that it has not.
+//! The chunk's snapshot sees most transactions committed before `end`, and none after it. The unseen ones
+//! were still committing, so no seen transaction changed their rows after them. Each row is therefore emitted
+//! after the changes that it includes and before those that it does not.
 
 use std::collections::HashMap;
 
 use crate::postgres::source::events::table::Row;
 use crate::postgres::source::replication::pgoutput::{Cell, RelationColumn, Tuple};
 
-/// The transactions that a snapshot has seen.
+/// The transactions that are visible to a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SeenTransactions {
-    /// None from there on.
+    /// `xmax`: transactions from this ID on are invisible.
     end: u32,
-    /// Nor these, which had not ended.
+    /// In-progress transactions, which are also invisible.
     running: Vec<u32>,
 }
 
 impl SeenTransactions {
-    /// Reads what `pg_current_snapshot()` says: `FIRST:END:RUNNING,RUNNING`.
+    /// Parses the result of `pg_current_snapshot()`: `XMIN:XMAX:RUNNING,RUNNING`.
     pub(crate) fn read(text: &str) -> Option<Self> {
-        // Changes have the lower half of the numbers alone.
+        // The replication stream carries only the low 32 bits of transaction IDs.
         let number = |text: &str| u32::try_from(text.parse::<u64>().ok()? & u64::from(u32::MAX)).ok();
         let mut parts = text.split(':').skip(1);
         let end = number(parts.next()?)?;
@@ -34,29 +34,29 @@ impl SeenTransactions {
         Some(Self { end, running: running.collect::<Option<_>>()? })
     }
 
-    /// Says whether a transaction was seen. Numbers begin anew after the last.
+    /// Returns whether a transaction is visible, allowing for ID wraparound.
     pub(crate) fn has(&self, transaction: u32) -> bool {
         transaction.wrapping_sub(self.end).cast_signed() < 0 && !self.running.contains(&transaction)
     }
 }
 
-/// See the module.
+/// The rows of a chunk that have not been emitted yet.
 pub(crate) struct Window {
-    /// The number of the table in the catalog.
+    /// The OID of the table.
     relation: u32,
     /// The columns of its primary key.
     key: Vec<String>,
     seen: SeenTransactions,
-    /// No transaction that was seen was committed behind this place.
+    /// No visible transaction was committed after this LSN.
     end_lsn: u64,
     rows: Vec<Option<Row>>,
-    /// The places of the rows, by their keys.
+    /// Indexes into `rows`, by primary key.
     places: HashMap<Vec<String>, usize>,
     is_begun: bool,
 }
 
 impl Window {
-    /// Makes a window of what a snapshot has seen of a table; rows come with their keys.
+    /// Creates a window from a chunk's rows, each paired with its key.
     pub(crate) fn new(
         relation: u32,
         key: Vec<String>,
@@ -73,23 +73,23 @@ impl Window {
         Self { relation, key, seen, end_lsn, rows, places, is_begun: false }
     }
 
-    /// Returns how many rows there were.
+    /// Returns the number of rows in the chunk.
     pub(crate) fn count(&self) -> usize {
         self.rows.len()
     }
 
-    /// Says whether all changes are done that the snapshot has seen, if those before `lsn` are.
+    /// Returns whether a stream that has reached `lsn` has passed all changes visible to the chunk.
     pub(crate) fn is_over(&self, lsn: u64) -> bool {
         lsn >= self.end_lsn
     }
 
-    /// Says whether some rows, but not all, have their place.
+    /// Returns whether some rows have been emitted early.
     pub(crate) fn is_begun(&self) -> bool {
         self.is_begun
     }
 
-    /// Takes the rows that come before a change by a transaction: the one that is changed, found by its old values. If these do not
-    /// say which it is, it may be any.
+    /// Takes the row that a change by an invisible transaction affects, found by its old values. If those do
+    /// not identify the row, takes all rows.
     pub(crate) fn rows_before(
         &mut self,
         transaction: Option<u32>,
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_has_seen_what_had_ended_before_it() {
+    fn a_snapshot_sees_transactions_that_finished_before_it() {
         let seen = SeenTransactions::read("10:20:12,15").unwrap();
         assert!(seen.has(9) && seen.has(13) && !seen.has(12) && !seen.has(20) && !seen.has(21));
         let next_round = SeenTransactions::read("4294967290:4294967297:").unwrap();
@@ -172,18 +172,18 @@ mod tests {
     }
 
     #[test]
-    fn a_row_comes_before_the_changes_that_it_has_not() {
+    fn a_row_is_emitted_before_changes_that_it_does_not_include() {
         let mut window = window(&["1", "2", "3"]);
-        assert_eq!(before(&mut window, 13, b'2', true), [""; 0], "the row has this change");
+        assert_eq!(before(&mut window, 13, b'2', true), [""; 0], "the row already includes this change");
         assert!(!window.is_begun());
         assert_eq!(before(&mut window, 12, b'2', true), ["2"]);
-        assert_eq!(before(&mut window, 12, b'2', true), [""; 0], "it comes once");
+        assert_eq!(before(&mut window, 12, b'2', true), [""; 0], "the row is emitted once");
         assert!(window.is_begun() && !window.is_over(999) && window.is_over(1000));
         assert_eq!(window.take_rows().len(), 2);
     }
 
     #[test]
-    fn all_rows_come_before_a_change_that_may_be_one_of_any() {
+    fn all_rows_are_emitted_before_a_change_without_a_key() {
         assert_eq!(before(&mut window(&["1", "2"]), 15, b'9', false), ["1", "2"]);
         assert_eq!(window(&["1", "2"]).rows_before(Some(15), 7, None).len(), 2);
         assert_eq!(window(&["1", "2"]).rows_before(Some(15), 8, None).len(), 0);

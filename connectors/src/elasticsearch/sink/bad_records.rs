@@ -1,4 +1,4 @@
-//! Records that can be no documents, and what the configuration wants to become of them.
+//! Applies the configured error policy to records that are invalid or that the server rejects.
 
 use std::sync::Arc;
 
@@ -6,18 +6,19 @@ use tidemill_connect_api::{ConnectorError, ErrantRecords, Origin};
 
 use super::config::OnBadRecord;
 
-/// See the module.
+/// Wraps the task's errant record reporter.
 #[derive(Clone)]
-pub(super) struct Refusals {
+pub(super) struct BadRecordReporter {
     errant: Arc<dyn ErrantRecords>,
 }
 
-impl Refusals {
+impl BadRecordReporter {
     pub(super) fn new(errant: Arc<dyn ErrantRecords>) -> Self {
         Self { errant }
     }
 
-    /// Reports a record: the dead letter queue gets it, if there is one. An error ends the task.
+    /// Reports a record, which sends it to the dead letter queue if one is configured. An error fails the
+    /// task.
     pub(super) async fn report(
         &self,
         policy: OnBadRecord,
@@ -25,12 +26,12 @@ impl Refusals {
         reason: String,
     ) -> Result<(), ConnectorError> {
         if policy == OnBadRecord::Warn {
-            tracing::warn!(%origin, "a record is skipped: {reason}");
+            tracing::warn!(%origin, "skipping record: {reason}");
         }
         let action = format!("write the record of {origin} (errors.tolerance=all skips such records)");
         let reported = self.errant.report(origin.clone(), ConnectorError::failed(action, reason)).await;
         match reported {
-            // Errors are not tolerated in general, but this one is.
+            // `errors.tolerance` is `none`, but the sink's own policy skips this record.
             Err(ConnectorError::Failed { .. }) if policy != OnBadRecord::Report => Ok(()),
             reported => reported,
         }

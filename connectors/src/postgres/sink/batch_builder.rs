@@ -1,4 +1,5 @@
-//! Prepares records for the database: reads what each says, finds the statement for it, and writes its row.
+//! Turns records into batches for the writer: interprets each record, finds its statement and encodes its
+//! row.
 
 use std::sync::Arc;
 
@@ -6,7 +7,7 @@ use tidemill_connect_api::{ConnectorError, ErrantRecords, Origin, Record, Settin
 
 use super::batch::Batch;
 use super::catalog::{Catalog, CatalogError, CatalogProblem};
-use super::column_text::Unfit;
+use super::column_text::EncodeError;
 use super::connector::Dialect;
 use super::database::{Database, report};
 use super::event::{Event, EventProblem, Operation};
@@ -15,7 +16,7 @@ use super::table_name::NameProblem;
 use super::writer::Writer;
 use crate::postgres::connection::failure;
 
-/// Why a record cannot be written, before the database is asked.
+/// A problem with a record that is detected before it is sent to the database.
 #[derive(Debug, thiserror::Error)]
 enum RecordProblem {
     #[error(transparent)]
@@ -23,10 +24,10 @@ enum RecordProblem {
     #[error(transparent)]
     Catalog(#[from] CatalogProblem),
     #[error("field {field} cannot be written")]
-    Field { field: String, source: Unfit },
+    Field { field: String, source: EncodeError },
 }
 
-/// What goes wrong: with a record, or with the task.
+/// An error that affects one record, or the whole task.
 enum Failure {
     Record(RecordProblem),
     Task(ConnectorError),
@@ -38,17 +39,17 @@ impl From<RecordProblem> for Failure {
     }
 }
 
-/// See the module.
-pub(super) struct Preparation {
+/// The state of a running sink task.
+pub(super) struct BatchBuilder {
     options: Options,
     catalog: Catalog,
-    /// What is not with the writer yet.
+    /// Rows not yet handed to the writer.
     batch: Batch,
     pub(super) writer: Writer,
     errant: Arc<dyn ErrantRecords>,
 }
 
-impl Preparation {
+impl BatchBuilder {
     /// Connects to the database.
     pub(super) async fn open(
         dialect: &Dialect,
@@ -61,7 +62,7 @@ impl Preparation {
         Ok(Self { options, catalog: Catalog::default(), batch: Batch::default(), writer, errant })
     }
 
-    /// Gives records to the writer, in their order.
+    /// Encodes records and hands them to the writer in order.
     pub(super) async fn put(&mut self, records: &[Record]) -> Result<(), ConnectorError> {
         for record in records {
             let Some(origin) = &record.origin else { continue };
@@ -84,7 +85,7 @@ impl Preparation {
         };
         let table = match self.options.tables.text(&record.topic, |field| event.source(field)) {
             Ok(table) => table,
-            // A tombstone, which has no source, follows the change that has deleted the row.
+            // A tombstone has no source block. The delete event before it has already removed the row.
             Err(NameProblem::NoSource { .. }) if event.operation == Operation::Delete => {
                 self.batch.skip(origin);
                 return Ok(());
@@ -113,7 +114,7 @@ impl Preparation {
         added.map_err(|(field, source)| RecordProblem::Field { field, source }.into())
     }
 
-    /// Reports a record that cannot be written. If that ends the task, what comes before it is written.
+    /// Reports a record that cannot be written. If that fails the task, earlier records are written first.
     async fn refuse(&mut self, origin: &Origin, problem: RecordProblem) -> Result<(), ConnectorError> {
         let reported = report(&*self.errant, origin.clone(), problem).await;
         if reported.is_err() {
@@ -129,6 +130,6 @@ impl Preparation {
 pub(super) fn read_options(dialect: &Dialect, settings: &Settings) -> Result<Options, ConnectorError> {
     (dialect.options)(settings).map_err(|problems| {
         let messages: Vec<String> = problems.iter().map(ToString::to_string).collect();
-        ConnectorError::failed("use the configuration", messages.join("; "))
+        ConnectorError::failed("apply the configuration", messages.join("; "))
     })
 }

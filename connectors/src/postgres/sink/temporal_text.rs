@@ -1,10 +1,10 @@
-//! Dates, times and durations of Kafka Connect and Debezium as the texts that Postgres reads.
+//! Encodes the dates, times and durations of Kafka Connect and Debezium in Postgres's text input format.
 
 use tidemill_connect_api::{LogicalType, Moment};
 
 use super::column_text::write_plain;
 
-/// Writes a number of a temporal type. Says whether the type is one.
+/// Encodes an integer of a temporal logical type. Returns false, writing nothing, for other types.
 pub(super) fn write_number(text: &mut Vec<u8>, logical: LogicalType, number: i64) -> bool {
     match (logical, logical.moment(number)) {
         (_, Some(moment)) => write_moment(text, moment, logical != LogicalType::Date),
@@ -17,7 +17,7 @@ pub(super) fn write_number(text: &mut Vec<u8>, logical: LogicalType, number: i64
     true
 }
 
-/// Writes a moment in UTC. Postgres has no year 0 and no signed years: 1 BC precedes the year 1.
+/// Writes a date or timestamp in UTC. Postgres has no year 0 and no signed years: 1 BC precedes the year 1.
 pub(super) fn write_moment(text: &mut Vec<u8>, moment: Moment, has_time: bool) {
     let time = match moment.calendar() {
         Ok(time) => time,
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn extreme_numbers_have_the_texts_of_postgres() {
+    fn extreme_temporal_values_use_postgres_syntax() {
         for (name, number, expected) in [
             ("io.debezium.time.Date", 2_932_896, "9999-12-31"),
             ("io.debezium.time.Date", -719_163, "0001-12-31 BC"),
