@@ -10,6 +10,7 @@
 //! * `files`, `datagen`: the file and datagen connectors;
 //! * `requests`: REST responses and configuration validation;
 //! * `management`: the topics, offsets, loggers and metrics endpoints;
+//! * `manual`: the examples in `docs/connectors`;
 //! * `access`: authorization;
 //! * `exactly_once`: transactional sources;
 //! * `secrets`: config providers and secret redaction;

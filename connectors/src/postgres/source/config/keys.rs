@@ -1,5 +1,5 @@
-//! The Postgres source's configuration keys, which follow Debezium's connector. `docs/compatibility.md`
-//! covers the Debezium keys that have no effect.
+//! The Postgres source's configuration keys, which follow Debezium's connector.
+//! `docs/connectors/postgres-source.md` also lists the Debezium keys that have no effect.
 
 use tidemill_connect_api::ConfigKey;
 use tidemill_connect_api::ConfigType::{self, Boolean, Class, Int, List, Long, Password, Short, String};
