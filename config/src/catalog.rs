@@ -99,9 +99,10 @@ impl fmt::Display for Warning {
 /// Returns whether a key's name suggests that its value is a secret.
 #[must_use]
 pub fn is_secret_name(key: &str) -> bool {
-    ["password", "secret", "jaas", "credentials", "user.info", "keystore.key"]
-        .iter()
-        .any(|part| key.contains(part))
+    const PARTS: [&str; 8] =
+        ["password", "secret", "jaas", "credential", "user.info", "keystore.key", "api.key", "token"];
+    let key = key.to_ascii_lowercase();
+    PARTS.iter().any(|part| key.contains(part))
 }
 
 impl Catalog {

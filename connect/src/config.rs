@@ -229,7 +229,8 @@ impl WorkerConfig {
     }
 
     /// Returns a consumer configuration with the connector's `consumer.override.` keys applied. Auto-commit
-    /// is off, and `auto.offset.reset` defaults to `earliest`.
+    /// is off, and `auto.offset.reset` defaults to `earliest`. `isolation.level` defaults to `read_committed`,
+    /// unlike in Kafka Connect, because a sink cannot retract the records of an aborted transaction.
     pub(crate) fn consumer(
         &self,
         group: Option<&str>,
@@ -237,6 +238,7 @@ impl WorkerConfig {
     ) -> Result<ConsumerConfig, ConfigError> {
         let mut properties = self.of_client(&keys::CONSUMER, "consumer.", connector);
         properties.entry("auto.offset.reset".to_owned()).or_insert_with(|| "earliest".to_owned());
+        properties.entry("isolation.level".to_owned()).or_insert_with(|| "read_committed".to_owned());
         let mut config = ConsumerConfig::from_properties(&properties)?;
         config.enable_auto_commit = false;
         config.group_id = group.map(str::to_owned);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tidemill_config::{Providers, Warning};
+use tidemill_config::is_secret_name;
 use tidemill_connect_api::{
     Config, ConfigKey, ConfigProblem, ConfigType, Connector, Settings, Task, nearest,
 };
@@ -10,7 +11,7 @@ use tidemill_connect_api::{
 use crate::config::{OVERRIDE_KEYS, WorkerConfig};
 use crate::converters;
 use crate::nested_keys::{self, CONVERTERS};
-use crate::secrets::{HIDDEN, Masked, is_secret_name};
+use crate::secrets::{HIDDEN, Masked};
 use crate::transforms::{Chain, keys_with_prefix, full_match_regex};
 use crate::worker::{ERROR_KEYS, SOURCE_KEYS, TopicRules};
 

@@ -26,11 +26,7 @@ fn info_of(herder: &Herder, name: &str, connector: &StoredConnector) -> Json {
 
 /// Returns the response to a new configuration, with a warning for each key that has no effect.
 async fn configured(herder: &Herder, name: &str, connector: &StoredConnector) -> Json {
-    let advice = herder.plugins().advice(&connector.config, &herder.config().secrets).await;
-    with_warnings(
-        info_of(herder, name, connector),
-        [herder.plugins().warnings(&connector.config), advice].concat(),
-    )
+    with_warnings(info_of(herder, name, connector), super::warnings::collect(herder, &connector.config, true).await)
 }
 
 /// Adds `warnings` to a response, unless there are none: Kafka Connect has no such field.

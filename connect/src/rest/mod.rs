@@ -6,6 +6,7 @@
 
 mod access;
 mod response;
+mod warnings;
 mod connectors;
 mod forward;
 mod loggers;
@@ -22,6 +23,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
 use serde_json::json;
+use tower_http::normalize_path::NormalizePath;
 
 use self::response::{RestResult, ErrorResponse, with_json_errors, ok, with_status};
 use crate::metrics;
@@ -30,8 +32,13 @@ use crate::worker::Herder;
 /// The health check fails if a connector change blocks the worker for longer than this (KIP-1017).
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Returns the router of the REST API.
+/// Returns the router of the REST API. Like Kafka Connect, it ignores a trailing slash.
 pub(crate) fn router(herder: Arc<Herder>) -> Router {
+    // A layer of a router runs after routing, so the normalised path needs an outer router.
+    Router::new().fallback_service(NormalizePath::trim_trailing_slash(routes(herder)))
+}
+
+fn routes(herder: Arc<Herder>) -> Router {
     Router::new()
         .route("/", get(root))
         .route("/health", get(health))

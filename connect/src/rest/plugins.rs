@@ -132,10 +132,5 @@ pub(super) async fn validate(State(herder): Worker, Path(class): Path<String>, b
     let configs: Vec<Json> = (1..).zip(&checked).map(one).collect();
     let response =
         json!({ "name": connector.class(), "error_count": count, "groups": groups, "configs": configs });
-    let advice = if count == 0 {
-        herder.plugins().advice(&config, &herder.config().secrets).await
-    } else {
-        Vec::new()
-    };
-    ok(&with_warnings(response, [herder.plugins().warnings(&config), advice].concat()))
+    ok(&with_warnings(response, super::warnings::collect(&herder, &config, count == 0).await))
 }

@@ -29,15 +29,10 @@ impl Masked {
     }
 }
 
-/// Returns whether a key's name suggests that its value is a secret.
-pub(crate) fn is_secret_name(key: &str) -> bool {
-    const SIGNS: [&str; 6] = ["password", "secret", "jaas.config", "api.key", "token", "credential"];
-    let key = key.to_ascii_lowercase();
-    SIGNS.iter().any(|sign| key.contains(sign))
-}
-
 #[cfg(test)]
 mod tests {
+    use tidemill_config::is_secret_name;
+
     use super::*;
 
     #[test]
@@ -49,6 +44,7 @@ mod tests {
     #[test]
     fn secret_keys_are_recognised_by_name() {
         assert!(is_secret_name("database.password") && is_secret_name("producer.override.sasl.jaas.config"));
+        assert!(is_secret_name("basic.auth.user.info") && is_secret_name("ssl.keystore.key"));
         assert!(!is_secret_name("key.converter"));
     }
 }

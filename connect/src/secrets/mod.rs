@@ -5,4 +5,4 @@
 
 mod masked;
 
-pub(crate) use masked::{HIDDEN, Masked, is_secret_name};
+pub(crate) use masked::{HIDDEN, Masked};

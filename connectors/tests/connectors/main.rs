@@ -56,4 +56,5 @@ mod search_source;
 mod secrets;
 mod takeover;
 mod topics;
+mod sink_defaults;
 mod worker;
