@@ -103,7 +103,7 @@ fn read(settings: &Settings) -> Result<SinkConfig, ConfigProblem> {
         id_without_key: if is(STRATEGY, "none") { IdWithoutKey::Generated } else { IdWithoutKey::Position },
         on_null: keys::on_null(settings),
         on_malformed: match () {
-            () if is(MALFORMED, "warn") => OnBadRecord::Warn,
+            () if is(MALFORMED, "warn") || is(MALFORMED, "report") => OnBadRecord::Warn,
             () if is(MALFORMED, "fail") => OnBadRecord::Report,
             () => OnBadRecord::Ignore,
         },

@@ -56,8 +56,15 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
     if !config.contains_key("skipped.operations") && options.snapshot.mode.has_changes {
         warnings.push(
             "TRUNCATE is not captured, so sinks keep the rows. Set skipped.operations=none, and \
-             truncate.enabled=true on a Postgres sink".to_owned(),
+             truncate.enabled=true on a Postgres sink, unless SQL reads the topics: a TRUNCATE event stops its queries".to_owned(),
         );
+    }
+    for name in config.keys() {
+        for (old, new) in [(".whitelist", ".include.list"), (".blacklist", ".exclude.list")] {
+            if let Some(scope @ ("schema" | "table" | "column")) = name.strip_suffix(old) {
+                warnings.push(format!("{name} was removed in Debezium 2.0 and filters nothing. Rename it to {scope}{new}"));
+            }
+        }
     }
     if let Some(plugin) = config.get("plugin.name").filter(|plugin| plugin.trim() != "pgoutput") {
         warnings.push(format!("plugin.name={plugin} has no effect: the connector uses pgoutput"));

@@ -131,12 +131,12 @@ fn slot_problem(options: &Options, facts: &Facts) -> Option<ConfigProblem> {
     let slot = &options.slot;
     let message = match &facts.slot {
         Some((plugin, _)) if plugin != "pgoutput" => format!(
-            "The slot {slot} was created for {plugin}: choose another, or run SELECT \
+            "The slot {slot} was created for {plugin}: choose another slot.name, or, if nothing uses it, run SELECT \
              pg_drop_replication_slot('{slot}');"
         ),
         // A running connector holds its own slot.
         Some((_, Some(holder))) if *holder != options.application_name() => {
-            format!("The slot {slot} is in use by {holder}: choose another")
+            format!("The slot {slot} is in use by {holder}: choose another slot.name")
         }
         None if facts.free_slots < 1 => {
             let remedy = "drop one, or raise max_replication_slots and restart it";

@@ -295,7 +295,8 @@ impl<'a> Tables<'a> {
         );
         about(
             &|table| replaces_nulls && table.flag("has_nullable_default"),
-            "JsonConverter writes a column's default in place of NULL. To keep NULL, set value.converter and \
+            "JsonConverter writes a column's default in place of NULL. To keep NULL, set \
+             value.converter=org.apache.kafka.connect.json.JsonConverter and \
              value.converter.replace.null.with.default=false on this connector and on its sinks",
         );
         about(

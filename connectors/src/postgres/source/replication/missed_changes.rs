@@ -52,7 +52,8 @@ impl MissedChanges {
         let action = format!(
             "continue without losing changes. {first}To take a new snapshot, stop the connector, delete its \
              offsets, run SELECT pg_drop_replication_slot('{slot}') if the slot exists, and resume the \
-             connector (snapshot.mode=when_needed does this automatically where possible)"
+             connector (snapshot.mode=when_needed does this automatically where possible). A snapshot sends no \
+             deletes, so rows that were deleted during the gap stay in the topics and targets"
         );
         ConnectorError::failed(action, self)
     }

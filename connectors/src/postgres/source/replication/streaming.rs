@@ -92,6 +92,10 @@ impl Running {
                 self.changes.skip_to(snapshot.lsn);
                 return Ok(true);
             }
+            if count == 0 {
+                // The wait for the first event may have been long, and `ts_ms` must not precede the commit.
+                self.changes.records.now_ms = self.clock.now().wall_ms;
+            }
             self.take_event(event).await?;
         }
         if self.changes.records.count() > 0 {
