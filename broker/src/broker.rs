@@ -79,7 +79,7 @@ pub enum StartError {
         source: io::Error,
     },
     /// The listener uses an unsupported security protocol.
-    #[error("listener {name} uses security protocol {protocol:?}; only PLAINTEXT is supported")]
+    #[error("listener {name} uses security protocol {}; only PLAINTEXT is supported", protocol.name())]
     Protocol {
         /// The listener.
         name: String,

@@ -20,6 +20,8 @@ mod interrupt;
 mod logging;
 mod output;
 mod produce;
+#[cfg(test)]
+mod reference;
 mod sql;
 mod streams;
 mod timestamp;

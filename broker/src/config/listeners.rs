@@ -27,14 +27,20 @@ impl SecurityProtocol {
     /// Parses a Kafka protocol name, ignoring case.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
-        [
-            ("PLAINTEXT", Self::Plaintext),
-            ("SSL", Self::Ssl),
-            ("SASL_PLAINTEXT", Self::SaslPlaintext),
-            ("SASL_SSL", Self::SaslSsl),
-        ]
-        .into_iter()
-        .find_map(|(known, protocol)| known.eq_ignore_ascii_case(name).then_some(protocol))
+        [Self::Plaintext, Self::Ssl, Self::SaslPlaintext, Self::SaslSsl]
+            .into_iter()
+            .find(|protocol| protocol.name().eq_ignore_ascii_case(name))
+    }
+
+    /// Returns Kafka's name of the protocol.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Plaintext => "PLAINTEXT",
+            Self::Ssl => "SSL",
+            Self::SaslPlaintext => "SASL_PLAINTEXT",
+            Self::SaslSsl => "SASL_SSL",
+        }
     }
 }
 
