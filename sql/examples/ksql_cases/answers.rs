@@ -1,4 +1,5 @@
-//! Compares what a server answers with what a case expects. Expected objects may say less than those that come.
+//! Compares REST responses with the expectations of a case. A response may have fields that the case does not
+//! list.
 
 use std::collections::BTreeMap;
 
@@ -19,9 +20,9 @@ fn elements(json: &Json) -> &[Json] {
 
 /// Compares an error.
 pub(crate) fn error(case: &Case, status: u16, body: &str) -> Result<(), String> {
-    let Some(expected) = &case.expected_error else { return Err(format!("it is refused: {status} {body}")) };
+    let Some(expected) = &case.expected_error else { return Err(format!("unexpected error: {status} {body}")) };
     if expected.status.is_some_and(|expected| expected != status) {
-        return Err(format!("the status is {status}, expected {:?}: {body}", expected.status));
+        return Err(format!("the status is {status}, expected {}: {body}", expected.status.unwrap_or_default()));
     }
     let message = match Json::read(body) {
         Ok(Json::Object(fields)) => field(&fields, "message").map(Json::plain).unwrap_or_default(),
@@ -35,41 +36,41 @@ pub(crate) fn error(case: &Case, status: u16, body: &str) -> Result<(), String> 
     }
 }
 
-/// Compares the answers of statements.
+/// Compares the responses to statements.
 pub(crate) fn admin(expected: &[BTreeMap<String, Json>], body: &str) -> Result<(), String> {
     let found = Json::read(body).map_err(|error| format!("{error}: {body}"))?;
     for (index, expected) in expected.iter().enumerate() {
         let found =
-            elements(&found).get(index).ok_or_else(|| format!("there is no answer {index}: {body}"))?;
+            elements(&found).get(index).ok_or_else(|| format!("response {index} is missing: {body}"))?;
         if !expected.get("admin").is_some_and(|expected| fits(expected, found)) {
-            return Err(format!("answer {index} is {found}, expected {expected:?}"));
+            return Err(format!("response {index} is {found}, expected {expected:?}"));
         }
     }
     Ok(())
 }
 
-/// Returns the text at the end of a path.
+/// Returns the string at a two-level path.
 fn text_at(part: &Json, [outer, inner]: [&str; 2]) -> Option<String> {
     let Json::Object(fields) = part else { return None };
     let Json::Object(fields) = field(fields, outer)? else { return None };
     Some(field(fields, inner)?.plain())
 }
 
-/// Makes texts of the rows that are messages of Protobuf, as cases have them.
+/// Converts Protobuf rows to the text format that cases use.
 fn readable(found: &Json) -> Result<Json, String> {
     let head = elements(found).first().and_then(|head| text_at(head, ["header", "protoSchema"]));
-    let declaration = head.ok_or_else(|| format!("answers {found}, without a schema"))?;
+    let declaration = head.ok_or_else(|| format!("returned {found}, without a schema"))?;
     let part = |part: &Json| -> Result<Json, String> {
         let Some(row) = text_at(part, ["row", "protobufBytes"]) else { return Ok(part.clone()) };
-        let text = messages::text(&declaration, &from_base64(&row)?).ok_or("a row is no such message")?;
+        let text = messages::text(&declaration, &from_base64(&row)?).ok_or("a row does not match the schema")?;
         Ok(Json::Object(vec![("row".to_owned(), Json::Text(text))]))
     };
     elements(found).iter().map(part).collect::<Result<_, _>>().map(Json::Array)
 }
 
-/// Compares the answer of a query.
+/// Compares the response to a query.
 pub(crate) fn query(case: &Case, expected: &BTreeMap<String, Json>, body: &str) -> Result<(), String> {
-    let mut found = Json::read(body).map_err(|error| format!("answers {body}: {error}"))?;
+    let mut found = Json::read(body).map_err(|error| format!("returned {body}: {error}"))?;
     if expected.contains_key("queryProto") {
         found = readable(&found)?;
     }
@@ -81,7 +82,7 @@ pub(crate) fn query(case: &Case, expected: &BTreeMap<String, Json>, body: &str) 
         .is_some_and(|conditions| conditions.get("verifyOrder") == Some(&Json::Boolean(true)));
     let differs = || {
         format!(
-            "answers {}, expected {}",
+            "returned {}, expected {}",
             found.to_string().replace("},{", "},\n{"),
             Json::Array(expected.to_vec())
         )
@@ -90,7 +91,7 @@ pub(crate) fn query(case: &Case, expected: &BTreeMap<String, Json>, body: &str) 
         return Err(differs());
     }
     for (index, expected) in expected.iter().enumerate() {
-        // Head and end keep their places.
+        // The header and the final message must be in position; rows may be in any order.
         let is_row = matches!(expected, Json::Object(fields) if field(fields, "row").is_some());
         let place = if is_ordered || !is_row {
             Some(0).filter(|_| fits(expected, &left[0]))
@@ -103,7 +104,7 @@ pub(crate) fn query(case: &Case, expected: &BTreeMap<String, Json>, body: &str) 
     Ok(())
 }
 
-/// Says whether all that is expected is there.
+/// Returns whether `found` contains everything in `expected`.
 fn fits(expected: &Json, found: &Json) -> bool {
     match (expected, found) {
         (Json::Object(expected), Json::Object(found)) => {

@@ -1,4 +1,4 @@
-//! Records as they lie in topics, from the JSON of a case and back.
+//! Converts keys and values between the JSON of a case and their serialized form in topics.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -7,8 +7,8 @@ use tidemill_sql::SourceDescription;
 use crate::case::CaseWindow;
 use crate::json::Json;
 
-/// Values of this format are JSON until `run` puts them into topics, and again when it takes them out: only the engine's own codec
-/// knows their bytes, which tests in the engine compare with the specification.
+/// Values of this format are handled as JSON here, and `run` converts them with the engine's own codec. The
+/// engine's tests check that codec against the specification.
 pub(crate) const PROTOBUF: &str = "PROTOBUF_NOSR";
 
 /// The types of a key's or a value's columns, by name.
@@ -40,7 +40,7 @@ pub(crate) fn encode(
 
 fn kafka(value: &Json, kind: &str) -> Result<Vec<u8>, String> {
     let text = value.plain();
-    let failed = || format!("{value} is no {kind}");
+    let failed = || format!("{value} is not a valid {kind}");
     Ok(match kind {
         "INTEGER" => text.parse::<i32>().map_err(|_| failed())?.to_be_bytes().to_vec(),
         "BIGINT" => text.parse::<i64>().map_err(|_| failed())?.to_be_bytes().to_vec(),
@@ -54,7 +54,7 @@ pub(crate) fn decode(bytes: Option<&[u8]>, format: &str, kinds: &Kinds<'_>) -> R
     let Some(bytes) = bytes else { return Ok(Json::Null) };
     let text = || String::from_utf8_lossy(bytes).into_owned();
     let number =
-        |number: Option<String>| number.map(Json::Number).ok_or_else(|| format!("{bytes:?} is no number"));
+        |number: Option<String>| number.map(Json::Number).ok_or_else(|| format!("{bytes:?} is not a number"));
     match (format, kinds.first().map_or("STRING", |(_, kind)| kind)) {
         ("JSON" | PROTOBUF, _) => Json::read(&text()).map_err(|error| format!("{error}: {}", text())),
         ("KAFKA", "INTEGER") => {
@@ -70,7 +70,7 @@ pub(crate) fn decode(bytes: Option<&[u8]>, format: &str, kinds: &Kinds<'_>) -> R
     }
 }
 
-/// Puts the window behind a key.
+/// Appends the window to a serialized key.
 pub(crate) fn with_window(key: Option<Vec<u8>>, window: Option<&CaseWindow>) -> Option<Vec<u8>> {
     let (mut key, Some(window)) = (key?, window) else { return None };
     if window.kind == "session" {
@@ -80,7 +80,8 @@ pub(crate) fn with_window(key: Option<Vec<u8>>, window: Option<&CaseWindow>) -> 
     Some(key)
 }
 
-/// Takes the window from the end of a key; `kind` and `size_ms` say which windows there are.
+/// Splits a serialized key into the key and its window. `kind` and `size_ms` describe the windows of the
+/// source.
 pub(crate) fn split_window<'a>(
     key: &'a [u8],
     (kind, size_ms): (&str, Option<u64>),
@@ -95,7 +96,7 @@ pub(crate) fn split_window<'a>(
     Some((rest, CaseWindow { start, end, kind: "time".to_owned() }))
 }
 
-/// Writes bytes as headers have them in cases.
+/// Encodes bytes in base64, as cases do for header values.
 pub(crate) fn base64(bytes: &[u8]) -> String {
     STANDARD.encode(bytes)
 }

@@ -1,4 +1,4 @@
-//! What a line of the file says.
+//! The model of a ksqlDB test case, which is one line of the JSON Lines input file.
 
 use std::collections::BTreeMap;
 
@@ -66,7 +66,7 @@ pub(crate) struct Expected {
     pub(crate) message: Option<String>,
 }
 
-/// How a request is refused.
+/// The expected error response.
 #[derive(Debug, Deserialize)]
 pub(crate) struct ExpectedError {
     pub(crate) status: Option<u16>,
@@ -100,6 +100,6 @@ pub(crate) struct PostSource {
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct PostTopics {
-    /// A pattern for names that no topic has.
+    /// A pattern that no topic name may match.
     pub(crate) blacklist: Option<String>,
 }

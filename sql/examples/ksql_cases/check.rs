@@ -1,4 +1,4 @@
-//! Compares what came with what a case expects.
+//! Compares output records and the final streams and tables with the expectations of a case.
 
 use regex::Regex;
 use tidemill_sql::{Session, SourceDescription};
@@ -8,7 +8,7 @@ use crate::case::{Case, CaseHeader, CaseRecord, PostSource};
 use crate::json::Json;
 use crate::run::{TopicRecord, Topics};
 
-/// Absolute, and relative below 1.
+/// The tolerance for floating-point numbers: absolute, or relative for magnitudes below 1.
 const TOLERANCE: f64 = 1e-6;
 
 /// Compares the topics that a case names.
@@ -109,7 +109,7 @@ pub(crate) fn record(
     }
 }
 
-/// Compares a value; `kinds` are the columns that it is made of.
+/// Compares a key or value. `kinds` are its columns.
 fn is_same(expected: &Json, found: &Json, kinds: &Kinds<'_>) -> bool {
     let kind_of = |name: &str| {
         let kind = kinds.iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
@@ -147,7 +147,7 @@ fn fields(
 fn same(expected: &Json, found: &Json, kind: &str) -> bool {
     match (expected, found) {
         (Json::Number(expected), Json::Number(found)) => same_number(expected, found, kind),
-        // The cases write a decimal as a text where its scale matters.
+        // Cases write a decimal as a string if its scale matters.
         (Json::Text(expected), Json::Number(found)) if kind.contains("DECIMAL") => {
             same_number(expected, found, kind)
         }
@@ -177,13 +177,13 @@ fn same_number(expected: &str, found: &str, kind: &str) -> bool {
     }
 }
 
-/// Compares the streams and tables that there are in the end.
+/// Compares the streams and tables that exist after the last statement.
 pub(crate) fn sources(case: &Case, session: &Session) -> Result<(), String> {
     let sources = session.sources();
     let named = case.post.iter().flat_map(|post| &post.sources);
     for expected in named.chain(case.known_sources.iter().flatten()) {
         let found = sources.iter().find(|source| source.name == expected.name);
-        let found = found.ok_or_else(|| format!("there is no {}", expected.name))?;
+        let found = found.ok_or_else(|| format!("source {} does not exist", expected.name))?;
         source(expected, found).map_err(|problem| format!("{}: {problem}", expected.name))?;
     }
     let blacklist = case.post.iter().filter_map(|post| post.topics.as_ref()?.blacklist.as_deref());
@@ -193,7 +193,7 @@ pub(crate) fn sources(case: &Case, session: &Session) -> Result<(), String> {
             let described = query.topology.describe();
             let mut names = described.split([' ', '[', ']', ',', '(', ')', '\n']);
             if let Some(name) = names.find(|name| pattern.is_match(name)) {
-                return Err(format!("there is a topic {name}"));
+                return Err(format!("unexpected topic {name}"));
             }
         }
     }
@@ -228,7 +228,7 @@ fn source(expected: &PostSource, found: &SourceDescription) -> Result<(), String
     Ok(())
 }
 
-/// Leaves out what may be written in several ways.
+/// Normalizes the case, quoting, whitespace and type aliases of a schema.
 fn normalized(schema: &str) -> String {
     let mut words = schema.to_uppercase().replace('`', " ");
     for (long, short) in [("VARCHAR", "STRING"), ("INTEGER", "INT"), ("PRIMARY KEY", "KEY")] {

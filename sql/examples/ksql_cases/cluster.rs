@@ -1,4 +1,5 @@
-//! A broker and a server for one case.
+//! An embedded broker and SQL server for one case, with helpers to send requests and to write and read
+//! topics.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -19,11 +20,11 @@ use ureq::Agent;
 use crate::case::Case;
 use crate::run::TopicRecord;
 
-/// The partitions of a topic of which nothing is said.
+/// The partition count of a topic if the case specifies none.
 const PARTITIONS: i32 = 4;
-/// How long it is waited between two looks, and how often it is looked.
+/// The interval between checks. `MAX_CHECKS` is the maximum number of checks.
 pub(crate) const PAUSE: Duration = Duration::from_millis(20);
-const LOOKS: u32 = 1_000;
+const MAX_CHECKS: u32 = 1_000;
 const TIMEOUT: Duration = Duration::from_secs(30);
 const JSON: &str = "application/vnd.ksql.v1+json";
 const PROTOBUF: &str = "application/vnd.ksql.v1+protobuf";
@@ -41,8 +42,8 @@ pub(crate) struct Cluster {
     _folder: TempDir,
 }
 
-/// What a request was answered with.
-pub(crate) struct Answered {
+/// An HTTP response.
+pub(crate) struct Response {
     pub(crate) status: u16,
     pub(crate) body: String,
 }
@@ -82,14 +83,14 @@ impl Cluster {
         })
     }
 
-    /// Sends statements; `begun` is told once the answer begins.
+    /// Sends statements, and calls `begun` when the response body starts.
     pub(crate) fn ask(
         &self,
         path: &str,
         statements: &str,
         case: &Case,
         begun: impl FnOnce(),
-    ) -> Result<Answered, String> {
+    ) -> Result<Response, String> {
         let text = serde_json::Value::from(statements);
         let properties: Vec<String> = case
             .properties
@@ -110,13 +111,13 @@ impl Cluster {
                 .map_err(|error| format!("{error} after {}", String::from_utf8_lossy(&bytes)))?;
             begun.take().into_iter().for_each(|begun| begun());
             if length == 0 {
-                return Ok(Answered { status, body: String::from_utf8_lossy(&bytes).into_owned() });
+                return Ok(Response { status, body: String::from_utf8_lossy(&bytes).into_owned() });
             }
             bytes.extend_from_slice(&part[..length]);
         }
     }
 
-    /// Makes the topics that statements read.
+    /// Creates the source topics of a case.
     pub(crate) fn create_topics(&self, case: &Case) -> Result<(), String> {
         let pattern = |text: &str| Regex::new(text).map_err(|error| error.to_string());
         let (topic, partitions) =
@@ -179,11 +180,11 @@ impl Cluster {
             .collect()
     }
 
-    /// Waits until a query has committed all that its topics have.
+    /// Waits until a query has committed the end offsets of its source topics.
     pub(crate) fn wait_for(&self, query: &str, topics: &[String]) -> Result<(), String> {
         let name = query.trim_end_matches(|character: char| character.is_ascii_digit());
         let part = format!("-query-{name}");
-        for _ in 0..LOOKS {
+        for _ in 0..MAX_CHECKS {
             let groups = self.admin.list_groups().unwrap_or_default();
             if let Some(group) = groups.iter().find(|group| group.group_id.contains(&part)) {
                 let committed = self
@@ -204,10 +205,10 @@ impl Cluster {
             }
             thread::sleep(PAUSE);
         }
-        Err(format!("{query} does not come to the end of {topics:?}"))
+        Err(format!("{query} did not reach the end of {}", topics.join(", ")))
     }
 
-    /// Reads all that is in a topic, partition by partition.
+    /// Reads all records of a topic.
     pub(crate) fn read(&self, topic: &str) -> Result<Vec<TopicRecord>, String> {
         let ends = self.ends(topic)?;
         let consumer =

@@ -1,4 +1,4 @@
-//! JSON whose numbers keep the text that they were written with: `1.10` is another decimal than `1.1`.
+//! A JSON value that preserves the text of numbers, because `1.10` and `1.1` are different decimals.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ pub(crate) enum Json {
 }
 
 impl Json {
-    /// Reads a text.
+    /// Parses a JSON document.
     pub(crate) fn read(text: &str) -> Result<Self, serde_json::Error> {
         let text = text.trim();
         Ok(match text.as_bytes().first() {
@@ -44,7 +44,7 @@ impl Json {
         })
     }
 
-    /// Returns a text without its quotes, and anything else as JSON writes it.
+    /// Returns a string without quotes, and any other value as JSON.
     pub(crate) fn plain(&self) -> String {
         if let Self::Text(text) = self { text.clone() } else { self.to_string() }
     }

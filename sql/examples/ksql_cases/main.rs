@@ -1,16 +1,19 @@
-//! Runs cases of ksqlDB's own tests: on the engine, without a broker, or over the REST API of a server.
+//! Runs ksqlDB's own test cases, either on the engine without a broker or over the REST API of a server.
 //!
 //! ```text
 //! ksql_cases FILE [--suite qtt|rqtt] [--filter REGEX] [--json OUT] [--queued SEED] [--jobs N] [--at-least N]
 //!                 [--on engine|server] [--expected FILE]
 //! ```
 //!
-//! Each line of the file is a case. With `--queued`, the inputs are queued, and runs of random size must give the same as runs of one
-//! record. With `--on server`, the engine cases run on a real server with default settings. The run fails if the failures differ from
-//! those that `--expected` lists, or if fewer than N cases pass.
+//! Each line of the file is a case. With `--queued`, the inputs are queued, and batches of random size must
+//! give the same output as single records. With `--on server`, the engine cases run on a real server with
+//! default settings. The run fails if the failures differ from those that `--expected` lists, or if fewer
+//! than N cases pass.
 //!
-//! `case` is what a line says, `json` and `bytes` how records are read and written, `run` executes a case, `check` compares;
-//! `rest` asks a server, `answers` compares what it says, `messages` reads those of Protobuf; `on_server` runs engine cases there.
+//! `case` models a line, `json` and `bytes` convert records, `run` executes a case on the engine, and `check`
+//! compares the output. `rest` executes a case over the REST API, `answers` compares the responses, and
+//! `messages` formats Protobuf rows. `on_server` runs engine cases on a server, `cluster` starts the server,
+//! and `expected` reads the list of expected failures.
 
 mod answers;
 mod bytes;
@@ -73,16 +76,16 @@ fn arguments() -> Result<Arguments, String> {
             "--on" => arguments.is_on_server = value == "server",
             "--expected" => arguments.expected = Some(value),
             "--json" => arguments.json = Some(value),
-            "--queued" => arguments.queued = Some(value.parse().map_err(|_| "SEED is a number")?),
-            "--at-least" => arguments.at_least = value.parse().map_err(|_| "N is a number")?,
-            "--jobs" => arguments.jobs = value.parse().map_err(|_| "N is a number")?,
+            "--queued" => arguments.queued = Some(value.parse().map_err(|_| "--queued requires an integer")?),
+            "--at-least" => arguments.at_least = value.parse().map_err(|_| "--at-least requires an integer")?,
+            "--jobs" => arguments.jobs = value.parse().map_err(|_| "--jobs requires an integer")?,
             _ => return Err(USAGE.to_owned()),
         }
     }
     Ok(arguments)
 }
 
-/// Why a case is not run, if it is not.
+/// Returns the reason to skip a case, if any.
 fn skipped(case: &Case) -> Option<&'static str> {
     if !case.needs_test_udf.is_empty() {
         Some("needs a function written in Java")
@@ -110,10 +113,10 @@ fn outcome(case: &Case, arguments: &Arguments) -> Result<(), String> {
         Some(seed) => run::queued(case, seed),
         None => run::run(case),
     };
-    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| Err("it panicked".to_owned()))
+    catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| Err("the case panicked".to_owned()))
 }
 
-/// Runs cases, some at the same time; returns what became of each.
+/// Runs cases concurrently and returns the outcome of each.
 fn outcomes(cases: &[Case], arguments: &Arguments) -> Vec<Result<(), String>> {
     let (next, outcomes) = (AtomicUsize::new(0), Mutex::new(vec![Ok(()); cases.len()]));
     let run = || {

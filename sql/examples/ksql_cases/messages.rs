@@ -1,4 +1,5 @@
-//! Writes messages of Protobuf as Java's classes write them, by the text that declares them.
+//! Decodes Protobuf messages with their `.proto` declaration, and prints them in the text format of the Java
+//! library.
 //!
 //! ```text
 //! ID: "a"
@@ -9,7 +10,7 @@
 
 use std::collections::BTreeMap;
 
-/// The type and the name of each field, by its message and its number.
+/// The type and name of each field, by message name and field number.
 type Fields<'a> = BTreeMap<(&'a str, u64), (&'a str, &'a str)>;
 
 fn fields(declaration: &str) -> Fields<'_> {
@@ -31,7 +32,7 @@ fn fields(declaration: &str) -> Fields<'_> {
     fields
 }
 
-/// Reads a number that has seven bits in each byte.
+/// Reads a base-128 varint.
 fn varint(bytes: &mut &[u8]) -> Option<u64> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {
@@ -77,7 +78,7 @@ fn write(message: &str, mut bytes: &[u8], fields: &Fields<'_>) -> Option<String>
     Some(text)
 }
 
-/// Returns the text of a row; nothing if it is not what the text declares.
+/// Returns a row in text format, or `None` if it does not match the declaration.
 pub(crate) fn text(declaration: &str, row: &[u8]) -> Option<String> {
     write("ConnectDefault1", row, &fields(declaration))
 }

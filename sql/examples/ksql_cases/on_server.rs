@@ -14,10 +14,11 @@ use crate::json::Json;
 use crate::run::{TopicRecord, input, translate};
 
 const PAUSE: Duration = Duration::from_millis(100);
-/// How often the outputs are read while they differ: they arrive after the inputs are committed if the query repartitions.
-const LOOKS: u32 = 50;
+/// The maximum number of retries while the outputs differ. If the query repartitions, they arrive after the
+/// inputs are committed.
+const MAX_CHECKS: u32 = 50;
 
-/// Says whether a case has results to compare.
+/// Returns whether a case has results to compare.
 pub(crate) fn applies(case: &Case) -> bool {
     case.suite == "qtt" && case.expected_exception.is_none() && !case.outputs.is_empty()
 }
@@ -35,9 +36,9 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
     let partitions =
         |topic: &str| case.topics.iter().find(|known| known.name == topic).and_then(|known| known.partitions);
     cluster.create(topics.map(|topic| (topic.clone(), partitions(&topic).unwrap_or(1))).collect())?;
-    let answered = cluster.ask("/ksql", &statements, case, || ())?;
-    if answered.status != 200 {
-        return Err(answered.body);
+    let response = cluster.ask("/ksql", &statements, case, || ())?;
+    if response.status != 200 {
+        return Err(response.body);
     }
     // The order between topics is part of the case, so each is processed before the next is written.
     for records in case.inputs.chunk_by(|one, next| one.topic == next.topic) {
@@ -51,7 +52,7 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
         queries.iter().try_for_each(|query| cluster.wait_for(&query.id, &query.inputs))?;
     }
     let mut outcome = compare(&cluster, case, &session);
-    for _ in 0..LOOKS {
+    for _ in 0..MAX_CHECKS {
         if outcome.is_ok() {
             break;
         }
@@ -64,7 +65,7 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
 fn compare(cluster: &Cluster, case: &Case, session: &Session) -> Result<(), String> {
     let sources = session.sources();
     let topics: BTreeSet<&str> = case.outputs.iter().map(|output| &*output.topic).collect();
-    // Internal topics have other names here.
+    // Skip internal topics, which have other names than in ksqlDB.
     for source in topics.into_iter().filter_map(|topic| sources.iter().rfind(|source| source.topic == topic))
     {
         let mut expected: Vec<CaseRecord> =

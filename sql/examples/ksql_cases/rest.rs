@@ -1,4 +1,4 @@
-//! Runs a case over the REST API: with a broker and a server of its own.
+//! Runs a case over the REST API, with its own broker and server.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, sync_channel};
@@ -13,14 +13,15 @@ use crate::cluster::{Cluster, PAUSE};
 use crate::json::Json;
 use crate::run::{TopicRecord, Topics, input};
 
-/// Attempts of a query whose answer is not right yet. `drain` waits for source topics only, so repartitioned rows may arrive later.
-const QUESTIONS: u32 = 250;
+/// The maximum number of attempts of a query whose result differs. `drain` waits for source topics only, so
+/// repartitioned rows may arrive later.
+const MAX_ATTEMPTS: u32 = 250;
 /// The settings that the cases assume.
 const SETTINGS: [(&str, &str); 4] = [
     ("ksql.streams.auto.offset.reset", "earliest"),
     ("ksql.streams.cache.max.bytes.buffering", "0"),
     ("ksql.query.push.v2.enabled", "true"),
-    // The cases say what ksqlDB refuses: full SQL would answer some of that.
+    // The cases expect ksqlDB's errors for some queries that would succeed as batch queries.
     ("tidemill.history.enabled", "false"),
 ];
 
@@ -32,7 +33,7 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
     let first =
         case.statements.iter().position(|statement| is_query(&statement)).unwrap_or(case.statements.len());
     let (statements, queries) = case.statements.split_at(first);
-    // It knows what streams and tables look like.
+    // A local session provides the schemas and formats of the streams and tables.
     let properties = case.properties.iter().map(|(name, value)| (name.clone(), value.plain())).collect();
     let mut session = Session::new(&properties);
     let _ = session.execute(&statements.join("\n"));
@@ -47,17 +48,18 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
         .as_ref()
         .is_some_and(|conditions| conditions.contains_key("waitForActivePushQuery"));
     if !waits {
-        // Before any query begins: one that runs does not wait for topics without news (max.task.idle.ms=0),
-        // and the results of a join would depend on which of its topics has its records first.
+        // Produce before any query starts. A running query does not wait for idle topics
+        // (max.task.idle.ms=0), so the results of a join would depend on which topic receives its records
+        // first.
         cluster.produce(&inputs)?;
     }
-    let answered = cluster.ask("/ksql", &statements.join("\n"), case, || ())?;
-    if answered.status != 200 {
-        return answers::error(case, answered.status, &answered.body);
+    let response = cluster.ask("/ksql", &statements.join("\n"), case, || ())?;
+    if response.status != 200 {
+        return answers::error(case, response.status, &response.body);
     }
     let mut expected = case.responses.iter();
     let admins = case.responses.iter().take_while(|response| response.contains_key("admin")).count();
-    answers::admin(&case.responses[..admins], &answered.body)?;
+    answers::admin(&case.responses[..admins], &response.body)?;
     expected.by_ref().take(admins).for_each(drop);
     if !waits {
         drain(&cluster, &session, &sources)?;
@@ -68,12 +70,12 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
         let produce = || if waits { cluster.produce(&inputs) } else { Ok(()) };
         is_refused = asked(&cluster, case, query, (expected, &produce))?;
     }
-    // What follows are answers to the same queries, as messages of Protobuf.
+    // The remaining responses are to the same queries, in Protobuf.
     for (query, expected) in queries.iter().zip(expected) {
         asked(&cluster, case, query, (Some(expected), &|| Ok(())))?;
     }
     if case.expected_error.is_some() && !is_refused {
-        return Err("it should have failed".to_owned());
+        return Err("expected an error, but the case succeeded".to_owned());
     }
     outputs(&cluster, case, &sources)
 }
@@ -81,7 +83,7 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
 /// Writes the inputs of a case.
 type Produce<'a> = &'a dyn Fn() -> Result<(), String>;
 
-/// Asks a query until its answer is right, for a moment; says whether it was refused, as it should be.
+/// Retries a query until its result matches. Returns whether it was rejected with the expected error.
 fn asked(
     cluster: &Cluster,
     case: &Case,
@@ -91,21 +93,21 @@ fn asked(
     let mut problem = String::new();
     let is_protobuf = expected.is_some_and(|expected| expected.contains_key("queryProto"));
     let path = if is_protobuf { "/query-stream" } else { "/query" };
-    for _ in 0..QUESTIONS {
+    for _ in 0..MAX_ATTEMPTS {
         let (begun, begins): (_, Receiver<()>) = sync_channel(1);
-        let answered = thread::scope(|scope| {
+        let response = thread::scope(|scope| {
             let asking = scope.spawn(|| cluster.ask(path, query, case, move || begun.send(()).unwrap_or(())));
-            // It ends with an error if the query is refused.
+            // The channel closes without a message if the request fails.
             if begins.recv().is_ok() {
                 produce()?;
             }
-            asking.join().unwrap_or_else(|_| Err("it panicked".to_owned()))
+            asking.join().unwrap_or_else(|_| Err("the request thread panicked".to_owned()))
         })?;
-        if answered.status != 200 {
-            return answers::error(case, answered.status, &answered.body).map(|()| true);
+        if response.status != 200 {
+            return answers::error(case, response.status, &response.body).map(|()| true);
         }
         let Some(expected) = expected else { return Ok(false) };
-        match answers::query(case, expected, &answered.body) {
+        match answers::query(case, expected, &response.body) {
             Ok(()) => return Ok(false),
             Err(error) => problem = error,
         }
@@ -114,7 +116,7 @@ fn asked(
     Err(format!("{query} {problem}"))
 }
 
-/// Waits for all queries, each after those that it reads from.
+/// Waits for all queries to catch up, upstream queries first.
 fn drain(cluster: &Cluster, session: &Session, sources: &[SourceDescription]) -> Result<(), String> {
     for source in sources.iter().filter(|source| source.is_table && source.is_read_only) {
         cluster.wait_for(&format!("CST_{}_", source.name), std::slice::from_ref(&source.topic))?;

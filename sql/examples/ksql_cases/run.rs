@@ -1,4 +1,5 @@
-//! Executes a case: its statements, then its queries one after the other.
+//! Runs a case on the engine: executes its statements, then runs each query in turn in the topology test
+//! driver.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,17 +48,18 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
             }
             check::sources(case, &session)
         }
-        (Some(_), Ok(_)) => Err("it should have failed".to_owned()),
+        (Some(_), Ok(_)) => Err("expected an error, but the case succeeded".to_owned()),
         (Some(expected), Err(problem)) => match &expected.message {
             Some(message) if !problem.contains(&**message) => {
-                Err(format!("it failed with another message: {problem}\nexpected: {message}"))
+                Err(format!("failed with a different message: {problem}\nexpected: {message}"))
             }
             _ => Ok(()),
         },
     }
 }
 
-/// Runs a case with its inputs queued, in runs of random size and of one record: both must give the same.
+/// Runs a case with queued inputs, once in batches of random size and once record by record. The outputs must
+/// be equal.
 pub(crate) fn queued(case: &Case, seed: u64) -> Result<(), String> {
     if case.suite != "qtt" {
         return rest::run(case);
@@ -80,7 +82,7 @@ pub(crate) fn queued(case: &Case, seed: u64) -> Result<(), String> {
 #[derive(Clone, Copy)]
 enum Feeding {
     Single,
-    /// Neighbours of one topic together, up to a random number of them.
+    /// Queues a random number of consecutive records of one topic together.
     Queued(u64, RunSize),
 }
 
@@ -89,7 +91,7 @@ fn executed(case: &Case) -> Result<(Session, Topics), String> {
     let properties = case.properties.iter().map(|(name, value)| (name.clone(), value.plain())).collect();
     let (mut session, mut topics) = (Session::new(&properties), Topics::new());
     for (index, statement) in case.statements.iter().enumerate() {
-        // Errors count the lines of all statements.
+        // Line numbers in errors count the preceding statements.
         let statement = "\n".repeat(index) + statement;
         let executed = session.execute(&statement).map_err(|error| {
             let is_last = index + 1 == case.statements.len();
@@ -107,10 +109,10 @@ fn executed(case: &Case) -> Result<(Session, Topics), String> {
     Ok((session, topics))
 }
 
-/// Reads or writes a value.
+/// `ValueCodec::encode` or `ValueCodec::decode`.
 pub(crate) type Direction = fn(&ValueCodec, &[u8]) -> Result<Option<Vec<u8>>, SqlError>;
 
-/// Translates a value of Protobuf from JSON (`encode`) or to it (`decode`).
+/// Converts a Protobuf value from JSON (`encode`) or to JSON (`decode`).
 pub(crate) fn translate(
     topic: &str,
     record: &mut TopicRecord,
@@ -136,7 +138,7 @@ pub(crate) fn input(record: &CaseRecord, sources: &[SourceDescription]) -> Resul
         ),
         Some(source) => {
             let keys = kinds(source, true);
-            // Keys of a source without any are texts.
+            // A source without key columns has string keys.
             let format = if keys.is_empty() { "KAFKA" } else { &source.key_format };
             let value = encode(record.value.as_ref(), &source.value_format, &kinds(source, false))?;
             (encode(record.key.as_ref(), format, &keys)?, value)
@@ -153,7 +155,7 @@ pub(crate) fn input(record: &CaseRecord, sources: &[SourceDescription]) -> Resul
         .with_headers(Headers::from_list(headers)))
 }
 
-/// Gives each query its inputs; returns what is in all topics then.
+/// Feeds each query its inputs, and returns the resulting contents of all topics.
 fn fed(case: &Case, session: &Session, mut topics: Topics, feeding: Feeding) -> Result<Topics, String> {
     let sources = session.sources();
     let mut inputs: Vec<(String, TopicRecord)> = Vec::new();

@@ -8,48 +8,48 @@ use crate::value::Value;
 
 pub(super) const AVG: AggregateFunction = AggregateFunction {
     name: "AVG",
-    description: "Returns the average of a column, 0 if it has no values. That of decimals has four more fraction digits, and is null without values",
+    description: "Returns the average of a column, or 0 if it has no non-null values. For decimals, the scale of the result is larger by four, and the result is null if there are no values",
     overloads: &each([&[INTEGER], &[BIGINT], &[DOUBLE], &[DECIMAL]], 0, |columns, constants, properties| {
         match columns[0] {
             SqlType::Decimal { .. } => decimal_average::MAKE(columns, constants, properties),
-            _ => Ok(Box::new(Statistic { adds_whole_numbers: columns[0] != SqlType::Double, ..AVERAGE })),
+            _ => Ok(Box::new(Statistic { sums_integers: columns[0] != SqlType::Double, ..AVERAGE })),
         }
     }),
 };
 
 pub(super) const STDDEV_SAMP: AggregateFunction = AggregateFunction {
     name: "STDDEV_SAMP",
-    description: "Returns the variance of a column that is a sample: the square of its standard deviation",
+    description: "Returns the sample variance of a column, which is the square of its standard deviation",
     overloads: &each([&[INTEGER], &[BIGINT], &[DOUBLE]], 0, |_, _, _| Ok(Box::new(VARIANCE))),
 };
 
 pub(super) const STDDEV_SAMPLE: AggregateFunction = AggregateFunction {
     name: "STDDEV_SAMPLE",
-    description: "Returns the standard deviation of a column that is a sample",
+    description: "Returns the sample standard deviation of a column",
     overloads: &each([&[INTEGER], &[BIGINT], &[DOUBLE]], 0, |_, _, _| Ok(Box::new(DEVIATION))),
 };
 
 pub(super) const CORRELATION: AggregateFunction = AggregateFunction {
     name: "CORRELATION",
-    description: "Returns Pearson's correlation of two columns",
+    description: "Returns the Pearson correlation coefficient of two columns",
     overloads: &each([&[INTEGER, INTEGER], &[BIGINT, BIGINT], &[DOUBLE, DOUBLE]], 0, |_, _, _| {
         Ok(Box::new(PEARSON))
     }),
 };
 
-/// The most numbers that a state has.
+/// The maximum number of fields in a state.
 const WIDTH: usize = 6;
 
 type Numbers = [f64; WIDTH];
 
 struct Statistic {
     fields: &'static [&'static str],
-    /// Changes the state by the values of a row: adds them if `sign` is 1, takes them back if it is -1.
+    /// Updates the state with the values of a row: adds them if `sign` is 1, and retracts them if it is -1.
     change: fn(&mut Numbers, x: f64, y: f64, sign: f64),
     merge: fn(&mut Numbers, &Numbers),
     result: fn(&Numbers) -> f64,
-    /// Whether its numbers are sums of whole numbers: they are exact up to 2^53.
-    adds_whole_numbers: bool,
+    /// Whether the fields are sums of integers, which are exact up to 2^53.
+    sums_integers: bool,
 }
 
 const AVERAGE: Statistic = Statistic {
@@ -60,10 +60,10 @@ const AVERAGE: Statistic = Statistic {
     },
     merge: add_all,
     result: |&[sum, count, ..]| if count == 0.0 { 0.0 } else { sum / count },
-    adds_whole_numbers: false,
+    sums_integers: false,
 };
 
-/// `M2` is the sum of the squares of the distances from the mean (Welford).
+/// `M2` is the sum of squared deviations from the mean (Welford's algorithm).
 const VARIANCE: Statistic = Statistic {
     fields: &["SUM", "COUNT", "M2"],
     change: |[sum, count, m2, ..], x, _, sign| {
@@ -84,7 +84,7 @@ const VARIANCE: Statistic = Statistic {
         }
     },
     result: |&[_, count, m2, ..]| if count < 2.0 { 0.0 } else { m2 / (count - 1.0) },
-    adds_whole_numbers: false,
+    sums_integers: false,
 };
 
 const DEVIATION: Statistic = Statistic { result: |state| (VARIANCE.result)(state).sqrt(), ..VARIANCE };
@@ -100,14 +100,14 @@ const PEARSON: Statistic = Statistic {
     result: |&[x, y, xx, yy, xy, count]| {
         (count * xy - x * y) / ((count * xx - x * x) * (count * yy - y * y)).sqrt()
     },
-    adds_whole_numbers: false,
+    sums_integers: false,
 };
 
 fn add_all(left: &mut Numbers, right: &Numbers) {
     left.iter_mut().zip(right).for_each(|(left, right)| *left += right);
 }
 
-/// Reads a state; what it does not have is 0.
+/// Reads the fields of a state. Missing fields are 0.
 fn numbers(state: &Value) -> Numbers {
     let mut numbers = [0.0; WIDTH];
     for (number, field) in numbers.iter_mut().zip(state.elements()) {
@@ -164,7 +164,7 @@ impl Aggregate for Statistic {
     }
 
     fn merges_exactly(&self) -> bool {
-        self.adds_whole_numbers
+        self.sums_integers
     }
 
     fn result(&self, state: &Value) -> Outcome {

@@ -1,6 +1,7 @@
-//! `EARLIEST_BY_OFFSET` and `LATEST_BY_OFFSET`. Their state is an array of the values that they return, the earliest first.
+//! `EARLIEST_BY_OFFSET` and `LATEST_BY_OFFSET`. Their state is an array of the values that they return, the
+//! earliest first.
 //!
-//! When sessions merge, what is in the earlier one counts as earlier, whatever came first.
+//! When sessions merge, the values of the earlier session count as earlier, regardless of their offsets.
 
 use std::slice;
 
@@ -11,7 +12,7 @@ use crate::value::Value;
 
 pub(super) const EARLIEST_BY_OFFSET: AggregateFunction = AggregateFunction {
     name: "EARLIEST_BY_OFFSET",
-    description: "Returns the first value of a column, or an array of the first n; nulls count only if ignoreNulls is false",
+    description: "Returns the value of a column with the lowest offset, or an array of the earliest n values. Ignores nulls unless ignoreNulls is false",
     overloads: &[
         overload(&[ANY], 0, EARLIEST),
         overload(&[ANY, IGNORE_NULLS], 1, EARLIEST),
@@ -22,7 +23,7 @@ pub(super) const EARLIEST_BY_OFFSET: AggregateFunction = AggregateFunction {
 
 pub(super) const LATEST_BY_OFFSET: AggregateFunction = AggregateFunction {
     name: "LATEST_BY_OFFSET",
-    description: "Returns the last value of a column, or an array of the last n; nulls count only if ignoreNulls is false",
+    description: "Returns the value of a column with the highest offset, or an array of the latest n values. Ignores nulls unless ignoreNulls is false",
     overloads: &[
         overload(&[ANY], 0, LATEST),
         overload(&[ANY, IGNORE_NULLS], 1, LATEST),
@@ -38,7 +39,7 @@ const LATEST: MakeAggregate = |columns, constants, _| ByOffset::make(columns, co
 
 struct ByOffset {
     kind: SqlType,
-    /// How many values are returned; nothing for one that is not in an array.
+    /// The length of the result array, or `None` for a scalar result.
     count: Option<usize>,
     ignores_nulls: bool,
     is_latest: bool,
@@ -74,7 +75,7 @@ impl Aggregate for ByOffset {
     }
 
     fn initial(&self) -> Value {
-        // Most keep one value: a list that grows by itself begins with room for four.
+        // Most calls keep one value, and the first push into an empty `Vec` would allocate room for four.
         Value::array(Vec::with_capacity(1))
     }
 
@@ -101,7 +102,7 @@ impl Aggregate for ByOffset {
     }
 
     fn merges_exactly(&self) -> bool {
-        // Many values may be too large for a record.
+        // An array of values may exceed the record size limit.
         self.count.is_none()
     }
 

@@ -10,8 +10,8 @@ use crate::value::Value;
 
 pub(super) const COLLECT_LIST: AggregateFunction = AggregateFunction {
     name: "COLLECT_LIST",
-    description: "Returns an array of all values of a column, nulls included, \
-                  at most as many as ksql.functions.collect_list.limit says",
+    description: "Returns an array of all values of a column, including nulls. \
+                  ksql.functions.collect_list.limit caps its length",
     overloads: &each([&[ANY]], 0, |columns, _, properties| {
         let limit = limit(properties, "ksql.functions.collect_list.limit");
         Ok(Box::new(Collect { element: columns[0].clone(), limit, is_set: false }))
@@ -20,15 +20,15 @@ pub(super) const COLLECT_LIST: AggregateFunction = AggregateFunction {
 
 pub(super) const COLLECT_SET: AggregateFunction = AggregateFunction {
     name: "COLLECT_SET",
-    description: "Returns an array of the different values of a column, null included, \
-                  at most as many as ksql.functions.collect_set.limit says",
+    description: "Returns an array of the distinct values of a column, including null. \
+                  ksql.functions.collect_set.limit caps its length",
     overloads: &each([&[ANY]], 0, |columns, _, properties| {
         let limit = limit(properties, "ksql.functions.collect_set.limit");
         Ok(Box::new(Collect { element: columns[0].clone(), limit, is_set: true }))
     }),
 };
 
-/// Reads a limit; there is none if it is negative.
+/// Reads a length limit. A missing or negative value means no limit.
 fn limit(properties: &BTreeMap<String, String>, key: &str) -> usize {
     properties.get(key).and_then(|limit| limit.parse().ok()).unwrap_or(usize::MAX)
 }

@@ -7,7 +7,7 @@ use crate::value::Value;
 
 pub(super) const COUNT: AggregateFunction = AggregateFunction {
     name: "COUNT",
-    description: "Counts the rows in which the column has a value",
+    description: "Counts the rows in which the column is not null",
     overloads: &each([&[ANY]], 0, |_, _, _| Ok(Box::new(Count))),
 };
 

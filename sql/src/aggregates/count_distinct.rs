@@ -1,9 +1,10 @@
-//! `COUNT_DISTINCT`: an estimate (HyperLogLog), less than 1 % off as a rule.
+//! `COUNT_DISTINCT`: a HyperLogLog estimate, typically within 1% of the true count.
 //!
-//! Its state are the registers, each the greatest rank that was seen. As long as few are used, only they are stored, in their order:
+//! The state is the registers, each holding the highest rank seen. While few are in use, only those are
+//! stored, sorted by index:
 //!
 //! ```text
-//! few:  register (2 bytes, big-endian)  rank (1 byte)  ..      all:  rank (1 byte) x 16384
+//! sparse:  register (2 bytes, big-endian)  rank (1 byte)  ..      dense:  rank (1 byte) x 16384
 //! ```
 
 use std::sync::Arc;
@@ -15,19 +16,19 @@ use crate::value::Value;
 
 pub(super) const COUNT_DISTINCT: AggregateFunction = AggregateFunction {
     name: "COUNT_DISTINCT",
-    description: "Estimates how many different values a column has",
+    description: "Estimates the number of distinct values in a column",
     overloads: &each([&[ANY]], 0, |_, _, _| Ok(Box::new(CountDistinct))),
 };
 
 const INDEX_BITS: u32 = 14;
 const REGISTERS: usize = 1 << INDEX_BITS;
 const ENTRY_BYTES: usize = 3;
-/// With more than that, all registers are stored: they are faster to change.
+/// Above this many entries, the state switches to the dense form, which is faster to update.
 const MAX_ENTRIES: usize = REGISTERS / 8;
 
 struct CountDistinct;
 
-/// Appends bytes that are equal for equal values of a type, and differ for others.
+/// Appends a canonical encoding: two values of a type have equal bytes exactly if they are equal.
 fn write(value: &Value, bytes: &mut Vec<u8>) {
     let mut write_text = |text: &[u8]| {
         bytes.extend(text.len().to_be_bytes());
@@ -39,7 +40,7 @@ fn write(value: &Value, bytes: &mut Vec<u8>) {
         Value::Integer(value) | Value::Time(value) | Value::Date(value) => bytes.extend(value.to_be_bytes()),
         Value::Bigint(value) | Value::Timestamp(value) => bytes.extend(value.to_be_bytes()),
         Value::Double(value) => bytes.extend(value.to_be_bytes()),
-        // All of a column have the same scale.
+        // All values of a column have the same scale.
         Value::Decimal(value) => bytes.extend(value.unscaled().to_be_bytes()),
         Value::String(value) => write_text(value.as_bytes()),
         Value::Bytes(value) => write_text(value),
@@ -62,12 +63,13 @@ fn write(value: &Value, bytes: &mut Vec<u8>) {
     }
 }
 
-/// Returns the register of a value and its rank: how many bits of its hash are zero up to the first one, and one more.
+/// Returns the register of a value and its rank, which is the number of trailing zeros in the remaining hash
+/// bits plus one.
 fn place(value: &Value) -> (u16, u8) {
     let mut bytes = Vec::new();
     write(value, &mut bytes);
     let hash =
-        murmur3::murmur3_x64_128(&mut bytes.as_slice(), 0).expect("bytes in memory can be read") as u64;
+        murmur3::murmur3_x64_128(&mut bytes.as_slice(), 0).expect("reading a slice cannot fail") as u64;
     let register = hash & (REGISTERS as u64 - 1);
     (register as u16, ((hash >> INDEX_BITS).trailing_zeros().min(64 - INDEX_BITS) + 1) as u8)
 }
@@ -108,7 +110,7 @@ fn estimate(registers: &[u8]) -> i64 {
         used.fold((0.0, 0.0), |(used, sum), rank| (used + 1.0, sum + 0.5_f64.powi(i32::from(*rank))));
     let unused = COUNT - used;
     let estimate = 0.7213 / (1.0 + 1.079 / COUNT) * COUNT * COUNT / (sum + unused);
-    // With few values, the registers that none of them uses say more.
+    // For small cardinalities, linear counting of the empty registers is more accurate.
     let is_small = estimate <= 2.5 * COUNT && unused > 0.0;
     (if is_small { COUNT * (COUNT / unused).ln() } else { estimate }).round() as i64
 }

@@ -6,7 +6,8 @@ use crate::schema::{SqlType, StructField};
 use crate::value::{Decimal, Rounding, Value};
 
 const MAX_DIGITS: u32 = 38;
-/// The result has this many more fraction digits than the column and is truncated there, as in batch queries.
+/// The scale of the result exceeds that of the column by this much. Further digits are truncated, as in batch
+/// queries.
 const EXTRA_DIGITS: u32 = 4;
 
 pub(super) const MAKE: MakeAggregate = |columns, _, _| match columns[0] {
@@ -24,7 +25,7 @@ fn parts(state: &Value) -> (Option<Decimal>, i64) {
     (field(0).and_then(Value::as_decimal), field(1).and_then(Value::as_bigint).unwrap_or(0))
 }
 
-/// A sum of more than 38 digits is lost, and stays null.
+/// A sum that overflows 38 digits becomes null permanently.
 fn plus(state: &Value, (other_sum, other_count): (Option<Decimal>, i64)) -> Value {
     let (sum, count) = parts(state);
     let sum = sum.zip(other_sum).and_then(|(sum, other)| sum.checked_add(other).ok());

@@ -1,4 +1,4 @@
-//! `MIN` and `MAX`. Their state is the value that they return, null before the first.
+//! `MIN` and `MAX`. Their state is the current result, which is null until the first non-null value.
 
 use std::cmp::Ordering;
 
@@ -20,7 +20,7 @@ pub(super) const MIN: AggregateFunction = AggregateFunction {
 
 pub(super) const MAX: AggregateFunction = AggregateFunction {
     name: "MAX",
-    description: "Returns the greatest value of a column",
+    description: "Returns the largest value of a column",
     overloads: &each(ORDERED, 0, |columns, _, _| {
         Ok(Box::new(Extreme { kind: columns[0].clone(), wins: Ordering::Greater }))
     }),
@@ -31,7 +31,7 @@ const ORDERED: [&[Parameter]; 9] =
 
 struct Extreme {
     kind: SqlType,
-    /// What a value is to the state if it takes its place.
+    /// A value replaces the state if it compares to it in this way.
     wins: Ordering,
 }
 
@@ -66,7 +66,7 @@ impl Aggregate for Extreme {
     }
 
     fn merges_exactly(&self) -> bool {
-        // What is no number has no order: which others it keeps away depends on where it comes.
+        // NaN is unordered, so the result for doubles depends on the order of the rows.
         self.kind != SqlType::Double
     }
 

@@ -1,7 +1,6 @@
-//! The functions that make one value of many rows: a file for each, or for a few that are alike. What they remember is a value too,
-//! so that it is stored like any other; its form is a durable format.
+//! The built-in aggregate functions, one file per function or family. `signature` defines their interface.
 //!
-//! `signature` says what an aggregate function is.
+//! The state of a function is a SQL value, and is stored like any other. Its layout is a durable format.
 
 mod average;
 mod by_offset;
@@ -20,7 +19,7 @@ mod tests;
 
 pub(crate) use signature::{Aggregate, AggregateFunction, AggregateOverload};
 
-/// All aggregate functions, by name.
+/// All aggregate functions, sorted by name.
 pub(crate) static ALL: [AggregateFunction; 18] = [
     occurrences::ATTR,
     average::AVG,
@@ -42,7 +41,7 @@ pub(crate) static ALL: [AggregateFunction; 18] = [
     top::TOPKDISTINCT,
 ];
 
-/// Finds an aggregate function by its name, in whatever case.
+/// Finds an aggregate function by name, ignoring case.
 pub(crate) fn find(name: &str) -> Option<&'static AggregateFunction> {
     ALL.iter().find(|function| function.name.eq_ignore_ascii_case(name))
 }

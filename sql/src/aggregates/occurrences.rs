@@ -1,4 +1,4 @@
-//! `HISTOGRAM` and `ATTR`. Their state is an array of the different values, each with how often it occurs.
+//! `HISTOGRAM` and `ATTR`. Their state is an array of the distinct values and their counts.
 
 use super::signature::{ANY, Aggregate, AggregateFunction, STRING, Taken, Undo, each};
 use crate::functions::Outcome;
@@ -7,7 +7,7 @@ use crate::value::Value;
 
 pub(super) const HISTOGRAM: AggregateFunction = AggregateFunction {
     name: "HISTOGRAM",
-    description: "Returns how often each text occurs in a column, for the first 1000 texts",
+    description: "Returns a map from each distinct string in a column to its count, for the first 1000 distinct strings",
     overloads: &each([&[STRING]], 0, |columns, _, _| {
         Ok(Box::new(Occurrences { kind: columns[0].clone(), is_histogram: true }))
     }),
@@ -15,14 +15,14 @@ pub(super) const HISTOGRAM: AggregateFunction = AggregateFunction {
 
 pub(super) const ATTR: AggregateFunction = AggregateFunction {
     name: "ATTR",
-    description: "Returns the value of a column if all rows have the same, otherwise null",
+    description: "Returns the value of a column if it is the same in all rows, and null otherwise",
     overloads: &each([&[ANY]], 0, |columns, _, _| {
         Ok(Box::new(Occurrences { kind: columns[0].clone(), is_histogram: false }))
     }),
 };
 
-/// How many different texts a histogram has at most.
-const MAX_TEXTS: usize = 1_000;
+/// The maximum number of distinct strings in a histogram.
+const MAX_HISTOGRAM_ENTRIES: usize = 1_000;
 
 struct Occurrences {
     kind: SqlType,
@@ -30,11 +30,11 @@ struct Occurrences {
 }
 
 impl Occurrences {
-    /// Changes how often a value occurs.
+    /// Adds `change` to the count of a value.
     fn count(&self, state: &mut Value, value: &Value, change: i64) {
         let entries = state.elements();
         let Some(index) = entries.iter().position(|entry| &entry.elements()[0] == value) else {
-            let is_ignored = self.is_histogram && (value.is_null() || entries.len() == MAX_TEXTS);
+            let is_ignored = self.is_histogram && (value.is_null() || entries.len() == MAX_HISTOGRAM_ENTRIES);
             if change > 0 && !is_ignored {
                 state.elements_mut().push(Value::structure(vec![value.clone(), Value::Bigint(change)]));
             }

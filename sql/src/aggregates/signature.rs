@@ -1,4 +1,4 @@
-//! What aggregate functions look like.
+//! The interface of aggregate functions: their overloads, and the `Aggregate` and `Undo` traits.
 
 use std::collections::BTreeMap;
 
@@ -8,34 +8,34 @@ use crate::functions::{
 use crate::schema::SqlType;
 use crate::value::Value;
 
-/// An aggregate function: its name in upper case, what it is for, and its overloads.
+/// An aggregate function: its upper-case name, its description for users, and its overloads.
 pub(crate) struct AggregateFunction {
     pub(crate) name: &'static str,
     pub(crate) description: &'static str,
     pub(crate) overloads: &'static [AggregateOverload],
 }
 
-/// One way to call an aggregate function.
+/// One signature of an aggregate function.
 #[derive(Clone, Copy)]
 pub(crate) struct AggregateOverload {
     /// The columns, then the constants that follow them, such as the `k` of `TOPK`.
     pub(crate) parameters: &'static [Parameter],
     /// How many of the last parameters are constants.
     pub(crate) constants: usize,
-    /// Whether the last column may be repeated, or left out.
+    /// Whether the last column may be repeated or omitted.
     pub(crate) is_variadic: bool,
     pub(crate) make: MakeAggregate,
 }
 
-/// Makes the aggregate for the types of its columns, the values of its constants and the properties of the query.
+/// Creates the aggregate from its column types, its constant arguments and the properties of the query.
 pub(crate) type MakeAggregate =
     fn(&[SqlType], &[Value], &BTreeMap<String, String>) -> Result<Box<dyn Aggregate>, EvaluationError>;
 
 impl AggregateFunction {
-    /// Finds the overload for arguments, which are never cast.
+    /// Finds the overload that matches the arguments, without implicit casts.
     ///
     /// # Errors
-    /// [`ResolveError`] if there is none.
+    /// [`ResolveError`] if no overload matches.
     pub(crate) fn resolve(
         &'static self,
         arguments: &[Argument<'_>],
@@ -46,14 +46,14 @@ impl AggregateFunction {
 }
 
 impl AggregateOverload {
-    /// Returns what is compared with the arguments of a call.
+    /// Returns the signature used for overload resolution.
     pub(crate) fn signature(&self) -> Signature {
         let Self { parameters, constants, is_variadic, .. } = self;
         Signature { parameters, variadic: is_variadic.then(|| parameters.len() - constants - 1) }
     }
 }
 
-/// Makes an overload.
+/// Creates an overload.
 pub(super) const fn overload(
     parameters: &'static [Parameter],
     constants: usize,
@@ -62,7 +62,7 @@ pub(super) const fn overload(
     AggregateOverload { parameters, constants, is_variadic: false, make }
 }
 
-/// Makes overloads that differ only in the types of their parameters.
+/// Creates overloads that differ only in their parameter types.
 pub(super) const fn each<const N: usize>(
     parameters: [&'static [Parameter]; N],
     constants: usize,
@@ -92,51 +92,51 @@ pub(super) const TIME: Parameter = column(ParameterKind::Time);
 pub(super) const TIMESTAMP: Parameter = column(ParameterKind::Timestamp);
 pub(super) const BYTES: Parameter = column(ParameterKind::Bytes);
 
-/// Whether a state has taken a row.
+/// The result of updating a state with a row.
 pub(crate) type Taken = Result<(), EvaluationError>;
 
-/// An aggregate of a query.
+/// An aggregate function bound to its argument types and constants.
 pub(crate) trait Aggregate: Send + Sync {
-    /// Returns the type of what it remembers.
+    /// Returns the type of the state.
     fn state_type(&self) -> SqlType;
 
-    /// Returns the type of its result.
+    /// Returns the type of the result.
     fn result_type(&self) -> SqlType;
 
-    /// Returns what it remembers before the first row.
+    /// Returns the state of an empty group.
     fn initial(&self) -> Value;
 
-    /// Takes a row: the values of its columns. What nobody else has of the state is changed in place.
+    /// Adds the column values of a row to the state, in place unless the state is shared.
     ///
     /// # Errors
-    /// [`EvaluationError`]: the state stays as it was, and the processing log says so.
+    /// [`EvaluationError`], which goes to the processing log. The state is unchanged.
     fn add(&self, state: &mut Value, columns: &[Value]) -> Taken;
 
-    /// Takes a row back that was added before; nothing if it cannot: then it cannot be used on tables.
+    /// Returns the retraction operation, or `None` if the function has none and so cannot aggregate tables.
     fn undo(&self) -> Option<&dyn Undo>;
 
-    /// Makes one state of two, when sessions merge, or rows were folded in parts.
+    /// Merges two states, of two sessions or of two partial aggregates.
     ///
     /// # Errors
-    /// [`EvaluationError`], and the processing log says so.
+    /// [`EvaluationError`], which goes to the processing log.
     fn merge(&self, left: Value, right: Value) -> Outcome;
 
-    /// Says whether rows may first come to a state of their own, which is merged into that of the rows before: the outcome is that of one
-    /// row after the other, to the last digit, and such a state is small enough for a record.
+    /// Returns whether the function can be pre-aggregated: merging partial states gives exactly the result of
+    /// adding the rows one by one, and a partial state fits in a record.
     fn merges_exactly(&self) -> bool {
         false
     }
 
-    /// Returns the result of what it remembers.
+    /// Computes the result from a state.
     ///
     /// # Errors
-    /// [`EvaluationError`]: the column is null.
+    /// [`EvaluationError`], in which case the output column is null.
     fn result(&self, state: &Value) -> Outcome;
 }
 
-/// An aggregate that can take rows back.
+/// An aggregate that supports retraction.
 pub(crate) trait Undo {
-    /// Takes a row back.
+    /// Retracts a row that was added earlier.
     ///
     /// # Errors
     /// [`EvaluationError`] as for [`Aggregate::add`].

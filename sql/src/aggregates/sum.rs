@@ -11,13 +11,13 @@ use crate::value::{Decimal, Rounding, Value};
 
 pub(super) const SUM: AggregateFunction = AggregateFunction {
     name: "SUM",
-    description: "Adds up the values of a column; the sum has the type of the column",
+    description: "Returns the sum of a column. The result has the type of the column",
     overloads: &each([&[INTEGER], &[BIGINT], &[DOUBLE], &[DECIMAL]], 0, SUM_OF),
 };
 
 pub(super) const SUM_LIST: AggregateFunction = AggregateFunction {
     name: "SUM_LIST",
-    description: "Adds up the elements of all arrays of a column",
+    description: "Returns the sum of the elements of all arrays in a column",
     overloads: &each(
         [
             &[Parameter { name: "val1", kind: ParameterKind::Array(&ParameterKind::Integer) }],
@@ -38,7 +38,7 @@ const SUM_OF: MakeAggregate = |columns, _, _| {
 };
 
 struct Sum {
-    /// Of the numbers.
+    /// The type of the summed numbers.
     kind: SqlType,
 }
 
@@ -48,7 +48,8 @@ impl Sum {
             (Value::Integer(sum), Value::Integer(number)) => Value::Integer(sum.wrapping_add(*number)),
             (Value::Bigint(sum), Value::Bigint(number)) => Value::Bigint(sum.wrapping_add(*number)),
             (Value::Double(sum), Value::Double(number)) => Value::Double(sum + number),
-            // The state is exact even while the sum does not fit the result's type. Beyond 38 digits it is lost, and stays null.
+            // The state is exact even while the sum does not fit the result type. Beyond 38 digits it becomes
+            // null permanently.
             (Value::Decimal(sum), Value::Decimal(number)) => {
                 sum.checked_add(*number).map_or(Value::Null, Value::Decimal)
             }
@@ -98,7 +99,8 @@ impl Aggregate for Sum {
     }
 
     fn merges_exactly(&self) -> bool {
-        // Doubles are rounded with each row, and a partial sum of decimals may overflow where the whole does not.
+        // Doubles are rounded at each addition, and a partial sum of decimals may overflow although the total
+        // does not.
         matches!(self.kind, SqlType::Integer | SqlType::Bigint)
     }
 

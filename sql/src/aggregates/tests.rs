@@ -1,4 +1,5 @@
-//! What aggregate functions return for rows: `SUM(ARRAY[1, 2])` stands for a column with two rows.
+//! Tests of aggregate functions. An array argument stands for a column: `SUM(ARRAY[1, 2])` aggregates two
+//! rows.
 
 use std::collections::BTreeMap;
 
@@ -63,7 +64,7 @@ struct Call {
 
 fn prepare(call: &str, properties: &BTreeMap<String, String>) -> Result<Call, String> {
     let (name, arguments) = arguments(call);
-    let function = find(name).unwrap_or_else(|| panic!("there is no {name}"));
+    let function = find(name).unwrap_or_else(|| panic!("unknown function {name}"));
     let (types, values): (Vec<SqlType>, Vec<Value>) = arguments
         .into_iter()
         .map(|(kind, value)| match kind.expect("arguments have types") {
@@ -100,7 +101,7 @@ fn evaluate(call: &str, properties: &BTreeMap<String, String>) -> Result<String,
 }
 
 #[test]
-fn aggregates_return_what_ksqldb_returns() {
+fn results_match_ksqldb() {
     for (call, expected) in CASES {
         assert_eq!(evaluate(call, &BTreeMap::new()).as_deref(), Ok(*expected), "{call}");
     }
@@ -114,7 +115,7 @@ fn aggregates_return_what_ksqldb_returns() {
 }
 
 #[test]
-fn merged_sessions_are_as_if_they_had_been_one() {
+fn merging_sessions_equals_aggregating_all_rows() {
     for (text, expected) in CASES {
         let call = prepare(text, &BTreeMap::new()).unwrap();
         for split in 0..=call.rows.len() {
@@ -127,9 +128,9 @@ fn merged_sessions_are_as_if_they_had_been_one() {
 }
 
 #[test]
-fn functions_that_merge_exactly_remember_the_same_as_of_one_row_after_the_other() {
+fn exact_merge_gives_the_same_state_as_sequential_adds() {
     let mut exact = Vec::new();
-    // What these come to depends on the order.
+    // These results depend on the order of additions.
     let rounded = ["AVG(ARRAY[1E-1, 2E-1, 3E-1])", "SUM(ARRAY[1E-1, 2E-1, 3E-1])"];
     for text in CASES.iter().map(|(text, _)| *text).chain(rounded) {
         let call = prepare(text, &BTreeMap::new()).unwrap();
@@ -150,7 +151,7 @@ fn functions_that_merge_exactly_remember_the_same_as_of_one_row_after_the_other(
 }
 
 #[test]
-fn a_row_that_is_taken_back_leaves_nothing() {
+fn retracting_a_row_restores_the_result() {
     let mut undone = Vec::new();
     for (text, expected) in CASES {
         let call = prepare(text, &BTreeMap::new()).unwrap();
@@ -169,7 +170,7 @@ fn a_row_that_is_taken_back_leaves_nothing() {
 }
 
 #[test]
-fn what_cannot_be_aggregated_says_why() {
+fn invalid_calls_report_the_reason() {
     let cases = [
         ("AVG(ARRAY['a'])", "Function 'AVG' does not accept parameters (STRING)."),
         (
@@ -186,7 +187,7 @@ fn what_cannot_be_aggregated_says_why() {
 }
 
 #[test]
-fn arrays_of_all_values_can_be_limited() {
+fn collect_functions_respect_their_limits() {
     let properties = BTreeMap::from([
         ("ksql.functions.collect_list.limit".to_owned(), "2".to_owned()),
         ("ksql.functions.collect_set.limit".to_owned(), "1".to_owned()),
@@ -196,7 +197,7 @@ fn arrays_of_all_values_can_be_limited() {
 }
 
 #[test]
-fn many_different_values_are_counted_within_three_percent() {
+fn count_distinct_is_within_three_percent() {
     let count = 100_000;
     let call = prepare("COUNT_DISTINCT(ARRAY[0])", &BTreeMap::new()).unwrap();
     let rows: Vec<Vec<Value>> = (0..count).map(|number| vec![Value::Integer(number)]).collect();
@@ -206,7 +207,7 @@ fn many_different_values_are_counted_within_three_percent() {
 }
 
 #[test]
-fn a_state_is_changed_where_it_is() {
+fn state_is_updated_in_place() {
     let call = prepare("COLLECT_LIST(ARRAY[1, 2])", &BTreeMap::new()).unwrap();
     let mut state = call.aggregate.initial();
     state.elements_mut().reserve(2);

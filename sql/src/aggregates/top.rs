@@ -1,4 +1,4 @@
-//! `TOPK` and `TOPKDISTINCT`. Their state is the array that they return, the greatest value first.
+//! `TOPK` and `TOPKDISTINCT`. Their state is the array that they return, in descending order.
 
 use std::cmp::Ordering;
 
@@ -12,7 +12,7 @@ use crate::value::Value;
 
 pub(super) const TOPK: AggregateFunction = AggregateFunction {
     name: "TOPK",
-    description: "Returns the k greatest values of a column; with further columns, structs of all of them",
+    description: "Returns an array of the k largest values of a column. With additional columns, each element is a struct of all the columns",
     overloads: &[
         with_others(&[INTEGER, OTHERS, K]),
         with_others(&[BIGINT, OTHERS, K]),
@@ -23,7 +23,7 @@ pub(super) const TOPK: AggregateFunction = AggregateFunction {
 
 pub(super) const TOPKDISTINCT: AggregateFunction = AggregateFunction {
     name: "TOPKDISTINCT",
-    description: "Returns the k greatest different values of a column",
+    description: "Returns an array of the k largest distinct values of a column",
     overloads: &each(DISTINCT, 1, |columns, constants, _| Ok(Top::make(columns, constants, true))),
 };
 
@@ -48,7 +48,7 @@ const fn with_others(parameters: &'static [Parameter]) -> AggregateOverload {
 }
 
 struct Top {
-    /// Of what the array has: a value, or a struct that begins with it.
+    /// The element type: the value itself, or a struct whose first field is the value.
     element: SqlType,
     count: usize,
     is_distinct: bool,
@@ -73,7 +73,7 @@ impl Top {
         Box::new(Self { element, count, is_distinct })
     }
 
-    /// Puts an element behind those that are greater or equal, if it has a place there.
+    /// Inserts an element after all greater or equal ones, if it is among the top k.
     fn insert(&self, state: &mut Value, element: Value) {
         let elements = state.elements();
         let order = |other: &Value| order_of(other).compare(order_of(&element));

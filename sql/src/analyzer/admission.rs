@@ -1,4 +1,5 @@
-//! Checks that apply to new statements only. A stored statement that fails them still loads, and behaves as it did.
+//! Checks that apply to new statements only. A stored statement that fails them still loads and runs
+//! unchanged.
 
 use crate::ast::{Expression, ExpressionKind, Query, SelectItem, Statement, WindowClause, WindowKind};
 use crate::catalog::{Catalog, Source};
@@ -6,13 +7,13 @@ use crate::expressions::AnalysisError;
 use crate::functions::check_constant;
 use crate::schema::SqlType;
 
-/// The most hopping windows that one record may update.
+/// The maximum number of hopping windows that one record may update.
 const MAX_WINDOWS_PER_RECORD: u128 = 100_000;
 
 /// Checks a statement; `catalog` already contains the source that it creates.
 ///
 /// # Errors
-/// [`AnalysisError`] if it can never produce a useful result.
+/// [`AnalysisError`] if the statement can never produce a useful result.
 pub(crate) fn admit_statement(statement: &Statement, catalog: &Catalog) -> Result<(), AnalysisError> {
     let (name, properties) = match statement {
         Statement::InsertInto { query, .. } => return admit_query(query),
@@ -76,7 +77,7 @@ pub(crate) fn admit_expression(expression: &Expression) -> Result<(), AnalysisEr
 /// Returns how many windows one record updates.
 ///
 /// # Errors
-/// A message if they are too many to hold in memory.
+/// [`AnalysisError`] if the count exceeds `MAX_WINDOWS_PER_RECORD`.
 pub(crate) fn windows_per_record(window: WindowClause) -> Result<u128, AnalysisError> {
     let WindowKind::Hopping { size, advance } = window.kind else { return Ok(1) };
     match size.as_millis().div_ceil(advance.as_millis().max(1)) {

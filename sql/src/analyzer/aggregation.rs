@@ -1,7 +1,7 @@
-//! `GROUP BY`: which columns and functions it needs, and what may be selected beside them.
+//! Validates and plans `GROUP BY`.
 //!
 //! ```text
-//! rows -> what the groups and functions need -> groups -> results in KSQL_AGG_VARIABLE_0.. -> HAVING -> SELECT
+//! rows -> project keys and arguments -> aggregate into KSQL_AGG_VARIABLE_0.. -> HAVING -> SELECT
 //! ```
 
 use std::sync::Arc;
@@ -18,16 +18,16 @@ use crate::functions;
 use crate::plan::{Aggregation, Node, Step};
 use crate::schema::{Column, Schema, SqlType};
 
-/// What the clauses of a query come to, over the rows of its sources.
+/// The `GROUP BY`, `SELECT` and `HAVING` expressions of a query, resolved against its sources.
 pub(super) struct Grouping {
     group_by: Vec<Expression>,
     selected: Vec<Selected>,
     having: Option<Expression>,
-    /// Whether the result is stored: then the key is only in the key.
+    /// Whether the query is persistent, in which case the key columns are not copied into the value.
     is_stored: bool,
 }
 
-/// Says whether an expression calls an aggregate function.
+/// Returns whether an expression calls an aggregate function.
 pub(crate) fn has_aggregate(expression: &Expression) -> bool {
     expression.visit(&mut |part| if is_aggregate(part) { Err(()) } else { Ok(()) }).is_err()
 }
@@ -36,23 +36,24 @@ fn is_aggregate(expression: &Expression) -> bool {
     matches!(&expression.kind, ExpressionKind::Call { function, .. } if aggregates::find(function).is_some())
 }
 
-/// The functions and columns that clauses need.
+/// The columns and aggregate calls that the clauses refer to.
 struct Needs {
-    /// The column that `COUNT(*)` counts: every row has it.
+    /// The column that `COUNT(*)` counts, because it is never null.
     rowtime: Arc<str>,
     columns: Vec<Expression>,
     functions: Vec<Expression>,
 }
 
 impl Needs {
-    /// Notes nothing yet; joined rows have the time of each side under a name of its own.
+    /// Creates an empty set. After a join, `ROWTIME` is prefixed with a source alias.
     fn new(schema: &Schema) -> Self {
         let times = schema.value().find(|column| column.name.ends_with(ROWTIME));
         let rowtime = times.map_or_else(|| ROWTIME.into(), |column| Arc::clone(&column.name));
         Self { rowtime, columns: Vec::new(), functions: Vec::new() }
     }
 
-    /// Notes what an expression needs; returns it with the results of the functions in their places.
+    /// Records the columns and aggregate calls of an expression, and returns it with each call replaced by
+    /// its result column.
     fn of(&mut self, expression: &Expression) -> Result<Expression, AnalysisError> {
         expression.rewritten(&mut |part| {
             match &part.kind {
@@ -78,7 +79,7 @@ impl Needs {
         })
     }
 
-    /// Puts calls of functions in the places of their results.
+    /// Replaces the internal result column names in an error message with the original calls.
     fn as_written(&self, error: AnalysisError) -> AnalysisError {
         let mut message = error.message;
         for (index, call) in self.functions.iter().enumerate().rev() {
@@ -95,7 +96,7 @@ impl Needs {
 }
 
 impl Grouping {
-    /// Checks what a query selects beside its groups.
+    /// Resolves and validates the clauses of a query with `GROUP BY`.
     pub(super) fn new(
         query: &Query,
         sources: &Sources,
@@ -159,14 +160,15 @@ impl Grouping {
         Ok(())
     }
 
-    /// The bounds of a window are there once its rows are folded.
+    /// Rejects window bounds in `GROUP BY`, `HAVING` and aggregate arguments. They exist only after the
+    /// aggregation.
     fn check_bounds(&self) -> Result<(), AnalysisError> {
         let refuse = |part: &Expression| match &part.kind {
             ExpressionKind::Column { name, .. } if is_window_bound(name) => Err(AnalysisError::at(
                 part.span,
                 format!(
                     "Window bounds column {part} can only be used in the SELECT clause of windowed aggregations and can not be passed to \
-                 aggregate functions.\nSee https://github.com/confluentinc/ksql/issues/4397"
+                 aggregate functions."
                 ),
             )),
             _ => Ok(()),
@@ -182,7 +184,7 @@ impl Grouping {
         })
     }
 
-    /// Says whether an expression has the same value for all rows of a group.
+    /// Returns whether an expression has the same value for all rows of a group.
     fn is_of_groups(&self, expression: &Expression, is_windowed: bool) -> bool {
         if self.group_by.contains(expression) || is_aggregate(expression) {
             return true;
@@ -209,7 +211,7 @@ impl Grouping {
         }
     }
 
-    /// Groups the rows of `input`, and makes the columns that were selected.
+    /// Plans the aggregation of `input`, then `HAVING` and the projection.
     pub(super) fn plan(self, input: Node, query: &Query) -> Result<Node, AnalysisError> {
         let mut needs = Needs::new(&input.schema);
         let results = |needs: &mut Needs, selected: &Selected| {
@@ -238,7 +240,7 @@ impl Grouping {
         select(filtered, keys, values)
     }
 
-    /// Returns the columns of the key, under the names that they were selected by.
+    /// Returns the key columns, named by their aliases in `SELECT`.
     fn keys(&self, schema: &Schema) -> Result<Vec<Column>, AnalysisError> {
         let mut aliases = Aliases::new([schema]);
         let mut keys = Vec::new();
@@ -280,7 +282,7 @@ impl Grouping {
     }
 }
 
-/// Adds the steps that prepare rows and fold them.
+/// Adds the projection of the aggregate arguments, and the aggregation itself.
 fn aggregated(
     input: Node,
     needs: &Needs,
@@ -338,7 +340,8 @@ fn prepared_columns(selected: &[Selected], schema: &Schema) -> Result<Vec<Column
     selected.iter().map(column).collect()
 }
 
-/// Returns the functions over the rows that are prepared for them, and what these rows are made of.
+/// Returns the aggregate calls, rewritten to refer to the input projection, and the columns of that
+/// projection.
 fn prepared(needs: &Needs, schema: &Schema) -> Result<(Vec<Expression>, Vec<Selected>), AnalysisError> {
     let mut selected: Vec<Selected> = Vec::new();
     let mut name_of = |argument: &Expression| {
@@ -369,7 +372,7 @@ fn prepared(needs: &Needs, schema: &Schema) -> Result<(Vec<Expression>, Vec<Sele
     Ok((functions, selected))
 }
 
-/// Refuses functions from which the rows of a table cannot be taken back.
+/// Rejects functions that cannot retract rows, which a table aggregation requires.
 fn check_undo(calls: &[Expression], types: &[AggregateType]) -> Result<(), AnalysisError> {
     let refused: Vec<_> = calls.iter().zip(types).filter(|(_, found)| !found.can_undo).collect();
     let Some((first, _)) = refused.first() else { return Ok(()) };
@@ -383,7 +386,7 @@ fn check_undo(calls: &[Expression], types: &[AggregateType]) -> Result<(), Analy
     Err(AnalysisError::at(first.span, message))
 }
 
-/// Refuses functions that there are not.
+/// Rejects calls of unknown functions.
 pub(super) fn check_functions(expression: &Expression) -> Result<(), AnalysisError> {
     expression.visit(&mut |part| match &part.kind {
         ExpressionKind::Call { function, .. }

@@ -1,4 +1,4 @@
-//! Names for columns that were given none: `KSQL_COL_0`, or that of a field.
+//! Generates names for columns without an alias: `KSQL_COL_0`, or the name of a struct field.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,18 +9,18 @@ use crate::schema::Schema;
 const GENERATED: &str = "KSQL_COL";
 const SYNTHETIC_KEY: &str = "ROWKEY";
 
-/// Splits `NAME_3` into its name and number; a name without number has 0.
+/// Splits `NAME_3` into its name and number. A name without a suffix has the number 0.
 fn numbered(name: &str) -> (&str, u32) {
     let split = name.rsplit_once('_').and_then(|(name, number)| Some((name, number.parse().ok()?)));
     split.unwrap_or((name, 0))
 }
 
-/// See the module.
+/// Generates unique column names.
 pub(super) struct Aliases {
     used: BTreeMap<String, Numbers>,
 }
 
-/// The numbers behind a name.
+/// The numeric suffixes in use for one name.
 #[derive(Default)]
 struct Numbers {
     used: BTreeSet<u32>,
@@ -29,7 +29,7 @@ struct Numbers {
 }
 
 impl Aliases {
-    /// Avoids the columns of these schemas.
+    /// Creates a generator that avoids the column names of these schemas.
     pub(super) fn new<'a>(schemas: impl IntoIterator<Item = &'a Schema>) -> Self {
         let mut used: BTreeMap<String, Numbers> = BTreeMap::new();
         for column in schemas.into_iter().flat_map(|schema| &schema.columns) {
@@ -47,7 +47,7 @@ impl Aliases {
         if number == 0 && name != GENERATED { name.into() } else { format!("{name}_{number}").into() }
     }
 
-    /// Names an expression.
+    /// Generates a name for an expression.
     pub(super) fn for_expression(&mut self, expression: &Expression) -> Arc<str> {
         match &expression.kind {
             ExpressionKind::Dereference { field, .. } => self.next(numbered(field).0),
@@ -55,13 +55,13 @@ impl Aliases {
         }
     }
 
-    /// Names the key of a join that is no column of either side.
+    /// Generates a name for a join key that is not a column of either side.
     pub(super) fn synthetic_key(&mut self) -> Arc<str> {
         self.next(SYNTHETIC_KEY)
     }
 }
 
-/// Says whether a column may be the key that a join was given.
+/// Returns whether a column name may refer to the synthetic key of a join.
 pub(super) fn may_be_synthetic_key(name: &str) -> bool {
     name.starts_with(SYNTHETIC_KEY)
 }
@@ -72,7 +72,7 @@ mod tests {
     use crate::schema::{Column, SqlType};
 
     #[test]
-    fn names_are_not_given_twice() {
+    fn generated_names_are_unique() {
         let schema = Schema::new(vec![
             Column::value("KSQL_COL_0", SqlType::Integer),
             Column::value("A", SqlType::Integer),

@@ -1,4 +1,4 @@
-//! What the clauses of a query come to, and what cannot be in them together.
+//! Plans filters and table functions, and rejects invalid combinations of clauses.
 
 use super::aggregation::has_aggregate;
 use super::projection::{Selected, column, type_of};
@@ -11,7 +11,7 @@ use crate::plan::{Node, Step};
 use crate::schema::{Column, Schema, SqlType};
 use crate::value::{Value, parse_time_text};
 
-/// Checks what concerns several clauses.
+/// Rejects sources that a persistent query cannot read.
 pub(super) fn check_query(query: &Query, sources: &Sources) -> Result<(), AnalysisError> {
     let is_windowed_table = |known: &NamedSource| {
         known.source.kind == SourceKind::Table && known.source.topic.key.window.is_some()
@@ -24,7 +24,7 @@ pub(super) fn check_query(query: &Query, sources: &Sources) -> Result<(), Analys
     check_formats_of_sources(query, sources)
 }
 
-/// Refuses what formats of sources cannot do.
+/// Rejects `JOIN` and `GROUP BY` on sources with the `KAFKA` value format.
 pub(super) fn check_formats_of_sources(query: &Query, sources: &Sources) -> Result<(), AnalysisError> {
     let kafka: Vec<&AliasedSource> = query
         .sources()
@@ -46,25 +46,25 @@ pub(super) fn check_formats_of_sources(query: &Query, sources: &Sources) -> Resu
     Err(AnalysisError::at(first.span, message))
 }
 
-/// Makes numbers of the texts that are compared with times of records and windows.
-fn with_moments(condition: &Expression) -> Result<Expression, AnalysisError> {
-    let is_moment = |side: &Expression| {
+/// Converts string literals that are compared with `ROWTIME` or a window bound to epoch milliseconds.
+fn with_epoch_millis(condition: &Expression) -> Result<Expression, AnalysisError> {
+    let is_time_column = |side: &Expression| {
         let ExpressionKind::Column { name, .. } = &side.kind else { return false };
         [ROWTIME, WINDOW_START, WINDOW_END].iter().any(|known| name.ends_with(known))
     };
     let number = |side: &mut Expression| -> Result<(), AnalysisError> {
         let ExpressionKind::String(text) = &side.kind else { return Ok(()) };
-        let moment = parse_time_text(text.trim(), &SqlType::Timestamp);
-        let moment = moment.map_err(|error| AnalysisError::at(side.span, error.to_string()))?;
-        side.kind = ExpressionKind::Bigint(if let Value::Timestamp(ms) = moment { ms } else { 0 });
+        let timestamp = parse_time_text(text.trim(), &SqlType::Timestamp);
+        let timestamp = timestamp.map_err(|error| AnalysisError::at(side.span, error.to_string()))?;
+        side.kind = ExpressionKind::Bigint(if let Value::Timestamp(ms) = timestamp { ms } else { 0 });
         Ok(())
     };
     condition.rewritten(&mut |part| {
         let mut part = part.clone();
         match &mut part.kind {
-            ExpressionKind::Comparison { left, right, .. } if is_moment(left) => number(right)?,
-            ExpressionKind::Comparison { left, right, .. } if is_moment(right) => number(left)?,
-            ExpressionKind::Between { operand, lower, upper } if is_moment(operand) => {
+            ExpressionKind::Comparison { left, right, .. } if is_time_column(left) => number(right)?,
+            ExpressionKind::Comparison { left, right, .. } if is_time_column(right) => number(left)?,
+            ExpressionKind::Between { operand, lower, upper } if is_time_column(operand) => {
                 number(lower)?;
                 number(upper)?;
             }
@@ -74,9 +74,9 @@ fn with_moments(condition: &Expression) -> Result<Expression, AnalysisError> {
     })
 }
 
-/// Keeps the rows for which a condition holds. `clause` is where it stands.
+/// Adds a filter step. `clause` names the clause in error messages.
 pub(super) fn filter(input: Node, condition: Expression, clause: &str) -> Result<Node, AnalysisError> {
-    let condition = with_moments(&condition)?;
+    let condition = with_epoch_millis(&condition)?;
     let values: Vec<Column> = input.schema.value().cloned().collect();
     let compiled = compile(&condition, &Scope::new(&values)).map_err(|error| AnalysisError {
         message: format!("Error in {clause} expression: {}", error.message),
@@ -95,13 +95,13 @@ pub(super) fn filter(input: Node, condition: Expression, clause: &str) -> Result
     Ok(Node { step: Step::Filter { input: Box::new(input), condition }, schema, kind, key_format })
 }
 
-/// Says whether an expression calls a table function.
+/// Returns whether an expression calls a table function.
 pub(crate) fn has_table_function(expression: &Expression) -> bool {
     let is_call = |part: &Expression| matches!(&part.kind, ExpressionKind::Call { function, .. } if functions::find_table(function).is_some());
     expression.visit(&mut |part| if is_call(part) { Err(()) } else { Ok(()) }).is_err()
 }
 
-/// Calls the table functions among what is selected, before the rest is made.
+/// Moves table function calls out of the projection into a preceding flat-map step.
 pub(super) fn table_functions(
     input: Node,
     selected: Vec<Selected>,
@@ -145,7 +145,7 @@ pub(super) fn table_functions(
     Ok((Node { step, schema: Schema { columns }, kind, key_format }, rewritten))
 }
 
-/// Checks what concerns groups.
+/// Rejects table functions and duplicate `GROUP BY` expressions in an aggregation.
 pub(super) fn check_grouped(
     query: &Query,
     selected: &[Selected],
@@ -165,7 +165,8 @@ pub(super) fn check_grouped(
     Ok(())
 }
 
-/// Returns the groups that are not selected.
+/// Returns the `GROUP BY` expressions that are missing from the projection. Fails if the query has no `GROUP
+/// BY`.
 pub(super) fn missing_groups(
     query: &Query,
     sources: &Sources,

@@ -1,4 +1,4 @@
-//! `CREATE STREAM` and `CREATE TABLE` with columns: a source whose records others write, or `INSERT`.
+//! Analyzes `CREATE STREAM` and `CREATE TABLE` with a column list, which declare a source over a topic.
 
 use std::collections::BTreeSet;
 
@@ -10,10 +10,10 @@ use crate::expressions::AnalysisError;
 use crate::formats::debezium;
 use crate::schema::{Column, Namespace, Schema, SqlType, StructField};
 
-/// Checks a definition and returns what it defines.
+/// Validates a definition and returns the stream or table.
 ///
 /// # Errors
-/// [`AnalysisError`] in the words of ksqlDB.
+/// [`AnalysisError`] with ksqlDB's message.
 pub(crate) fn define(
     statement: &CreateSource,
     catalog: &Catalog,
@@ -42,7 +42,7 @@ pub(crate) fn define(
              'ksql.persistence.default.format.value' config.",
         )
     })?;
-    // Change events have keys in the same format.
+    // Change events use the same format for keys and values.
     let usual_key = if *value.name == *debezium::NAME { debezium::NAME } else { &defaults.key_format };
     let key = key_format(key.unwrap_or_else(|| FormatInfo::new(usual_key)), &schema, window);
     let value = with.value_format(value, &schema, defaults.wraps_single)?;
@@ -59,7 +59,8 @@ pub(crate) fn define(
     })
 }
 
-/// Refuses a name that is taken, unless the statement says what to do then.
+/// Rejects an existing name unless the statement has `OR REPLACE` or `IF NOT EXISTS`. Read-only sources
+/// cannot be replaced.
 fn check_replaced(statement: &CreateSource, catalog: &Catalog) -> Result<(), AnalysisError> {
     let kind = kind_name(statement.kind);
     let (name, existing) = (&statement.name, catalog.source(&statement.name));
@@ -86,7 +87,7 @@ pub(super) fn kind_name(kind: SourceKind) -> &'static str {
     }
 }
 
-/// Returns the type of all headers together.
+/// Returns the type of a `HEADERS` column.
 fn headers_type() -> SqlType {
     let field = |name: &str, kind| StructField { name: name.into(), kind };
     SqlType::Array(Box::new(SqlType::Struct(vec![

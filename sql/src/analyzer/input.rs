@@ -1,4 +1,5 @@
-//! Everything of a query before `SELECT`: its sources, `WHERE` and `PARTITION BY`, and which keys must be selected then.
+//! Plans the part of a query before the projection: its sources, joins, `WHERE` and `PARTITION BY`. Also
+//! determines the key columns that the projection must include.
 
 use std::sync::Arc;
 
@@ -12,22 +13,22 @@ use crate::ast::{Expression, ExpressionKind, Query, SelectItem, SourceKind};
 use crate::expressions::AnalysisError;
 use crate::plan::Node;
 
-/// What has to be selected, so that the result has a key.
+/// The expressions that a persistent query must select so that its result has a key.
 #[derive(Default)]
 pub(super) struct RequiredKeys {
     keys: Vec<Expression>,
     what: &'static str,
-    /// One of them is enough.
+    /// Whether selecting any one of the keys is enough.
     any: bool,
     is_synthetic: bool,
-    /// The first source of a join by a foreign key.
+    /// The left table of a foreign-key join.
     foreign: Option<NamedSource>,
-    /// Expressions that became columns of the key.
+    /// The `PARTITION BY` expressions and the key columns that they became.
     columns: Vec<(Expression, Arc<str>)>,
 }
 
 impl RequiredKeys {
-    /// Puts columns of the key in the places of the expressions that made them.
+    /// Replaces selected `PARTITION BY` expressions with their key columns.
     fn in_places(&self, selected: Vec<Selected>) -> Vec<Selected> {
         let in_place =
             |selected: Selected| match self.columns.iter().find(|(made, _)| *made == selected.expression) {
@@ -40,7 +41,7 @@ impl RequiredKeys {
         selected.into_iter().map(in_place).collect()
     }
 
-    /// Makes sure that they are selected.
+    /// Checks that the projection includes the required keys.
     pub(super) fn check(
         &self,
         sink: &str,
@@ -76,7 +77,7 @@ impl RequiredKeys {
     }
 }
 
-/// What is read for a query and what is selected of it: persistent queries and others have this in common.
+/// The input plan and the resolved projection of a query. Shared by persistent and transient queries.
 pub(super) struct Input {
     pub(super) node: Node,
     pub(super) keys: RequiredKeys,
@@ -86,7 +87,7 @@ pub(super) struct Input {
 }
 
 impl Input {
-    /// Plans everything up to `SELECT`, and finds out what that means.
+    /// Plans the input and resolves the projection against it.
     pub(super) fn new(query: &Query, sources: &Sources) -> Result<Self, AnalysisError> {
         let selection = Selection::new(&query.select, sources)?;
         let (node, keys) = input(query, sources, &selection)?;
@@ -100,7 +101,7 @@ impl Input {
     }
 }
 
-/// Plans everything before `SELECT`.
+/// Plans the steps before the projection.
 fn input(
     query: &Query,
     sources: &Sources,
@@ -159,7 +160,7 @@ fn input(
     Ok((node, required))
 }
 
-/// Gives rows the key of `PARTITION BY`.
+/// Plans `PARTITION BY`.
 fn partitioned(node: Node, query: &Query, sources: &Sources) -> Result<(Node, RequiredKeys), AnalysisError> {
     let keys = query.partition_by.iter().map(|key| sources.qualified(key)).collect::<Result<Vec<_>, _>>()?;
     for key in &keys {

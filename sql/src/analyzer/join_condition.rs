@@ -1,4 +1,4 @@
-//! What two sources are joined on, and whether they can be.
+//! Resolves the `ON` condition of a join, and checks that the join is supported.
 
 use std::sync::Arc;
 
@@ -13,18 +13,18 @@ use crate::catalog::WindowType;
 use crate::expressions::AnalysisError;
 use crate::plan::Node;
 
-/// `ON left = right`, each with the source that it is about.
+/// `ON left = right`, with the source that each side refers to.
 pub(super) struct Condition {
     pub(super) left: Expression,
     pub(super) right: Expression,
     left_source: Arc<str>,
     right_source: Arc<str>,
-    /// As it was written.
+    /// Both sides as written, for error messages.
     texts: (String, String),
 }
 
 impl Condition {
-    /// Reads what follows ON.
+    /// Resolves the `ON` clause of a join.
     pub(super) fn new(join: &JoinedSource, sources: &Sources) -> Result<Self, AnalysisError> {
         let on = sources.qualified(&join.on)?;
         let failed = |message: String| AnalysisError::at(on.span, message);
@@ -71,7 +71,7 @@ impl Condition {
         Ok(Self { left: (**left).clone(), right: (**right).clone(), left_source, right_source, texts })
     }
 
-    /// Puts the side of the new source to the right.
+    /// Swaps the sides if necessary, so that the right side refers to the newly joined source.
     pub(super) fn towards(self, joined: &Joined, new: &Arc<str>) -> Result<Self, AnalysisError> {
         let turned = if self.right_source == *new {
             self
@@ -93,7 +93,7 @@ impl Condition {
         )))
     }
 
-    /// Refuses what cannot be joined; says whether the left side names a key of the right one.
+    /// Rejects unsupported joins. Returns whether this is a foreign-key join.
     pub(super) fn check(
         &self,
         joined: &Joined,
@@ -189,13 +189,13 @@ impl Condition {
     }
 }
 
-/// Says whether one side of a condition is the key of its source.
+/// Returns whether one side of a condition is the key of its source.
 fn is_key(side: &Expression, source: &str, sources: &Sources) -> bool {
     let schema = sources.find(source).map(|known| &known.source.schema);
     schema.is_some_and(|schema| !is_other_key(schema, &[unqualified(side)]))
 }
 
-/// Names the columns of a condition as the rows that were joined so far have them.
+/// Rewrites column references to their names in the rows joined so far.
 fn sources_column(side: &Expression, joined: &Joined, sources: &Sources) -> Expression {
     if joined.is_first() { unqualified(side) } else { sources.plain(side) }
 }
@@ -204,7 +204,7 @@ fn is_equality(expression: &Expression) -> bool {
     matches!(expression.kind, ExpressionKind::Comparison { operator: ComparisonOperator::Equal, .. })
 }
 
-/// Sources with windows are joined with such only.
+/// Rejects a join of a windowed with a non-windowed source, or of session windows with time windows.
 fn check_windows(sources: &Sources, left: &str, right: &str) -> Result<(), AnalysisError> {
     let window = |alias: &str| sources.find(alias)?.source.topic.key.window.map(|window| window.kind);
     let name = |window: Option<WindowType>| match window {
@@ -234,7 +234,7 @@ fn check_windows(sources: &Sources, left: &str, right: &str) -> Result<(), Analy
     Ok(())
 }
 
-/// Leaves the sources of columns out.
+/// Removes the source qualifiers from column references.
 fn unqualified(expression: &Expression) -> Expression {
     let plain = |part: &Expression| -> Result<Option<Expression>, AnalysisError> {
         let ExpressionKind::Column { name, .. } = &part.kind else { return Ok(None) };

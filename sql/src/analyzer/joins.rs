@@ -1,4 +1,4 @@
-//! How the sources of a query come together: one join after the other, each of all before with one more.
+//! Plans the joins of a query as a left-deep tree: each join combines the result so far with one more source.
 
 use std::sync::Arc;
 
@@ -13,20 +13,20 @@ use crate::expressions::AnalysisError;
 use crate::plan::{Join, JoinMethod, Node, Step};
 use crate::schema::{Column, Schema};
 
-/// All that was joined so far.
+/// The result of the joins planned so far.
 pub(super) struct Joined {
     pub(super) node: Node,
     pub(super) aliases: Vec<Arc<str>>,
-    /// Expressions that are equal to the key, and of those the columns, each with its source.
+    /// The qualified expressions that are equal to the key. `keys` holds those that are plain columns.
     equal: Vec<Expression>,
     pub(super) keys: Vec<Expression>,
-    /// Whether the key belongs to no source.
+    /// Whether the key is not a column of any source.
     pub(super) is_synthetic: bool,
-    /// Whether the key is that of the first source, and another column was joined on.
+    /// Whether this is a foreign-key join, whose result has the key of the first source.
     pub(super) is_foreign: bool,
 }
 
-/// Reads a source of a query.
+/// Returns the plan node that reads a source.
 pub(super) fn source(known: &NamedSource) -> Node {
     let key_format = known.source.internal_key_format();
     Node {
@@ -38,7 +38,7 @@ pub(super) fn source(known: &NamedSource) -> Node {
 }
 
 impl Joined {
-    /// Begins with the first source.
+    /// Starts with the first source.
     pub(super) fn new(known: &NamedSource) -> Self {
         Self {
             node: source(known),
@@ -50,7 +50,7 @@ impl Joined {
         }
     }
 
-    /// Says whether there is one source only.
+    /// Returns whether no join has been planned yet.
     pub(super) fn is_first(&self) -> bool {
         self.aliases.len() == 1
     }
@@ -88,18 +88,19 @@ impl Joined {
         Ok(Self { node, aliases, equal, keys, is_synthetic, is_foreign: false })
     }
 
-    /// Gives what was joined so far the key that a condition compares.
+    /// Rekeys the result so far by the join expression `on`, if necessary.
     fn prepared(&self, on: &Expression, sources: &Sources) -> Result<Node, AnalysisError> {
         let node = self.node.clone();
         let node = if self.is_first() { prefixed(node, &self.aliases[0])? } else { node };
         if self.equal.contains(on) { Ok(node) } else { partitioned(node, sources.plain(on)) }
     }
 
-    /// Returns what is equal to the key of the next join, and which columns of it are.
+    /// Returns the expressions that equal the key after the next join, and those of them that are plain
+    /// columns.
     fn equal_to(&self, condition: &Condition) -> (Vec<Expression>, Vec<Expression>) {
         let both = [&condition.left, &condition.right];
-        let goes_on = both.iter().any(|side| self.equal.contains(side));
-        let mut equal = if goes_on { self.equal.clone() } else { Vec::new() };
+        let keeps_key = both.iter().any(|side| self.equal.contains(side));
+        let mut equal = if keeps_key { self.equal.clone() } else { Vec::new() };
         equal.extend(both.into_iter().cloned());
         let mut keys: Vec<Expression> = Vec::new();
         for key in self.keys.iter().chain(both) {
@@ -122,7 +123,7 @@ impl Joined {
         let keys: Vec<Expression> =
             sources.list[0].source.schema.key().map(|key| qualified(first, &key.name)).collect();
         let (left, right) = (prefixed(self.node, first)?, prefixed(source(known), &known.alias)?);
-        let right = if known.source.has_described_keys() {
+        let right = if known.source.has_schema_in_keys() {
             partitioned(right, sources.plain(&condition.right))?
         } else {
             right
@@ -143,13 +144,14 @@ impl Joined {
     }
 }
 
-/// Partitions one side of a join by a key. A source with described keys is repartitioned even if it has that key.
+/// Partitions one side of a join by a key. A source whose keys embed a schema is repartitioned even if it has
+/// that key.
 fn partitioned(node: Node, key: Expression) -> Result<Node, AnalysisError> {
-    let is_described = matches!(node.sources()[..], [only] if only.has_described_keys());
-    if is_described { force_rekey(node, vec![key]) } else { rekey(node, vec![key]) }
+    let has_schema = matches!(node.sources()[..], [only] if only.has_schema_in_keys());
+    if has_schema { force_rekey(node, vec![key]) } else { rekey(node, vec![key]) }
 }
 
-/// Refuses conditions that compare something else than two sources.
+/// Rejects join conditions that are not an equality between two sources.
 pub(super) fn check_conditions(joins: &[JoinedSource], sources: &Sources) -> Result<(), AnalysisError> {
     joins.iter().try_for_each(|join| {
         Condition::new(join, sources).map(drop).map_err(|error| error.or_at(join.on.span))
@@ -162,7 +164,7 @@ fn qualified(alias: &Arc<str>, name: &Arc<str>) -> Expression {
     column
 }
 
-/// Puts the alias of a source before the names of its columns.
+/// Prefixes the column names of a source with its alias.
 fn prefixed(node: Node, alias: &str) -> Result<Node, AnalysisError> {
     let rename = |column: &Column| Column { name: joined_name(alias, &column.name), ..column.clone() };
     let keys = node.schema.key().map(rename).collect();
@@ -172,7 +174,7 @@ fn prefixed(node: Node, alias: &str) -> Result<Node, AnalysisError> {
     select(node, keys, values)
 }
 
-/// Keys must have the same bytes on both sides: one side is written anew if they have not.
+/// Both sides must serialize keys identically, so one side is repartitioned if the key formats differ.
 fn in_one_format(left: Node, right: Node) -> Result<(Node, Node), AnalysisError> {
     let same = |node: &Node| {
         let KeyFormat { info, wrapping, window } = &node.key_format;

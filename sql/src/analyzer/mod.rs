@@ -1,15 +1,16 @@
-//! Finds out what a statement means: the only reader of the catalog. Errors have the words of ksqlDB.
+//! Semantic analysis: resolves statements against the catalog and builds logical plans. Error messages follow
+//! ksqlDB's.
 //!
 //! ```text
-//! query         all of a query: what is read, what SELECT makes of it, what is written
-//! input         everything before SELECT           sink         what is written
-//! sources       what the names of a query mean     joins        how its sources come together
-//! clauses       WHERE and the like                 projection   what SELECT makes of rows
-//! aggregation   GROUP BY and what belongs to it    rekey        keys of PARTITION BY, joins and groups
-//! properties    WITH (..)                          definition   CREATE STREAM and CREATE TABLE with columns
-//! transient     queries whose rows go to whoever asks
-//! upgrade       what ALTER and CREATE OR REPLACE may change
-//! admission     checks of new statements that stored ones skip
+//! query           persistent queries                  transient    pull and push queries
+//! input           the steps before the projection     sources      name resolution
+//! joins           the join tree                       projection   SELECT
+//! join_condition  ON                                  aliases      generated column names
+//! clauses         filters and table functions         aggregation  GROUP BY and HAVING
+//! rekey           key changes                         sink         the output stream or table
+//! properties      WITH (..)                           definition   CREATE with a column list
+//! upgrade         the changes that ALTER and CREATE OR REPLACE may make
+//! admission       checks of new statements that stored ones skip
 //! ```
 
 mod admission;
@@ -35,5 +36,5 @@ pub(crate) use clauses::has_table_function;
 pub(crate) use definition::define;
 pub(crate) use properties::{PROPERTIES, PROPERTIES_OF_DEFINITIONS};
 pub(crate) use query::{Defaults, PersistentQuery, REBUILD, Target, persistent_query};
-pub(crate) use transient::{KeyPart, SelectedColumn, TransientQuery, kept_source, transient_query};
+pub(crate) use transient::{KeyPart, SelectedColumn, TransientQuery, materialized_source, transient_query};
 pub(crate) use upgrade::{altered, check_query_upgrade, check_source_upgrade};

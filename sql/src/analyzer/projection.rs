@@ -1,4 +1,4 @@
-//! `SELECT`: what it makes of rows, and whether the key is among it.
+//! Resolves and plans the `SELECT` list, and reports key columns that are missing from it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,26 +11,26 @@ use crate::expressions::{AnalysisError, Scope, compile};
 use crate::plan::{Node, Step};
 use crate::schema::{Column, Schema, SqlType};
 
-/// A column that was selected: its name, and the expression over the rows that it is selected from.
+/// A projected column: its name, and its expression over the input rows.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Selected {
     pub(super) name: Arc<str>,
     pub(super) expression: Expression,
 }
 
-/// What was selected as it was written, each column with its source.
+/// The `SELECT` list as written, with column references qualified by their sources.
 pub(super) struct Selection {
     pub(super) items: Vec<SelectItem>,
 }
 
-/// Makes a reference to a column of the rows.
+/// Returns an unqualified column reference.
 pub(super) fn column(name: &Arc<str>) -> Expression {
     let kind = ExpressionKind::Column { source: None, name: Arc::clone(name) };
     Expression { kind, span: Span::default() }
 }
 
 impl Selection {
-    /// Gives names to what has none.
+    /// Qualifies the items and generates missing aliases.
     pub(super) fn new(items: &[SelectItem], sources: &Sources) -> Result<Self, AnalysisError> {
         let mut aliases = Aliases::new(sources.list.iter().map(|known| &known.source.schema));
         let mut named = Vec::with_capacity(items.len());
@@ -57,7 +57,7 @@ impl Selection {
         Ok(Self { items: named })
     }
 
-    /// Says whether an expression is selected: by itself, or by a `*` that has it.
+    /// Returns whether an expression is selected, explicitly or through a `*`.
     pub(super) fn contains(&self, expression: &Expression) -> bool {
         self.items.iter().any(|item| match (item, &expression.kind) {
             (SelectItem::All { source: None, .. }, _) => true,
@@ -68,7 +68,7 @@ impl Selection {
         })
     }
 
-    /// Returns the columns that a node's rows are to have.
+    /// Returns the projected columns, with `*` expanded against `input`.
     pub(super) fn resolved(&self, input: &Node, sources: &Sources) -> Result<Vec<Selected>, AnalysisError> {
         let mut selected = Vec::new();
         for item in &self.items {
@@ -97,7 +97,7 @@ fn star(input: &Node, sources: &Sources, source: Option<&str>) -> Vec<Arc<str>> 
         return starred(&input.schema);
     }
     if source.is_none() && matches!(input.step, Step::SelectKey { .. }) {
-        // Behind PARTITION BY, all columns are there, those of the records included.
+        // After PARTITION BY, `*` expands to all columns, including pseudo columns.
         return input.schema.value().map(|column| Arc::clone(&column.name)).collect();
     }
     let mut names = Vec::new();
@@ -106,7 +106,7 @@ fn star(input: &Node, sources: &Sources, source: Option<&str>) -> Vec<Arc<str>> 
             starred(&known.schema).iter().map(|name| super::sources::joined_name(&known.alias, name)),
         );
     }
-    // A key that no source has comes first.
+    // A synthetic join key comes first.
     let synthetic = input.schema.key().filter(|key| source.is_none() && !names.contains(&key.name));
     let synthetic: Vec<Arc<str>> = synthetic.map(|key| Arc::clone(&key.name)).collect();
     [synthetic, names].concat()
@@ -126,7 +126,7 @@ fn fields(base: &Expression, schema: &Schema) -> Result<Vec<Selected>, AnalysisE
     Ok(fields.iter().map(field).collect())
 }
 
-/// Returns the type of an expression over the value of a schema.
+/// Returns the type of an expression over the value columns of a schema.
 pub(super) fn type_of(expression: &Expression, schema: &Schema) -> Result<SqlType, AnalysisError> {
     let values: Vec<Column> = schema.value().cloned().collect();
     type_in(expression, &Scope::new(&values))
@@ -138,7 +138,8 @@ fn type_in(expression: &Expression, scope: &Scope<'_>) -> Result<SqlType, Analys
     kind.ok_or_else(|| AnalysisError::at(expression.span, message))
 }
 
-/// Ends a query without aggregates: the columns of the key stay in the key, under the names that they were given.
+/// Plans the final projection of a query without aggregates. Key columns stay in the key, under their
+/// aliases.
 pub(super) fn project(input: Node, selected: Vec<Selected>) -> Result<Node, AnalysisError> {
     let key_of = |selected: &Selected| match &selected.expression.kind {
         ExpressionKind::Column { name, .. } => input.schema.key().find(|key| key.name == *name),
@@ -178,7 +179,7 @@ pub(super) fn project(input: Node, selected: Vec<Selected>) -> Result<Node, Anal
     select(input, keys, values)
 }
 
-/// Adds a step that makes values; keys have new names only.
+/// Adds a projection step. It computes the value columns, and can only rename the key columns.
 pub(super) fn select(input: Node, keys: Vec<Column>, values: Vec<Selected>) -> Result<Node, AnalysisError> {
     let known: Vec<Column> = input.schema.value().cloned().collect();
     let scope = Scope::new(&known);
@@ -186,7 +187,8 @@ pub(super) fn select(input: Node, keys: Vec<Column>, values: Vec<Selected>) -> R
         Ok(Column::value(Arc::clone(&selected.name), type_in(&selected.expression, &scope)?))
     };
     let columns = values.iter().map(typed).collect::<Result<Vec<Column>, AnalysisError>>()?;
-    // A change event tells a row without values from a deleted one, so a link table needs no value column.
+    // A change event distinguishes a row without values from a deleted row, so a link table needs no value
+    // column.
     if columns.is_empty() && !input.sources().iter().all(|source| source.has_change_events()) {
         return Err(AnalysisError::new("The projection contains no value columns."));
     }
@@ -196,7 +198,7 @@ pub(super) fn select(input: Node, keys: Vec<Column>, values: Vec<Selected>) -> R
     Ok(Node { step: Step::Select { input: Box::new(input), values }, schema, kind, key_format })
 }
 
-/// Refuses names that are not for columns of a user, and names that are given twice.
+/// Rejects reserved and duplicate column names.
 pub(super) fn check_names(selection: &Selection, schema: &Schema) -> Result<(), AnalysisError> {
     for item in &selection.items {
         let SelectItem::Expression { expression, alias: Some(alias) } = item else { continue };
@@ -238,7 +240,7 @@ pub(super) fn check_names(selection: &Selection, schema: &Schema) -> Result<(), 
     Err(AnalysisError::at(span, format!("{what}: {}", names.join(", "))))
 }
 
-/// Lists texts: `a, b and c`.
+/// Formats a list as `a, b and c`.
 pub(super) fn joined_with_and(texts: &[String]) -> String {
     joined_with(texts, "and")
 }
@@ -251,7 +253,7 @@ fn joined_with(texts: &[String], word: &str) -> String {
     }
 }
 
-/// Says that the key is not selected.
+/// Returns the error for key expressions that are missing from the projection.
 pub(super) fn missing_key(sink: &str, what: &str, keys: &[Expression], needs_all: bool) -> AnalysisError {
     let texts: Vec<String> = keys.iter().map(ToString::to_string).collect();
     let plural = |count: bool| if count { "s" } else { "" };
@@ -266,7 +268,7 @@ pub(super) fn missing_key(sink: &str, what: &str, keys: &[Expression], needs_all
     ))
 }
 
-/// Says that the key is one that the join was given, and is not selected.
+/// Returns the error for a synthetic join key that is missing from the projection.
 pub(super) fn missing_synthetic_key(sink: &str, key: &Expression) -> AnalysisError {
     AnalysisError::new(format!(
         "Key missing from projection (ie, SELECT). See https://cnfl.io/2LV7ouS.\nThe query used to build `{sink}` must include the join \

@@ -1,4 +1,5 @@
-//! `WITH (..)`: how a stream or table lies in its topic.
+//! Parses and validates the `WITH (..)` clause: the topic, formats, timestamp column and windows of a stream
+//! or table.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,57 +12,57 @@ use crate::formats;
 use crate::formats::debezium::{self, ColumnTypes};
 use crate::schema::{Column, Schema};
 
-/// What `WITH` may have: names, and what they say.
+/// The names of the `WITH` properties, with their descriptions for the SQL reference.
 pub(crate) const PROPERTIES: &[(&str, &str)] = &[
-    ("KAFKA_TOPIC", "the topic; default for `AS SELECT`: the name of the stream or table"),
-    ("PARTITIONS", "of a topic that is made; default for `AS SELECT`: as many as what is read has"),
+    ("KAFKA_TOPIC", "the backing topic; default for `AS SELECT`: the name of the stream or table"),
+    ("PARTITIONS", "the partition count of a new topic; default for `AS SELECT`: that of the source"),
     (
         "REPLICAS",
         "the replication factor of a new topic; default: that of the first source, or else the broker's",
     ),
-    ("RETENTION_MS", "how long a topic that is made keeps records; default: the broker's"),
+    ("RETENTION_MS", "the retention of a new topic, in milliseconds; default: the broker's"),
     (
         "CLEANUP_POLICY",
-        "of a topic that is made: `delete`, `compact` or `compact,delete`; default for tables: `compact`, with windows `compact,delete`",
+        "the cleanup policy of a new topic: `delete`, `compact` or `compact,delete`; default: `compact` for tables, `compact,delete` for windowed tables",
     ),
-    ("FORMAT", "the format of keys and values"),
-    ("KEY_FORMAT", "the format of keys; default: that of what is read, or `KAFKA`"),
-    ("VALUE_FORMAT", "the format of values; default for `AS SELECT`: that of what is read"),
+    ("FORMAT", "sets both the key format and the value format"),
+    ("KEY_FORMAT", "the key format; default: that of the source, or `KAFKA`"),
+    ("VALUE_FORMAT", "the value format; default for `AS SELECT`: that of the source"),
     (
         "KEY_DELIMITER",
-        "what is between the columns of a `DELIMITED` key: a character, `TAB` or `SPACE`; default: a comma",
+        "the column delimiter of a `DELIMITED` key: a character, `TAB` or `SPACE`; default: a comma",
     ),
-    ("VALUE_DELIMITER", "the same for values"),
-    ("WRAP_SINGLE_VALUE", "`false`: a value of one column is written alone, without an object around it"),
-    ("TIMESTAMP", "the column that says when something happened: `ROWTIME` has it then"),
-    ("TIMESTAMP_FORMAT", "how that column is written if it is a text: `yyyy-MM-dd HH:mm:ss`"),
+    ("VALUE_DELIMITER", "like `KEY_DELIMITER`, for values"),
+    ("WRAP_SINGLE_VALUE", "if `false`, a single value column is serialized without an enclosing object"),
+    ("TIMESTAMP", "the column that holds the event time, which becomes `ROWTIME`"),
+    ("TIMESTAMP_FORMAT", "the pattern of a `STRING` timestamp column, such as `yyyy-MM-dd HH:mm:ss`"),
     (
         "COLUMN_TYPES",
-        "for `DEBEZIUM_JSON`, the columns that a sink connector creates as `JSON`, `UUID` or `TIMESTAMPTZ`: `details JSON, id UUID`; default: inferred, or that of the column that is selected",
+        "for `DEBEZIUM_JSON`, the columns that a sink connector creates as `JSON`, `UUID` or `TIMESTAMPTZ`: `details JSON, id UUID`; default: inferred, or the type of the selected column",
     ),
-    ("KEY_PROTOBUF_NULLABLE_REPRESENTATION", "how fields of keys can be null: `OPTIONAL` or `WRAPPER`"),
-    ("VALUE_PROTOBUF_NULLABLE_REPRESENTATION", "the same for values"),
+    ("KEY_PROTOBUF_NULLABLE_REPRESENTATION", "how Protobuf key fields represent null: `OPTIONAL` or `WRAPPER`"),
+    ("VALUE_PROTOBUF_NULLABLE_REPRESENTATION", "how Protobuf value fields represent null: `OPTIONAL` or `WRAPPER`"),
     ("KEY_SCHEMA_FULL_NAME", REFUSED),
     ("VALUE_SCHEMA_FULL_NAME", REFUSED),
     ("VALUE_AVRO_SCHEMA_FULL_NAME", REFUSED),
     ("KEY_SCHEMA_ID", IGNORED),
     ("VALUE_SCHEMA_ID", IGNORED),
 ];
-/// What it has only in definitions, which list their columns.
+/// The properties that only statements with a column list accept.
 pub(crate) const PROPERTIES_OF_DEFINITIONS: &[(&str, &str)] = &[
-    ("WINDOW_TYPE", "the windows that keys name: `TUMBLING`, `HOPPING` or `SESSION`"),
-    ("WINDOW_SIZE", "their size, such as `10 SECONDS`; sessions have none"),
+    ("WINDOW_TYPE", "the window type of windowed keys: `TUMBLING`, `HOPPING` or `SESSION`"),
+    ("WINDOW_SIZE", "the window size, such as `10 SECONDS`; not allowed for session windows"),
     ("SOURCED_BY_CONNECTOR", "has no effect"),
 ];
-const REFUSED: &str = "refused: there is no schema registry";
-const IGNORED: &str = "has no effect: there is no schema registry";
+const REFUSED: &str = "rejected, because Schema Registry is not supported";
+const IGNORED: &str = "ignored, because Schema Registry is not supported";
 
-/// The properties of a statement, as texts, and where they stand.
+/// The properties of a statement as strings, with their spans.
 #[derive(Debug, Default)]
 pub(super) struct With(BTreeMap<String, (String, Span)>);
 
 impl With {
-    /// Reads the properties of a statement; those of a definition have windows, too.
+    /// Parses the properties of a statement. `is_definition` also allows `PROPERTIES_OF_DEFINITIONS`.
     pub(super) fn new(properties: &Properties, is_definition: bool) -> Result<Self, AnalysisError> {
         let of_definitions = PROPERTIES_OF_DEFINITIONS.iter().filter(|_| is_definition);
         let known: Vec<&str> = PROPERTIES.iter().chain(of_definitions).map(|(name, _)| *name).collect();
@@ -101,7 +102,7 @@ impl With {
         self.0.get(key).map(|(text, _)| text.as_str())
     }
 
-    /// Returns where a property stands; nowhere if the statement does not have it.
+    /// Returns the span of a property, or an empty span if it is not set.
     pub(super) fn span(&self, key: &str) -> Span {
         self.0.get(key).map(|(_, span)| *span).unwrap_or_default()
     }
@@ -111,12 +112,12 @@ impl With {
         if self.get("FORMAT").is_some() { "FORMAT".to_owned() } else { format!("{side}_FORMAT") }
     }
 
-    /// Says what is wrong with the format of keys or values.
+    /// Returns an error that points at the key or value format property.
     pub(super) fn wrong_format(&self, side: &str, message: impl Into<String>) -> AnalysisError {
         AnalysisError::at(self.span(&self.format_key(side)), message)
     }
 
-    /// Returns the format of keys or values (`side` is `KEY` or `VALUE`), in the place of the one that would be inherited.
+    /// Returns the key or value format (`side` is `KEY` or `VALUE`), falling back to `inherited`.
     pub(super) fn format(
         &self,
         side: &str,
@@ -145,7 +146,7 @@ impl With {
         Ok(Some(FormatInfo { name: name.into(), properties }))
     }
 
-    /// Returns how fields of Protobuf are to be null.
+    /// Returns how Protobuf fields represent null.
     fn nullable_representation(&self, side: &str, format: &str) -> Result<Option<String>, AnalysisError> {
         let key = format!("{side}_PROTOBUF_NULLABLE_REPRESENTATION");
         let Some(text) = self.get(&key) else { return Ok(None) };
@@ -163,7 +164,7 @@ impl With {
         Ok(Some(representation))
     }
 
-    /// Returns how values of this schema are written in a format.
+    /// Returns the value format, including whether a single column is wrapped.
     pub(super) fn value_format(
         &self,
         info: FormatInfo,
@@ -194,7 +195,7 @@ impl With {
         Ok(ValueFormat { info, wrapping })
     }
 
-    /// Returns the column that says when something happened.
+    /// Returns the event time column.
     pub(super) fn timestamp(&self, schema: &Schema) -> Result<Option<TimestampColumn>, AnalysisError> {
         let Some(text) = self.get("TIMESTAMP").filter(|name| !name.is_empty()) else { return Ok(None) };
         let name = column_name(text);
@@ -222,7 +223,7 @@ impl With {
             AnalysisError::at(self.span("COLUMN_TYPES"), format!("Invalid COLUMN_TYPES: {reason}."))
         };
         if *value.info.name != *debezium::NAME {
-            return Err(invalid(format!("only the format {} writes types", debezium::NAME)));
+            return Err(invalid(format!("it requires the {} format", debezium::NAME)));
         }
         let types = debezium::read_column_types(text).map_err(|error| invalid(error.to_string()))?;
         match types.iter().find(|(name, logical)| {
@@ -235,7 +236,7 @@ impl With {
         }
     }
 
-    /// Returns the windows that keys name.
+    /// Returns the window type and size of windowed keys.
     pub(super) fn window(&self) -> Result<Option<WindowInfo>, AnalysisError> {
         let size = self.get("WINDOW_SIZE").map(duration).transpose();
         let size = size.map_err(|error| error.or_at(self.span("WINDOW_SIZE")))?;
@@ -281,14 +282,14 @@ fn check_delimiter(key: &str, delimiter: &str) -> Result<(), AnalysisError> {
     )))
 }
 
-/// A name in a text: in upper case, unless it is quoted.
+/// Normalizes a column name given as a string: converts it to upper case unless it is quoted.
 fn column_name(text: &str) -> String {
     let text = text.trim();
     let quoted = ['`', '"'].iter().find_map(|quote| text.strip_prefix(*quote)?.strip_suffix(*quote));
     quoted.map_or_else(|| text.to_ascii_uppercase(), str::to_owned)
 }
 
-/// Reads `10 SECONDS`.
+/// Parses a duration such as `10 SECONDS`.
 fn duration(text: &str) -> Result<Duration, AnalysisError> {
     let read = || {
         let (number, unit) = text.trim().split_once(' ')?;
@@ -310,12 +311,12 @@ fn duration(text: &str) -> Result<Duration, AnalysisError> {
     })
 }
 
-/// Returns how the key of a schema is written in a format.
+/// Returns the key format of a schema, including its wrapping and window.
 pub(super) fn key_format(info: FormatInfo, schema: &Schema, window: Option<WindowInfo>) -> KeyFormat {
     KeyFormat { wrapping: key_wrapping(&info.name, schema.key().count()), info, window }
 }
 
-/// Makes sure that the formats of a topic have place for its columns. `with` is what names the formats.
+/// Checks that the key and value formats support the columns. `with` provides the spans for errors.
 pub(super) fn check_formats(
     schema: &Schema,
     key: &KeyFormat,

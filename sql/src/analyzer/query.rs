@@ -1,4 +1,4 @@
-//! A query whose result is a stream or table: from its sources to what is written.
+//! Plans persistent queries: `CREATE .. AS SELECT` and `INSERT INTO .. SELECT`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,14 +16,15 @@ use crate::expressions::AnalysisError;
 use crate::plan::Node;
 use crate::schema::Schema;
 
-/// Has `CREATE OR REPLACE` rebuild what it cannot replace in place. A property of statements, as `auto.offset.reset` is one.
+/// Lets `CREATE OR REPLACE` rebuild a query that it cannot replace in place. It is set per statement, like
+/// `auto.offset.reset`.
 pub(crate) const REBUILD: &str = "tidemill.replace.rebuild";
 
-/// What is said of clauses that stand alone.
+/// Errors for a clause that requires another one.
 pub(super) const WINDOW_WITHOUT_GROUPS: &str = "WINDOW clause requires a GROUP BY clause.";
 pub(super) const FINAL_WITHOUT_WINDOW: &str = "EMIT FINAL is only supported for windowed aggregations.";
 
-/// What holds where a statement says nothing.
+/// The defaults for settings that a statement omits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Defaults {
     /// `ksql.persistence.default.format.key`
@@ -41,7 +42,7 @@ pub(crate) struct Defaults {
 }
 
 impl Defaults {
-    /// Reads ksqlDB's properties.
+    /// Reads the defaults from ksqlDB properties.
     pub(crate) fn of(properties: &BTreeMap<String, String>) -> Self {
         let text = |key: &str| properties.get(key).cloned().filter(|value| !value.is_empty());
         let usual = Self::default();
@@ -76,18 +77,18 @@ impl Default for Defaults {
     }
 }
 
-/// Where the result of a query goes.
+/// The stream or table that a query writes to.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Target<'a> {
     pub(crate) name: &'a Arc<str>,
-    /// Where the name stands.
+    /// The span of the name.
     pub(crate) span: Span,
-    /// What `CREATE .. AS` says that it makes; nothing for `INSERT INTO`, whose target exists.
+    /// The kind that `CREATE .. AS` declares. `None` for `INSERT INTO`, whose target exists.
     pub(crate) created: Option<SourceKind>,
     pub(crate) properties: &'a Properties,
 }
 
-/// A query that runs until somebody ends it.
+/// A planned persistent query.
 #[derive(Debug, Clone)]
 pub(crate) struct PersistentQuery {
     pub(crate) plan: Node,
@@ -95,14 +96,14 @@ pub(crate) struct PersistentQuery {
     pub(crate) sink: Source,
     /// The names of the streams and tables that it reads.
     pub(crate) sources: Vec<Arc<str>>,
-    /// Those of ksqlDB's properties that its steps depend on.
+    /// The ksqlDB properties that its steps depend on.
     pub(crate) properties: BTreeMap<String, String>,
 }
 
-/// Plans a query whose result is written.
+/// Plans a persistent query.
 ///
 /// # Errors
-/// [`AnalysisError`] in the words of ksqlDB.
+/// [`AnalysisError`] with ksqlDB's message.
 pub(crate) fn persistent_query(
     query: &Query,
     target: Target<'_>,

@@ -1,4 +1,5 @@
-//! Gives rows another key: for `PARTITION BY`, for joins, for groups.
+//! Plans key changes for `PARTITION BY`, joins and `GROUP BY`, and chooses a key format that supports the new
+//! key.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use crate::formats;
 use crate::plan::{Node, Step};
 use crate::schema::{Column, Schema, SqlType};
 
-/// Says whether rows have another key than these expressions.
+/// Returns whether these expressions differ from the current key of `schema`.
 pub(super) fn is_other_key(schema: &Schema, keys: &[Expression]) -> bool {
     let own: Vec<&Column> = schema.key().collect();
     match (&own[..], keys) {
@@ -20,7 +21,7 @@ pub(super) fn is_other_key(schema: &Schema, keys: &[Expression]) -> bool {
     }
 }
 
-/// Says whether rows are to have no key: `PARTITION BY NULL`.
+/// Returns whether the keys are `PARTITION BY NULL`, which removes the key.
 pub(super) fn is_null(keys: &[Expression]) -> Result<bool, AnalysisError> {
     let has_null = keys.iter().any(|key| key.kind == ExpressionKind::Null);
     if has_null && keys.len() > 1 {
@@ -29,7 +30,7 @@ pub(super) fn is_null(keys: &[Expression]) -> Result<bool, AnalysisError> {
     Ok(has_null)
 }
 
-/// Returns a format that has place for a key, as near to the given one as possible.
+/// Returns `format` if it supports these key types, and JSON otherwise. `NONE` is treated as `KAFKA`.
 pub(super) fn fitting_format(format: &KeyFormat, kinds: &[SqlType]) -> KeyFormat {
     let fits = |name: &str| {
         formats::find(name).is_ok_and(|format| {
@@ -43,13 +44,13 @@ pub(super) fn fitting_format(format: &KeyFormat, kinds: &[SqlType]) -> KeyFormat
     KeyFormat { wrapping: key_wrapping(&info.name, kinds.len()), info, window: format.window }
 }
 
-/// A single column of a key stands alone where the format has the choice.
+/// A single key column is unwrapped if the format supports both forms.
 pub(super) fn key_wrapping(format: &str, columns: usize) -> Option<Wrapping> {
     let features = formats::find(format).ok()?.features;
     (columns == 1 && features.wraps_single && features.unwraps_single).then_some(Wrapping::Unwrapped)
 }
 
-/// Gives rows the key that expressions over their values make, unless they have it.
+/// Rekeys rows by these expressions, unless they already have that key.
 pub(super) fn rekey(input: Node, keys: Vec<Expression>) -> Result<Node, AnalysisError> {
     if is_null(&keys)? {
         let schema = Schema { columns: input.schema.value().cloned().collect() };
@@ -60,7 +61,7 @@ pub(super) fn rekey(input: Node, keys: Vec<Expression>) -> Result<Node, Analysis
     if is_other_key(&input.schema, &keys) { force_rekey(input, keys) } else { Ok(input) }
 }
 
-/// Gives rows a key, even if it is the one that they have: it may have to be written in another format.
+/// Rekeys rows even if they already have that key, so that it can be written in another format.
 pub(super) fn force_rekey(input: Node, keys: Vec<Expression>) -> Result<Node, AnalysisError> {
     if input.key_format.window.is_some() {
         let message = "Implicit repartitioning of windowed sources is not supported. \

@@ -1,4 +1,4 @@
-//! What a query writes: a new stream or table, or one that exists.
+//! Derives the sink of a persistent query: a new stream or table, or the existing stream of an `INSERT INTO`.
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use crate::formats::debezium;
 use crate::plan::Node;
 use crate::schema::{Column, Namespace, Schema, SqlType};
 
-/// What functions remember is written in the format of the value by ksqlDB: it says so.
+/// Adds a hint to a format error. The hint for aggregations is ksqlDB's, which stores aggregation state in
+/// the value format.
 pub(super) fn with_hint(error: AnalysisError, has_groups: bool) -> AnalysisError {
     if error.message.starts_with("Key format") && error.message.contains("only supports a single field") {
         let message =
@@ -31,7 +32,7 @@ pub(super) fn with_hint(error: AnalysisError, has_groups: bool) -> AnalysisError
     AnalysisError { message, ..error }
 }
 
-/// Finds the stream that `INSERT INTO` names.
+/// Looks up the target of an `INSERT INTO`. Returns `None` for `CREATE .. AS`.
 pub(super) fn existing(target: Target<'_>, catalog: &Catalog) -> Result<Option<Arc<Source>>, AnalysisError> {
     if target.created.is_some() {
         return Ok(None);
@@ -55,7 +56,7 @@ pub(super) fn existing(target: Target<'_>, catalog: &Catalog) -> Result<Option<A
     Ok(Some(existing))
 }
 
-/// Makes sure that rows fit into the stream that they go to.
+/// Checks that the result of a query matches the kind and schema of its target stream.
 pub(super) fn into_existing(plan: &Node, existing: &Source) -> Result<Source, AnalysisError> {
     if plan.kind != existing.kind {
         return Err(AnalysisError::new(format!(
@@ -78,7 +79,7 @@ pub(super) fn into_existing(plan: &Node, existing: &Source) -> Result<Source, An
     Ok(existing.clone())
 }
 
-/// Returns the stream or table that a query makes.
+/// Returns the stream or table that a query creates.
 pub(super) fn new_sink(
     plan: &Node,
     target: Target<'_>,

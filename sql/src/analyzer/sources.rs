@@ -1,4 +1,4 @@
-//! What the names of a query mean: each column belongs to one source.
+//! Name resolution: finds the sources of a query, and the source of each column reference.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,21 +14,21 @@ use crate::schema::Schema;
 pub(super) struct NamedSource {
     pub(super) alias: Arc<str>,
     pub(super) source: Arc<Source>,
-    /// What the query sees of it.
+    /// The schema visible to the query, including pseudo columns.
     pub(super) schema: Schema,
 }
 
-/// See the module.
+/// The sources of a query.
 #[derive(Debug, Clone)]
 pub(super) struct Sources {
     pub(super) list: Vec<NamedSource>,
-    /// Which of them have a column of this name.
+    /// Indexes into `list`, by the names of the columns that the sources have.
     having: HashMap<Arc<str>, Vec<usize>>,
-    /// Whether the query makes windows, whose bounds may be named.
+    /// Whether the query has a `WINDOW` clause, and so may refer to window bounds.
     has_window: bool,
 }
 
-/// Returns the name of a source's column behind a join.
+/// Returns the name of a source's column after a join.
 pub(super) fn joined_name(alias: &str, column: &str) -> Arc<str> {
     format!("{alias}_{column}").into()
 }
@@ -80,7 +80,7 @@ impl Sources {
         self.list.iter().find(|known| &*known.alias == alias)
     }
 
-    /// Says for each column to which source it belongs, as far as that is known.
+    /// Qualifies each column reference with its source. Unknown columns are left unchanged.
     pub(super) fn qualified(&self, expression: &Expression) -> Result<Expression, AnalysisError> {
         self.check_lambdas(expression, &[])?;
         expression.rewritten(&mut |part| {
@@ -117,18 +117,19 @@ impl Sources {
         self.check_lambdas(body, &[outer, parameters].concat())
     }
 
-    /// Names columns as the rows behind the sources have them: with the alias, if there are several.
+    /// Rewrites qualified references to the column names of the plan, which have an alias prefix in a join.
     pub(super) fn plain(&self, expression: &Expression) -> Expression {
         let plain = |part: &Expression| -> Result<Option<Expression>, AnalysisError> {
             let ExpressionKind::Column { source: Some(source), name } = &part.kind else { return Ok(None) };
             let name = if self.is_join() { joined_name(source, name) } else { Arc::clone(name) };
             Ok(Some(Expression { kind: ExpressionKind::Column { source: None, name }, span: part.span }))
         };
-        // Nothing in it fails.
+        // The rewrite never fails.
         expression.rewritten(&mut { plain }).unwrap_or_else(|_| expression.clone())
     }
 
-    /// Makes sure that all columns exist, and returns the aliases of the sources that have them. `clause` is where they stand.
+    /// Checks that all columns exist, and returns the aliases of their sources. `clause` names the clause in
+    /// error messages.
     pub(super) fn check(
         &self,
         expression: &Expression,
@@ -160,7 +161,7 @@ impl Sources {
         Ok(used)
     }
 
-    /// Says that there is no such column, and which may be meant.
+    /// Returns the error for an unknown column, with a suggestion.
     fn unresolved(
         &self,
         part: &Expression,

@@ -1,4 +1,5 @@
-//! A query whose rows go to whoever asks: what was selected is all there is, the key included, and nothing is written.
+//! Plans transient (pull and push) queries. They have no sink and return only the selected columns, so the
+//! key is optional.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,21 +17,21 @@ use crate::expressions::AnalysisError;
 use crate::plan::{Node, Step};
 use crate::schema::SqlType;
 
-/// See the module.
+/// A planned pull or push query.
 #[derive(Debug, Clone)]
 pub(crate) struct TransientQuery {
-    /// Its last step makes the columns.
+    /// The last step of the plan produces `columns`.
     pub(crate) plan: Node,
     pub(crate) columns: Vec<SelectedColumn>,
     pub(crate) limit: Option<u32>,
 }
 
-/// A column of the answer.
+/// A column of the result.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct SelectedColumn {
     pub(crate) name: Arc<str>,
     pub(crate) kind: SqlType,
-    /// The part of the key that it is, if it is one as it stands: it is known even of rows that are deleted.
+    /// The key part that this column copies unchanged, if any. Such a column has a value even in a tombstone.
     pub(crate) key: Option<KeyPart>,
 }
 
@@ -42,12 +43,12 @@ pub(crate) enum KeyPart {
 }
 
 impl TransientQuery {
-    /// Says whether rows are the latest of their keys.
+    /// Returns whether the result is a table, in which a row replaces the previous one of its key.
     pub(crate) fn is_table(&self) -> bool {
         self.plan.kind == SourceKind::Table
     }
 
-    /// Returns what holds for the rows of the source.
+    /// Returns the filter directly below the final projection, if any.
     pub(crate) fn condition(&self) -> Option<&Expression> {
         match &self.plan.step {
             Step::Select { input, .. } => match &input.step {
@@ -59,10 +60,10 @@ impl TransientQuery {
     }
 }
 
-/// Plans a query that nothing is written by.
+/// Plans a pull or push query.
 ///
 /// # Errors
-/// [`AnalysisError`] in the words of ksqlDB.
+/// [`AnalysisError`] with ksqlDB's message.
 pub(crate) fn transient_query(query: &Query, catalog: &Catalog) -> Result<TransientQuery, AnalysisError> {
     let is_aggregate = |item: &SelectItem| matches!(item, SelectItem::Expression { expression, .. } if has_aggregate(expression));
     if query.group_by.is_empty() && query.emit.is_some() && query.select.iter().any(is_aggregate) {
@@ -74,7 +75,7 @@ pub(crate) fn transient_query(query: &Query, catalog: &Catalog) -> Result<Transi
     check_formats_of_sources(query, &sources)?;
     let Input { node, selected, has_groups, .. } = Input::new(query, &sources)?;
     if has_groups {
-        // It fails if there are no groups.
+        // Fails if the query has aggregates but no GROUP BY.
         missing_groups(query, &sources, &selected)?;
     }
     let (input, selected) = table_functions(node, selected)?;
@@ -131,11 +132,11 @@ fn check_names(columns: &[SelectedColumn], spans: &[Span]) -> Result<(), Analysi
     }
 }
 
-/// Plans the query that keeps a table for whoever asks: what `CREATE SOURCE TABLE` starts.
+/// Plans the query that materializes a `CREATE SOURCE TABLE` for pull queries.
 ///
 /// # Errors
-/// [`AnalysisError`] if the table has no columns beside its key.
-pub(crate) fn kept_source(kept: &Source, defaults: &Defaults) -> Result<PersistentQuery, AnalysisError> {
+/// [`AnalysisError`] if the table has no value columns.
+pub(crate) fn materialized_source(kept: &Source, defaults: &Defaults) -> Result<PersistentQuery, AnalysisError> {
     let schema = extended(&kept.schema, kept.topic.key.window.is_some());
     let input =
         source(&NamedSource { alias: Arc::clone(&kept.name), source: Arc::new(kept.clone()), schema });

@@ -1,7 +1,7 @@
-//! What may be changed of streams, tables and queries that exist: `ALTER` and `CREATE OR REPLACE`, by the rules of ksqlDB.
+//! Checks which changes `ALTER` and `CREATE OR REPLACE` may make in place, following ksqlDB's rules.
 //!
-//! A stream or table may get more columns at its end. A query may get other filters and other columns: what it keeps in its stores and
-//! in topics of its own must stay as it is, so that it goes on where it was.
+//! A stream or table may gain trailing columns. A query may change its filters and projections, but the
+//! contents of its state stores and internal topics must stay compatible, so that it can resume from them.
 
 use std::sync::Arc;
 
@@ -13,10 +13,10 @@ use crate::expressions::AnalysisError;
 use crate::plan::{JoinMethod, Node, Step};
 use crate::schema::{Column, Schema, SqlType, quoted};
 
-/// Returns a stream or table with more columns.
+/// Returns a stream or table with the given columns appended.
 ///
 /// # Errors
-/// [`AnalysisError`] if it cannot have them.
+/// [`AnalysisError`] if a name is reserved or taken, or the value format does not support the columns.
 pub(crate) fn altered(
     existing: &Source,
     columns: &[(Arc<str>, SqlType, Span)],
@@ -44,10 +44,10 @@ pub(crate) fn altered(
     Ok(altered)
 }
 
-/// Makes sure that a stream or table may take the place of another one.
+/// Checks that `new` may replace the stream or table `existing`.
 ///
 /// # Errors
-/// [`AnalysisError`] names all that differs.
+/// [`AnalysisError`] listing all incompatible differences.
 pub(crate) fn check_source_upgrade(existing: &Source, new: &Source) -> Result<(), AnalysisError> {
     let name = quoted(&existing.name);
     let issue = |property: &str, old: &str, new: &str| {
@@ -82,7 +82,10 @@ fn topic(source: &Source) -> String {
         let unwrapped = is_unwrapped.then(|| " unwrapped".to_owned());
         format!("{}{}", info.name, properties.chain(unwrapped).collect::<String>())
     };
-    let window = key.window.map(|window| format!(" {:?} {:?}", window.kind, window.size));
+    let window = key.window.map(|window| {
+        let size = window.size.map(|size| format!(" of {} ms", size.as_millis())).unwrap_or_default();
+        format!(" in {:?} windows{size}", window.kind)
+    });
     format!(
         "{} (keys: {}{}, values: {})",
         source.topic.name,
@@ -99,7 +102,7 @@ fn timestamp(source: &Source) -> String {
     )
 }
 
-/// Says which columns are not where they were, in the words of ksqlDB.
+/// Describes changed, missing or reordered columns with ksqlDB's message.
 fn changed_columns(existing: &Schema, new: &Schema) -> Option<String> {
     let missing = |old: &[&Column], new: &[&Column]| {
         let is_missing = |(index, column): &(usize, &&Column)| new.get(*index) != Some(*column);
@@ -123,24 +126,24 @@ fn changed_columns(existing: &Schema, new: &Schema) -> Option<String> {
         .then(|| format!("The following columns are changed, missing or reordered: [{changed}]"))
 }
 
-/// A step that keeps something, and what must stay the same of it.
-type KeptStep = (&'static str, Vec<(&'static str, String)>);
+/// ksqlDB's name for a step that affects stored data, and the properties of it that must not change.
+type StatefulStep = (&'static str, Vec<(&'static str, String)>);
 
-/// Makes sure that a query may go on in the place of another one, with its state.
+/// Checks that `new` may replace the query `existing` and reuse its state.
 ///
 /// # Errors
-/// [`AnalysisError`] names the first step that differs.
+/// [`AnalysisError`] naming the first step that differs.
 pub(crate) fn check_query_upgrade(
     existing: &PersistentQuery,
     new: &PersistentQuery,
 ) -> Result<(), AnalysisError> {
-    let (old, new) = (kept_steps(&existing.plan)?, kept_steps(&new.plan)?);
+    let (old, new) = (stateful_steps(&existing.plan)?, stateful_steps(&new.plan)?);
     let differ = |step: &str, property: &str, old: &str, new: &str| {
         Err(AnalysisError::new(format!(
             "Query is not upgradeable. Plan step of type {step} must have matching {property}. Values differ: {old} vs. {new}"
         )))
     };
-    // Both end with a source: if one is longer, its next step meets the source of the other.
+    // Both lists end with a source, so a difference in length shows up as a difference in class.
     for ((step, properties), (new_step, new_properties)) in old.iter().zip(&new) {
         if step != new_step {
             return differ(step, "class", step, new_step);
@@ -154,8 +157,8 @@ pub(crate) fn check_query_upgrade(
     Ok(())
 }
 
-/// Returns the steps of a plan that keep something, the last first.
-fn kept_steps(plan: &Node) -> Result<Vec<KeptStep>, AnalysisError> {
+/// Returns the steps of a plan that affect stored data, from the sink to the source.
+fn stateful_steps(plan: &Node) -> Result<Vec<StatefulStep>, AnalysisError> {
     let list = |expressions: &[Expression]| {
         format!("[{}]", expressions.iter().map(Expression::sql).collect::<Vec<_>>().join(", "))
     };
@@ -191,7 +194,7 @@ fn kept_steps(plan: &Node) -> Result<Vec<KeptStep>, AnalysisError> {
     }
 }
 
-/// Returns the name that ksqlDB has for a step that is never changed in place.
+/// Returns ksqlDB's name for a step that does not support in-place upgrades.
 fn class(step: &Step) -> &'static str {
     match step {
         Step::Join(join) => match join.method {

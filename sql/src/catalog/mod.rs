@@ -1,4 +1,5 @@
-//! What statements may name: streams, tables and types. The analyser is its only reader.
+//! The catalog of streams, tables and custom types. `source` describes a stream or table, and
+//! `system_columns` the pseudo columns and window bounds.
 
 mod source;
 mod system_columns;
@@ -17,7 +18,8 @@ pub(crate) use system_columns::{
 use crate::ast::name_suggestion;
 use crate::schema::SqlType;
 
-/// See the module. Copies share all streams and tables until one changes.
+/// The streams, tables and types that statements can refer to. Clones share the sources until one of them
+/// changes.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Catalog {
     sources: Arc<BTreeMap<Arc<str>, Arc<Source>>>,
@@ -30,17 +32,17 @@ impl Catalog {
         self.sources.get(name)
     }
 
-    /// Returns what is said behind the name of a stream or table that there is not: the nearest that is.
+    /// Returns a "did you mean" suffix for the error about an unknown stream or table.
     pub(crate) fn suggestion(&self, name: &str) -> String {
         name_suggestion(name, self.sources.keys().map(|known| &**known))
     }
 
-    /// Returns all streams and tables by name.
+    /// Returns all streams and tables, ordered by name.
     pub(crate) fn sources(&self) -> impl Iterator<Item = &Arc<Source>> {
         self.sources.values()
     }
 
-    /// Adds a stream or table, in the place of the one that has its name.
+    /// Adds a stream or table, replacing any with the same name.
     pub(crate) fn put(&mut self, source: Source) {
         Arc::make_mut(&mut self.sources).insert(Arc::clone(&source.name), Arc::new(source));
     }
@@ -50,22 +52,22 @@ impl Catalog {
         Arc::make_mut(&mut self.sources).remove(name)
     }
 
-    /// Finds a type that was given a name.
+    /// Finds a custom type.
     pub(crate) fn kind(&self, name: &str) -> Option<&SqlType> {
         self.types.get(name)
     }
 
-    /// Returns all types that were given names.
+    /// Returns all custom types.
     pub(crate) fn types(&self) -> impl Iterator<Item = (&Arc<str>, &SqlType)> {
         self.types.iter()
     }
 
-    /// Gives a type a name.
+    /// Registers a custom type.
     pub(crate) fn put_type(&mut self, name: Arc<str>, kind: SqlType) {
         self.types.insert(name, kind);
     }
 
-    /// Takes a name from its type.
+    /// Removes a custom type.
     pub(crate) fn remove_type(&mut self, name: &str) -> Option<SqlType> {
         self.types.remove(name)
     }

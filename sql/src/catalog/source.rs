@@ -1,4 +1,4 @@
-//! Streams and tables, and how their records are written.
+//! The metadata of a stream or table: its schema, topic, serialization formats and timestamp column.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ pub(crate) struct Source {
     pub(crate) schema: Schema,
     pub(crate) topic: Topic,
     pub(crate) timestamp: Option<TimestampColumn>,
-    /// `CREATE SOURCE ..`: nobody writes it here.
+    /// Whether it was declared with `CREATE SOURCE`, which forbids inserts.
     pub(crate) is_read_only: bool,
     /// The Connect types of the columns whose SQL type does not imply one, such as JSON in a `STRING`.
     pub(crate) logical_types: BTreeMap<Arc<str>, LogicalType>,
@@ -41,29 +41,29 @@ pub(crate) struct FormatInfo {
 }
 
 impl FormatInfo {
-    /// Makes one without properties.
+    /// Creates a format without properties.
     pub(crate) fn new(name: &str) -> Self {
         Self { name: name.into(), properties: BTreeMap::new() }
     }
 }
 
-/// Whether a single column stands in an object or alone.
+/// Whether a single column is serialized inside an object or as a bare value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Wrapping {
     Wrapped,
     Unwrapped,
 }
 
-/// How keys are written.
+/// The serialization format of keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct KeyFormat {
     pub(crate) info: FormatInfo,
-    /// Nothing if the format has no choice, or there are several columns.
+    /// `None` if the format supports only one form, or there are several columns.
     pub(crate) wrapping: Option<Wrapping>,
     pub(crate) window: Option<WindowInfo>,
 }
 
-/// How values are written.
+/// The serialization format of values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ValueFormat {
     pub(crate) info: FormatInfo,
@@ -78,37 +78,38 @@ pub(crate) enum WindowType {
     Session,
 }
 
-/// The windows that keys name.
+/// The window type and size of windowed keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct WindowInfo {
     pub(crate) kind: WindowType,
-    /// Nothing for sessions.
+    /// `None` for session windows.
     pub(crate) size: Option<Duration>,
 }
 
 impl WindowInfo {
-    /// Returns how long windows are, in milliseconds; 0 for sessions.
+    /// Returns the window size in milliseconds, or 0 for session windows.
     pub(crate) fn size_ms(self) -> i64 {
         self.size.map_or(0, |size| i64::try_from(size.as_millis()).unwrap_or(i64::MAX))
     }
 }
 
-/// The column that says when something happened.
+/// The column that holds the event time.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TimestampColumn {
     pub(crate) name: Arc<str>,
-    /// Of a text, in the patterns of Java's `DateTimeFormatter`.
+    /// The pattern of a string column, in the syntax of Java's `DateTimeFormatter`.
     pub(crate) format: Option<String>,
 }
 
 impl Source {
-    /// Says whether its values are change events, which may leave out unchanged columns.
+    /// Returns whether its values are change events, which may omit unchanged columns.
     pub(crate) fn has_change_events(&self) -> bool {
         *self.topic.value.info.name == *debezium::NAME
     }
 
-    /// Says whether its keys carry a schema. Their bytes, and so their partitions, then depend on more than their values.
-    pub(crate) fn has_described_keys(&self) -> bool {
+    /// Returns whether its keys embed a schema. Their bytes, and so their partitions, then depend on more
+    /// than their values.
+    pub(crate) fn has_schema_in_keys(&self) -> bool {
         *self.topic.key.info.name == *debezium::NAME
     }
 
@@ -129,7 +130,7 @@ impl Source {
     /// Returns the format of its keys in stores and internal topics.
     pub(crate) fn internal_key_format(&self) -> KeyFormat {
         let key = self.topic.key.clone();
-        if !self.has_described_keys() {
+        if !self.has_schema_in_keys() {
             return key;
         }
         let wrapping = (self.schema.key().count() == 1).then_some(Wrapping::Unwrapped);

@@ -1,4 +1,4 @@
-//! Columns that every source has: where and when a record was written, and the window of its key.
+//! System columns: the timestamp, partition and offset of a record, and the bounds of its window.
 
 use std::sync::Arc;
 
@@ -10,41 +10,42 @@ pub(crate) const ROWOFFSET: &str = "ROWOFFSET";
 pub(crate) const WINDOW_START: &str = "WINDOWSTART";
 pub(crate) const WINDOW_END: &str = "WINDOWEND";
 
-/// The name of a column, its type, and what it says.
+/// The name, type and description of a column.
 type SystemColumn = (&'static str, SqlType, &'static str);
 
-/// In the order in which rows have them.
+/// The pseudo columns, in row order.
 pub(crate) const PSEUDO_COLUMNS: [SystemColumn; 3] = [
     (
         ROWTIME,
         SqlType::Bigint,
-        "when a row happened, in milliseconds since 1970; in `WHERE` also `'2026-01-31T12:00:00'`",
+        "the event time, in milliseconds since the Unix epoch; `WHERE` can also compare it with a string such as `'2026-01-31T12:00:00'`",
     ),
-    (ROWPARTITION, SqlType::Integer, "the partition of its record"),
-    (ROWOFFSET, SqlType::Bigint, "the offset of its record"),
+    (ROWPARTITION, SqlType::Integer, "the partition of the source record"),
+    (ROWOFFSET, SqlType::Bigint, "the offset of the source record"),
 ];
-/// What only rows with windows have.
+/// The columns that only windowed rows have.
 pub(crate) const WINDOW_BOUNDS: [SystemColumn; 2] = [
-    (WINDOW_START, SqlType::Bigint, "when its window begins, if it has one; written as `ROWTIME`"),
-    (WINDOW_END, SqlType::Bigint, "when its window ends"),
+    (WINDOW_START, SqlType::Bigint, "the start of the window, in the same form as `ROWTIME`; windowed rows only"),
+    (WINDOW_END, SqlType::Bigint, "the end of the window, in the same form as `ROWTIME`; windowed rows only"),
 ];
 
-/// Says whether a column is about the record.
+/// Returns whether a name is `ROWTIME`, `ROWPARTITION` or `ROWOFFSET`.
 pub(crate) fn is_pseudo(name: &str) -> bool {
     PSEUDO_COLUMNS.iter().any(|(known, ..)| *known == name)
 }
 
-/// Says whether a column is a bound of the window.
+/// Returns whether a name is `WINDOWSTART` or `WINDOWEND`.
 pub(crate) fn is_window_bound(name: &str) -> bool {
     name == WINDOW_START || name == WINDOW_END
 }
 
-/// Says whether no column may have this name.
+/// Returns whether a name is reserved for a system column.
 pub(crate) fn is_system(name: &str) -> bool {
     is_pseudo(name) || is_window_bound(name)
 }
 
-/// Returns the schema that queries see: behind its own columns the value has those of the record, of the key, and of the window.
+/// Returns the schema that queries see. The value columns are followed by the pseudo columns, the key columns
+/// and the window bounds.
 pub(crate) fn extended(schema: &Schema, is_windowed: bool) -> Schema {
     let as_value = |column: &Column| Column { namespace: Namespace::Value, ..column.clone() };
     let own = schema.value_then_headers().filter(|column| !is_system(&column.name)).map(as_value);
@@ -55,7 +56,7 @@ pub(crate) fn extended(schema: &Schema, is_windowed: bool) -> Schema {
     Schema::new(schema.key().cloned().chain(value).collect())
 }
 
-/// Returns what `*` stands for: the key, the window, then the value.
+/// Returns the expansion of `*`: the key columns, the window bounds, then the value columns.
 pub(crate) fn starred(schema: &Schema) -> Vec<Arc<str>> {
     let is_key = |name: &Arc<str>| schema.key().any(|key| key.name == *name);
     let names: Vec<Arc<str>> = schema.value().map(|column| Arc::clone(&column.name)).collect();

@@ -1,4 +1,4 @@
-//! Folds the rows of groups.
+//! Lowers `GROUP BY` to stream, table and windowed aggregations.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,9 +9,9 @@ use tidemill_streams::{
 };
 
 use super::LoweringError;
-use super::early_fold::EarlyFold;
+use super::partial_aggregator::PartialAggregator;
 use super::join::keyed_rows;
-use super::kept_table::{KeptTable, STORE};
+use super::materialized_table::{MaterializedTable, STORE};
 use super::key::{Key, KeySerde};
 use super::lowering::{Flow, Lowering, Table};
 use super::problems::{Problems, RecordPlace};
@@ -25,29 +25,29 @@ use crate::plan::{Aggregation, Node};
 use crate::schema::Column;
 use crate::value::{Row, Value, nulls};
 
-/// Windows take records that are late by a day in all, unless the query says otherwise.
+/// Without `GRACE PERIOD`, the window size and the grace period add up to this, as in ksqlDB.
 const DEFAULT_GRACE: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// What a group remembers: columns of its last row, then the states of the functions.
+/// The state of a group: the non-aggregate columns of its last row, then one accumulator per function.
 pub(super) type State = Vec<Value>;
 
-/// What is done with the rows of groups.
-pub(super) struct Folding {
-    /// Positions in the rows.
+/// Applies the aggregate functions of a query to the state of a group.
+pub(super) struct Aggregator {
+    /// Positions of the non-aggregate columns in an input row.
     columns: Vec<usize>,
     functions: Vec<BoundAggregate>,
-    /// How many values rows have.
+    /// The number of columns in an input row.
     row_length: usize,
     problems: Problems,
 }
 
-impl Folding {
+impl Aggregator {
     pub(super) fn initial(&self) -> State {
         let columns = self.columns.iter().map(|_| Value::Null);
         columns.chain(self.functions.iter().map(|function| function.function.initial())).collect()
     }
 
-    /// Lets each function change its state by the row.
+    /// Copies the non-aggregate columns of `row` and applies `change` to each accumulator.
     fn apply(
         &self,
         row: &Row,
@@ -60,7 +60,7 @@ impl Folding {
         for (value, function) in state[self.columns.len()..].iter_mut().zip(&self.functions) {
             let arguments = function.arguments(row, &|error| self.problems.failed_function(row, error));
             if let Err(error) = arguments.and_then(|arguments| change(function, value, &arguments)) {
-                self.problems.or_null("a row is left out of a group", row, Err(error));
+                self.problems.or_null("a row was skipped by an aggregate function", row, Err(error));
             }
         }
         state
@@ -70,43 +70,44 @@ impl Folding {
         self.apply(row, state, |function, state, arguments| function.function.add(state, arguments))
     }
 
-    /// Returns what several rows came to, on its way through a topic: never as long as a row, which tells them apart.
-    pub(super) fn packed(&self, state: State) -> Row {
-        let filling = (state.len() == self.row_length).then_some(Value::Null);
-        state.into_iter().chain(filling).collect()
+    /// Encodes a partial aggregate for the repartition topic. Readers distinguish it from an input row by
+    /// column count, so a NULL is appended if the counts are equal.
+    pub(super) fn encode_partial(&self, state: State) -> Row {
+        let padding = (state.len() == self.row_length).then_some(Value::Null);
+        state.into_iter().chain(padding).collect()
     }
 
-    /// Takes what comes from a topic: a row, or what several came to.
+    /// Adds a record from the repartition topic, which is either an input row or a partial aggregate.
     fn take(&self, row: &Row, state: State) -> State {
         if row.len() == self.row_length { self.add(row, state) } else { self.merge(state, row) }
     }
 
-    fn take_back(&self, row: &Row, state: State) -> State {
+    fn retract(&self, row: &Row, state: State) -> State {
         self.apply(row, state, |function, state, arguments| match function.function.undo() {
             Some(undo) => undo.undo(state, arguments),
             None => Ok(()),
         })
     }
 
-    /// Makes one state of two; there may be more behind the later one.
+    /// Merges two states. `right` is the later one and may have trailing padding.
     fn merge(&self, left: State, right: &[Value]) -> State {
         let mut merged = right[..left.len()].to_vec();
         let states = merged[self.columns.len()..].iter_mut().zip(&self.functions);
         for ((value, function), left) in states.zip(left.into_iter().skip(self.columns.len())) {
             match function.function.merge(left, value.clone()) {
                 Ok(state) => *value = state,
-                Err(error) => self.problems.add("two sessions are not merged", &[], &error),
+                Err(error) => self.problems.add("cannot merge two aggregates", &[], &error),
             }
         }
         merged
     }
 
-    /// Returns the row of a group.
+    /// Returns the output row of a group.
     fn result(&self, state: &State, window: Option<tidemill_streams::Window>) -> Row {
         let columns = state[..self.columns.len()].iter().cloned();
         let functions = self.functions.iter().zip(&state[self.columns.len()..]);
         let results = functions.map(|(function, state)| {
-            self.problems.or_null("a function has no result", &[], function.function.result(state))
+            self.problems.or_null("a function failed", &[], function.function.result(state))
         });
         let bounds =
             window.into_iter().flat_map(|window| [window.start_ms, window.end_ms].map(Value::Bigint));
@@ -114,40 +115,40 @@ impl Folding {
     }
 }
 
-/// Adds the steps of an aggregation.
+/// Adds an aggregation to the topology.
 pub(super) fn aggregate(lowering: &Lowering, node: &Node, step: &Aggregation) -> Result<Flow, LoweringError> {
     let columns: Vec<Column> = step.input.schema.value().cloned().collect();
     let position = |name: &Arc<str>| columns.iter().position(|column| column.name == *name);
     let bound = step.functions.iter().map(|call| bind_aggregate(call, &columns, &lowering.properties));
-    let folding = Arc::new(Folding {
+    let aggregator = Arc::new(Aggregator {
         columns: step.columns.iter().filter_map(position).collect(),
         functions: bound.collect::<Result<_, _>>()?,
         row_length: columns.len(),
         problems: lowering.problems.at(node),
     });
     step.window.map(windows_per_record).transpose()?;
-    let is_exact = folding.functions.iter().all(|function| function.function.merges_exactly());
-    // Windows need the time of each row.
-    let folds_early = lowering.folds_early && is_exact && step.window.is_none();
+    let is_exact = aggregator.functions.iter().all(|function| function.function.merges_exactly());
+    // Windowed aggregations need the timestamp of every row, so they cannot be pre-aggregated.
+    let pre_aggregates = lowering.pre_aggregates && is_exact && step.window.is_none();
     let keys = lowering.compiled(&step.group_by, &columns)?;
     let serde = KeySerde::new(&node.schema, &node.key_format)?.without_window();
     let input = lowering.lower(&step.input)?;
     let result = {
-        let folding = Arc::clone(&folding);
-        move |state: &State, window| folding.result(state, window)
+        let aggregator = Arc::clone(&aggregator);
+        move |state: &State, window| aggregator.result(state, window)
     };
-    lowering.keep(KeptTable::of_groups(serde.clone(), step, result));
+    lowering.keep(MaterializedTable::of_groups(serde.clone(), step, result));
     match input {
-        Flow::Stream(stream) => of_stream(stream, step, (keys, serde), folding, folds_early),
-        Flow::Table(table) => Ok(Flow::Table(of_table(&table, keys, serde, folding))),
+        Flow::Stream(stream) => of_stream(stream, step, (keys, serde), aggregator, pre_aggregates),
+        Flow::Table(table) => Ok(Flow::Table(of_table(&table, keys, serde, aggregator))),
         Flow::Windowed(_) => Err(LoweringError::InvalidPlan("a windowed table cannot be grouped")),
     }
 }
 
-/// Returns the key of a row's group, or why the row is in none: a part of its key is null, or fails.
+/// Returns the grouping key of a row, or an error if a `GROUP BY` expression is null or fails.
 fn group(keys: &[Compiled], row: &Row) -> Result<Key, EvaluationError> {
     let mut columns: Row = nulls(keys.len());
-    // Nobody else has them yet: nothing is copied.
+    // The row is not shared yet, so `make_mut` does not copy it.
     for (index, (key, place)) in keys.iter().zip(Arc::make_mut(&mut columns)).enumerate() {
         match key.evaluate(row) {
             Ok(Value::Null) => return Err(EvaluationError(format!("column {index} of GROUP BY is null"))),
@@ -158,12 +159,12 @@ fn group(keys: &[Compiled], row: &Row) -> Result<Key, EvaluationError> {
     Ok(Key::new(columns))
 }
 
-/// Gives rows the keys of their groups.
+/// Rekeys rows by their `GROUP BY` expressions.
 struct Grouper {
     keys: Arc<Vec<Compiled>>,
     problems: Problems,
-    /// Nothing if each row goes on.
-    early_fold: Option<EarlyFold>,
+    /// `None` if pre-aggregation is off.
+    partial_aggregator: Option<PartialAggregator>,
 }
 
 impl Processor<Key, Option<Row>, Key, Row> for Grouper {
@@ -176,30 +177,30 @@ impl Processor<Key, Option<Row>, Key, Row> for Grouper {
         match group(&self.keys, &row) {
             Ok(key) => {
                 let record = record.with_key(key).with_value(row);
-                let passing = match &mut self.early_fold {
-                    Some(early_fold) => early_fold.take(record),
+                let bypass = match &mut self.partial_aggregator {
+                    Some(partial_aggregator) => partial_aggregator.take(record),
                     None => Some(record),
                 };
-                if let Some(record) = passing {
+                if let Some(record) = bypass {
                     context.forward(record);
                 }
             }
             Err(reason) => {
                 let place = context.record_metadata().map(RecordPlace::from);
-                self.problems.add_at("a row is in no group", place, &reason);
+                self.problems.add_at("a row cannot be grouped", place, &reason);
             }
         }
         Ok(())
     }
 
     fn end_run(&mut self, context: &mut ProcessorContext<'_, '_, Key, Row>) -> Result<(), ProcessError> {
-        let goes_on = self.early_fold.as_mut().is_some_and(EarlyFold::ends_with_run);
-        if goes_on { self.flush(context) } else { Ok(()) }
+        let must_flush = self.partial_aggregator.as_mut().is_some_and(PartialAggregator::should_flush);
+        if must_flush { self.flush(context) } else { Ok(()) }
     }
 
     fn flush(&mut self, context: &mut ProcessorContext<'_, '_, Key, Row>) -> Result<(), ProcessError> {
-        if let Some(early_fold) = &mut self.early_fold {
-            early_fold.take_groups().for_each(|record| context.forward(record));
+        if let Some(partial_aggregator) = &mut self.partial_aggregator {
+            partial_aggregator.take_groups().for_each(|record| context.forward(record));
         }
         Ok(())
     }
@@ -209,31 +210,31 @@ fn of_stream(
     stream: Stream,
     step: &Aggregation,
     (keys, serde): (Vec<Compiled>, KeySerde),
-    folding: Arc<Folding>,
-    folds_early: bool,
+    aggregator: Arc<Aggregator>,
+    pre_aggregates: bool,
 ) -> Result<Flow, LoweringError> {
     let grouped = Grouped::with(serde, RowSerde);
     let grouped = if step.is_keyed {
-        let rows = keyed_rows(&stream, Some(folding.problems.clone()));
+        let rows = keyed_rows(&stream, Some(aggregator.problems.clone()));
         rows.group_by_key(grouped)
     } else {
-        let (keys, problems) = (Arc::new(keys), folding.problems.clone());
-        let early = folds_early.then(|| Arc::clone(&folding));
+        let (keys, problems) = (Arc::new(keys), aggregator.problems.clone());
+        let pre_aggregator = pre_aggregates.then(|| Arc::clone(&aggregator));
         let grouper = move || Grouper {
             keys: Arc::clone(&keys),
             problems: problems.clone(),
-            early_fold: early.clone().map(EarlyFold::new),
+            partial_aggregator: pre_aggregator.clone().map(PartialAggregator::new),
         };
         let rows: KStream<Key, Row> = stream.process(grouper, &[]);
         rows.group_by_key(grouped)
     };
     let initial = {
-        let folding = Arc::clone(&folding);
-        move || folding.initial()
+        let aggregator = Arc::clone(&aggregator);
+        move || aggregator.initial()
     };
     let add = {
-        let folding = Arc::clone(&folding);
-        move |_: &Key, row: &Row, state| folding.take(row, state)
+        let aggregator = Arc::clone(&aggregator);
+        move |_: &Key, row: &Row, state| aggregator.take(row, state)
     };
     let stored = || Materialized::<State>::named(STORE).value_serde(RowSerde);
     let (emit, default_grace) = if step.is_final {
@@ -244,14 +245,14 @@ fn of_stream(
     let table = match step.window {
         None => {
             let table = grouped.aggregate(initial, add, stored());
-            return Ok(Flow::Table(table.map_values(move |state| folding.result(&state, None))));
+            return Ok(Flow::Table(table.map_values(move |state| aggregator.result(&state, None))));
         }
         Some(WindowClause { kind: WindowKind::Session { gap }, grace, .. }) => {
             let windows =
                 SessionWindows::with_gap(gap).grace(grace.unwrap_or(default_grace.saturating_sub(gap)));
             let merge = {
-                let folding = Arc::clone(&folding);
-                move |_: &Key, left, right: State| folding.merge(left, &right)
+                let aggregator = Arc::clone(&aggregator);
+                move |_: &Key, left, right: State| aggregator.merge(left, &right)
             };
             grouped.windowed_by_session(windows).emit_strategy(emit).aggregate(initial, add, merge, stored())
         }
@@ -260,7 +261,7 @@ fn of_stream(
             windows.aggregate(initial, add, retained(stored(), window))
         }
     };
-    let result = move |key: &Windowed<Key>, state: State| folding.result(&state, Some(key.window));
+    let result = move |key: &Windowed<Key>, state: State| aggregator.result(&state, Some(key.window));
     Ok(Flow::Windowed(table.map_values_with_key(result)))
 }
 
@@ -273,12 +274,12 @@ fn time_windows(window: WindowClause, default_grace: Duration) -> TimeWindows {
     TimeWindows::of_size(size).advance_by(advance).grace(grace)
 }
 
-/// Returns the event time with which the window of a record of `time_ms` closes, the first of them if it is in several. Both are in
-/// milliseconds. This is about windows of which only the last result is seen.
+/// Returns the stream time at which the earliest window containing `time_ms` closes under `EMIT FINAL`. Both
+/// times are in milliseconds.
 pub(crate) fn closes_at_ms(window: WindowClause, time_ms: i64) -> i64 {
     let windows = time_windows(window, Duration::ZERO);
     let end_ms = match window.kind {
-        // What comes when the gap is just over is in the session, too.
+        // A record exactly one gap later still belongs to the session.
         WindowKind::Session { .. } => time_ms.saturating_add(windows.size_ms()).saturating_add(1),
         WindowKind::Hopping { .. } | WindowKind::Tumbling { .. } => {
             windows.windows_for(time_ms).next().map_or(time_ms, |window| window.end_ms)
@@ -294,29 +295,29 @@ fn retained(stored: Materialized<State>, window: WindowClause) -> Materialized<S
     }
 }
 
-fn of_table(table: &Table, keys: Vec<Compiled>, serde: KeySerde, folding: Arc<Folding>) -> KTable<Key, Row> {
-    let problems = folding.problems.clone();
+fn of_table(table: &Table, keys: Vec<Compiled>, serde: KeySerde, aggregator: Arc<Aggregator>) -> KTable<Key, Row> {
+    let problems = aggregator.problems.clone();
     let select = move |_: &Key, row: &Row| {
         let key = group(&keys, row).unwrap_or_else(|reason| {
-            problems.add("a row is in no group", row, &reason);
+            problems.add("a row cannot be grouped", row, &reason);
             Key::NULL
         });
         (key, Arc::clone(row))
     };
     let grouped = table.group_by(select, Grouped::with(serde, RowSerde));
     let initial = {
-        let folding = Arc::clone(&folding);
-        move || folding.initial()
+        let aggregator = Arc::clone(&aggregator);
+        move || aggregator.initial()
     };
     let add = {
-        let folding = Arc::clone(&folding);
-        move |_: &Key, row: &Row, state| folding.add(row, state)
+        let aggregator = Arc::clone(&aggregator);
+        move |_: &Key, row: &Row, state| aggregator.add(row, state)
     };
     let take = {
-        let folding = Arc::clone(&folding);
-        move |_: &Key, row: &Row, state| folding.take_back(row, state)
+        let aggregator = Arc::clone(&aggregator);
+        move |_: &Key, row: &Row, state| aggregator.retract(row, state)
     };
     let table =
         grouped.aggregate(initial, add, take, Materialized::<State>::named(STORE).value_serde(RowSerde));
-    table.map_values(move |state| folding.result(&state, None))
+    table.map_values(move |state| aggregator.result(&state, None))
 }

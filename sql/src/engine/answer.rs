@@ -1,4 +1,4 @@
-//! The rows that whoever asks gets.
+//! Result rows of pull and push queries, and the topology that produces them for a stateful push query.
 
 use std::sync::Arc;
 
@@ -13,29 +13,29 @@ use super::{LoweringError, QueryError};
 use crate::analyzer::{KeyPart, SelectedColumn, TransientQuery};
 use crate::value::{Row, Value};
 
-/// A row of an answer.
+/// A row of a query result.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum AnswerRow {
     Values(Row),
-    /// The row is gone: all but its key is null.
+    /// A deleted table row. All columns except the key are null.
     Tombstone(Row),
-    /// Another server has written it, as an array in JSON.
+    /// A row forwarded by another server, already serialized as a JSON array.
     Written(String),
-    /// No more rows come, since the query has failed: the error as an object in JSON.
+    /// The query failed and no more rows follow. Holds the error as a JSON object.
     Failed(String),
 }
 
-/// Rows that are read as they are taken, many at once. To read the next ones blocks.
+/// Result rows, read lazily in pages. Fetching the next page blocks.
 pub(crate) type Pages = Box<dyn Iterator<Item = Result<Vec<AnswerRow>, QueryError>> + Send>;
 
 impl AnswerRow {
-    /// Makes the last row of an answer that fails behind others.
+    /// Creates the error row that ends a partially sent result.
     pub(crate) fn failed(message: &str) -> Self {
         let error = json!({ "@type": "generic_error", "error_code": 50_000, "message": message });
         Self::Failed(error.to_string())
     }
 
-    /// Makes the answer of a row; nothing for a null in a stream.
+    /// Converts an output record to a result row. Returns `None` for a null value in a stream.
     pub(super) fn of(query: &TransientQuery, key: &Key, row: Option<Row>) -> Option<Self> {
         match row {
             Some(values) => Some(Self::Values(values)),
@@ -60,10 +60,10 @@ fn key_alone(columns: &[SelectedColumn], key: &Key) -> Row {
     columns.iter().map(value).collect()
 }
 
-/// Builds the topology of a query whose rows go to `rows` as they come.
+/// Builds the topology of a push query, which sends its results to `rows`.
 ///
 /// # Errors
-/// What the analyser should have refused.
+/// [`LoweringError`] if the plan is invalid; the analyzer should have rejected it.
 pub(crate) fn push_topology(
     problems: Problems,
     query: &Arc<TransientQuery>,
@@ -75,7 +75,7 @@ pub(crate) fn push_topology(
         if let Some(row) =
             problems.tally().failure().map(AnswerRow::failed).or_else(|| AnswerRow::of(&asked, &key, row))
         {
-            // Nobody may listen any more: then the topology ends soon.
+            // The client may have disconnected, in which case the topology is about to stop.
             let _ = rows.blocking_send(row);
         }
     })

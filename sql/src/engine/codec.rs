@@ -1,11 +1,12 @@
-//! Translates values of topics for people and tools, who read and write JSON.
+//! Converts record values between JSON and the value format of a topic, for tools and tests.
 
 use super::LoweringError;
 use super::session::SqlError;
 use crate::catalog::{FormatInfo, Source};
 use crate::formats::{self, RowFormat};
 
-/// Translates the values of a stream or table between JSON, an object with a field for each column, and the format of its topic.
+/// Converts the values of a stream or table between the format of its topic and a JSON object with one field
+/// per column.
 pub struct ValueCodec {
     json: Box<dyn RowFormat>,
     topic: Box<dyn RowFormat>,
@@ -21,18 +22,18 @@ impl ValueCodec {
         })
     }
 
-    /// Returns the bytes that an object has in the topic; nothing if that is a null.
+    /// Serializes a JSON object in the format of the topic. Returns `None` for a null value.
     ///
     /// # Errors
-    /// [`SqlError`] if it is no object, or a field does not fit its column.
+    /// [`SqlError`] if the input is not a JSON object, or a field does not match the type of its column.
     pub fn encode(&self, json: &[u8]) -> Result<Option<Vec<u8>>, SqlError> {
         translated(json, &*self.json, &*self.topic)
     }
 
-    /// Returns the object that bytes of the topic are; nothing for a format that reads nothing.
+    /// Deserializes a record value to a JSON object. Returns `None` if the format reads the value as null.
     ///
     /// # Errors
-    /// [`SqlError`] if they are not of the format.
+    /// [`SqlError`] if the bytes are not valid in the format of the topic.
     pub fn decode(&self, bytes: &[u8]) -> Result<Option<Vec<u8>>, SqlError> {
         translated(bytes, &*self.topic, &*self.json)
     }

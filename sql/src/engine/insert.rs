@@ -1,4 +1,4 @@
-//! What `INSERT INTO .. VALUES` writes: values become the record of a stream or table.
+//! Converts `INSERT INTO .. VALUES`, or a JSON object, to a record of a stream or table.
 
 use std::cell::RefCell;
 use std::cmp::Ordering;
@@ -20,26 +20,26 @@ use crate::value::{Row, Value, simple_text};
 /// A record that `INSERT INTO .. VALUES` writes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InsertedRecord {
-    /// The topic.
+    /// The topic of the target stream or table.
     pub topic: String,
-    /// The key.
+    /// The serialized key, or `None` for a null key.
     pub key: Option<Vec<u8>>,
-    /// The value.
+    /// The serialized value, or `None` for a null value.
     pub value: Option<Vec<u8>>,
-    /// Milliseconds since the Unix epoch; nothing if the statement does not say.
+    /// Milliseconds since the Unix epoch, or `None` if the statement does not set `ROWTIME`.
     pub timestamp: Option<i64>,
 }
 
-/// Makes the record of a statement.
+/// Builds the record of an `INSERT INTO .. VALUES` statement.
 pub(super) fn insert(catalog: &Catalog, insert: &InsertValues) -> Result<InsertedRecord, AnalysisError> {
     let source = writable(catalog, &insert.target)?;
     record(source, &values_of(source, insert)?)
 }
 
-/// Makes the record of a JSON object that has a field for each column.
+/// Builds a record from a JSON object with one field per column.
 ///
 /// # Errors
-/// [`AnalysisError`] if the stream or table is not there to be written, or the object does not fit.
+/// [`AnalysisError`] if the stream or table is unknown or read-only, or the object does not match its schema.
 pub(crate) fn insert_object(
     catalog: &Catalog,
     name: &str,
@@ -101,7 +101,7 @@ fn values_of(source: &Source, insert: &InsertValues) -> Result<Values, AnalysisE
             names.join(", "),
             insert.values.len()
         );
-        // The first one too many, or the one that others are missing behind.
+        // Point at the first surplus value, or at the last value if some are missing.
         let value = insert.values.get(names.len()).or(insert.values.last());
         return Err(AnalysisError::at(value.map(|value| value.span).unwrap_or_default(), message));
     }
@@ -129,13 +129,13 @@ pub(super) fn is_key(column: &Column) -> bool {
     column.namespace == Namespace::Key
 }
 
-/// Returns the value of an expression as that of the column `name`.
+/// Evaluates a constant expression and casts it to the type of the column `name`.
 fn value_of(expression: &Expression, kind: &SqlType, name: &str) -> Result<Value, AnalysisError> {
     let compiled = compile(expression, &Scope::new(&[]))?;
     let failed = |message: String| AnalysisError::at(expression.span, message);
     let failure = RefCell::new(None);
     let value = compiled.evaluate_watched(&[], &|error| {
-        // Nobody means a null by a function that fails.
+        // Unlike a query, an `INSERT` fails if a function fails, instead of writing a null.
         failure.borrow_mut().get_or_insert(error.to_string());
     });
     let value = value.map_err(|error| failed(error.to_string()))?;
@@ -145,7 +145,7 @@ fn value_of(expression: &Expression, kind: &SqlType, name: &str) -> Result<Value
     let Some(own) = &compiled.kind else { return Ok(Value::Null) };
     let cast = caster(own, kind).map_err(|error| failed(error.message))?(value.clone())
         .map_err(|error| failed(error.to_string()))?;
-    // A cast to a whole number cuts off what has no place in it: nobody means that here.
+    // Reject a cast to an integer type that would change the value.
     let is_cut = own.is_number() && matches!(kind, SqlType::Integer | SqlType::Bigint) && !value.is_null();
     if is_cut && value.compare(&cast) != Some(Ordering::Equal) {
         let text = simple_text(&value).unwrap_or_default();

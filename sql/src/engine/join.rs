@@ -1,4 +1,4 @@
-//! Makes one row of two.
+//! Lowers stream-stream, stream-table, table-table and foreign-key joins.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use crate::plan::{Join, JoinMethod, Node};
 use crate::schema::Column;
 use crate::value::{Row, Value};
 
-/// Without `GRACE PERIOD`, records may be late by a day.
+/// The grace period of a stream-stream join without `GRACE PERIOD`.
 const DEFAULT_GRACE: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Puts rows beside each other; a side that is missing is null.
+/// Concatenates a left and a right row. The columns of a missing side are null.
 #[derive(Clone, Copy)]
 struct Joiner {
     left: usize,
@@ -36,7 +36,7 @@ impl Joiner {
     }
 }
 
-/// Adds the steps of a join.
+/// Adds a join to the topology.
 pub(super) fn join(lowering: &Lowering, node: &Node, step: &Join) -> Result<Flow, LoweringError> {
     let joiner = Joiner { left: step.left.schema.value().count(), right: step.right.schema.value().count() };
     let serde = KeySerde::new(&step.left.schema, &step.left.key_format)?;
@@ -72,7 +72,7 @@ pub(super) fn join(lowering: &Lowering, node: &Node, step: &Join) -> Result<Flow
             let key = lowering.compiled(std::slice::from_ref(expression), &columns)?;
             let problems = lowering.problems.at(node);
             let extract = move |_: &Key, row: &Row| {
-                let value = problems.value("a row refers to nothing", row, &key[0]);
+                let value = problems.value("a foreign key is treated as missing", row, &key[0]);
                 (!value.is_null()).then(|| Key::new([value]))
             };
             let stored = Materialized::with(RowSerde);
@@ -90,11 +90,12 @@ pub(super) fn join(lowering: &Lowering, node: &Node, step: &Join) -> Result<Flow
         .keyed(KeySerde::new(&node.schema, &node.key_format)?))
 }
 
-/// Drops records without key or value. `problems` is told of rows without a key, where the query would otherwise keep them.
+/// Drops records with a null key or value. Rows with a null key are reported to `problems`, which callers
+/// pass if the query would otherwise keep such rows.
 pub(super) fn keyed_rows(stream: &Stream, problems: Option<Problems>) -> KStream<Key, Row> {
     let is_kept = move |key: &Key, row: &Option<Row>| {
         if let (true, Some(row), Some(problems)) = (key.is_null(), row, &problems) {
-            problems.add("a row is left out", row, &"the key that it is joined or grouped by is null");
+            problems.add("a row was skipped", row, &"its join or grouping key is null");
         }
         !key.is_null() && row.is_some()
     };
@@ -129,7 +130,7 @@ fn streams(
             left.left_join(right, move |left: &Row, right| joiner.join(Some(left), right), windows, options)
         }
         JoinKind::Right => {
-            // The same with the sides exchanged, and so before and after.
+            // A left join with the sides swapped, which also swaps the window bounds.
             let windows = windows.before(within.after).after(within.before);
             right.left_join(left, move |right: &Row, left| joiner.join(left, Some(right)), windows, options)
         }
@@ -150,7 +151,7 @@ fn tables(left: &Table, right: &Table, kind: JoinKind, joiner: Joiner) -> Table 
     }
 }
 
-/// Adds the key to the value, which no side has.
+/// Appends the join key to the value. Used if the key is not a column of either side.
 fn with_key(joined: Flow) -> Flow {
     let appended = |key: &Key, row: &Row| -> Row {
         row.iter().cloned().chain(key.columns.iter().flat_map(|columns| columns.iter().cloned())).collect()

@@ -1,4 +1,4 @@
-//! The keys of records: the columns of the key, and the window they belong to.
+//! Record keys, which consist of the key columns and an optional window, and their serde.
 
 use std::sync::Arc;
 
@@ -11,12 +11,12 @@ use crate::formats::{self, ByteOrder, RowFormat};
 use crate::schema::{Column, Schema, SqlType};
 use crate::value::{Row, Value};
 
-/// A key; without columns it is null.
+/// A record key. It is null if `columns` is `None`.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Key {
     pub(super) columns: Option<Row>,
     pub(super) window: Option<Window>,
-    /// Why it cannot be read. Only the first step behind a source gets such keys.
+    /// The deserialization error of an unreadable key. Only the first step after a source sees such keys.
     pub(super) problem: Option<Arc<SerdeError>>,
 }
 
@@ -37,7 +37,7 @@ impl Key {
     }
 }
 
-/// Reads and writes keys in the format of a source.
+/// Serializes keys in the key format of a source.
 ///
 /// ```text
 /// key bytes | start                a time window, as Kafka Streams writes it
@@ -55,7 +55,7 @@ pub(super) struct KeySerde {
 const BOUND_BYTES: usize = size_of::<i64>();
 
 impl KeySerde {
-    /// Makes the serde for the key of a schema.
+    /// Creates the serde for the key columns of a schema.
     pub(super) fn new(schema: &Schema, format: &KeyFormat) -> Result<Self, LoweringError> {
         let mut columns: Vec<_> = schema.key().cloned().collect();
         let has_bound_fields = format.window.is_some() && *format.info.name == *formats::debezium::NAME;
@@ -74,7 +74,7 @@ impl KeySerde {
         Self { window: None, ..self.clone() }
     }
 
-    /// Says how the bytes of keys are ordered; nothing if that tells nothing of their values.
+    /// Returns how the order of serialized keys relates to their values, or `None` if it is unrelated.
     pub(super) fn byte_order(&self) -> Option<ByteOrder> {
         self.format.byte_order()
     }
@@ -83,7 +83,7 @@ impl KeySerde {
 fn bound(bytes: &[u8]) -> Result<(&[u8], i64), SerdeError> {
     let (rest, bound) = bytes.split_last_chunk::<BOUND_BYTES>().ok_or_else(|| SerdeError::Invalid {
         type_name: "a windowed key",
-        reason: format!("{} bytes are too few", bytes.len()),
+        reason: format!("expected a window bound of {BOUND_BYTES} bytes, found {} bytes", bytes.len()),
     })?;
     Ok((rest, i64::from_be_bytes(*bound)))
 }

@@ -6,10 +6,10 @@ use tidemill_streams::serde::Serde;
 use super::key::{Key, KeySerde};
 use super::problems::{Problems, RecordPlace};
 
-/// Each task checks this many keys, and from then on one in this many.
+/// Each task checks its first `SAMPLE` keys, and then one key in `SAMPLE`.
 const SAMPLE: u32 = 256;
 
-/// The check of one task's source.
+/// Samples the source keys of one task.
 #[derive(Clone)]
 pub(super) struct KeyPlacement {
     serde: KeySerde,

@@ -1,4 +1,4 @@
-//! Which keys a condition asks for, so that a table need not be read as a whole.
+//! Extracts keys from the `WHERE` clause of a pull query, so that point lookups can replace a table scan.
 //!
 //! ```text
 //! (ID = 1 OR ID IN (2, 3)) AND COUNT > 5   ->   [ID = 1, COUNT > 5] [ID IN (2, 3), COUNT > 5]   ->   keys 1, 2, 3
@@ -12,26 +12,26 @@ use crate::value::Value;
 
 use super::key::Key;
 
-/// With more alternatives, a condition says nothing about keys.
+/// Limit on the number of disjuncts, and of keys per disjunct. A larger condition yields no keys.
 const MAX_ALTERNATIVES: usize = 1_000;
 
-/// What a part of a condition says.
+/// The constraint that one conjunct expresses.
 enum Bound<'a> {
-    /// A column of the key has one of these values.
+    /// The key column at this index equals one of these values.
     Values(usize, Vec<&'a Expression>),
-    /// It is within a range.
+    /// A key column is within a range.
     Range,
     NotEqual,
     Window,
-    /// It is about another column.
+    /// The conjunct constrains a non-key column.
     Other,
-    /// No side is a column.
+    /// Neither side of the comparison is a column.
     Indirect,
-    /// It is no comparison.
+    /// The conjunct is not a comparison.
     Unclear,
 }
 
-/// Returns the alternatives of a condition: in each, all parts must hold.
+/// Converts a condition to disjunctive normal form: a list of disjuncts, each a list of conjuncts.
 fn alternatives(condition: &Expression) -> Vec<Vec<&Expression>> {
     let ExpressionKind::Logical { operator, left, right } = &condition.kind else {
         return vec![vec![condition]];
@@ -85,7 +85,7 @@ fn bound<'a>(part: &'a Expression, keys: &[Column]) -> Bound<'a> {
     }
 }
 
-/// Returns the keys that rows must have for which a condition holds; nothing if it does not name them.
+/// Returns the keys of all rows that can match `condition`, or `None` if it does not enumerate them.
 pub(super) fn keys(condition: &Expression, columns: &[Column]) -> Option<Vec<Key>> {
     let mut keys: Vec<Key> = Vec::new();
     for parts in alternatives(condition) {
@@ -122,10 +122,10 @@ fn constant(expression: &Expression, kind: &SqlType) -> Option<Value> {
     caster(compiled.kind.as_ref()?, kind).ok()?(value).ok()
 }
 
-/// Refuses a condition that names no keys, where tables are not to be read as a whole.
+/// Rejects a condition that requires a table scan. Called if table scans are disabled.
 ///
 /// # Errors
-/// What is wrong with it, in the words of ksqlDB.
+/// [`AnalysisError`] with ksqlDB's message.
 pub(super) fn check(
     condition: Option<&Expression>,
     columns: &[Column],
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn a_condition_names_the_keys_of_all_its_alternatives() {
+    fn keys_are_extracted_from_all_disjuncts() {
         let columns = [Column::key("A", SqlType::Integer), Column::key("B", SqlType::String)];
         let found = |condition: &str| {
             let keys = keys(query(condition).filter.as_ref().unwrap(), &columns)?;

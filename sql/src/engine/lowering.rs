@@ -1,4 +1,4 @@
-//! Makes a topology of a plan.
+//! Lowers a logical plan to a Streams topology.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use tidemill_streams::{
     StreamsBuilder, Topology, Windowed,
 };
 
-use super::kept_table::{KeptTable, STORE};
+use super::materialized_table::{MaterializedTable, STORE};
 use super::key::{Key, KeySerde};
 use super::problems::{Problems, RecordPlace};
 use super::row_serde::{RowSerde, ValueSerde};
@@ -28,7 +28,7 @@ use crate::value::{Row, Value};
 
 pub(super) type Table = KTable<Key, Row>;
 
-/// What comes out of a step.
+/// The output of a plan step.
 pub(super) enum Flow {
     Stream(Stream),
     Table(Table),
@@ -36,7 +36,7 @@ pub(super) enum Flow {
 }
 
 impl Flow {
-    /// Says how keys are written from now on.
+    /// Sets the key serde for subsequent steps.
     pub(super) fn keyed(self, serde: KeySerde) -> Self {
         match self {
             Self::Stream(stream) => Self::Stream(stream.key_serde(serde)),
@@ -46,26 +46,26 @@ impl Flow {
     }
 }
 
-/// See the module.
+/// The state of lowering one plan.
 pub(super) struct Lowering {
     builder: StreamsBuilder,
     pub(super) problems: Problems,
-    /// What functions and sources are set up with.
+    /// The properties that configure functions and sources.
     pub(super) properties: BTreeMap<String, String>,
-    /// What the plan needs of the rows of its sources.
+    /// The source columns that the plan reads.
     needed: Needed,
-    /// What queries share that run in one server.
+    /// The cache of decoded rows shared by the queries of a server.
     rows: Option<Arc<SharedRows>>,
-    /// Whether rows of groups may be folded before they go through a topic: then nobody sees the result of each.
-    pub(super) folds_early: bool,
-    /// The table that was made last, if others may ask for its rows.
-    kept: RefCell<Option<KeptTable>>,
+    /// Whether rows may be pre-aggregated before the repartition topic, which omits intermediate results.
+    pub(super) pre_aggregates: bool,
+    /// The most recently materialized table, if pull queries can read it.
+    kept: RefCell<Option<MaterializedTable>>,
 }
 
 /// Builds the topology of a query.
 ///
 /// # Errors
-/// What the analyser should have refused.
+/// [`LoweringError`] if the plan is invalid; the analyzer should have rejected it.
 pub(super) fn topology(id: &str, query: &PersistentQuery) -> Result<Topology, LoweringError> {
     let lowering = Lowering::new(Problems::of(id), &query.plan, &query.properties);
     let flow = lowering.lower(&query.plan)?;
@@ -73,25 +73,26 @@ pub(super) fn topology(id: &str, query: &PersistentQuery) -> Result<Topology, Lo
     lowering.builder.build().map_err(LoweringError::from)
 }
 
-/// Builds the topology of a query whose table others may ask for. One that only keeps it writes nothing. If it runs on a `server`, that has
-/// the rows that it shares with other queries, and says whether rows of groups may be folded before they go through a topic.
+/// Builds the topology of a query and materializes its table for pull queries. With `only_materializes`, the
+/// topology has no sink. On a server, `server` holds the shared row cache and whether pre-aggregation is
+/// allowed.
 ///
 /// # Errors
 /// As [`topology`].
-pub(crate) fn asked_topology(
+pub(crate) fn queryable_topology(
     problems: Problems,
     query: &PersistentQuery,
-    only_keeps: bool,
+    only_materializes: bool,
     server: Option<(&Arc<SharedRows>, bool)>,
-) -> Result<(Topology, Option<KeptTable>), LoweringError> {
+) -> Result<(Topology, Option<MaterializedTable>), LoweringError> {
     let mut lowering = Lowering::new(problems, &query.plan, &query.properties);
-    if let Some((rows, folds_early)) = server {
+    if let Some((rows, pre_aggregates)) = server {
         lowering.rows = Some(Arc::clone(rows));
-        lowering.folds_early = folds_early;
+        lowering.pre_aggregates = pre_aggregates;
     }
     let flow = match lowering.lower(&query.plan)? {
         Flow::Table(table) if lowering.kept.borrow().is_none() => {
-            lowering.keep(KeptTable::of_rows(KeySerde::new(&query.plan.schema, &query.plan.key_format)?));
+            lowering.keep(MaterializedTable::of_rows(KeySerde::new(&query.plan.schema, &query.plan.key_format)?));
             let columns = query.plan.schema.value().count();
             lowering.then(move |row| Some(with_columns(row, columns)));
             let stored = Materialized::named(STORE).value_serde(RowSerde);
@@ -99,14 +100,14 @@ pub(crate) fn asked_topology(
         }
         flow => flow,
     };
-    if !only_keeps {
+    if !only_materializes {
         lowering.write(flow, &query.sink)?;
     }
     let topology = lowering.builder.build()?;
     Ok((lowering.problems.watch(topology), lowering.kept.into_inner()))
 }
 
-/// Builds a topology whose rows go to `output`; a row that is gone has a key only.
+/// Builds a topology that passes its results to `output`. A tombstone has a key but no row.
 ///
 /// # Errors
 /// As [`topology`].
@@ -133,24 +134,24 @@ impl Lowering {
             properties: properties.clone(),
             needed: plan.needed(),
             rows: None,
-            folds_early: false,
+            pre_aggregates: false,
             kept: RefCell::default(),
         }
     }
 
-    /// Notes how the rows of a table are found.
-    pub(super) fn keep(&self, table: KeptTable) {
+    /// Records how pull queries read the table.
+    pub(super) fn keep(&self, table: MaterializedTable) {
         self.kept.replace(Some(table));
     }
 
-    /// Notes what is done with the rows of the table that is kept, if there is one.
+    /// Appends a step to the materialized table, if there is one.
     pub(super) fn then(&self, step: impl Fn(Row) -> Option<Row> + Send + Sync + 'static) {
         if let Some(kept) = &mut *self.kept.borrow_mut() {
             kept.then(step);
         }
     }
 
-    /// Compiles expressions over the values of rows with these columns.
+    /// Compiles expressions over rows with these columns.
     pub(super) fn compiled(
         &self,
         expressions: &[Expression],
@@ -163,7 +164,7 @@ impl Lowering {
             .collect()
     }
 
-    /// Adds a step and all before it.
+    /// Adds a step and its inputs to the topology.
     pub(super) fn lower(&self, node: &Node) -> Result<Flow, LoweringError> {
         match &node.step {
             Step::Source(source) => self.source(source),
@@ -190,7 +191,7 @@ impl Lowering {
         let condition = self.compiled(std::slice::from_ref(condition), &columns)?;
         let problems = self.problems.at(node);
         let holds = Arc::new(move |row: &Row| {
-            problems.value("a row is left out", row, &condition[0]) == Value::Boolean(true)
+            problems.value("a row was skipped", row, &condition[0]) == Value::Boolean(true)
         });
         let input = self.lower(input)?;
         let kept_holds = Arc::clone(&holds);
@@ -203,7 +204,8 @@ impl Lowering {
             }
             Flow::Table(table) => {
                 let filtered = table.filter(move |_, row| holds(row));
-                // What a table that is no table of groups leaves out may go on as a deletion: that count would say nothing.
+                // Except for `HAVING`, a filtered table row may be forwarded as a tombstone, so the count
+                // would be meaningless.
                 Flow::Table(if clause == "HAVING" { filtered.counted_as(clause) } else { filtered })
             }
             Flow::Windowed(table) => {
@@ -221,7 +223,7 @@ impl Lowering {
         let serde = KeySerde::new(&node.schema, &node.key_format)?;
         let stream = match self.lower(input)? {
             Flow::Stream(stream) => stream,
-            // Its key stays as it is, and is written in another way.
+            // The key of a table keeps its value and changes only its format.
             Flow::Table(table) => {
                 let repartitioned = Repartitioned::with(serde, nullable(RowSerde));
                 let table =
@@ -295,7 +297,7 @@ impl Lowering {
     }
 }
 
-/// Adds nulls for the columns that a table was given after the row was stored.
+/// Pads a row with nulls for columns that were added to the table after the row was stored.
 fn with_columns(row: Row, columns: usize) -> Row {
     if row.len() >= columns {
         return row;
@@ -303,14 +305,14 @@ fn with_columns(row: Row, columns: usize) -> Row {
     row.iter().cloned().chain(std::iter::repeat(Value::Null)).take(columns).collect()
 }
 
-/// Makes keys of rows.
+/// Computes the new key of a row.
 struct KeySelector {
     keys: Vec<Compiled>,
-    /// Which of them are made of the key before alone: the others are null for rows that are.
+    /// Which key expressions depend only on the old key. The others are null if the record has a null value.
     are_of_key: Vec<bool>,
-    /// Which of them become columns, too.
+    /// Indexes of the key expressions that are also appended to the value.
     appended: Vec<usize>,
-    /// Where the columns of the key are in the value.
+    /// Positions of the old key columns in the value.
     places: Vec<Option<usize>>,
     columns: usize,
     problems: Problems,
@@ -336,7 +338,7 @@ impl KeySelector {
             if row.is_none() && !is_of_key {
                 return Value::Null;
             }
-            self.problems.value("a column of a key is null", &source, key)
+            self.problems.value("a key column was set to null", &source, key)
         };
         let columns: Vec<Value> = self.keys.iter().zip(&self.are_of_key).map(value).collect();
         let appended = |row: Row| -> Row {
@@ -347,7 +349,7 @@ impl KeySelector {
     }
 }
 
-/// Gives records the time that a column says.
+/// Sets the timestamp of output records from the `TIMESTAMP` column of the sink.
 struct Stamp {
     time: Arc<EventTime>,
     problems: Problems,
@@ -364,14 +366,14 @@ impl Processor<Key, Option<Row>, Key, Option<Row>> for Stamp {
             None if record.value.is_none() => context.forward(record),
             None => {
                 let place = context.record_metadata().map(RecordPlace::from);
-                self.problems.add_at("a row is not written", place, &"its TIMESTAMP column says no time");
+                self.problems.add_at("a row was not written", place, &"its TIMESTAMP column is null or invalid");
             }
         }
         Ok(())
     }
 }
 
-/// Says which columns of a value are read from its bytes.
+/// Returns whether a column is stored in the record value, as opposed to the key or the headers.
 pub(super) fn is_in_value(column: &Column) -> bool {
     column.namespace == Namespace::Value
 }

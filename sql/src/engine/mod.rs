@@ -1,29 +1,34 @@
-//! Runs what the analyser planned: each query is a topology of Tidemill Streams whose keys and values are rows.
+//! Executes the analyzer's plans. A query becomes a Tidemill Streams topology whose keys and values are rows.
 //!
 //! ```text
 //! plan -> lowering (the only builder of topologies) -> Topology
 //! ```
 //!
-//! `key` and `row_serde` are how rows lie in topics and stores, `lowering` goes through the steps of a plan, `aggregate`, `join`,
-//! `selection` and `source` have the larger ones, `early_fold` folds rows before they go through a topic, and `shared_rows` has what
-//! queries of one server read together. `session` executes statements one by one, `insert` makes records of values, `codec` shows what
-//! is in topics. What goes wrong with single rows ends no query: `problems` takes it.
-//!
-//! Who asks gets rows (`answer`): of a table that a query keeps (`pull`, by `kept_table`, `lookup` and `ranges`), of a topic (`scan`), or of a
-//! topology that runs as long as somebody listens. Both of the first do the steps of a plan by themselves (`row_steps`).
+//! * Topologies: `lowering` walks the plan and delegates to `source`, `selection`, `aggregate` and `join`.
+//!   `partial_aggregator` pre-aggregates rows before the repartition topic, and `unchanged_columns` restores
+//!   TOASTed values in change events.
+//! * Serialization: `key` and `row_serde` encode rows for topics and stores, `shared_rows` caches decoded
+//!   values across queries, and `codec` converts values to and from JSON.
+//! * Statements: `session` executes them against a catalog, and `insert` builds the records of `INSERT INTO
+//!   .. VALUES`.
+//! * Results (`answer`): `pull` reads a `materialized_table` by key (`lookup`) or by key range (`ranges`),
+//!   and `scan` reads a topic. Both evaluate the plan without a topology (`row_steps`). A stateful push query
+//!   runs a temporary topology.
+//! * Errors: `error` has those that fail a query. Per-record errors go to the processing log (`problems`) and
+//!   are summarized for the client (`tally`). `key_placement` warns about keys in unexpected partitions.
 
 mod aggregate;
 mod answer;
 mod codec;
-mod early_fold;
 mod error;
 mod insert;
 mod join;
-mod kept_table;
 mod key;
 mod key_placement;
 mod lookup;
 mod lowering;
+mod materialized_table;
+mod partial_aggregator;
 mod problems;
 mod pull;
 mod ranges;
@@ -43,8 +48,8 @@ pub use codec::ValueCodec;
 pub(crate) use error::{LoweringError, QueryError};
 pub use insert::InsertedRecord;
 pub(crate) use insert::insert_object;
-pub(crate) use kept_table::{KeptTable, STORE};
-pub(crate) use lowering::asked_topology;
+pub(crate) use materialized_table::{MaterializedTable, STORE};
+pub(crate) use lowering::queryable_topology;
 pub(crate) use problems::{Problem, ProblemKind, Problems, QueryLog};
 pub(crate) use pull::{PullRules, check_pull, pull};
 pub(crate) use scan::{ScanCounts, TopicScan};

@@ -1,7 +1,7 @@
-//! What goes wrong with single rows, which ends no query, on its way to the processing log.
+//! Reports per-record errors, which do not stop a query, to the processing log.
 //!
 //! ```text
-//! step of a query -> Problems -> QueryLog: at most so many a second -> queue -> whoever writes the log
+//! query step -> Problems -> QueryLog (rate limit) -> queue -> processing log writer
 //! ```
 
 use std::cell::OnceCell;
@@ -21,9 +21,10 @@ use crate::functions::{EvaluationError, Outcome, check_size};
 use crate::plan::Node;
 use crate::value::{MAX_ROW_BYTES, Row, Value};
 
-/// How many problems of a query are logged in a second; others are counted.
-const MOST_A_SECOND: u32 = 100;
-/// A page of smaller rows cannot exhaust memory.
+/// The maximum number of log entries per query and second. Further problems are only counted.
+const MAX_PER_SECOND: u32 = 100;
+/// Rows with more computed bytes count toward the memory limit of a pull query. A page of smaller rows cannot
+/// exhaust memory.
 const LARGE_BYTES: usize = 64 << 10;
 
 /// The record that a row came from.
@@ -40,26 +41,27 @@ impl From<RecordMetadata> for RecordPlace {
     }
 }
 
-/// What went wrong; ksqlDB has a form for each.
+/// The type of a problem, which selects the message type in ksqlDB's processing log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum ProblemKind {
-    /// This part of a record, `key` or `value`, could not be read.
+    /// The named part of a record, `key` or `value`, could not be deserialized.
     Unreadable(&'static str),
     /// A row could not be processed.
     Row,
-    /// A record was late or misplaced. It is logged like [`Self::Row`], but counted elsewhere.
+    /// A record was late or in an unexpected partition. It is logged like [`Self::Row`], but counted
+    /// separately.
     Notice,
-    /// The cluster refuses a row for what it is.
+    /// The broker rejected an output record because of its contents.
     Refused,
-    /// A thread of this application failed.
+    /// A stream thread of the named application failed.
     Thread(String),
 }
 
-/// Something that went wrong.
+/// An entry for the processing log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Problem {
     pub(crate) query: Arc<str>,
-    /// The step of its plan.
+    /// The logger name of the plan step.
     pub(crate) step: &'static str,
     pub(crate) kind: ProblemKind,
     pub(crate) message: String,
@@ -68,7 +70,8 @@ pub(crate) struct Problem {
     pub(crate) time_ms: i64,
 }
 
-/// Takes the problems of one query. Nobody waits for it: what there is no place for is counted.
+/// Queues the problems of one query without blocking. Problems beyond the rate limit or the queue capacity
+/// are only counted.
 pub(crate) struct QueryLog {
     queue: SyncSender<Problem>,
     clock: Arc<dyn Clock>,
@@ -77,13 +80,13 @@ pub(crate) struct QueryLog {
 
 #[derive(Debug, Default)]
 struct Counts {
-    /// With single records.
+    /// The total number of per-record problems.
     of_records: u64,
     second: i64,
-    /// In this second.
+    /// Entries logged in the current second.
     logged: u32,
-    /// Since the last one that was logged.
-    left_out: u64,
+    /// Problems omitted since the last logged one.
+    omitted: u64,
 }
 
 impl QueryLog {
@@ -101,19 +104,19 @@ impl QueryLog {
             counts.second = second;
             counts.logged = 0;
         }
-        if counts.left_out > 0 {
-            problem.message += &format!(" ({} problems before this one are not in the log)", counts.left_out);
+        if counts.omitted > 0 {
+            problem.message += &format!(" ({} earlier errors were not logged)", counts.omitted);
         }
-        if counts.logged < MOST_A_SECOND && self.queue.try_send(problem).is_ok() {
+        if counts.logged < MAX_PER_SECOND && self.queue.try_send(problem).is_ok() {
             counts.logged += 1;
-            counts.left_out = 0;
+            counts.omitted = 0;
         } else {
-            counts.left_out += 1;
+            counts.omitted += 1;
         }
     }
 }
 
-/// The columns of a row that say which record it came from.
+/// Positions of the `ROWPARTITION` and `ROWOFFSET` columns of one source in a row.
 #[derive(Debug)]
 struct PlaceColumns {
     topic: Arc<str>,
@@ -121,23 +124,24 @@ struct PlaceColumns {
     offset: usize,
 }
 
-/// Takes what goes wrong with the rows of a step.
+/// Reports the per-record errors of one plan step.
 #[derive(Clone)]
 pub(crate) struct Problems {
     query: Arc<str>,
     step: &'static str,
-    /// One for each source, as long as rows have these columns.
+    /// One entry per source, or none if the rows no longer have these columns.
     places: Arc<[PlaceColumns]>,
     log: Option<Arc<QueryLog>>,
     tally: Arc<Tally>,
     /// The partition counts of the source topics whose keys must lie in the partition of their hash.
     keyed_topics: Arc<BTreeMap<String, i32>>,
-    /// Whether large computed values count against a limit of the whole answer.
+    /// Whether large computed values count toward the memory limit of a pull query.
     is_pulled: bool,
 }
 
 impl Problems {
-    /// Takes the problems of a query that has no log: it is only planned, or its rows are those of a table.
+    /// Creates a reporter without a processing log, for a query that is only planned or that reads a
+    /// materialized table.
     pub(crate) fn of(query: &str) -> Self {
         Self {
             query: query.into(),
@@ -150,12 +154,12 @@ impl Problems {
         }
     }
 
-    /// Takes the problems of a query that runs.
+    /// Creates a reporter that writes to the processing log.
     pub(crate) fn logged(query: &str, log: QueryLog) -> Self {
         Self { log: Some(Arc::new(log)), ..Self::of(query) }
     }
 
-    /// Takes the problems of a pull query on a table.
+    /// Creates the reporter of a pull query on a table.
     pub(super) fn pulled(tally: &Arc<Tally>) -> Self {
         Self { is_pulled: true, ..Self::of("pull query").with_tally(tally) }
     }
@@ -165,7 +169,7 @@ impl Problems {
         Self { tally: Arc::clone(tally), ..self }
     }
 
-    /// Has the sources check the partitions of the keys in these topics, given with their partition counts.
+    /// Enables the key placement check for these topics, given with their partition counts.
     pub(crate) fn with_keyed_topics(self, topics: BTreeMap<String, i32>) -> Self {
         Self { keyed_topics: Arc::new(topics), ..self }
     }
@@ -189,7 +193,7 @@ impl Problems {
                 problems.tally.add(Kind::Late, || {
                     format!("{}. A longer GRACE PERIOD keeps such records", dropped.reason)
                 });
-                problems.log(ProblemKind::Notice, place, format!("a record is dropped: {}", dropped.reason));
+                problems.log(ProblemKind::Notice, place, format!("a record was dropped: {}", dropped.reason));
             }
         })
     }
@@ -202,18 +206,19 @@ impl Problems {
         }
     }
 
-    /// Returns what takes the problems of a step.
+    /// Returns the reporter for a plan step.
     pub(super) fn at(&self, node: &Node) -> Self {
         let places = node.inputs().first().map(|input| place_columns(input)).unwrap_or_default();
         Self { step: node.step.names().1, places: places.into(), ..self.clone() }
     }
 
-    /// Returns how many there were with single records: a query that fails tries again, which says nothing of their number.
+    /// Returns the number of per-record problems. Query failures are excluded, because each retry would count
+    /// again.
     pub(crate) fn count(&self) -> u64 {
         self.log.as_ref().map_or(0, |log| log.counts.lock().of_records)
     }
 
-    /// Notes what went wrong with a row.
+    /// Reports an error in a row. `what` describes the consequence.
     pub(super) fn add(&self, what: &str, row: &[Value], reason: &dyn Display) {
         let place = self.places.iter().find_map(|columns| {
             match (row.get(columns.partition)?, row.get(columns.offset)?) {
@@ -226,7 +231,8 @@ impl Problems {
         self.add_at(what, place, reason);
     }
 
-    /// Notes what went wrong with a record.
+    /// Reports an error in a record. The wording of `what` decides whether it is tallied as a failed
+    /// expression or a skipped record.
     pub(super) fn add_at(&self, what: &str, place: Option<RecordPlace>, reason: &dyn Display) {
         let message = format!("{what}: {reason}");
         let is_null = what.ends_with("null") || what.starts_with("a function");
@@ -235,14 +241,14 @@ impl Problems {
         self.log(ProblemKind::Row, place, message);
     }
 
-    /// Notes that a part of a record, `key` or `value`, cannot be read.
+    /// Reports that a part of a record, `key` or `value`, cannot be deserialized.
     pub(super) fn unreadable(&self, part: &'static str, place: RecordPlace, reason: &dyn Display) {
         self.tally
             .add(Kind::Skipped, || placed(&format!("its {part} cannot be read: {reason}"), Some(&place)));
-        self.log(ProblemKind::Unreadable(part), Some(place), format!("a record is skipped: {reason}"));
+        self.log(ProblemKind::Unreadable(part), Some(place), format!("a record was skipped: {reason}"));
     }
 
-    /// Notes what is wrong with the query itself, or with what it writes.
+    /// Reports a failure of the query itself, or of producing its output.
     pub(crate) fn add_of_query(&self, kind: ProblemKind, message: String) {
         self.log(kind, None, message);
     }
@@ -255,12 +261,12 @@ impl Problems {
         }
     }
 
-    /// Returns the value of an expression for a row; what has none is null, as are functions in it that fail.
+    /// Evaluates an expression for a row. A failed expression or function call is reported and yields null.
     pub(super) fn value(&self, what: &str, row: &[Value], expression: &Compiled) -> Value {
         self.value_knowing(what, (row, &[]), expression)
     }
 
-    /// Does the same with what is known of the row from other expressions.
+    /// Like [`value`](Self::value), but reuses the results of repeated calls cached in `known`.
     pub(super) fn value_knowing(
         &self,
         what: &str,
@@ -271,7 +277,8 @@ impl Problems {
         self.or_null(what, row, outcome)
     }
 
-    /// Returns the columns of a row. Together they are within the memory limit of a row, or the query fails.
+    /// Evaluates a projection. Fails the query if the computed columns together exceed the memory limit of a
+    /// row.
     pub(super) fn columns(
         &self,
         (row, known): (&[Value], &[OnceCell<Value>]),
@@ -280,14 +287,14 @@ impl Problems {
         let mut computed_bytes = 0;
         let column = |expression: &Compiled| {
             if expression.is_column() {
-                return self.value_knowing("a column is null", (row, known), expression);
+                return self.value_knowing("a column was set to null", (row, known), expression);
             }
             if self.tally.failure().is_some() {
                 return Value::Null;
             }
-            let value = self.value_knowing("a column is null", (row, known), expression);
+            let value = self.value_knowing("a column was set to null", (row, known), expression);
             computed_bytes += value.size_up_to(MAX_ROW_BYTES);
-            self.or_null("a column is null", row, check_size(computed_bytes, 1).map(|()| value))
+            self.or_null("a column was set to null", row, check_size(computed_bytes, 1).map(|()| value))
         };
         let columns = expressions.iter().map(column).collect();
         if self.is_pulled && computed_bytes > LARGE_BYTES {
@@ -296,12 +303,12 @@ impl Problems {
         columns
     }
 
-    /// Notes that a function in an expression fails; the expression goes on with a null.
+    /// Reports a failed function call. The enclosing expression continues with null.
     pub(super) fn failed_function(&self, row: &[Value], error: &EvaluationError) {
-        self.add("a function has no value", row, error);
+        self.add("a function failed", row, error);
     }
 
-    /// Returns a value; what has none is null.
+    /// Returns the value, or reports the error and returns null. An oversized value fails the query.
     pub(super) fn or_null(&self, what: &str, row: &[Value], outcome: Outcome) -> Value {
         outcome.unwrap_or_else(|error| {
             if error.is_too_large() {
@@ -319,10 +326,10 @@ fn placed(message: &str, place: Option<&RecordPlace>) -> String {
     format!("{message} (topic {topic}, partition {partition}, offset {offset})")
 }
 
-/// Finds the columns that say which record a row came from: there is a pair for each source until others are selected.
+/// Finds the `ROWPARTITION` and `ROWOFFSET` columns. Each source has a pair until a projection removes it.
 fn place_columns(input: &Node) -> Vec<PlaceColumns> {
     let positions = |name: &str| -> Vec<usize> {
-        // Behind a join, names begin with that of their source.
+        // After a join, column names are prefixed with the alias of their source.
         let is_meant =
             |found: &str| found.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('_'));
         let columns = input.schema.value().enumerate();
@@ -355,53 +362,53 @@ mod tests {
     use crate::parser::parse;
 
     #[test]
-    fn a_function_that_fails_in_an_expression_is_a_problem_of_the_row() {
+    fn failed_function_call_is_logged_and_yields_null() {
         let (queue, logged) = sync_channel(1);
         let clock = Arc::new(ManualClock::new(Now::at_ms(0)));
         let problems = Problems::logged("Q", QueryLog::new(queue, clock));
         let text = "SELECT COALESCE(PARSE_DATE('soon', 'yyyy-MM-dd'), FROM_DAYS(1)) FROM S;";
         let statement = parse(text, &|_| None).unwrap().remove(0).statement;
-        let Statement::Query(query) = statement else { panic!("it is a query") };
-        let SelectItem::Expression { expression, .. } = &query.select[0] else { panic!("it has a value") };
+        let Statement::Query(query) = statement else { panic!("expected a query") };
+        let SelectItem::Expression { expression, .. } = &query.select[0] else { panic!("expected an expression") };
         let compiled = compile(expression, &Scope::new(&[])).unwrap();
-        assert_eq!(problems.value("a column is null", &[], &compiled), Value::Date(1));
+        assert_eq!(problems.value("a column was set to null", &[], &compiled), Value::Date(1));
         let problem = logged.try_recv().unwrap();
-        assert!(problem.message.starts_with("a function has no value: "), "{problem:?}");
+        assert!(problem.message.starts_with("a function failed: "), "{problem:?}");
     }
 
     #[test]
-    fn a_query_logs_so_many_problems_a_second_and_counts_the_others() {
+    fn log_is_rate_limited_and_reports_omitted_entries() {
         let clock = Arc::new(ManualClock::new(Now::at_ms(5_000)));
         let (queue, logged) = sync_channel(1_000);
         let problems = Problems::logged("Q", QueryLog::new(queue, Arc::clone(&clock) as Arc<dyn Clock>));
-        for _ in 0..MOST_A_SECOND + 3 {
-            problems.add("a column is null", &[], &"division by zero");
+        for _ in 0..MAX_PER_SECOND + 3 {
+            problems.add("a column was set to null", &[], &"division by zero");
         }
-        assert_eq!(logged.try_iter().count(), MOST_A_SECOND as usize);
+        assert_eq!(logged.try_iter().count(), MAX_PER_SECOND as usize);
         clock.advance(Duration::from_secs(1));
-        problems.add("a column is null", &[], &"division by zero");
+        problems.add("a column was set to null", &[], &"division by zero");
         let next = logged.try_recv().unwrap();
-        assert!(next.message.ends_with("(3 problems before this one are not in the log)"), "{next:?}");
-        assert_eq!((next.time_ms, problems.count()), (6_000, u64::from(MOST_A_SECOND) + 4));
+        assert!(next.message.ends_with("(3 earlier errors were not logged)"), "{next:?}");
+        assert_eq!((next.time_ms, problems.count()), (6_000, u64::from(MAX_PER_SECOND) + 4));
     }
 
     #[test]
-    fn a_query_that_fails_and_tries_again_is_no_problem_with_a_record() {
+    fn query_failures_are_not_counted_as_record_errors() {
         let clock = Arc::new(ManualClock::new(Now::at_ms(0)));
         let (queue, logged) = sync_channel(3);
         let problems = Problems::logged("Q", QueryLog::new(queue, clock));
-        problems.add("a row is left out", &[], &"no number");
+        problems.add("a row was skipped", &[], &"not a number");
         problems.add_of_query(ProblemKind::Refused, "a row is too large".to_owned());
-        problems.add_of_query(ProblemKind::Thread("Q".to_owned()), "the cluster is away".to_owned());
+        problems.add_of_query(ProblemKind::Thread("Q".to_owned()), "the cluster is unreachable".to_owned());
         assert_eq!((logged.try_iter().count(), problems.count()), (3, 1));
     }
 
     #[test]
-    fn a_full_queue_holds_nobody_up() {
+    fn full_queue_does_not_block() {
         let clock = Arc::new(ManualClock::new(Now::at_ms(0)));
         let (queue, logged) = sync_channel(1);
         let problems = Problems::logged("Q", QueryLog::new(queue, clock));
-        (0..5).for_each(|_| problems.add("a row is left out", &[], &"no number"));
+        (0..5).for_each(|_| problems.add("a row was skipped", &[], &"not a number"));
         assert_eq!((logged.try_iter().count(), problems.count()), (1, 5));
     }
 }

@@ -1,4 +1,4 @@
-//! Queries that end: they answer with what a table has now, or a stream.
+//! Validates pull queries, and executes them against the local partitions of a materialized table.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use tidemill_streams::Application;
 
 use super::QueryError;
 use super::answer::{AnswerRow, Pages};
-use super::kept_table::{KeptRow, KeptTable, Rest, Wanted};
+use super::materialized_table::{MaterializedRow, MaterializedTable, Rest, Wanted};
 use super::lookup;
 use super::problems::Problems;
 use super::ranges::{KeyRange, window_starts};
@@ -21,7 +21,7 @@ use crate::expressions::AnalysisError;
 use crate::schema::Column;
 use crate::value::Value;
 
-/// What queries that end may do, by ksqlDB's properties.
+/// The settings that govern pull queries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PullRules {
     /// `ksql.query.pull.table.scan.enabled`
@@ -30,21 +30,24 @@ pub(crate) struct PullRules {
     pub(crate) allows_ranges: bool,
     /// `ksql.query.pull.limit.clause.enabled`
     pub(crate) allows_limits: bool,
-    /// `tidemill.batch.enabled`: whether rows of tables have a `ROWPARTITION`, which ksqlDB does not give them.
+    /// `tidemill.batch.enabled`: whether table rows have `ROWPARTITION`, which ksqlDB does not offer.
     pub(crate) has_partitions: bool,
-    /// `ksql.query.pull.enable.standby.reads`: whether copies answer for a server that does not.
-    pub(crate) reads_copies: bool,
-    /// `ksql.query.pull.max.allowed.offset.lag`: how many records of its changelog such a copy may lack.
+    /// `ksql.query.pull.enable.standby.reads`: whether standby replicas are read if the active server does
+    /// not respond.
+    pub(crate) reads_standbys: bool,
+    /// `ksql.query.pull.max.allowed.offset.lag`: the maximum lag of such a replica, in changelog records.
     pub(crate) max_lag: i64,
 }
 
+const PUSH_HINT: &str = "Add EMIT CHANGES if you intended to issue a push query.";
+/// The hint with ksqlDB's link, for the messages whose conformance cases expect it.
 const HINT: &str =
     "See https://cnfl.io/queries for more info.\nAdd EMIT CHANGES if you intended to issue a push query.";
 
-/// Refuses what only a query that goes on can do.
+/// Rejects clauses and columns that only push queries support.
 ///
 /// # Errors
-/// What it is, in the words of ksqlDB.
+/// [`AnalysisError`] with ksqlDB's message.
 pub(crate) fn check_pull(
     query: &Query,
     source: Option<&Source>,
@@ -83,7 +86,7 @@ pub(crate) fn check_pull(
             let places = places.join(", ");
             let more = if rules.has_partitions { "Tables have ROWTIME and ROWPARTITION.\n" } else { "" };
             let message = format!(
-                "Pull queries don't support the following columns in {clause} clauses: {places}\n{more}{HINT}"
+                "Pull queries don't support the following columns in {clause} clauses: {places}\n{more}{PUSH_HINT}"
             );
             return Err(AnalysisError::at(*span, message));
         }
@@ -91,8 +94,8 @@ pub(crate) fn check_pull(
     Ok(())
 }
 
-/// Returns the columns that say where a record lies, and that tables do not have: a row may be made of many records. With each comes
-/// where it was written.
+/// Returns the name and span of each reference to a record position column that tables lack. A table row may
+/// derive from many records.
 fn places(expression: &Expression, rules: PullRules) -> Vec<(String, Span)> {
     let missing: &[&str] = if rules.has_partitions { &[ROWOFFSET] } else { &[ROWPARTITION, ROWOFFSET] };
     let mut found = Vec::new();
@@ -104,14 +107,14 @@ fn places(expression: &Expression, rules: PullRules) -> Vec<(String, Span)> {
         }
         Ok::<(), ()>(())
     });
-    debug_assert!(visited.is_ok(), "nothing in it fails");
+    debug_assert!(visited.is_ok(), "the visitor never fails");
     found
 }
 
-/// Returns the rows for which a condition can hold, in a table whose key has these columns.
+/// Chooses the key lookups or range scans that cover `condition`. `columns` are the key columns.
 fn wanted(
     condition: Option<&Expression>,
-    kept: &KeptTable,
+    kept: &MaterializedTable,
     columns: &[Column],
     window: Option<WindowInfo>,
 ) -> Wanted {
@@ -126,16 +129,16 @@ fn wanted(
     }
 }
 
-/// Returns the rows of a table that a query asks for, as far as they are here, and what other servers may have. If there are `copies`,
-/// these partitions are read and no others, even if they are only followed here.
+/// Returns the local rows of a pull query, and a description of the rows that other servers may hold. If
+/// `standbys` is not empty, only those partitions are read, including standby replicas.
 ///
 /// # Errors
-/// Why there is no answer.
+/// [`QueryError`] if the query is not supported or the store cannot be read.
 pub(crate) fn pull(
     query: &TransientQuery,
-    (kept, application): (&KeptTable, &Application),
+    (kept, application): (&MaterializedTable, &Application),
     rules: PullRules,
-    copies: &BTreeSet<i32>,
+    standbys: &BTreeSet<i32>,
     tally: &Arc<Tally>,
 ) -> Result<(Pages, Rest), QueryError> {
     let problems = Problems::pulled(tally);
@@ -146,10 +149,10 @@ pub(crate) fn pull(
         lookup::check(query.condition(), &key_columns, rules.allows_ranges)?;
     }
     let wanted = wanted(query.condition(), kept, &key_columns, source.topic.key.window);
-    let mut found = kept.find(application, &wanted, copies)?;
+    let mut found = kept.find(application, &wanted, standbys)?;
     let first = found.next().transpose()?;
     let rest = kept.rest(application, &wanted, &found)?;
-    let row = move |KeptRow { key, row, timestamp, partition }: KeptRow| {
+    let row = move |MaterializedRow { key, row, timestamp, partition }: MaterializedRow| {
         let place = [Value::Bigint(timestamp), Value::Integer(partition), Value::Null];
         let mut values = row.to_vec();
         put_behind_value(&source, &key, place, |value| values.push(value));

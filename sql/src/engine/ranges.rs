@@ -1,14 +1,14 @@
-//! Which part of a store a condition leaves, so that a table need not be read as a whole: ranges of keys as they are serialised, and
-//! the windows of a key.
+//! Derives ranges of serialized keys and of window start times from a `WHERE` clause, to avoid a full table
+//! scan.
 //!
 //! ```text
 //! ID >= 10 AND ID < 20           0000000a .. 0000001401
-//! ID > -3                        .. 80, fffffffd ..           negative numbers come behind the others
+//! ID > -3                        .. 80, fffffffd ..           negative numbers sort last
 //! NAME < 'B' OR NAME LIKE 'ab%'  .. 4201, 6162 .. 6162ff
 //! ```
 //!
-//! There may be more in them than the condition holds for: it is checked with the rows that are found. Behind a key there may be its
-//! window, which begins with a byte of 0.
+//! The ranges may include rows that do not match, so the condition is still evaluated for each row. A key may
+//! be followed by its window, whose first byte is 0.
 
 use tidemill_streams::serde::{Presence, Serde};
 
@@ -20,12 +20,12 @@ use crate::formats::ByteOrder;
 use crate::schema::{Column, SqlType};
 use crate::value::Value;
 
-/// More ranges are no better than the whole store.
+/// With more ranges, the whole store is scanned instead.
 const MAX_RANGES: usize = 1_000;
-/// The first byte of the least negative number.
+/// The first byte of the smallest negative number.
 const NEGATIVE: u8 = 0x80;
 
-/// Serialised keys with `min <= key < end`; without an end, up to the last one.
+/// Serialized keys with `min <= key < end`. Without `end`, the range has no upper bound.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct KeyRange {
     pub(super) min: Vec<u8>,
@@ -44,8 +44,8 @@ impl KeyRange {
     }
 }
 
-/// Returns what two lists of ranges have in common.
-fn common(left: &[KeyRange], right: &[KeyRange]) -> Vec<KeyRange> {
+/// Intersects two lists of ranges.
+fn intersect(left: &[KeyRange], right: &[KeyRange]) -> Vec<KeyRange> {
     let mut found = Vec::new();
     for one in left {
         for other in right {
@@ -62,8 +62,8 @@ fn common(left: &[KeyRange], right: &[KeyRange]) -> Vec<KeyRange> {
     found
 }
 
-/// Puts ranges in their order, and makes one of those that overlap.
-fn joined(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
+/// Sorts ranges and merges overlapping ones.
+fn merge_overlapping(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
     ranges.sort_unstable_by(|one, other| one.min.cmp(&other.min));
     let mut found: Vec<KeyRange> = Vec::with_capacity(ranges.len());
     for range in ranges {
@@ -77,7 +77,7 @@ fn joined(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
     found
 }
 
-/// On which side of a value a column is; it may be that value.
+/// The direction of an inclusive bound on a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Side {
     Above,
@@ -91,7 +91,7 @@ fn column_name(side: &Expression) -> Option<&str> {
     }
 }
 
-/// Returns the column that a comparison is about, and on which sides of which values it is.
+/// Returns the column that a comparison constrains, and its bounds.
 fn sides(part: &Expression) -> Option<(&str, Vec<(Side, &Expression)>)> {
     match &part.kind {
         ExpressionKind::Between { operand, lower, upper } => {
@@ -114,7 +114,8 @@ fn sides(part: &Expression) -> Option<(&str, Vec<(Side, &Expression)>)> {
     }
 }
 
-/// Returns a constant that is a value of this type as it stands: where another would be is not known.
+/// Evaluates a constant that is exactly representable in this type. Returns `None` for others, whose position
+/// in the key order is unknown.
 fn constant(expression: &Expression, kind: &SqlType) -> Option<Value> {
     let value = compile(expression, &Scope::new(&[])).ok()?.evaluate(&[]).ok()?;
     match (kind, &value) {
@@ -125,7 +126,7 @@ fn constant(expression: &Expression, kind: &SqlType) -> Option<Value> {
     }
 }
 
-/// A key of one column whose bytes have an order.
+/// A single-column key whose serialized form is ordered.
 pub(super) struct OrderedKey<'a> {
     column: &'a Column,
     serde: &'a KeySerde,
@@ -133,29 +134,29 @@ pub(super) struct OrderedKey<'a> {
 }
 
 impl<'a> OrderedKey<'a> {
-    /// Makes it of the columns of a key; nothing if there are several, or if their bytes have no order.
+    /// Returns `None` if the key has several columns or its format is unordered.
     pub(super) fn new(columns: &'a [Column], serde: &'a KeySerde) -> Option<Self> {
         let [column] = columns else { return None };
         Some(Self { column, serde, order: serde.byte_order()? })
     }
 
-    /// Returns where the keys are for which a condition can hold: ranges in their order, without anything in common.
+    /// Returns sorted, disjoint ranges that cover all keys that can match `condition`.
     pub(super) fn ranges(&self, condition: &Expression) -> Vec<KeyRange> {
         let is_key = |side: &Expression| column_name(side) == Some(&*self.column.name);
         let ranges = match &condition.kind {
             ExpressionKind::Logical { operator, left, right } => {
                 let (left, right) = (self.ranges(left), self.ranges(right));
                 match operator {
-                    LogicalOperator::And => common(&left, &right),
-                    LogicalOperator::Or => joined([left, right].concat()),
+                    LogicalOperator::And => intersect(&left, &right),
+                    LogicalOperator::Or => merge_overlapping([left, right].concat()),
                 }
             }
             ExpressionKind::In { operand, list } if is_key(operand) => {
                 let equal = |value| self.between(&[(Side::Above, value), (Side::Below, value)]);
-                joined(list.iter().flat_map(equal).collect())
+                merge_overlapping(list.iter().flat_map(equal).collect())
             }
             ExpressionKind::Like { operand, pattern, escape } if is_key(operand) => {
-                vec![self.beginning(pattern, *escape).unwrap_or(KeyRange::ALL)]
+                vec![self.prefix_range(pattern, *escape).unwrap_or(KeyRange::ALL)]
             }
             _ => match sides(condition) {
                 Some((name, sides)) if *name == *self.column.name => self.between(&sides),
@@ -165,14 +166,14 @@ impl<'a> OrderedKey<'a> {
         if ranges.len() > MAX_RANGES { vec![KeyRange::ALL] } else { ranges }
     }
 
-    /// Returns the keys that are on all of these sides.
+    /// Returns the ranges that satisfy all of these bounds.
     fn between(&self, sides: &[(Side, &Expression)]) -> Vec<KeyRange> {
-        let known = sides.iter().filter_map(|(side, value)| self.beside(*side, value));
-        known.fold(vec![KeyRange::ALL], |all, one| common(&all, &one))
+        let known = sides.iter().filter_map(|(side, value)| self.bound_ranges(*side, value));
+        known.fold(vec![KeyRange::ALL], |all, one| intersect(&all, &one))
     }
 
-    /// Returns the keys on one side of a value; nothing if the value is not known.
-    fn beside(&self, side: Side, value: &Expression) -> Option<Vec<KeyRange>> {
+    /// Returns the ranges that satisfy one bound, or `None` if the value is not a usable constant.
+    fn bound_ranges(&self, side: Side, value: &Expression) -> Option<Vec<KeyRange>> {
         let mut bytes = Vec::new();
         let key = Key::new([constant(value, &self.column.kind)?]);
         if self.serde.serialize(&key, &mut bytes).ok()? == Presence::Null {
@@ -183,7 +184,8 @@ impl<'a> OrderedKey<'a> {
             Side::Above => KeyRange::from(&bytes),
             Side::Below => {
                 if self.order == ByteOrder::OfValues {
-                    // The window of a key that ends before a 0 may lie behind that.
+                    // A key that is a prefix ending before a 0 byte may sort after the bound once its window
+                    // is appended.
                     bytes.truncate(bytes.iter().position(|byte| *byte == 0).unwrap_or(bytes.len()));
                 }
                 bytes.push(1);
@@ -196,24 +198,24 @@ impl<'a> OrderedKey<'a> {
         let (others, negatives) = (KeyRange::up_to(&[NEGATIVE]), KeyRange::from(&[NEGATIVE]));
         Some(match (side, is_negative) {
             (Side::Above, true) => vec![others, range],
-            (Side::Above, false) => common(&[range], &[others]),
-            (Side::Below, true) => common(&[range], &[negatives]),
+            (Side::Above, false) => intersect(&[range], &[others]),
+            (Side::Below, true) => intersect(&[range], &[negatives]),
             (Side::Below, false) => vec![range, negatives],
         })
     }
 
-    /// Returns the texts that begin as a pattern does.
-    fn beginning(&self, pattern: &Expression, escape: Option<char>) -> Option<KeyRange> {
+    /// Returns the range of strings that start with the literal prefix of a `LIKE` pattern.
+    fn prefix_range(&self, pattern: &Expression, escape: Option<char>) -> Option<KeyRange> {
         let Value::String(pattern) = constant(pattern, &self.column.kind)? else { return None };
         let is_special = |character: char| matches!(character, '%' | '_') || Some(character) == escape;
         let min = pattern.split(is_special).next()?.as_bytes();
-        // No text has this byte.
+        // The byte 0xff never occurs in UTF-8.
         Some(KeyRange { min: min.to_vec(), end: Some([min, &[u8::MAX]].concat()) })
     }
 }
 
-/// Returns the first and the last time, in milliseconds, at which a window can begin for which a condition holds. All windows have
-/// `size_ms`.
+/// Returns inclusive bounds, in milliseconds, on the start of the windows that can match `condition`.
+/// `size_ms` is the window size.
 pub(super) fn window_starts(condition: &Expression, size_ms: i64) -> (i64, i64) {
     if let ExpressionKind::Logical { operator, left, right } = &condition.kind {
         let (left, right) = (window_starts(left, size_ms), window_starts(right, size_ms));
@@ -258,7 +260,7 @@ mod tests {
     fn condition(text: &str) -> Expression {
         let text = format!("SELECT * FROM T WHERE {text};");
         let statement = parse(&text, &|_| None).unwrap().remove(0).statement;
-        let Statement::Query(query) = statement else { panic!("{text} is no query") };
+        let Statement::Query(query) = statement else { panic!("{text} is not a query") };
         query.filter.unwrap()
     }
 
@@ -267,7 +269,7 @@ mod tests {
         KeySerde::new(&Schema { columns: vec![column.clone()] }, &format).unwrap()
     }
 
-    /// Returns a value of a type, and how a statement has it.
+    /// Returns a sample value of a type, and its SQL literal.
     fn sample(kind: &SqlType, index: usize) -> (Value, String) {
         let (number, text) = (NUMBERS[index % NUMBERS.len()], TEXTS[index % TEXTS.len()]);
         match kind {
@@ -281,7 +283,8 @@ mod tests {
         }
     }
 
-    /// A comparison with two samples, and whether it must hold together with what is before it, or may.
+    /// The form of a comparison, two sample indexes, and whether it is joined to the preceding ones with
+    /// `AND` or `OR`.
     type Part = (usize, usize, usize, bool);
 
     fn text(kind: &SqlType, parts: &[Part]) -> String {
@@ -336,7 +339,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_key_for_which_a_condition_holds_is_in_one_range(
+        fn matching_key_is_in_exactly_one_range(
             parts in prop::collection::vec((0_usize..8, 0_usize..99, 0_usize..99, any::<bool>()), 1..5),
         ) {
             let numbers = [SqlType::Integer, SqlType::Bigint, SqlType::Double];
@@ -351,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_is_read_where_the_order_of_its_bytes_leaves_keys() {
+    fn conditions_yield_the_expected_key_ranges() {
         let range = |min: &[u8], end: &[u8]| KeyRange { min: min.to_vec(), end: Some(end.to_vec()) };
         for (kind, text, expected) in [
             (
@@ -379,7 +382,7 @@ mod tests {
     }
 
     #[test]
-    fn bounds_of_windows_leave_times_at_which_they_begin() {
+    fn window_bounds_yield_start_time_ranges() {
         for (text, expected) in [
             ("ID = 1 AND WINDOWSTART >= 50 AND WINDOWEND <= 300", (50, 200)),
             ("ID = 1 AND WINDOWSTART = 50 OR ID = 2 AND WINDOWSTART BETWEEN 10 AND 20", (10, 50)),

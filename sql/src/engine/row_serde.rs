@@ -1,11 +1,13 @@
-//! How rows lie in stores and between the steps of a query: a compact form of our own.
+//! Row serdes: a compact binary format for state stores and internal topics, and an adapter for the value
+//! format of a source.
 //!
 //! ```text
 //! version | count | value..
 //! value     tag, then: nothing (null, false, true) | 4 or 8 bytes | scale and 16 bytes | length and bytes | count and values
 //! ```
 //!
-//! Numbers are little-endian, lengths and counts 32 bits. The form is durable: a later version reads it.
+//! Numbers are little-endian; lengths and counts are 32 bits. The binary format is durable: later versions
+//! must read it.
 
 use std::sync::Arc;
 
@@ -19,12 +21,12 @@ use crate::schema::{Column, Needed};
 use crate::value::{Decimal, Row, Value, memory_bytes, nulls};
 
 const VERSION: u8 = 1;
-/// Deeper values are refused: no type is.
+/// The maximum nesting depth of a value. No type is nested more deeply.
 const MAX_DEPTH: usize = 100;
-/// There is room for as many values from the beginning; whoever says that more follow may be wrong.
+/// Caps the initial capacity of a list, because a corrupt count could be arbitrarily large.
 const EXPECTED_VALUES: usize = 32;
 
-/// The serde of rows; see the module.
+/// The serde of the binary row format.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct RowSerde;
 
@@ -78,7 +80,7 @@ fn all(tag: u8, values: &[Value], output: &mut Vec<u8>) {
     values.iter().for_each(|value| write(value, output));
 }
 
-/// Reads from the front of bytes; nothing if they end too early.
+/// A cursor over serialized bytes. Its methods return `None` if the input is truncated.
 struct Reader<'a>(&'a [u8]);
 
 impl Reader<'_> {
@@ -99,7 +101,7 @@ impl Reader<'_> {
         Some(taken)
     }
 
-    /// Each value has a byte at least, so that no count asks for more than there is.
+    /// Reads a count. Each value takes at least one byte, so a count above the remaining length is invalid.
     fn count(&mut self) -> Option<usize> {
         self.length().filter(|count| *count <= self.0.len())
     }
@@ -158,11 +160,11 @@ fn read<T>(bytes: Option<&[u8]>, values: impl FnOnce(&mut Reader<'_>) -> Option<
     });
     values.ok_or_else(|| SerdeError::Invalid {
         type_name: "a row",
-        reason: "it is damaged, or of a later version".to_owned(),
+        reason: "the data is corrupt or was written by a newer version".to_owned(),
     })
 }
 
-/// Writes values: two lists have the same bytes only if they are the same to the last bit.
+/// Serializes a list of values. Two lists have equal bytes only if their values are bitwise identical.
 pub(super) fn write_all(values: &[Value], output: &mut Vec<u8>) {
     output.push(VERSION);
     length(output, values.len());
@@ -184,7 +186,7 @@ impl Serde<Row> for RowSerde {
     }
 }
 
-/// What a group remembers.
+/// The serde of aggregation state.
 impl Serde<Vec<Value>> for RowSerde {
     fn serialize(&self, row: &Vec<Value>, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
         write_all(row, output);
@@ -200,26 +202,26 @@ impl Serde<Vec<Value>> for RowSerde {
     }
 }
 
-/// Reads and writes the values of a topic in the format of a source.
+/// Serializes record values in the value format of a source.
 #[derive(Clone)]
 pub(super) struct ValueSerde {
     format: Arc<dyn RowFormat>,
-    /// How many values rows have that are read. Those behind the columns are null.
+    /// The length of a deserialized row. Positions after the value columns are null.
     places: usize,
     /// The query that writes the values; nothing is written once it has failed.
     writer: Option<Problems>,
 }
 
-/// The value of a record: a row, a null, or what is wrong with it. The query goes on.
+/// A deserialized record value: a row, a null, or an error that the query handles later.
 pub(super) type Read = Result<Option<Row>, FormatError>;
 
 impl ValueSerde {
-    /// Makes the serde for columns of a value.
+    /// Creates the serde for these value columns.
     pub(super) fn new(columns: &[Column], format: &ValueFormat) -> Result<Self, LoweringError> {
         Self::needing(&Needed::Whole, columns, format)
     }
 
-    /// Makes one that may read what is not needed as nulls.
+    /// Creates a serde that may skip the columns and fields outside `needed`, leaving them null.
     pub(super) fn needing(
         needed: &Needed,
         columns: &[Column],
@@ -230,20 +232,20 @@ impl ValueSerde {
         Ok(Self { format: rows.into(), places: columns.len(), writer: None })
     }
 
-    /// Refuses to write once the query has failed, since its rows are incomplete from then on.
+    /// Makes serialization fail once the query has failed, because its rows are incomplete from then on.
     pub(super) fn unless_failed(self, problems: Problems) -> Self {
         Self { writer: Some(problems), ..self }
     }
 
-    /// Makes room for more in the rows that are read.
+    /// Sets the length of deserialized rows, to reserve room for columns that are added later.
     pub(super) fn with_places(self, places: usize) -> Self {
         Self { places, ..self }
     }
 
-    /// Reads the value of a record.
+    /// Deserializes a record value.
     pub(super) fn read(&self, bytes: Option<&[u8]>) -> Read {
         let mut row: Row = nulls(self.places);
-        // Nobody else has it yet: nothing is copied.
+        // The row is not shared yet, so `make_mut` does not copy it.
         let read = self.format.read_into(bytes, Arc::make_mut(&mut row));
         read.map(|is_there| is_there.then_some(row))
     }
@@ -280,7 +282,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_come_back_as_they_were() {
+    fn rows_round_trip() {
         let inner = Value::Map(Arc::new(vec![(Value::text("a"), Value::structure(vec![Value::Date(-1)]))]));
         let row: Row =
             [Value::Null, Value::Decimal("1.50".parse().unwrap()), Value::Array(Arc::new(vec![inner]))]
@@ -295,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn what_groups_remember_counts_with_the_memory_of_all_values_in_it() {
+    fn aggregation_state_size_includes_nested_values() {
         let groups = [1, 100].map(|count| vec![Value::array(vec![Value::Bigint(7); count])]);
         let [one, many] = groups.map(|group| RowSerde.owned_bytes(&group, 0));
         assert_eq!(many - one, 99 * size_of::<Value>());

@@ -1,4 +1,4 @@
-//! Does the steps of a plan with single rows, without a topology: what needs no other row.
+//! Evaluates stateless plan steps (filters, projections and table functions) row by row, without a topology.
 
 use super::LoweringError;
 use super::problems::Problems;
@@ -14,17 +14,17 @@ enum RowStep {
     FlatMap(Vec<Compiled>),
 }
 
-/// See the module.
+/// The compiled steps of a stateless plan.
 pub(super) struct RowSteps {
-    /// Each with what takes its problems.
+    /// Each step with its error reporter.
     steps: Vec<(RowStep, Problems)>,
 }
 
 impl RowSteps {
-    /// Makes the steps of a plan; nothing if it needs more than single rows.
+    /// Compiles a plan. Returns `None` if it has a join, an aggregation or a key change.
     ///
     /// # Errors
-    /// What the analyser should have refused.
+    /// [`LoweringError`] if the plan is invalid; the analyzer should have rejected it.
     pub(super) fn of(plan: &Node, problems: &Problems) -> Result<Option<Self>, LoweringError> {
         let (mut steps, mut node) = (Vec::new(), plan);
         loop {
@@ -55,8 +55,8 @@ impl RowSteps {
         Ok(Some(Self { steps }))
     }
 
-    /// Hands on what becomes of a row: nothing if it is left out, and whatever number of rows table functions make of it. Says whether all
-    /// conditions hold.
+    /// Passes the output rows for one input row to `take`: none if it is filtered out, and any number for
+    /// table functions. Returns whether the row passed all filters.
     pub(super) fn apply(&self, row: Row, take: &mut dyn FnMut(Row)) -> bool {
         apply(&self.steps, row, take)
     }
@@ -69,7 +69,7 @@ fn apply(steps: &[(RowStep, Problems)], row: Row, take: &mut dyn FnMut(Row)) -> 
     };
     match step {
         RowStep::Filter(condition) => {
-            let holds = problems.value("a row is left out", &row, condition);
+            let holds = problems.value("a row was skipped", &row, condition);
             holds == Value::Boolean(true) && apply(rest, row, take)
         }
         RowStep::Select(values) => apply(rest, problems.columns((&row, &[]), values), take),
@@ -82,8 +82,8 @@ fn apply(steps: &[(RowStep, Problems)], row: Row, take: &mut dyn FnMut(Row)) -> 
     }
 }
 
-/// Returns the rows that table functions make of one: behind its values, each has an element of every result, or null where others are
-/// longer.
+/// Expands a row by table functions. Each output row appends one element of every result; shorter results are
+/// padded with nulls.
 pub(super) fn flat_map(row: &Row, functions: &[Compiled], problems: &Problems) -> Vec<Row> {
     let results = problems.columns((row, &[]), functions);
     let count = results.iter().map(|result| result.elements().len()).max().unwrap_or_default();

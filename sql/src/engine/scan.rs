@@ -1,5 +1,8 @@
-//! Answers a query by reading the topic of its source: to its end, or as long as somebody listens. It has no state and no group. Of a
-//! table that nobody keeps, all of the topic is read before there is an answer: what comes later may change any row.
+//! Executes a stateless query by consuming its source topic directly, without a consumer group.
+//!
+//! A pull query reads up to the end offsets, and a push query until the client disconnects. A pull query on a
+//! table that is not materialized returns no row until it has read the whole topic, because a later record
+//! may update any row.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,14 +23,15 @@ use super::{LoweringError, QueryError};
 use crate::analyzer::TransientQuery;
 use crate::value::{Row, memory_bytes};
 
-/// How long a poll waits for records; who has enough is noticed at once.
+/// The poll timeout of a push query. A client disconnect interrupts the poll.
 const POLL: Duration = Duration::from_secs(30);
-/// How long a poll waits near the end of a topic, which may end with something else than a record.
+/// The poll timeout when reading up to end offsets. It is short because the last offset may not be a data
+/// record.
 const POLL_NEAR_END: Duration = Duration::from_millis(50);
-/// How long it is waited after the topic could not be read.
+/// The backoff after a failed poll.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// A stateless query over a topic.
 pub(crate) struct TopicScan {
     query: Arc<TransientQuery>,
     reader: RecordReader,
@@ -36,22 +40,22 @@ pub(crate) struct TopicScan {
     problems: Problems,
 }
 
-/// What a scan has counted so far.
+/// The progress counters of a scan.
 #[derive(Debug, Default)]
 pub(crate) struct ScanCounts {
-    /// Records that were read.
+    /// Records read.
     pub(crate) read: AtomicU64,
-    /// Rows that were made of them.
+    /// Rows decoded from those records.
     pub(crate) rows: AtomicU64,
-    /// Those of the rows for which the condition holds, if there is one.
+    /// Rows that passed the `WHERE` clause, if any.
     pub(crate) kept: AtomicU64,
 }
 
 impl TopicScan {
-    /// Makes the scan for a query; nothing if it needs more than single rows.
+    /// Creates the scan for a query. Returns `None` if the plan has a join, an aggregation or a key change.
     ///
     /// # Errors
-    /// What the analyser should have refused.
+    /// [`LoweringError`] if the plan is invalid; the analyzer should have rejected it.
     pub(crate) fn of(
         problems: &Problems,
         query: &Arc<TransientQuery>,
@@ -68,22 +72,23 @@ impl TopicScan {
         }))
     }
 
-    /// Returns what it counts, as it goes on.
+    /// Returns the live counters of the scan.
     pub(crate) fn counts(&self) -> Arc<ScanCounts> {
         Arc::clone(&self.counts)
     }
 
-    /// Reads from where the consumer is, up to these offsets if there are any. The rows end when it does.
+    /// Reads from the consumer's position up to `ends`, or indefinitely if that is `None`. Closes `rows` when
+    /// it returns.
     pub(crate) async fn run(
         self,
         consumer: Consumer,
         mut ends: Option<BTreeMap<TopicPartition, i64>>,
         rows: mpsc::Sender<AnswerRow>,
     ) {
-        let patience = if ends.is_some() { POLL_NEAR_END } else { POLL };
+        let timeout = if ends.is_some() { POLL_NEAR_END } else { POLL };
         while ends.as_ref().is_none_or(|ends| !ends.is_empty()) {
             let polled = tokio::select! {
-                polled = poll(&consumer, patience) => polled,
+                polled = poll(&consumer, timeout) => polled,
                 () = rows.closed() => return,
             };
             for batch in polled.batches() {
@@ -92,7 +97,7 @@ impl TopicScan {
                 for (key, row) in self.records(batch, end.unwrap_or(i64::MAX)) {
                     let results = self.rows(&key, row);
                     if let Some(reason) = self.problems.tally().failure() {
-                        // The client may have gone.
+                        // The client may have disconnected.
                         let _ = rows.send(AnswerRow::failed(reason)).await;
                         return;
                     }
@@ -104,16 +109,17 @@ impl TopicScan {
                 }
             }
             if let Some(ends) = &mut ends {
-                forget_read(&consumer, ends).await;
+                remove_finished(&consumer, ends).await;
             }
         }
     }
 
-    /// Reads a table from where the consumer is up to these offsets, and returns the last row of each key, in the order of the keys.
-    /// `take_memory` is told how many bytes they take by now.
+    /// Reads a table from the consumer's position up to `ends`, and returns the latest row of each key,
+    /// ordered by partition and serialized key. `take_memory` is called with the current size of the rows, in
+    /// bytes.
     ///
     /// # Errors
-    /// What `take_memory` says if there is no place for them.
+    /// The error of `take_memory` if the rows exceed the memory limit.
     pub(crate) async fn latest(
         self,
         consumer: Consumer,
@@ -122,7 +128,7 @@ impl TopicScan {
     ) -> Result<Vec<AnswerRow>, QueryError> {
         let mut latest: BTreeMap<(i32, Vec<u8>), Row> = BTreeMap::new();
         let mut bytes = 0;
-        // A change event may need columns of the row before it.
+        // A change event may need columns of the previous row.
         let keeps_whole_rows = self.query.plan.sources()[0].has_change_events();
         while !ends.is_empty() {
             for batch in poll(&consumer, POLL_NEAR_END).await.batches() {
@@ -144,7 +150,7 @@ impl TopicScan {
                 }
             }
             take_memory(bytes)?;
-            forget_read(&consumer, &mut ends).await;
+            remove_finished(&consumer, &mut ends).await;
         }
         let mut results = Vec::new();
         for row in latest.into_values() {
@@ -174,19 +180,19 @@ impl TopicScan {
             self.counts.kept.fetch_add(is_kept.into(), Ordering::Relaxed);
         }
         if rows.is_empty() {
-            // Without a result, a row of a stream is left out, and one of a table is gone.
+            // A filtered row is dropped from a stream, and becomes a tombstone in a table.
             rows.extend(AnswerRow::of(&self.query, key, None));
         }
         rows
     }
 
-    /// Reads the records of a batch that lie before an offset.
+    /// Decodes the records of a batch below the offset `end`.
     fn records(&self, batch: &ConsumedBatch, end: i64) -> impl Iterator<Item = (Key, Option<Row>)> {
         let readable = batch.records().map_while(move |record| match record {
             Ok(record) if record.offset < end => Some(record),
             Ok(_) => None,
             Err(error) => {
-                tracing::warn!(%error, partition = %batch.topic_partition(), "a batch is damaged: a query goes on behind it");
+                tracing::warn!(%error, partition = %batch.topic_partition(), "query skips the rest of a corrupt batch");
                 None
             }
         });
@@ -197,20 +203,20 @@ impl TopicScan {
     }
 }
 
-/// Waits for records. There are none if the topic cannot be read at the moment.
-async fn poll(consumer: &Consumer, patience: Duration) -> Polled {
-    match consumer.poll(patience).await {
+/// Polls for records. After an error, logs it, backs off and returns no records.
+async fn poll(consumer: &Consumer, timeout: Duration) -> Polled {
+    match consumer.poll(timeout).await {
         Ok(polled) => polled,
         Err(error) => {
-            tracing::warn!(%error, "a topic cannot be read for a query");
+            tracing::warn!(%error, "query cannot read its source topic; retrying");
             tokio::time::sleep(PAUSE).await;
             Polled::default()
         }
     }
 }
 
-/// Removes the partitions that were read up to their ends.
-async fn forget_read(consumer: &Consumer, ends: &mut BTreeMap<TopicPartition, i64>) {
+/// Removes the partitions that have reached their end offsets.
+async fn remove_finished(consumer: &Consumer, ends: &mut BTreeMap<TopicPartition, i64>) {
     let partitions: Vec<TopicPartition> = ends.keys().cloned().collect();
     for partition in partitions {
         if let Ok(position) = consumer.position(&partition).await

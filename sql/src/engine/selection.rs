@@ -1,5 +1,5 @@
-//! What `SELECT` makes of a row. A stream's `WHERE` before it looks at the row together with it: calls that both have are evaluated
-//! once.
+//! Lowers projections. On a stream, the preceding `WHERE` is fused with the projection, so that calls they
+//! share are evaluated once.
 
 use std::sync::Arc;
 
@@ -13,18 +13,18 @@ use crate::plan::{Node, Step};
 use crate::schema::Column;
 use crate::value::{Row, Value};
 
-/// What becomes of a row.
+/// A compiled projection with an optional filter.
 struct Selection {
-    /// What must hold, with what takes its problems.
+    /// The filter and its error reporter.
     condition: Option<(Compiled, Problems)>,
     values: Vec<Compiled>,
     problems: Problems,
-    /// How many calls stand in several places of all these.
+    /// The number of distinct calls that occur more than once in the filter and the projection.
     repeated: usize,
 }
 
 impl Selection {
-    /// Compiles a condition with what takes its problems, and values.
+    /// Compiles the filter and the projected expressions.
     fn new(
         (condition, values): (Option<(&Expression, Problems)>, &[Expression]),
         columns: &[Column],
@@ -41,11 +41,11 @@ impl Selection {
         Ok(Self { condition, values, problems, repeated: repeated.count() })
     }
 
-    /// Returns the values for a row; nothing if there is a condition and it does not hold.
+    /// Projects a row. Returns `None` if the filter rejects it.
     fn of(&self, row: &Row) -> Option<Row> {
         let known = nothing_known(self.repeated);
         if let Some((condition, problems)) = &self.condition
-            && problems.value_knowing("a row is left out", (row, &known), condition) != Value::Boolean(true)
+            && problems.value_knowing("a row was skipped", (row, &known), condition) != Value::Boolean(true)
         {
             return None;
         }
@@ -53,14 +53,14 @@ impl Selection {
     }
 }
 
-/// Adds a step that selects, with the filter before it.
+/// Adds a projection, and the filter before it, to the topology.
 pub(super) fn select(
     lowering: &Lowering,
     node: &Node,
     input: &Node,
     values: &[Expression],
 ) -> Result<Flow, LoweringError> {
-    // A table is filtered by a step of its own, which knows what rows were before.
+    // A table filter stays a separate step, because it needs the previous value of each row.
     let (filter, source) = match &input.step {
         Step::Filter { input: source, condition } if input.kind == SourceKind::Stream => {
             (Some((condition, lowering.problems.at(input))), &**source)
@@ -83,7 +83,7 @@ pub(super) fn select(
                 selected
             })
         }
-        // Without a condition, there is a row for each.
+        // Without a filter, the projection always returns a row.
         Flow::Table(table) => Flow::Table(table.map_values(move |row| selection.of(&row).unwrap_or(row))),
         Flow::Windowed(table) => {
             Flow::Windowed(table.map_values(move |row| selection.of(&row).unwrap_or(row)))

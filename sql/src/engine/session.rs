@@ -1,6 +1,7 @@
-//! Executes statements one by one against a catalog of its own, and makes topologies of the queries: without a cluster.
+//! Executes statements against an in-memory catalog and builds the topologies of their queries. Needs no
+//! cluster.
 //!
-//! `definitions` has what makes, changes, rebuilds and removes streams and tables.
+//! `definitions` creates, alters, rebuilds and drops streams and tables.
 
 mod definitions;
 
@@ -20,13 +21,14 @@ use crate::expressions::AnalysisError;
 use crate::parser::{ParsedStatement, line_and_column, parse, substitute};
 use crate::schema::{Column, SqlType};
 
-/// Why a statement is not executed. Its text is that of ksqlDB, with the place before it.
+/// The error of a failed statement. The message follows ksqlDB's, and starts with the line and column if they
+/// are known.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct SqlError(pub(crate) String);
 
 impl SqlError {
-    /// Says where in a text a statement is wrong.
+    /// Formats an analysis error with its position in `text` and the failing statement.
     pub(crate) fn in_text(error: &AnalysisError, text: &str, statement: &str) -> Self {
         match error.span {
             Some(Span { start, .. }) => {
@@ -41,117 +43,119 @@ impl SqlError {
 /// A stream or table, as ksqlDB describes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceDescription {
-    /// Its name.
+    /// The name of the stream or table.
     pub name: String,
     /// Whether it is a table.
     pub is_table: bool,
-    /// `` `ID` STRING KEY, `V` INTEGER ``
+    /// The schema in ksqlDB's notation, such as `` `ID` STRING KEY, `V` INTEGER ``.
     pub schema: String,
-    /// Its columns, those of the key first.
+    /// The columns, key columns first.
     pub columns: Vec<ColumnDescription>,
-    /// The topic.
+    /// The backing topic.
     pub topic: String,
-    /// The format of keys.
+    /// The key format.
     pub key_format: String,
-    /// The windows of keys: their type, and their size in milliseconds, which sessions have not.
+    /// The window type of windowed keys, and the window size in milliseconds. Session windows have no size.
     pub window: Option<(&'static str, Option<u64>)>,
-    /// The format of values.
+    /// The value format.
     pub value_format: String,
-    /// Whether nobody writes it here.
+    /// Whether it was declared with `CREATE SOURCE`, which forbids inserts.
     pub is_read_only: bool,
 }
 
-/// A column.
+/// A column of a stream or table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ColumnDescription {
-    /// Its name.
+    /// The column name.
     pub name: String,
-    /// Its type, such as `ARRAY<STRING>`.
+    /// The SQL type, such as `ARRAY<STRING>`.
     pub kind: String,
-    /// Whether it is in the key.
+    /// Whether it is a key column.
     pub is_key: bool,
 }
 
-/// A query that runs until somebody ends it.
+/// A persistent query.
 pub struct Query {
-    /// `CSAS_NAME_1` and the like.
+    /// The query ID, such as `CSAS_NAME_1`.
     pub id: String,
-    /// The topics that it reads.
+    /// The source topics.
     pub inputs: Vec<String>,
-    /// The topic that it writes.
+    /// The sink topic.
     pub output: String,
-    /// What it does.
+    /// The topology that executes the query.
     pub topology: Topology,
 }
 
-/// What a statement did.
+/// The result of a statement.
 pub enum ExecutedStatement {
-    /// It changed what there is.
+    /// The statement was applied to the session.
     Done,
-    /// It wrote a record.
+    /// An `INSERT INTO .. VALUES` built this record, which the caller must produce.
     Inserted(InsertedRecord),
 }
 
-/// A query that was started and not ended since.
+/// A persistent query that has not been terminated.
 #[derive(Clone)]
 pub(crate) struct StartedQuery {
-    /// Its place among all that were started.
+    /// The position of the query in start order.
     pub(crate) order: usize,
     pub(crate) query: Arc<PersistentQuery>,
-    /// As it was written.
+    /// The statement text.
     pub(crate) text: Arc<str>,
-    /// ksqlDB's properties and those of Kafka Streams, as they were when it was started.
+    /// The ksqlDB and Kafka Streams properties in effect when the query was started.
     pub(crate) properties: Arc<BTreeMap<String, String>>,
     pub(crate) is_paused: bool,
-    /// Whether it writes nothing: `CREATE SOURCE TABLE` keeps a table for those who ask.
-    pub(crate) only_keeps: bool,
-    /// What it takes the place of once it has caught up; nothing from then on.
+    /// Whether the query has no sink and only materializes a `CREATE SOURCE TABLE` for pull queries.
+    pub(crate) only_materializes: bool,
+    /// The pending rebuild that this query performs. `None` after the cutover.
     pub(crate) rebuild: Option<Rebuild>,
 }
 
-/// See the module. Copies share what they have in common.
+/// A catalog and its persistent queries, which statements modify. Clones are cheap, because they share
+/// unchanged data.
 #[derive(Default, Clone)]
 pub struct Session {
     catalog: Catalog,
     defaults: Defaults,
     properties: Arc<BTreeMap<String, String>>,
-    /// How streams and tables were defined, by name.
+    /// The definitions of streams and tables, by name.
     definitions: Arc<BTreeMap<Arc<str>, Definition>>,
     queries: Arc<BTreeMap<Arc<str>, StartedQuery>>,
-    /// What `ALTER SYSTEM` has set.
+    /// Properties set by `ALTER SYSTEM`.
     system: BTreeMap<String, String>,
     executed: usize,
     variables: HashMap<String, String>,
 }
 
 impl Session {
-    /// Makes a session with ksqlDB's properties, such as `ksql.persistence.default.format.key`.
+    /// Creates a session with ksqlDB properties, such as `ksql.persistence.default.format.key`.
     #[must_use]
     pub fn new(properties: &BTreeMap<String, String>) -> Self {
         Self::default().with_properties(properties)
     }
 
-    /// Returns this session with other properties from now on.
+    /// Replaces the properties for subsequent statements.
     pub(crate) fn with_properties(self, properties: &BTreeMap<String, String>) -> Self {
         Self { defaults: Defaults::of(properties), properties: Arc::new(properties.clone()), ..self }
     }
 
-    /// Returns this session with variables above those that it has.
+    /// Adds variables, overriding existing ones of the same name.
     pub(crate) fn with_variables(mut self, variables: &BTreeMap<String, String>) -> Self {
         self.variables.extend(variables.iter().map(|(name, value)| (name.clone(), value.clone())));
         self
     }
 
-    /// Executes the statements of a text; returns what each did.
+    /// Executes the statements in `text` in order, and returns the result of each.
     ///
     /// # Errors
-    /// [`SqlError`] for the first that cannot be executed; those before it are.
+    /// [`SqlError`] for the first statement that fails. Earlier statements stay applied.
     pub fn execute(&mut self, text: &str) -> Result<Vec<ExecutedStatement>, SqlError> {
         let (text, statements) = self.parsed(text)?;
         statements.iter().map(|parsed| self.execute_checked(parsed, &text)).collect()
     }
 
-    /// Executes one statement of a text, if the topics of its joins fit together as far as statements say it.
+    /// Executes one statement, unless the declared partition counts show that its joins are not
+    /// co-partitioned.
     fn execute_checked(
         &mut self,
         parsed: &ParsedStatement,
@@ -167,7 +171,7 @@ impl Session {
         Ok(done)
     }
 
-    /// Executes a statement that was accepted before, whatever has become of its topics since, and returns it.
+    /// Replays a previously accepted statement without checking its topics, and returns the parsed statement.
     ///
     /// # Errors
     /// As [`execute`](Self::execute).
@@ -178,10 +182,10 @@ impl Session {
         Ok(parsed.statement)
     }
 
-    /// Reads the statements of a text, and returns it with the values of its variables.
+    /// Substitutes variables and parses `text`. Returns the substituted text and its statements.
     ///
     /// # Errors
-    /// [`SqlError`] if it has none.
+    /// [`SqlError`] if substitution or parsing fails.
     pub(crate) fn parsed(&self, text: &str) -> Result<(String, Vec<ParsedStatement>), SqlError> {
         let text = substitute(text, &self.variables).map_err(|error| SqlError(error.to_string()))?;
         let statements = parse(&text, &|name| self.catalog.kind(name).cloned());
@@ -189,32 +193,32 @@ impl Session {
         Ok((text, statements))
     }
 
-    /// Executes one statement of a text.
+    /// Executes one statement of `text`.
     ///
     /// # Errors
-    /// [`SqlError`] if it cannot be executed; it has changed nothing then.
+    /// [`SqlError`] if the statement fails, in which case the session is unchanged.
     pub(crate) fn execute_parsed(
         &mut self,
         parsed: &ParsedStatement,
         text: &str,
     ) -> Result<ExecutedStatement, SqlError> {
         let done = self.statement(parsed).map_err(|error| {
-            // What is wrong with a statement as a whole is shown under the name that it is about.
+            // An error without a position points at the name that the statement refers to.
             SqlError::in_text(&error.or_at(parsed.subject), text, &parsed.text)
         })?;
         self.executed += 1;
         Ok(done)
     }
 
-    /// Gives the next statement this number, which is in the names of queries.
+    /// Sets the sequence number of the next statement, which is part of query IDs.
     pub(crate) fn set_number(&mut self, number: usize) {
         self.executed = number;
     }
 
-    /// Executes one statement for somebody who says in which text it stands.
+    /// Executes one statement, and leaves it to the caller to format the position of an error.
     ///
     /// # Errors
-    /// [`AnalysisError`] if it cannot be executed.
+    /// [`AnalysisError`] if the statement fails.
     pub(crate) fn statement(&mut self, parsed: &ParsedStatement) -> Result<ExecutedStatement, AnalysisError> {
         match &parsed.statement {
             Statement::CreateSource(create) => self.create(create, &parsed.text)?,
@@ -276,11 +280,11 @@ impl Session {
 
     fn terminate(&mut self, id: Option<&Arc<str>>) -> Result<(), AnalysisError> {
         let Some(id) = id else {
-            Arc::make_mut(&mut self.queries).retain(|_, started| started.only_keeps);
+            Arc::make_mut(&mut self.queries).retain(|_, started| started.only_materializes);
             return Ok(());
         };
         let started = self.queries.get(id).ok_or_else(|| self.unknown_query(id))?;
-        if started.only_keeps {
+        if started.only_materializes {
             let message = format!("Cannot terminate query '{id}' as it is linked to a source table.");
             return Err(AnalysisError::new(message));
         }
@@ -303,22 +307,22 @@ impl Session {
         AnalysisError::new(format!("Unknown queryId: {id}.{meant}"))
     }
 
-    /// Returns what statements may name.
+    /// Returns the catalog of streams, tables and types.
     pub(crate) fn catalog(&self) -> &Catalog {
         &self.catalog
     }
 
-    /// Returns what holds where a statement says nothing.
+    /// Returns the defaults for settings that a statement omits.
     pub(crate) fn defaults(&self) -> &Defaults {
         &self.defaults
     }
 
-    /// Returns ksqlDB's properties and those of Kafka Streams that hold now.
+    /// Returns the current ksqlDB and Kafka Streams properties.
     pub(crate) fn properties(&self) -> &BTreeMap<String, String> {
         &self.properties
     }
 
-    /// Returns what `ALTER SYSTEM` has set, by the names that it was given.
+    /// Returns the properties set by `ALTER SYSTEM`, with their names as written.
     pub(crate) fn system(&self) -> &BTreeMap<String, String> {
         &self.system
     }
@@ -328,7 +332,7 @@ impl Session {
         &self.variables
     }
 
-    /// Returns the queries that were started, those included that only keep a table.
+    /// Returns all persistent queries, including those that only materialize a source table.
     pub(crate) fn started(&self) -> &BTreeMap<Arc<str>, StartedQuery> {
         &self.queries
     }
@@ -339,22 +343,23 @@ impl Session {
         self.catalog.sources().map(|source| describe(source)).collect()
     }
 
-    /// Returns what translates the values of a stream or table between JSON and the format of its topic.
+    /// Returns a codec that converts the values of a stream or table between JSON and the format of its
+    /// topic.
     ///
     /// # Errors
-    /// [`SqlError`] if there is none of this name.
+    /// [`SqlError`] if no stream or table has this name.
     pub fn value_codec(&self, source: &str) -> Result<ValueCodec, SqlError> {
         let source =
             self.catalog.source(source).ok_or_else(|| SqlError(format!("{source} does not exist.")))?;
         ValueCodec::new(source).map_err(|error| SqlError(error.to_string()))
     }
 
-    /// Returns all queries that write in the order in which they were started.
+    /// Returns the persistent queries that have a sink topic, in start order.
     ///
     /// # Errors
     /// [`SqlError`] if a topology cannot be built.
     pub fn queries(&self) -> Result<Vec<Query>, SqlError> {
-        let mut queries: Vec<_> = self.queries.iter().filter(|(_, started)| !started.only_keeps).collect();
+        let mut queries: Vec<_> = self.queries.iter().filter(|(_, started)| !started.only_materializes).collect();
         queries.sort_by_key(|(_, started)| started.order);
         let query = |(id, started): (&Arc<str>, &StartedQuery)| {
             let topic =

@@ -1,10 +1,12 @@
-//! Rows that several queries read: a value is decoded once for all queries of a server that read its topic in the same way.
+//! Caches decoded record values, so that the queries of a server that read the same topic decode each value
+//! once.
 //!
-//! A query has only what it needs decoded. It reads like another one that has all of that; if there is none, it has what all others need
-//! decoded, too, so that whoever comes next reads like it. However different hundreds of queries are, they soon read in few ways.
+//! A query decodes only the columns that it needs. It shares the `Reading` of another query if that covers
+//! these columns. Otherwise it creates one for the union of its own and all compatible readings, which later
+//! queries are likely to share. Even hundreds of different queries thus converge on a few readings.
 //!
-//! A value is found by its bytes, so that it does not matter when and from where each query reads it. Only some thousand values are
-//! remembered, each until another takes its place; what is not there is decoded again.
+//! The cache is keyed by the serialized value, so hits do not depend on when or at which offset a query reads
+//! it. It is direct-mapped: an entry stays until another one hashes to its slot, and a miss is decoded again.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -19,51 +21,52 @@ use crate::catalog::{Source, ValueFormat};
 use crate::schema::{Column, Needed};
 use crate::value::Row;
 
-/// How many values are remembered: as many as some queries read before others do.
-const PLACES: usize = 16_384;
-/// Larger values are not remembered. Bytes.
+/// The number of cache slots, sized for the number of records by which one query is typically ahead of
+/// another.
+const SLOTS: usize = 16_384;
+/// Larger values are not cached.
 const MAX_VALUE_BYTES: usize = 1_024;
-/// Spreads values over the places: the multiplier of Firefox' hash.
+/// The multiplier of Firefox's FxHash.
 const MULTIPLIER: u64 = 0x517c_c1b7_2722_0a95;
 
-/// The values that queries of a server have read lately.
+/// The values recently decoded by the queries of a server.
 #[derive(Default)]
 pub(crate) struct SharedRows {
     readings: Mutex<Vec<Weak<Reading>>>,
     next_number: AtomicU64,
-    /// Made when a second query reads something.
-    places: OnceLock<Box<[Place]>>,
+    /// Allocated when a second query shares a reading.
+    places: OnceLock<Box<[Slot]>>,
 }
 
-type Place = Mutex<Option<KnownRow>>;
+type Slot = Mutex<Option<CachedRow>>;
 
-struct KnownRow {
-    /// The number of the way in which it was read.
+struct CachedRow {
+    /// The number of the `Reading` that decoded the row.
     reading: u64,
     bytes: Box<[u8]>,
     row: Row,
 }
 
-/// A way to read values. Each source of a topology that reads like this has a reference.
+/// A decoding configuration. Each topology source that uses it holds a strong reference.
 struct Reading {
     number: u64,
     columns: Vec<Column>,
-    /// How many values the rows have.
+    /// The length of a decoded row.
     places: usize,
     format: ValueFormat,
-    /// What is decoded of the columns.
+    /// The columns and fields that are decoded.
     needed: Needed,
 }
 
-/// Reads the values of a source.
+/// Deserializes the values of a source, through the shared cache if there is one.
 pub(super) struct SourceSerde {
     serde: ValueSerde,
-    /// Nothing for a topology that has nothing to do with others.
+    /// `None` for a topology that does not share rows.
     shared: Option<(Arc<SharedRows>, Arc<Reading>)>,
 }
 
 impl SharedRows {
-    /// Returns a way to read the values of a source, with these columns, that has what is needed of them decoded; see the module.
+    /// Returns a reading of `source` that decodes at least `needed`, reusing an existing one if possible.
     fn reading(&self, source: &Source, columns: Vec<Column>, mut needed: Needed) -> Arc<Reading> {
         let (format, places) = (&source.topic.value, places(source));
         let mut readings = self.readings.lock();
@@ -82,28 +85,28 @@ impl SharedRows {
         reading
     }
 
-    fn place(&self, reading: u64, bytes: &[u8]) -> &Place {
-        let places = self.places.get_or_init(|| (0..PLACES).map(|_| Place::default()).collect());
-        &places[hash(reading, bytes) % PLACES]
+    fn place(&self, reading: u64, bytes: &[u8]) -> &Slot {
+        let places = self.places.get_or_init(|| (0..SLOTS).map(|_| Slot::default()).collect());
+        &places[hash(reading, bytes) % SLOTS]
     }
 
-    /// Returns the row that these bytes are, from memory or from `read`.
+    /// Returns the cached row for these bytes, or decodes it with `read` and caches it.
     fn row(&self, reading: u64, bytes: &[u8], read: impl FnOnce() -> Read) -> Read {
         let place = self.place(reading, bytes);
-        let is_meant = |known: &&KnownRow| known.reading == reading && *known.bytes == *bytes;
+        let is_meant = |known: &&CachedRow| known.reading == reading && *known.bytes == *bytes;
         let known = place.lock().as_ref().filter(is_meant).map(|known| Arc::clone(&known.row));
         if let Some(row) = known {
             return Ok(Some(row));
         }
         let read = read();
         if let Ok(Some(row)) = &read {
-            *place.lock() = Some(KnownRow { reading, bytes: bytes.into(), row: Arc::clone(row) });
+            *place.lock() = Some(CachedRow { reading, bytes: bytes.into(), row: Arc::clone(row) });
         }
         read
     }
 }
 
-/// Values with the same hash take each other's place, no more.
+/// A fast non-cryptographic hash. A collision only evicts a cache entry.
 fn hash(reading: u64, bytes: &[u8]) -> usize {
     // The upper half of a product depends on all bits of its factors.
     let mix = |hash: u64, word: u64| {
@@ -118,7 +121,8 @@ fn hash(reading: u64, bytes: &[u8]) -> usize {
 }
 
 impl SourceSerde {
-    /// Makes the serde for the values of a source, of which a query needs something; it uses `rows` if there are any.
+    /// Creates a serde that decodes at least the `needed` columns of a source, using the cache `rows` if
+    /// given.
     pub(super) fn new(
         source: &Source,
         needed: &Needed,
@@ -145,7 +149,7 @@ impl Serde<Read> for SourceSerde {
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Read, SerdeError> {
         let read = || self.serde.read(bytes);
         Ok(match (&self.shared, bytes) {
-            // Alone, nobody else has read it and nobody else will.
+            // A reading with a single user bypasses the cache.
             (Some((rows, reading)), Some(value))
                 if value.len() <= MAX_VALUE_BYTES && Arc::strong_count(reading) > 1 =>
             {
@@ -182,7 +186,7 @@ mod tests {
         SourceSerde::new(session.catalog().source(source).unwrap(), needed, Some(rows)).unwrap()
     }
 
-    /// Needs a single column.
+    /// Returns a requirement for a single column.
     fn only(column: &str) -> Needed {
         let mut needed = Needed::default();
         needed.add(&[&column.into()], &Needed::Whole);
@@ -194,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn queries_that_read_the_same_have_the_same_rows_and_others_their_own() {
+    fn rows_are_shared_only_between_identical_readings() {
         let (session, rows) = (session(), Arc::default());
         let [one, other] = [(); 2].map(|()| serde(&session, "S", &Needed::Whole, &rows));
         let different = ["T", "KEYED"].map(|source| serde(&session, source, &Needed::Whole, &rows));
@@ -203,13 +207,13 @@ mod tests {
         assert!(Arc::ptr_eq(&row, &read(&other, value)));
         assert!(different.iter().all(|different| !Arc::ptr_eq(&row, &read(different, value))));
         assert_ne!(row, read(&other, r#"{"A":2,"B":"x"}"#));
-        assert!(other.deserialize(Some(b"[")).unwrap().is_err(), "what cannot be read is nobody's row");
+        assert!(other.deserialize(Some(b"[")).unwrap().is_err(), "an invalid value must not yield a row");
         drop(other);
-        assert!(!Arc::ptr_eq(&row, &read(&one, value)), "nobody else is there");
+        assert!(!Arc::ptr_eq(&row, &read(&one, value)), "a single reader bypasses the cache");
     }
 
     #[test]
-    fn a_query_reads_what_it_needs_or_like_others_that_need_more() {
+    fn query_decodes_needed_columns_or_shares_a_wider_reading() {
         let (session, rows) = (session(), Arc::default());
         let value = r#"{"A":1,"B":"x"}"#;
         let of_a = serde(&session, "S", &only("A"), &rows);
@@ -222,10 +226,10 @@ mod tests {
     }
 
     #[test]
-    fn values_are_spread_over_all_places() {
-        let places = (0..PLACES).map(|number| hash(0, format!("{{\"A\":{number}}}").as_bytes()) % PLACES);
+    fn hash_spreads_values_over_the_slots() {
+        let places = (0..SLOTS).map(|number| hash(0, format!("{{\"A\":{number}}}").as_bytes()) % SLOTS);
         let places: std::collections::BTreeSet<usize> = places.collect();
-        // At random, 63 of 100 places are taken.
-        assert!(places.len() > PLACES / 2, "{} places", places.len());
+        // A random hash fills 63% of the slots.
+        assert!(places.len() > SLOTS / 2, "{} slots", places.len());
     }
 }

@@ -1,4 +1,5 @@
-//! Reads a source: behind the columns of its value, rows get those of the record, of the key, and of the window.
+//! Reads the records of a stream or table as rows. A row has the value columns, followed by the header
+//! columns, the pseudo columns, the key columns and the window bounds.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,14 +27,15 @@ use crate::value::{Row, Value};
 
 pub(super) type Stream = KStream<Key, Option<Row>>;
 
-/// Whether a query fails at a record whose `TIMESTAMP` column says no time, in place of leaving it out.
+/// Whether a query fails at a record with a null or invalid `TIMESTAMP` column instead of skipping it.
 const THROWS: &str = "ksql.timestamp.throw.on.invalid";
 /// Whether a query fails at an unreadable record instead of skipping it.
 const FAILS_IF_UNREADABLE: &str = "ksql.fail.on.deserialization.error";
-/// The time of records whose `TIMESTAMP` column says none: a negative one would leave them out before anybody knows which ones they are.
+/// The placeholder timestamp of records with a null or invalid `TIMESTAMP` column. With a negative one,
+/// Streams would drop them before they can be logged.
 const NO_TIME: i64 = 0;
 
-/// Begins a topology with the records of a source, of whose rows something is `needed`. It shares them with others if there are `rows`.
+/// Adds a source to the topology. Only the `needed` columns are decoded, through the cache `rows` if given.
 pub(super) fn read(
     builder: &StreamsBuilder,
     source: &Source,
@@ -51,7 +53,7 @@ pub(super) fn read(
     let has_failing_handler = properties.iter().any(|(key, value)| {
         key.ends_with(".deserialization.exception.handler") && value.ends_with("LogAndFailExceptionHandler")
     });
-    // Skipping a change event would leave a stale row for good.
+    // Skipping a change event would leave a row permanently stale.
     let fails = properties.get(FAILS_IF_UNREADABLE).map(|value| value.eq_ignore_ascii_case("true"));
     extension.must_be_readable = has_failing_handler || fails.unwrap_or_else(|| source.has_change_events());
     if let Some(timestamp) = &source.timestamp {
@@ -70,7 +72,8 @@ pub(super) fn read(
     })
 }
 
-/// Reads the keys of a source. One that cannot be read says why: whoever gets it next knows which record it is.
+/// Deserializes source keys. An unreadable key carries its error to the next processor, which knows the
+/// record's offset.
 struct SourceKeySerde(KeySerde);
 
 impl Serde<Key> for SourceKeySerde {
@@ -88,12 +91,12 @@ impl Serde<Key> for SourceKeySerde {
     }
 }
 
-/// Returns the columns that records have in their values.
+/// Returns the columns that are stored in the record value.
 pub(super) fn columns(source: &Source) -> Vec<Column> {
     source.schema.value().filter(|column| is_in_value(column)).cloned().collect()
 }
 
-/// Reads the records of a source outside of a topology, as one would have them.
+/// Converts the records of a source to rows without a topology, with the same results.
 pub(super) struct RecordReader {
     key: KeySerde,
     internal_key: KeySerde,
@@ -102,7 +105,7 @@ pub(super) struct RecordReader {
 }
 
 impl RecordReader {
-    /// Makes the reader for rows of which something is `needed`.
+    /// Creates a reader that decodes the `needed` columns.
     pub(super) fn new(source: &Source, needed: &Needed, problems: &Problems) -> Result<Self, LoweringError> {
         let columns = columns(source);
         let time = source.timestamp.as_ref().map(|timestamp| EventTime::new(timestamp, source, &columns));
@@ -115,14 +118,15 @@ impl RecordReader {
         })
     }
 
-    /// Returns the bytes that a key has if it is written as this source has it: they tell it from others.
+    /// Serializes a key in the internal key format of the source, so that keys can be compared by their
+    /// bytes.
     pub(super) fn key_bytes(&self, key: &Key) -> Result<Vec<u8>, SerdeError> {
         let mut bytes = Vec::new();
         self.internal_key.serialize(key, &mut bytes)?;
         Ok(bytes)
     }
 
-    /// Returns key and row; nothing if the record is skipped.
+    /// Returns the key and the row, or `None` if the record is skipped.
     pub(super) fn read(&self, partition: i32, read: RecordRef<'_>) -> Option<(Key, Option<Row>)> {
         let problems = &self.extension.problems;
         let key: Result<Key, _> = self.key.deserialize(read.key);
@@ -142,20 +146,20 @@ impl RecordReader {
     }
 }
 
-/// When something happened, by a column.
+/// Extracts the event time from the `TIMESTAMP` column.
 pub(super) struct EventTime {
     place: Place,
     format: Option<DateFormat>,
 }
 
-/// Where the column is.
+/// The position of the column in the key or the value.
 enum Place {
     Key(usize),
     Value(usize),
 }
 
 impl EventTime {
-    /// Finds the column; `columns` are those that records have in their values.
+    /// Locates the timestamp column. `columns` are the columns stored in the record value.
     pub(super) fn new(
         timestamp: &TimestampColumn,
         source: &Source,
@@ -178,7 +182,7 @@ impl EventTime {
         self.of_row(&record.key, record.value.as_ref().ok()?.as_ref())
     }
 
-    /// Returns the time of a row, in milliseconds; nothing if it has none.
+    /// Returns the event time of a row in milliseconds, or `None` if it is null, invalid or negative.
     pub(super) fn of_row(&self, key: &Key, row: Option<&Row>) -> Option<i64> {
         let value = match self.place {
             Place::Key(index) => key.columns.as_ref()?.get(index)?,
@@ -196,17 +200,17 @@ impl EventTime {
     }
 }
 
-/// Adds what is not in the value. A null stays one.
+/// Appends the columns that are not stored in the record value. A null value stays null.
 #[derive(Clone)]
 struct Extension {
     source: Arc<Source>,
-    /// How many columns records have in their values.
+    /// The number of columns stored in the record value.
     columns: usize,
-    /// Those behind them are made of all headers, or of the last one of a name.
+    /// The header columns: `None` for all headers, or a name for the last header with that key.
     headers: Arc<[Option<String>]>,
     problems: Problems,
     time: Option<Arc<EventTime>>,
-    /// Rows without a time are not left out: the query fails.
+    /// The query fails at a row without a valid timestamp, instead of skipping it.
     needs_time: bool,
     /// The query fails at an unreadable record.
     must_be_readable: bool,
@@ -232,7 +236,7 @@ impl Processor<Key, Read, Key, Option<Row>> for Extension {
         }
         if self.needs_time && is_row && !self.has_time(&record) {
             return Err(ProcessError::user(format!(
-                "Fatal user code error in TimestampExtractor callback for record {} of {}-{}: its TIMESTAMP column says no time ({THROWS})",
+                "Fatal user code error in TimestampExtractor callback for record {} of {}-{}: its TIMESTAMP column is null or invalid ({THROWS})",
                 place.1, self.source.topic.name, place.0
             )));
         }
@@ -246,7 +250,7 @@ impl Processor<Key, Read, Key, Option<Row>> for Extension {
         Ok(())
     }
 
-    /// A query that has failed commits nothing.
+    /// Prevents a failed query from committing.
     fn flush(&mut self, _: &mut ProcessorContext<'_, '_, Key, Option<Row>>) -> Result<(), ProcessError> {
         self.problems.tally().failure().map_or(Ok(()), |reason| Err(ProcessError::user(reason.to_owned())))
     }
@@ -278,7 +282,8 @@ impl Extension {
         record.timestamp != NO_TIME || self.time.as_ref().is_none_or(|time| time.of(record).is_some())
     }
 
-    /// Takes the row of a record, which may be null; nothing if the record is skipped.
+    /// Takes the row out of a record. Returns `None` if the record is skipped, and `Some(None)` for a null
+    /// value.
     fn row(&self, record: &mut Record<Key, Read>, position: (i32, i64)) -> Option<Option<Row>> {
         if let Some(reason) = &record.key.problem {
             self.problems.unreadable("key", self.place(position), reason);
@@ -293,19 +298,19 @@ impl Extension {
             }
         };
         if !has_time {
-            let reason = "its TIMESTAMP column says no time";
-            self.problems.add_at("a record is skipped", Some(self.place(position)), &reason);
+            let reason = "its TIMESTAMP column is null or invalid";
+            self.problems.add_at("a record was skipped", Some(self.place(position)), &reason);
             return None;
         }
         if self.source.kind == SourceKind::Table && record.key.is_null() {
-            self.problems.add_at("a record is skipped", Some(self.place(position)), &"a table needs keys");
+            self.problems.add_at("a record was skipped", Some(self.place(position)), &"a table requires a non-null key");
             return None;
         }
         Some(row.map(|row| self.completed(row, record, position)))
     }
 
     fn completed(&self, mut row: Row, record: &Record<Key, Read>, (partition, offset): (i32, i64)) -> Row {
-        // A row that other queries have, too, is copied here.
+        // This copies the row if it is shared with other queries.
         let mut places = Arc::make_mut(&mut row).iter_mut().skip(self.columns);
         let mut put = |value| {
             if let Some(place) = places.next() {
@@ -319,13 +324,15 @@ impl Extension {
     }
 }
 
-/// Returns how many values the rows of a source have, with what [`extended`](crate::catalog::extended) says.
+/// Returns the length of a source's rows, including the columns added by
+/// [`extended`](crate::catalog::extended).
 pub(super) fn places(source: &Source) -> usize {
     let bounds = if source.topic.key.window.is_some() { WINDOW_BOUNDS.len() } else { 0 };
     source.schema.columns.len() + PSEUDO_COLUMNS.len() + bounds
 }
 
-/// Hands out what rows have behind the columns of value and headers: what is said of the record, its key, and its window.
+/// Passes to `put` the values that follow the value and header columns: the pseudo columns, the key and the
+/// window bounds.
 pub(super) fn put_behind_value(source: &Source, key: &Key, place: [Value; 3], mut put: impl FnMut(Value)) {
     place.into_iter().for_each(&mut put);
     match &key.columns {

@@ -1,14 +1,16 @@
-//! The problems of a query in summary, for the client that ran it. The processing log has them one by one.
+//! Summarizes the per-record errors of a query for the client that ran it. The processing log lists them
+//! individually.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-/// The most bytes of large computed values in the answer to a pull query, whose rows are computed page by page.
+/// Limit on the total size of large computed values in the result of a pull query, in bytes. Its rows are
+/// computed page by page.
 const MAX_PULLED_BYTES: usize = 128 << 20;
 
-/// See the module.
+/// The error counts, warnings and failure of one query.
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     /// The count and the first message, by [`Kind`].
@@ -36,7 +38,7 @@ impl Tally {
         *count += 1;
     }
 
-    /// Adds a warning about the whole query, and says whether it is new.
+    /// Adds a warning about the whole query, and returns whether it is new.
     pub(crate) fn note(&self, warning: &str) -> bool {
         let mut notes = self.notes.lock();
         let is_new = notes.iter().all(|known| known != warning);
@@ -44,7 +46,7 @@ impl Tally {
         is_new
     }
 
-    /// Fails the query. The first reason stays.
+    /// Fails the query. Only the first reason is kept.
     pub(crate) fn fail(&self, reason: &dyn std::fmt::Display) {
         self.failure.get_or_init(|| reason.to_string());
     }

@@ -1,4 +1,4 @@
-//! Restores the long values that a change event leaves out because the update did not touch them (TOAST).
+//! Restores unchanged TOASTed columns, which Postgres omits from the change event of an update.
 
 use std::sync::Arc;
 
@@ -13,14 +13,15 @@ use crate::catalog::Source;
 use crate::formats::debezium::is_unavailable;
 use crate::value::{Row, Value};
 
-/// Replaces each unavailable value by that of the previous row of the same key, or else by null with an entry in the log.
+/// Replaces each unavailable value with that of the previous row of the same key. Without a previous row,
+/// uses null and logs an error.
 pub(super) fn fill(row: &mut Row, previous: Option<&Row>, problems: &Problems) {
     if !row.iter().any(is_unavailable) {
         return;
     }
     if previous.is_none() {
-        let reason = "the change does not carry an unchanged long value; set REPLICA IDENTITY FULL on the source table";
-        problems.add_at("a column is null", None, &reason);
+        let reason = "the change event omits an unchanged TOASTed value; set REPLICA IDENTITY FULL on the source table";
+        problems.add_at("a column was set to null", None, &reason);
     }
     for (index, value) in Arc::make_mut(row).iter_mut().enumerate().filter(|(_, value)| is_unavailable(value))
     {
@@ -28,7 +29,7 @@ pub(super) fn fill(row: &mut Row, previous: Option<&Row>, problems: &Problems) {
     }
 }
 
-/// Adds the step that fills the rows of a source. A table keeps its last rows in a store for it.
+/// Adds the processor that restores omitted values. For a table, it stores the latest row of each key.
 pub(super) fn restore(
     builder: &StreamsBuilder,
     stream: &Stream,

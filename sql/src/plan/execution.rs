@@ -1,4 +1,5 @@
-//! Properties of a plan that decide how it is run: time alignment, batch size, and the partitioning that it relies on.
+//! Derives the properties of a plan that control its execution: time alignment, batch size, and the
+//! partitioning that it relies on.
 
 use std::time::Duration;
 
@@ -6,16 +7,17 @@ use super::{Aggregation, Join, JoinMethod, Node, Step};
 use crate::analyzer::windows_per_record;
 use crate::ast::{Expression, ExpressionKind, SourceKind, WindowKind};
 
-/// The drift between servers if the query's own windows allow it: well within the default grace period of the queries that read its result.
+/// The tolerated drift between servers if the query's own windows allow it. It is well within the default
+/// grace period of downstream queries.
 const USUAL_DRIFT: Duration = Duration::from_secs(60 * 60);
-/// The most window updates of one batch of records.
+/// The maximum number of window updates for one batch of records.
 const MAX_UPDATES_PER_BATCH: u128 = 100_000;
 /// The batch size if one record may grow to the memory limit of a row.
 const GROWING_BATCH: usize = 4;
 /// Padding to a constant length up to this does not count as growth.
 const SHORT_PADDING: i32 = 10_000;
 
-/// How far in event time the tasks of a query may be apart without closing each other's windows.
+/// How far apart in event time the tasks of a query may be without closing each other's windows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Drift {
     pub(crate) ahead: Duration,
@@ -28,7 +30,8 @@ impl Node {
         std::iter::once(self).chain(self.inputs().into_iter().flat_map(Self::nodes)).collect()
     }
 
-    /// Returns the drift that the plan tolerates; nothing if its result does not depend on the order of event times.
+    /// Returns the drift that the plan tolerates, or `None` if its result does not depend on event-time
+    /// order.
     pub(crate) fn drift(&self) -> Option<Drift> {
         let exact = |ahead: Duration| Drift { ahead, step: Duration::from_millis(1) };
         let of_node = |node: &Self| match &node.step {
@@ -81,13 +84,14 @@ impl Node {
         self.nodes().into_iter().filter_map(of_node).min()
     }
 
-    /// Returns the topics whose keys the plan takes to be in the partition of their hash, because it does not repartition them.
+    /// Returns the topics that the plan does not repartition, and whose keys it therefore assumes to be in
+    /// the partition of their hash.
     pub(crate) fn keyed_topics(&self) -> Vec<&str> {
         fn collect<'a>(node: &'a Node, is_keyed: bool, topics: &mut Vec<&'a str>) {
             let is_keyed = match &node.step {
                 Step::Source(source) => {
                     return topics
-                        .extend((is_keyed && !source.has_described_keys()).then_some(&*source.topic.name));
+                        .extend((is_keyed && !source.has_schema_in_keys()).then_some(&*source.topic.name));
                 }
                 Step::SelectKey { .. } => false,
                 Step::Aggregate(step) => step.is_keyed,
@@ -102,7 +106,7 @@ impl Node {
     }
 }
 
-/// Says whether the result of an expression can be far larger than its input.
+/// Returns whether the result of an expression can be far larger than its input.
 fn may_grow(expression: &Expression) -> bool {
     let is_short =
         |argument: &Expression| matches!(&argument.kind, ExpressionKind::String(text) if text.len() <= 8);

@@ -1,4 +1,4 @@
-//! The text of a plan, as `EXPLAIN` shows it: the last step first, each with what it is called in the processing log.
+//! Formats a plan for `EXPLAIN`: the last step first, each with its logger name in the processing log.
 //!
 //! ```text
 //!  > [ SINK ] | Schema: `ID` STRING KEY, `N` BIGINT | Logger: processing.CSAS_O_1.O
@@ -10,7 +10,7 @@ use crate::catalog::Source;
 use crate::schema::Schema;
 
 impl Step {
-    /// Returns its names in the text of a plan and in the processing log.
+    /// Returns the title of the step in `EXPLAIN` and its logger name in the processing log.
     pub(crate) fn names(&self) -> (&'static str, &'static str) {
         match self {
             Self::Source(_) => ("SOURCE", "KsqlTopic.Source"),
@@ -25,12 +25,12 @@ impl Step {
     }
 }
 
-/// Returns what a step of a query is called in the processing log.
+/// Returns the full logger name of a query step in the processing log.
 pub(crate) fn logger(query: &str, step: &str) -> String {
     format!("processing.{query}.{step}")
 }
 
-/// Returns the text of a query's plan; one that writes nothing has no sink.
+/// Formats the plan of a query. `sink` is `None` for a query that writes no topic.
 pub(crate) fn explain(query: &str, plan: &Node, sink: Option<&Source>) -> String {
     let sink = sink.map(|sink| line(0, "SINK", &sink.schema, &logger(query, &sink.name)));
     let depth = usize::from(sink.is_some());
@@ -55,7 +55,7 @@ mod tests {
     use crate::engine::Session;
 
     #[test]
-    fn a_plan_is_shown_from_its_end_with_the_names_of_the_log() {
+    fn explain_lists_steps_from_the_sink_with_logger_names() {
         let mut session = Session::new(&BTreeMap::new());
         session
             .execute(

@@ -10,7 +10,8 @@ const SELECTING: [&str; 7] =
     ["AS_VALUE", "COALESCE", "IFNULL", "EARLIEST_BY_OFFSET", "LATEST_BY_OFFSET", "MIN", "MAX"];
 
 impl Node {
-    /// Says whether a source has logical types. Following a column takes time linear in the number of columns.
+    /// Returns whether any source has logical types. If not, callers skip tracing, which takes linear time
+    /// per column.
     pub(crate) fn has_logical_types(&self) -> bool {
         match &self.step {
             Step::Source(source) => !source.logical_types.is_empty(),
@@ -45,7 +46,7 @@ impl Node {
             ExpressionKind::Column { name, .. } => self.type_of_column(name),
             ExpressionKind::Call { function, arguments } if SELECTING.contains(&&**function) => {
                 let kind = self.type_of_copy(arguments.first()?)?;
-                // A substitute from elsewhere need not be valid JSON or a valid UUID.
+                // A fallback value from another column may not be valid JSON or a valid UUID.
                 let is_alike = |other: &Expression| self.type_of_copy(other) == Some(kind);
                 let is_conditional = ["COALESCE", "IFNULL"].contains(&&**function);
                 (!is_conditional || arguments[1..].iter().all(is_alike)).then_some(kind)

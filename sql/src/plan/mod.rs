@@ -1,7 +1,9 @@
-//! What a query does with rows, step by step: what the analyser makes of a statement, and what a topology is made of.
+//! The logical plan of a query: the tree of steps that the analyzer builds and the engine lowers to a
+//! topology.
 //!
-//! Expressions name columns of the input's value; each step says which schema its rows have. `explain` is how a plan is shown, `needed` what it looks at,
-//! `execution` how it must be run, and `lineage` where its columns come from.
+//! Expressions refer to the value columns of a step's input, and each node has its output schema. `explain`
+//! formats a plan, `needed` finds the columns that it reads, `execution` derives its runtime constraints, and
+//! `lineage` traces output columns to their sources.
 
 mod execution;
 mod explain;
@@ -16,19 +18,19 @@ use crate::ast::{Expression, JoinKind, JoinWithin, SourceKind, WindowClause};
 use crate::catalog::{KeyFormat, Source};
 use crate::schema::Schema;
 
-/// A step and what comes out of it.
+/// A plan step and the description of its output.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Node {
     pub(crate) step: Step,
     pub(crate) schema: Schema,
-    /// Whether rows are events, or the latest of their keys.
+    /// Whether the output is a stream or a table.
     pub(crate) kind: SourceKind,
-    /// How keys would be written between steps, and whether they have windows.
+    /// The key format for internal topics and stores, including the window.
     pub(crate) key_format: KeyFormat,
 }
 
 impl Node {
-    /// Returns the steps whose rows it takes.
+    /// Returns the direct inputs of this step.
     pub(crate) fn inputs(&self) -> Vec<&Self> {
         match &self.step {
             Step::Source(_) => Vec::new(),
@@ -41,7 +43,7 @@ impl Node {
         }
     }
 
-    /// Returns the streams and tables that are read.
+    /// Returns the source streams and tables.
     pub(crate) fn sources(&self) -> Vec<&Arc<Source>> {
         match &self.step {
             Step::Source(source) => vec![source],
@@ -49,12 +51,12 @@ impl Node {
         }
     }
 
-    /// Returns the topics that are read.
+    /// Returns the source topics.
     pub(crate) fn topics(&self) -> Vec<&str> {
         self.sources().into_iter().map(|source| &*source.topic.name).collect()
     }
 
-    /// Returns the step up to here that makes groups, if there is one.
+    /// Returns the aggregation at or below this step, if any.
     pub(crate) fn aggregation(&self) -> Option<&Aggregation> {
         match &self.step {
             Step::Aggregate(step) => Some(step),
@@ -62,13 +64,13 @@ impl Node {
         }
     }
 
-    /// Returns the clause that a filter is made of.
+    /// Returns the clause that a filter step comes from: `WHERE` or `HAVING`.
     pub(crate) fn clause(&self) -> &'static str {
         if self.aggregation().is_some() { "HAVING" } else { "WHERE" }
     }
 }
 
-/// What is done with the rows of the steps before.
+/// An operator of a plan.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Step {
     /// Reads a stream or table.
@@ -78,18 +80,19 @@ pub(crate) enum Step {
         input: Box<Node>,
         condition: Expression,
     },
-    /// Makes the values of the schema, in order. Keys stay as they are.
+    /// Computes the value columns of the schema, in order. Keys are unchanged.
     Select {
         input: Box<Node>,
         values: Vec<Expression>,
     },
-    /// Gives rows other keys; those of `appended` become columns of the value, too. Without keys, rows have none.
+    /// Rekeys rows. The keys at the indexes in `appended` are also added to the value. Empty `keys` remove
+    /// the key.
     SelectKey {
         input: Box<Node>,
         keys: Vec<Expression>,
         appended: Vec<usize>,
     },
-    /// Makes a row for each element that table functions return, the longest of them.
+    /// Emits one row per element of the longest table function result.
     FlatMap {
         input: Box<Node>,
         functions: Vec<Expression>,
@@ -98,44 +101,45 @@ pub(crate) enum Step {
     Join(Join),
 }
 
-/// Makes one row of all that have the same key, and are in the same window.
+/// Aggregates the rows with the same key and window.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Aggregation {
     pub(crate) input: Box<Node>,
-    /// The key of the groups.
+    /// The grouping expressions.
     pub(crate) group_by: Vec<Expression>,
-    /// Whether rows have this key already.
+    /// Whether the input already has this key, and so needs no repartitioning.
     pub(crate) is_keyed: bool,
-    /// Columns of the value that go along, from the last row. Then come the results of the functions.
+    /// The non-aggregate columns, taken from the last row of a group. The function results follow them in the
+    /// output.
     pub(crate) columns: Vec<Arc<str>>,
     /// Calls of aggregate functions.
     pub(crate) functions: Vec<Expression>,
     pub(crate) window: Option<WindowClause>,
-    /// Whether only the last result of each window is seen.
+    /// `EMIT FINAL`: whether only the final result of each window is emitted.
     pub(crate) is_final: bool,
 }
 
-/// Makes one row of two.
+/// Joins two inputs.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Join {
     pub(crate) left: Box<Node>,
     pub(crate) right: Box<Node>,
     pub(crate) kind: JoinKind,
     pub(crate) method: JoinMethod,
-    /// Whether the key is a column of the value that neither side has.
+    /// Whether the key is not a column of either side, and is appended to the value.
     pub(crate) appends_key: bool,
 }
 
-/// What rows of two steps have in common.
+/// How a join matches rows.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum JoinMethod {
-    /// Two streams: the key, within some time.
+    /// A windowed stream-stream join on the key.
     Streams(JoinWithin),
-    /// A stream and a table: the key.
+    /// A stream-table join on the key.
     StreamTable,
-    /// Two tables: the key.
+    /// A table-table join on the primary key.
     Tables,
-    /// Two tables: rows of the left one name a key of the right one.
+    /// A table-table join in which this expression over the left row is a key of the right table.
     ForeignKey(Expression),
 }
 

@@ -1,4 +1,5 @@
-//! What a query needs of the rows that it reads, found from its end to its beginning.
+//! Projection pushdown: finds the source columns and struct fields that a plan reads, working from the sink
+//! to the source.
 
 use std::sync::Arc;
 
@@ -7,30 +8,31 @@ use crate::ast::{Expression, ExpressionKind, SourceKind};
 use crate::schema::Needed;
 
 impl Node {
-    /// Returns what is needed of the rows that are read, if all is needed of those that come out of this step.
+    /// Returns the source columns and fields required to compute the whole output of this step.
     ///
-    /// Rows of tables and of joins are needed as they are: they are kept, and what a version has kept others go on with.
+    /// Tables and joins require whole rows, because they store them and later versions resume from that
+    /// state.
     pub(crate) fn needed(&self) -> Needed {
         needed_before(self, Needed::Whole)
     }
 }
 
-/// Returns what is needed of the rows that are read, if `needed` is what is needed of those that come out of a step.
+/// Returns the source columns and fields required to compute the `needed` part of a step's output.
 fn needed_before(node: &Node, mut needed: Needed) -> Needed {
     let mut input_needed = Needed::default();
     match &node.step {
         Step::Source(source) if source.kind == SourceKind::Stream => {
-            // It says when a record happened.
+            // The timestamp column provides the event time.
             source.timestamp.iter().for_each(|column| needed.add(&[&column.name], &Needed::Whole));
             needed
         }
         Step::Source(_) | Step::Join(_) => Needed::Whole,
         Step::Filter { input, condition } => {
-            look_at(condition, &mut needed);
+            add_references(condition, &mut needed);
             needed_before(input, needed)
         }
         Step::SelectKey { input, keys: added, .. } | Step::FlatMap { input, functions: added } => {
-            added.iter().for_each(|expression| look_at(expression, &mut needed));
+            added.iter().for_each(|expression| add_references(expression, &mut needed));
             needed_before(input, needed)
         }
         Step::Select { input, values } => {
@@ -38,8 +40,8 @@ fn needed_before(node: &Node, mut needed: Needed) -> Needed {
                 match (path(value), needed.of(&column.name)) {
                     (Some(path), Some(needed)) => input_needed.add(&path, needed),
                     (Some(_), None) => {}
-                    // It is evaluated whoever needs it, and what fails then is a problem.
-                    (None, _) => look_at(value, &mut input_needed),
+                    // An expression is evaluated even if its result is unused, and a failure is logged.
+                    (None, _) => add_references(value, &mut input_needed),
                 }
             }
             needed_before(input, input_needed)
@@ -48,14 +50,14 @@ fn needed_before(node: &Node, mut needed: Needed) -> Needed {
             for name in columns {
                 needed.of(name).into_iter().for_each(|needed| input_needed.add(&[name], needed));
             }
-            group_by.iter().chain(functions).for_each(|expression| look_at(expression, &mut input_needed));
+            group_by.iter().chain(functions).for_each(|expression| add_references(expression, &mut input_needed));
             needed_before(input, input_needed)
         }
     }
 }
 
-/// Adds what the value of an expression depends on.
-fn look_at(expression: &Expression, needed: &mut Needed) {
+/// Adds the columns and fields that an expression depends on.
+fn add_references(expression: &Expression, needed: &mut Needed) {
     let is_there = match &expression.kind {
         ExpressionKind::IsNull { operand, .. } => path(operand),
         _ => None,
@@ -63,11 +65,12 @@ fn look_at(expression: &Expression, needed: &mut Needed) {
     match (is_there, path(expression)) {
         (Some(path), _) => needed.add(&path, &Needed::default()),
         (None, Some(path)) => needed.add(&path, &Needed::Whole),
-        (None, None) => expression.parts().into_iter().for_each(|part| look_at(part, needed)),
+        (None, None) => expression.parts().into_iter().for_each(|part| add_references(part, needed)),
     }
 }
 
-/// Returns the names of a column and of fields in each other, if an expression is no more than that.
+/// Returns the path of a column reference or a chain of struct field accesses, or `None` for other
+/// expressions.
 fn path(expression: &Expression) -> Option<Vec<&Arc<str>>> {
     match &expression.kind {
         ExpressionKind::Column { name, .. } => Some(vec![name]),
@@ -90,7 +93,7 @@ mod tests {
     const SOURCE: &str = "CREATE STREAM s (a STRUCT<x INT, y STRING, z STRUCT<w INT, v INT>>, b STRING, c INT) \
          WITH (kafka_topic='s', value_format='JSON');";
 
-    /// Returns the paths that a query needs, each that is needed as a whole with a star.
+    /// Returns the paths that a query needs. A star marks a path whose whole value is needed.
     fn needed(query: &str) -> Vec<String> {
         let mut session = Session::new(&BTreeMap::new());
         session.execute(&format!("{SOURCE} {query}")).unwrap();
@@ -111,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn a_query_needs_what_its_expressions_name() {
+    fn query_needs_only_the_paths_that_it_references() {
         let cases: [(&str, &[&str]); 7] = [
             ("CREATE STREAM o AS SELECT c FROM s;", &["/C*"]),
             (

@@ -1,10 +1,12 @@
-//! A query that was started goes on after an upgrade: each file in `sql/tests/plans` has what a version left of one.
+//! Checks that persistent queries survive an upgrade. Each golden file in `sql/tests/plans` records one query
+//! as an earlier version ran it.
 //!
-//! What lasts of a plan is its statement, in the topic of commands, and what lies under names that come of it: state, changelogs and
-//! the topics between steps. So a later version must find the same names for a statement, and write the same bytes.
+//! Plans are not stored. Only the statement is, in the command topic, along with the state stores, changelogs
+//! and repartition topics whose names derive from it. A later version must therefore derive the same names
+//! and write the same bytes.
 //!
-//! `TIDEMILL_WRITE_PLANS=1 cargo test -p tidemill-sql --lib plan::` writes the files of new cases. Those that are there stay as they
-//! are: other versions wrote them.
+//! `TIDEMILL_WRITE_PLANS=1 cargo test -p tidemill-sql --lib plan::` writes the files of new cases. It never
+//! overwrites existing files, because they record earlier versions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -15,14 +17,14 @@ use tidemill_streams::serde::{bytes, nullable};
 use tidemill_streams::{Emission, Record, TestDriverOptions, TopologyTestDriver};
 
 use super::{Aggregation, Join, JoinMethod, Node, Step};
-use crate::engine::{Problems, Session, asked_topology};
+use crate::engine::{Problems, Session, queryable_topology};
 
 const SOURCES: &str = "CREATE STREAM clicks (page STRING KEY, ms INT, who STRING, tags ARRAY<STRING>) WITH (kafka_topic='clicks', \
      value_format='JSON'); CREATE STREAM visits (page STRING KEY, city STRING) WITH (kafka_topic='visits', value_format='JSON'); \
      CREATE TABLE pages (id STRING PRIMARY KEY, title STRING, section STRING) WITH (kafka_topic='pages', value_format='JSON'); \
      CREATE TABLE sections (id STRING PRIMARY KEY, name STRING) WITH (kafka_topic='sections', value_format='JSON');";
 
-/// Names of files, and the queries in them.
+/// The names of the golden files, and their queries.
 const CASES: [(&str, &str); 22] = [
     ("filter", "CREATE STREAM o AS SELECT page, ms FROM clicks WHERE ms > 5;"),
     (
@@ -96,7 +98,7 @@ const CASES: [(&str, &str); 22] = [
     ),
 ];
 
-/// Topics, keys, values and timestamps; without a text, a value is null.
+/// Topic, key, value and timestamp. An empty value stands for null.
 const INPUTS: [(&str, &str, &str, i64); 15] = [
     ("pages", "home", r#"{"TITLE":"Home","SECTION":"main"}"#, 0),
     ("pages", "help", r#"{"TITLE":"Help","SECTION":"docs"}"#, 0),
@@ -115,7 +117,7 @@ const INPUTS: [(&str, &str, &str, i64); 15] = [
     ("clicks", "home", r#"{"MS":1,"WHO":"ada","TAGS":["c"]}"#, 200_000_000),
 ];
 
-/// All kinds of steps; `steps` finds them.
+/// All kinds of steps, as named by `steps`.
 const STEPS: [&str; 12] = [
     "aggregation",
     "aggregation in windows",
@@ -131,14 +133,14 @@ const STEPS: [&str; 12] = [
     "source",
 ];
 
-/// A file: everything is text, bytes that are none in hexadecimal digits.
+/// A golden file. Keys and values are stored as text, or in hexadecimal if they are binary.
 #[derive(Serialize, Deserialize)]
 struct GoldenPlan {
     statements: String,
-    /// Topics and stores of each sub-topology, whose number is in the names of folders.
+    /// The topics and stores of each sub-topology, with its number, which is part of state directory names.
     layout: BTreeSet<String>,
     inputs: Vec<TopicRecord>,
-    /// What the query writes, and the last record of each key in its changelogs.
+    /// The output records, and the last record of each key in the changelogs.
     outputs: Vec<TopicRecord>,
 }
 
@@ -159,7 +161,7 @@ fn text(bytes: Option<Bytes>) -> Option<String> {
     })
 }
 
-/// Returns what a topology has of topics and stores.
+/// Extracts the topics and stores from a topology description.
 fn layout(description: &str) -> BTreeSet<String> {
     let (mut number, mut found) = ("", BTreeSet::new());
     for line in description.lines() {
@@ -172,7 +174,7 @@ fn layout(description: &str) -> BTreeSet<String> {
     found
 }
 
-/// Notes the kinds of all steps up to this one.
+/// Collects the kinds of this step and all steps below it.
 fn steps(node: &Node, found: &mut BTreeSet<&'static str>) {
     let (kind, inputs): (_, Vec<&Node>) = match &node.step {
         Step::Source(_) => ("source", Vec::new()),
@@ -201,13 +203,13 @@ fn steps(node: &Node, found: &mut BTreeSet<&'static str>) {
     inputs.into_iter().for_each(|input| steps(input, found));
 }
 
-/// Plans statements anew, and gives the last query its inputs.
+/// Plans the statements with the current version, and runs the last query on `inputs`.
 fn planned(statements: String, inputs: Vec<TopicRecord>, found: &mut BTreeSet<&'static str>) -> GoldenPlan {
     let mut session = Session::new(&BTreeMap::new());
     session.execute(&statements).unwrap();
     let (id, started) = session.started().iter().max_by_key(|(_, started)| started.order).unwrap();
     steps(&started.query.plan, found);
-    let (topology, _) = asked_topology(Problems::of(id), &started.query, started.only_keeps, None).unwrap();
+    let (topology, _) = queryable_topology(Problems::of(id), &started.query, started.only_materializes, None).unwrap();
     let options = TestDriverOptions { emission: Emission::EveryUpdate, ..TestDriverOptions::default() };
     let driver = TopologyTestDriver::with_options(&topology, options).unwrap();
     let read = |topic: &str| -> Vec<TopicRecord> {
@@ -228,7 +230,7 @@ fn planned(statements: String, inputs: Vec<TopicRecord>, found: &mut BTreeSet<&'
                 Record::new(key.clone().map(Bytes::from), value.clone().map(Bytes::from), *timestamp);
             let input = driver.input_topic(topic, nullable(bytes()), nullable(bytes()));
             input.pipe_queued(vec![record]).unwrap();
-            // What one record changes comes in any order.
+            // The outputs for one input record have no defined order.
             let mut changes = read(&started.query.sink.topic.name);
             changes.sort();
             outputs.extend(changes);
@@ -263,7 +265,7 @@ fn write_missing(folder: &Path) {
 }
 
 #[test]
-fn queries_that_other_versions_started_go_on() {
+fn queries_started_by_earlier_versions_stay_compatible() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/plans");
     if std::env::var_os("TIDEMILL_WRITE_PLANS").is_some() {
         write_missing(&folder);

@@ -1,4 +1,4 @@
-//! Columns and the schema that they make.
+//! Columns and schemas of streams and tables.
 
 use std::fmt;
 use std::sync::Arc;
@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use super::sql_type::{SqlType, quoted};
 
-/// Where a column is in a record.
+/// The part of a record that stores a column.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Namespace {
     Key,
     Value,
-    /// All headers, or the last one of this name.
+    /// All headers, or the last header with this key.
     Headers(Option<String>),
 }
 
@@ -25,41 +25,43 @@ pub(crate) struct Column {
 }
 
 impl Column {
-    /// Makes a column of the key.
+    /// Creates a key column.
     pub(crate) fn key(name: impl Into<Arc<str>>, kind: SqlType) -> Self {
         Self { name: name.into(), kind, namespace: Namespace::Key }
     }
 
-    /// Makes a column of the value.
+    /// Creates a value column.
     pub(crate) fn value(name: impl Into<Arc<str>>, kind: SqlType) -> Self {
         Self { name: name.into(), kind, namespace: Namespace::Value }
     }
 }
 
-/// The columns of a stream or table, those of the key first. Its text is that of ksqlDB: `` `ID` STRING KEY, `V` INTEGER ``.
+/// The columns of a stream or table, key columns first. Displayed as in ksqlDB: `` `ID` STRING KEY, `V`
+/// INTEGER ``.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Schema {
     pub(crate) columns: Vec<Column>,
 }
 
 impl Schema {
-    /// Makes a schema; columns of the key move to its beginning.
+    /// Creates a schema, moving the key columns to the front.
     pub(crate) fn new(mut columns: Vec<Column>) -> Self {
         columns.sort_by_key(|column| column.namespace != Namespace::Key);
         Self { columns }
     }
 
-    /// Returns the columns of the key, without a look at those behind them.
+    /// Returns the key columns, without visiting the others.
     pub(crate) fn key(&self) -> impl Iterator<Item = &Column> {
         self.columns.iter().take_while(|column| column.namespace == Namespace::Key)
     }
 
-    /// Returns the columns that are not of the key.
+    /// Returns the value and header columns.
     pub(crate) fn value(&self) -> impl Iterator<Item = &Column> {
         self.columns.iter().filter(|column| column.namespace != Namespace::Key)
     }
 
-    /// Returns what [`value`](Self::value) does, headers last: the order in which queries see them.
+    /// Returns the columns of [`value`](Self::value) with the headers last, which is the order that queries
+    /// see.
     pub(crate) fn value_then_headers(&self) -> impl Iterator<Item = &Column> {
         let is_value = |column: &&Column| column.namespace == Namespace::Value;
         self.value().filter(is_value).chain(self.value().filter(move |column| !is_value(column)))
@@ -92,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_schema_has_the_text_of_ksqldb() {
+    fn schema_is_displayed_as_in_ksqldb() {
         let point = SqlType::Struct(vec![StructField { name: "x".into(), kind: SqlType::Double }]);
         let schema = Schema::new(vec![
             Column::value("V", SqlType::Map(Box::new(SqlType::String), Box::new(point))),

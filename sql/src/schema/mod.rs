@@ -1,4 +1,5 @@
-//! Types, columns and schemas, with their texts as ksqlDB writes them; `needed` is what is looked at of them.
+//! SQL types (`sql_type`) and schemas (`columns`), displayed as in ksqlDB, and the parts of a row that a
+//! query reads (`needed`).
 
 mod columns;
 mod needed;

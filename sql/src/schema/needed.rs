@@ -1,13 +1,13 @@
-//! What of a value somebody looks at: nothing else of it has to be made.
+//! The set of columns and struct fields that a query reads. Deserializers may skip everything else.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What is needed of a value; anything else in it may be null.
+/// The required part of a value. The rest may be decoded as null.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Needed {
     Whole,
-    /// These columns of a row, or fields of a struct. Without any, only whether there is a value.
+    /// These columns of a row, or fields of a struct. If empty, only whether the value is null.
     Fields(BTreeMap<Arc<str>, Self>),
 }
 
@@ -18,7 +18,7 @@ impl Default for Needed {
 }
 
 impl Needed {
-    /// Returns what is needed of a column or field; nothing if it is not needed itself.
+    /// Returns the required part of a column or field, or `None` if it is not required.
     pub(crate) fn of(&self, name: &str) -> Option<&Self> {
         match self {
             Self::Whole => Some(self),
@@ -26,12 +26,12 @@ impl Needed {
         }
     }
 
-    /// Returns the same for columns of these names alone.
+    /// Restricts the set to the columns with these names.
     pub(crate) fn among<'a>(&self, names: impl Iterator<Item = &'a Arc<str>>) -> Self {
         Self::Fields(names.filter_map(|name| Some((Arc::clone(name), self.of(name)?.clone()))).collect())
     }
 
-    /// Adds what is needed of a column, or of a field in it: the path begins with the column.
+    /// Adds a requirement at `path`, which is a column name followed by any field names.
     pub(crate) fn add(&mut self, path: &[&Arc<str>], needed: &Self) {
         let Some((name, path)) = path.split_first() else { return self.unite(needed) };
         if let Self::Fields(fields) = self {
@@ -39,7 +39,7 @@ impl Needed {
         }
     }
 
-    /// Adds all that somebody else needs.
+    /// Adds all requirements of `other`.
     pub(crate) fn unite(&mut self, other: &Self) {
         match other {
             Self::Whole => *self = Self::Whole,
@@ -47,7 +47,7 @@ impl Needed {
         }
     }
 
-    /// Says whether somebody else needs no more.
+    /// Returns whether this set covers `other`.
     pub(crate) fn contains(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Whole, _) => true,
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_two_need_is_what_either_needs() {
+    fn union_contains_both_sets() {
         let [bid, price, url]: [Arc<str>; 3] = ["BID", "PRICE", "URL"].map(Into::into);
         let needed = |path: &[&Arc<str>]| {
             let mut needed = Needed::default();

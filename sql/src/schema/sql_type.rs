@@ -5,24 +5,25 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-/// A type. Its text is that of ksqlDB: `` STRUCT<`A` INTEGER, `B` ARRAY<STRING>> ``.
+/// A SQL type. Displayed as in ksqlDB: `` STRUCT<`A` INTEGER, `B` ARRAY<STRING>> ``.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum SqlType {
     Boolean,
     Integer,
     Bigint,
     Double,
-    /// `scale` of the `precision` digits are behind the point. Types may have more digits than values can.
+    /// A decimal with `precision` digits, `scale` of them after the point. A type may declare more digits
+    /// than a value can hold.
     Decimal {
         precision: u32,
         scale: u32,
     },
     String,
     Bytes,
-    /// Of a day, to the millisecond.
+    /// A time of day, with millisecond precision.
     Time,
     Date,
-    /// A moment, to the millisecond.
+    /// A point in time, with millisecond precision.
     Timestamp,
     Array(Box<Self>),
     Map(Box<Self>, Box<Self>),
@@ -37,12 +38,12 @@ pub(crate) struct StructField {
 }
 
 impl SqlType {
-    /// Says whether it is one of the four types of numbers.
+    /// Returns whether this is one of the four numeric types.
     pub(crate) fn is_number(&self) -> bool {
         matches!(self, Self::Integer | Self::Bigint | Self::Double | Self::Decimal { .. })
     }
 
-    /// Returns the name without what follows in brackets: `DECIMAL`, `ARRAY`.
+    /// Returns the type name without parameters, such as `DECIMAL` or `ARRAY`.
     pub(crate) fn base_name(&self) -> &'static str {
         match self {
             Self::Boolean => "BOOLEAN",
@@ -61,7 +62,7 @@ impl SqlType {
         }
     }
 
-    /// Returns the text of the type, with the names of fields as `name` writes them.
+    /// Formats the type, using `name` to format struct field names.
     pub(crate) fn text(&self, name: fn(&str) -> String) -> String {
         let parts = match self {
             Self::Decimal { precision, scale } => format!("({precision}, {scale})"),

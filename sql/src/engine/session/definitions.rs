@@ -1,6 +1,8 @@
-//! How streams and tables come, change and go, and the queries that write them.
+//! Executes `CREATE`, `ALTER` and `DROP` for streams and tables, and tracks the persistent queries that write
+//! them.
 //!
-//! `partitions` is what the topics of a join must have in common, `rebuilds` what becomes of queries that cannot be replaced in place.
+//! `partitions` checks that joins are co-partitioned, and `rebuilds` handles queries that cannot be replaced
+//! in place.
 
 mod partitions;
 mod rebuilds;
@@ -10,28 +12,28 @@ use std::sync::Arc;
 pub(super) use self::rebuilds::Rebuild;
 use super::{Session, SqlError, StartedQuery};
 use crate::analyzer::{
-    PersistentQuery, Target, altered, check_query_upgrade, check_source_upgrade, define, kept_source,
+    PersistentQuery, Target, altered, check_query_upgrade, check_source_upgrade, define, materialized_source,
     persistent_query,
 };
 use crate::ast::{CreateSource, CreateSourceAs, Properties, Query, SourceKind, Span, Statement};
 use crate::catalog::Source;
-use crate::engine::lowering::asked_topology;
+use crate::engine::lowering::queryable_topology;
 use crate::engine::problems::Problems;
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::schema::SqlType;
 
-/// How a stream or table was defined last.
+/// The latest definition of a stream or table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Definition {
-    /// The statement.
+    /// The statement text.
     pub(crate) text: Arc<str>,
-    /// Whether a query made it.
+    /// Whether it was created by `CREATE .. AS SELECT`.
     pub(crate) is_of_query: bool,
-    /// `PARTITIONS`, or those of what the query reads, as far as statements say it.
+    /// The declared `PARTITIONS`, or else the declared count of the query's first source.
     partitions: Option<i32>,
-    /// The topic that a query is to write, by its statement: a rebuild may have chosen another one.
-    asked_topic: Option<Arc<str>>,
+    /// The sink topic according to the statement. A rebuild may have chosen a different one.
+    requested_topic: Option<Arc<str>>,
 }
 
 fn word(kind: SourceKind) -> &'static str {
@@ -48,12 +50,12 @@ impl Session {
             check_source_upgrade(existing, &source)?;
         }
         if source.is_read_only && source.kind == SourceKind::Table {
-            let query = kept_source(&source, &self.defaults)?;
+            let query = materialized_source(&source, &self.defaults)?;
             self.start(&format!("CST_{}_{}", source.name, self.executed), query, text)?;
         }
         let partitions = partitions::declared(&create.properties);
         let text = Arc::clone(text);
-        self.put(source, Definition { text, is_of_query: false, partitions, asked_topic: None });
+        self.put(source, Definition { text, is_of_query: false, partitions, requested_topic: None });
         Ok(())
     }
 
@@ -82,7 +84,7 @@ impl Session {
             text: Arc::clone(text),
             is_of_query: true,
             partitions: partitions::declared(properties).or_else(first),
-            asked_topic: Some(Arc::clone(&query.sink.topic.name)),
+            requested_topic: Some(Arc::clone(&query.sink.topic.name)),
         };
         let mut upgrade = Ok(());
         if let Some(existing) = &existing {
@@ -92,13 +94,13 @@ impl Session {
                     "Cannot add {kind} '{name}': CREATE OR REPLACE is not supported on source {kind}s."
                 )));
             }
-            // It stays where a rebuild has put it.
-            if self.definitions.get(name).is_some_and(|known| known.asked_topic == definition.asked_topic) {
+            // Keep the topic that an earlier rebuild chose.
+            if self.definitions.get(name).is_some_and(|known| known.requested_topic == definition.requested_topic) {
                 query.sink.topic.name = Arc::clone(&existing.topic.name);
             }
             upgrade = check_source_upgrade(existing, &query.sink);
         }
-        let id = match upgrade.and_then(|()| self.place_of(create, &query)) {
+        let id = match upgrade.and_then(|()| self.query_id_for(create, &query)) {
             Ok(Some(id)) => id,
             Ok(None) => return Ok(()),
             Err(refused) => return self.rebuild(create, query, definition, refused),
@@ -115,8 +117,9 @@ impl Session {
         format!("{kind}_{}_{}", create.name, self.executed).into()
     }
 
-    /// Returns the id that a query runs under: a new one, or that of the query that it replaces. Nothing if it runs already.
-    fn place_of(
+    /// Returns the id for a query: a new one, or that of the query it replaces in place. Returns `None` if an
+    /// identical query is already running.
+    fn query_id_for(
         &self,
         create: &CreateSourceAs,
         query: &PersistentQuery,
@@ -143,8 +146,8 @@ impl Session {
         }
     }
 
-    /// Plans a query that writes. What is being rebuilt stays alone until that is done: who began to read or write it now would be left
-    /// with a topic that nobody uses.
+    /// Plans a persistent query. It may not read or write a stream or table that is being rebuilt, because
+    /// the cutover would leave it on an abandoned topic.
     pub(super) fn planned(
         &self,
         query: &Query,
@@ -154,22 +157,23 @@ impl Session {
         let is_used = |name: &Arc<str>| planned.sink.name == *name || planned.sources.contains(name);
         match self.rebuilds().find(|(_, started, _)| is_used(&started.query.sink.name)) {
             Some((id, started, _)) => Err(AnalysisError::new(format!(
-                "{} is being rebuilt by {id}: wait until that is done, or end it with TERMINATE {id};",
+                "{} is being rebuilt by {id}: wait for the rebuild to finish, or cancel it with TERMINATE {id};",
                 started.query.sink.name
             ))),
             None => Ok(planned),
         }
     }
 
-    /// Starts a query. One that has this id already is replaced, and the new one goes on where it was.
+    /// Registers a query. An existing query with this id is replaced, and the new one resumes from its
+    /// offsets and state.
     pub(super) fn start(
         &mut self,
         id: &str,
         query: PersistentQuery,
         text: &Arc<str>,
     ) -> Result<(), AnalysisError> {
-        let only_keeps = id.starts_with("CST_");
-        asked_topology(Problems::of(id), &query, only_keeps, None)
+        let only_materializes = id.starts_with("CST_");
+        queryable_topology(Problems::of(id), &query, only_materializes, None)
             .map_err(|error| AnalysisError::new(error.to_string()))?;
         let (order, is_paused) = match self.queries.get(id) {
             Some(replaced) => (replaced.order, replaced.is_paused),
@@ -180,7 +184,7 @@ impl Session {
         };
         let started = StartedQuery {
             order,
-            only_keeps,
+            only_materializes,
             query: Arc::new(query),
             text: Arc::clone(text),
             properties: Arc::clone(&self.properties),
@@ -196,11 +200,12 @@ impl Session {
         self.catalog.put(source);
     }
 
-    /// Makes sure that the topics of a statement's joins, which was executed, have as many partitions as each other. `count` returns
-    /// those of a topic that is there; what is not known is not compared. `text` is what the statement stands in.
+    /// Checks that the joins of an executed statement are co-partitioned. `count` returns the partition count
+    /// of an existing topic; unknown counts are not compared. `text` is the script that contains the
+    /// statement.
     ///
     /// # Errors
-    /// [`SqlError`] names the first two that differ.
+    /// [`SqlError`] naming the first two sources whose counts differ.
     pub(crate) fn check_partitions(
         &self,
         executed: &ParsedStatement,
@@ -254,7 +259,7 @@ impl Session {
         let altered = altered(existing, columns)?;
         let partitions = definition.and_then(|definition| definition.partitions);
         let text = Arc::clone(text);
-        self.put(altered, Definition { text, is_of_query: false, partitions, asked_topic: None });
+        self.put(altered, Definition { text, is_of_query: false, partitions, requested_topic: None });
         Ok(())
     }
 
@@ -282,7 +287,7 @@ impl Session {
             Some(_) => {}
         }
         let (readers, writers) = (self.readers(name), self.writers(name));
-        // The query that has made it goes with it.
+        // The query that created the source is terminated with it.
         let writers = writers.into_iter().map(|id| &**id).filter(|id| id.starts_with("INSERTQUERY_"));
         let writers: Vec<&str> = writers.collect();
         if !readers.is_empty() || !writers.is_empty() {
@@ -301,25 +306,26 @@ impl Session {
 
     /// Returns the ids of the queries that read a stream or table.
     fn readers(&self, name: &Arc<str>) -> Vec<&str> {
-        let reads = |started: &StartedQuery| !started.only_keeps && started.query.sources.contains(name);
+        let reads = |started: &StartedQuery| !started.only_materializes && started.query.sources.contains(name);
         self.queries.iter().filter(|(_, started)| reads(started)).map(|(id, _)| &**id).collect()
     }
 
     /// Returns the ids of the queries that write a stream or table.
     fn writers(&self, name: &Arc<str>) -> Vec<&Arc<str>> {
-        let writes = |started: &StartedQuery| !started.only_keeps && started.query.sink.name == *name;
+        let writes = |started: &StartedQuery| !started.only_materializes && started.query.sink.name == *name;
         self.queries.iter().filter(|(_, started)| writes(started)).map(|(id, _)| id).collect()
     }
 
-    /// Says what becomes of queries, their state and their offsets when a statement changes something that exists.
+    /// Describes the effect on running queries, their state and their offsets if a statement changes an
+    /// existing stream or table.
     pub(crate) fn consequence(&self, statement: &Statement) -> Option<String> {
         match statement {
             Statement::CreateSourceAs(CreateSourceAs { name, or_replace: true, .. }) => {
                 let writers = self.writers(name);
                 let id = writers.first()?;
                 Some(format!(
-                    "{id} is replaced in place: it goes on from its committed offsets and keeps its state. What it has written stays \
-                     as it is; new columns are null there."
+                    "{id} is replaced in place: it resumes from its committed offsets and keeps its state. \
+                     Existing output is not rewritten, so new columns are null in earlier records."
                 ))
             }
             Statement::CreateSource(CreateSource { name, or_replace: true, .. })
@@ -327,8 +333,8 @@ impl Session {
                 let readers = self.readers(name);
                 (!readers.is_empty()).then(|| {
                     format!(
-                        "Queries that read {name} go on with the columns that it had when they were started: [{}]. CREATE OR REPLACE \
-                         gives them the new ones.",
+                        "Queries that read {name} keep the columns that it had when they were started: [{}]. \
+                         Use CREATE OR REPLACE to give them the new columns.",
                         readers.join(", ")
                     )
                 })
@@ -337,7 +343,7 @@ impl Session {
         }
     }
 
-    /// Returns how a stream or table was defined.
+    /// Returns the latest definition of a stream or table.
     pub(crate) fn definition(&self, name: &str) -> Option<&Definition> {
         self.definitions.get(name)
     }

@@ -1,6 +1,7 @@
-//! Rows with the same key meet in one task: the topics of both sides of a join must have as many partitions as each other.
+//! Checks co-partitioning: both sides of a join need the same partition count, so that equal keys reach the
+//! same task.
 //!
-//! What is written anew for a join has as many as it needs, and a row of a table finds the one that it refers to wherever that is.
+//! Repartitioned inputs and foreign-key joins are exempt.
 
 use std::sync::Arc;
 
@@ -9,29 +10,29 @@ use crate::catalog::Source;
 use crate::expressions::AnalysisError;
 use crate::plan::{JoinMethod, Node, Step};
 
-/// Returns the partitions that a topic has, if they are known.
+/// Returns the partition count of a source's topic, if it is known.
 pub(super) type Count<'a> = &'a dyn Fn(&Source) -> Option<i32>;
 
-/// Returns what a statement says of the partitions of its topic.
+/// Returns the `PARTITIONS` property of a statement.
 pub(super) fn declared(properties: &Properties) -> Option<i32> {
     let (_, value) = properties.iter().find(|(name, _)| &**name == "PARTITIONS")?;
     value.to_string().trim_matches('\'').parse().ok()
 }
 
-/// Makes sure that all joins of a plan can be done.
+/// Checks that all joins of a plan are co-partitioned.
 ///
 /// # Errors
-/// [`AnalysisError`] names the first two sources that differ.
+/// [`AnalysisError`] naming the first two sources whose counts differ.
 pub(super) fn check(plan: &Node, count: Count<'_>) -> Result<(), AnalysisError> {
     match &plan.step {
         Step::Join(_) => partitioned(plan, count).map(drop),
-        // Without a join, nobody needs to know.
+        // Partition counts are only looked up below a join.
         _ => plan.inputs().into_iter().try_for_each(|input| check(input, count)),
     }
 }
 
-/// Returns the source whose partitions the rows of a step are in, and how many there are; nothing if that is not known, or they are
-/// written anew.
+/// Returns the source that determines the partitioning of a step, and its partition count. Returns `None` if
+/// the count is unknown or the rows are repartitioned.
 fn partitioned<'a>(node: &'a Node, count: Count<'_>) -> Result<Option<(&'a Arc<str>, i32)>, AnalysisError> {
     match &node.step {
         Step::Source(source) => Ok(count(source).map(|partitions| (&source.name, partitions))),

@@ -1,9 +1,10 @@
-//! What cannot be replaced in place is computed anew beside the query that there is, and takes its place once it has caught up.
+//! Rebuilds a stream or table whose query cannot be replaced in place. The new query runs alongside the old
+//! one and takes over once it has caught up.
 //!
 //! ```text
-//! CREATE TABLE t AS ..             CTAS_T_1 writes T                     t is in T
-//! CREATE OR REPLACE TABLE t AS ..  CTAS_T_5 writes T_5, CTAS_T_1 goes on  t is in T
-//! change over                      CTAS_T_1 ends                         t is in T_5
+//! CREATE TABLE t AS ..             CTAS_T_1 writes T                         t is backed by T
+//! CREATE OR REPLACE TABLE t AS ..  CTAS_T_5 writes T_5, CTAS_T_1 continues   t is backed by T
+//! cutover                          CTAS_T_1 is terminated                    t is backed by T_5
 //! ```
 
 use std::sync::Arc;
@@ -14,22 +15,24 @@ use crate::ast::{CreateSourceAs, Properties, Statement};
 use crate::expressions::AnalysisError;
 use crate::schema::quoted;
 
-/// What a query takes the place of.
+/// A rebuild that has not been cut over yet.
 #[derive(Debug, Clone)]
 pub(crate) struct Rebuild {
-    /// The query that goes on until then.
+    /// The old query, which runs until the cutover.
     pub(crate) replaced: Arc<str>,
-    /// `WITH (..)`, which says how its topic is made.
+    /// The `WITH (..)` properties for creating the new topic.
     pub(crate) properties: Properties,
-    /// How the stream or table is defined from then on.
+    /// The definition of the stream or table after the cutover.
     definition: Definition,
 }
 
 impl Session {
-    /// Starts a query that computes a stream or table anew: from the first record of its inputs, into a topic of its own.
+    /// Starts a query that recomputes a stream or table from the earliest offsets of its inputs, into a new
+    /// topic.
     ///
     /// # Errors
-    /// `refused`, which says why the query that there is cannot be replaced in place, unless a rebuild is wanted and possible.
+    /// `refused`, the reason why the query cannot be replaced in place, if rebuilds are disabled or
+    /// impossible. A separate error if other queries read the stream or table.
     pub(super) fn rebuild(
         &mut self,
         create: &CreateSourceAs,
@@ -44,7 +47,7 @@ impl Session {
         };
         if !self.defaults.rebuilds {
             let message = format!(
-                "{}\nIt can be computed anew beside the query that runs: SET '{REBUILD}' = 'true'; before this statement has that done.",
+                "{}\nTo rebuild it alongside the running query, run SET '{REBUILD}' = 'true'; before this statement.",
                 refused.message
             );
             return Err(AnalysisError { message, ..refused });
@@ -53,34 +56,35 @@ impl Session {
         if !readers.is_empty() {
             let (kind, new) = (word(create.kind).to_uppercase(), quoted(&format!("{name}_NEW")));
             return Err(AnalysisError::new(format!(
-                "Cannot rebuild {name}.\nThe following queries read from this source, and would stay with what it was: [{}].\nHave them \
-                 read a new one first:\n1. SET 'auto.offset.reset' = 'earliest'; CREATE {kind} {new} AS SELECT ..; as {name} is to \
-                 be.\n2. Once DESCRIBE {new} EXTENDED; shows that it has read all: CREATE OR REPLACE what they write, from {new}. An \
-                 INSERT INTO has to be terminated and started anew.\n3. This statement again.",
+                "Cannot rebuild {name}.\nThe following queries read from this source, and would keep reading \
+                 its old topic: [{}].\nMove them to a new source first:\n1. Run SET 'auto.offset.reset' = \
+                 'earliest'; CREATE {kind} {new} AS SELECT ..; with the new definition of {name}.\n2. Once \
+                 DESCRIBE {new} EXTENDED; shows that it has caught up, use CREATE OR REPLACE to make these \
+                 queries read from {new}. Terminate and restart any INSERT INTO query.\n3. Repeat this statement.",
                 readers.join(", ")
             )));
         }
         let names_topic = create.properties.iter().any(|(key, _)| key.eq_ignore_ascii_case("KAFKA_TOPIC"));
         let existing = self.catalog.source(name).map(|existing| &existing.topic.name);
         if !names_topic || existing == Some(&query.sink.topic.name) {
-            query.sink.topic.name = self.new_topic(definition.asked_topic.as_deref().unwrap_or(name));
+            query.sink.topic.name = self.new_topic(definition.requested_topic.as_deref().unwrap_or(name));
         }
         let (id, is_paused) = (self.new_id(create), self.queries[&replaced].is_paused);
         self.start(&id, query, &definition.text)?;
         if let Some(started) = Arc::make_mut(&mut self.queries).get_mut(&id) {
             let properties = Arc::make_mut(&mut started.properties);
-            // Also what is said of its consumers alone.
+            // This also removes consumer-specific overrides.
             properties.retain(|key, _| !key.ends_with("auto.offset.reset"));
             properties.insert("ksql.streams.auto.offset.reset".to_owned(), "earliest".to_owned());
-            // As in place: a query that is paused is replaced by one that is.
+            // As with an in-place replacement, the new query is paused if the old one is.
             started.is_paused = is_paused;
             started.rebuild = Some(Rebuild { replaced, properties: create.properties.clone(), definition });
         }
         Ok(())
     }
 
-    /// Returns the topic of a rebuild: the one that is asked for, with the number of the statement behind it. No other stream or table
-    /// has it.
+    /// Returns the sink topic of a rebuild: the requested name with the statement number appended, made
+    /// unique among all streams and tables.
     fn new_topic(&self, asked: &str) -> Arc<str> {
         let mut topic = format!("{asked}_{}", self.executed);
         while self.catalog.sources().any(|source| *source.topic.name == *topic) {
@@ -89,9 +93,9 @@ impl Session {
         topic.into()
     }
 
-    /// Has what a query has rebuilt take the place of what there was, and ends the query before. Nothing changes if that was done, or if
-    /// the query was paused or has ended meanwhile.
-    pub(crate) fn change_over(&mut self, id: &str) {
+    /// Cuts over to the result of the rebuild query `id`, and terminates the old query. Does nothing if the
+    /// cutover has already happened, or the rebuild is paused or terminated.
+    pub(crate) fn cut_over(&mut self, id: &str) {
         let queries = Arc::make_mut(&mut self.queries);
         let Some(started) = queries.get_mut(id).filter(|started| !started.is_paused) else { return };
         let Some(rebuild) = started.rebuild.take() else { return };
@@ -100,21 +104,23 @@ impl Session {
         self.put(sink, rebuild.definition);
     }
 
-    /// Returns the queries that rebuild something.
+    /// Returns the pending rebuilds and their queries.
     pub(crate) fn rebuilds(&self) -> impl Iterator<Item = (&Arc<str>, &StartedQuery, &Rebuild)> {
         self.queries.iter().filter_map(|(id, started)| Some((id, started, started.rebuild.as_ref()?)))
     }
 
-    /// Says what becomes of a query that is rebuilt by a statement, which was executed; nothing if it rebuilds none.
+    /// Describes the effect of an executed statement that started a rebuild. Returns `None` for other
+    /// statements.
     pub(crate) fn rebuild_consequence(&self, statement: &Statement) -> Option<String> {
         let Statement::CreateSourceAs(CreateSourceAs { name, .. }) = statement else { return None };
         let (_, _, Rebuild { replaced, .. }) =
             self.rebuilds().find(|(_, started, _)| started.query.sink.name == *name)?;
         let topic = &self.catalog.source(name)?.topic.name;
         Some(format!(
-            "{name} is rebuilt: a new query with state and offsets of its own reads its inputs from the first records that they still have, \
-             and writes to a new topic. {replaced} goes on until that has caught up. Then {name} changes over at one moment, and {replaced} \
-             ends with its state and its offsets. Topic {topic} stays as it is then, and gets no more records."
+            "{name} is rebuilt: a new query with its own state and offsets reads its inputs from the earliest \
+             retained records and writes to a new topic. {replaced} keeps running until the new query has \
+             caught up. Then {name} cuts over atomically, and {replaced} is terminated and its state and \
+             offsets are deleted. Topic {topic} is kept but receives no more records."
         ))
     }
 }

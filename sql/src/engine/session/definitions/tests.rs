@@ -1,4 +1,4 @@
-//! What may be changed of what exists, and what is said when it may not.
+//! Tests of `ALTER`, `CREATE OR REPLACE`, `DROP` and rebuilds, including their error messages.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ fn session(statements: &str) -> Session {
     session
 }
 
-/// Executes statements before one that fails, and returns why it does.
+/// Executes `before`, then returns the error of `statement`, or an empty string if it succeeds.
 fn problem(before: &str, statement: &str) -> String {
     let mut session = session(before);
     match session.execute(statement) {
@@ -27,7 +27,7 @@ fn schema(session: &Session, name: &str) -> String {
 }
 
 #[test]
-fn alter_adds_columns_and_queries_that_run_keep_theirs() {
+fn alter_adds_columns_without_changing_running_queries() {
     let mut session = session("CREATE STREAM o AS SELECT * FROM orders;");
     let before = Arc::clone(&session.started()["CSAS_O_2"].query);
     session.execute("ALTER STREAM orders ADD COLUMN price DOUBLE, ADD note STRING;").unwrap();
@@ -41,7 +41,7 @@ fn alter_adds_columns_and_queries_that_run_keep_theirs() {
 }
 
 #[test]
-fn alter_refuses_what_ksqldb_refuses() {
+fn alter_errors_match_ksqldb() {
     let others = "CREATE STREAM o AS SELECT * FROM orders;
         CREATE SOURCE STREAM s (a INT) WITH (kafka_topic='s', value_format='JSON');
         CREATE STREAM k (a INT) WITH (kafka_topic='k', value_format='KAFKA');";
@@ -69,7 +69,7 @@ fn alter_refuses_what_ksqldb_refuses() {
 }
 
 #[test]
-fn a_query_is_replaced_under_its_id_if_what_it_keeps_stays_the_same() {
+fn query_with_compatible_state_is_replaced_in_place() {
     let replaced = [
         (
             "STREAM",
@@ -105,7 +105,7 @@ fn a_query_is_replaced_under_its_id_if_what_it_keeps_stays_the_same() {
 }
 
 #[test]
-fn a_query_that_would_lose_something_is_not_replaced_and_the_difference_is_named() {
+fn incompatible_replacement_is_rejected_and_names_the_difference() {
     let cases = [
         (
             "STREAM o AS SELECT id, item, amount FROM orders",
@@ -141,7 +141,7 @@ fn a_query_that_would_lose_something_is_not_replaced_and_the_difference_is_named
     for (first, second, expected) in cases {
         let problem = problem(&format!("CREATE {first};"), &format!("CREATE OR REPLACE {second};"));
         assert!(problem.contains(expected), "{second}: {problem}");
-        // Who says the same again gets the same.
+        // Repeating the same statement succeeds.
         assert_eq!(self::problem(&format!("CREATE {first};"), &format!("CREATE OR REPLACE {first};")), "");
     }
     let writers = "CREATE STREAM o AS SELECT * FROM orders; INSERT INTO o SELECT * FROM orders;";
@@ -153,7 +153,7 @@ fn a_query_that_would_lose_something_is_not_replaced_and_the_difference_is_named
 }
 
 #[test]
-fn who_replaces_something_hears_what_becomes_of_queries() {
+fn replacement_describes_its_effect_on_queries() {
     let session = session("CREATE STREAM o AS SELECT * FROM orders;");
     let consequence = |text: &str| {
         let (_, statements) = session.parsed(text).unwrap();
@@ -161,7 +161,7 @@ fn who_replaces_something_hears_what_becomes_of_queries() {
     };
     let replaced = consequence("CREATE OR REPLACE STREAM o AS SELECT * FROM orders WHERE id > 0;");
     assert!(
-        replaced.starts_with("CSAS_O_2 is replaced in place: it goes on from its committed offsets"),
+        replaced.starts_with("CSAS_O_2 is replaced in place: it resumes from its committed offsets"),
         "{replaced}"
     );
     assert!(consequence("ALTER STREAM orders ADD a INT;").contains("[CSAS_O_2]"));
@@ -178,7 +178,7 @@ fn a_stream_is_not_dropped_while_others_insert_into_it() {
     assert_eq!(problem(&format!("{inserted} TERMINATE INSERTQUERY_3;")), "");
 }
 
-/// Has later statements rebuild what they cannot replace in place.
+/// Enables rebuilds for subsequent statements.
 fn rebuilding(session: Session) -> Session {
     let rebuild = ("ksql.streams.tidemill.replace.rebuild".to_owned(), "true".to_owned());
     session.with_properties(&[rebuild].into())
@@ -189,7 +189,7 @@ fn ids(session: &Session) -> Vec<&str> {
 }
 
 #[test]
-fn a_table_is_rebuilt_beside_the_query_that_runs_and_changes_over_once() {
+fn table_is_rebuilt_alongside_the_old_query_and_cut_over_once() {
     let mut session =
         rebuilding(session("CREATE TABLE o AS SELECT item, COUNT(*) AS n FROM orders GROUP BY item;"));
     session
@@ -204,12 +204,12 @@ fn a_table_is_rebuilt_beside_the_query_that_runs_and_changes_over_once() {
         let refused = session.execute(text).err().map(|error| error.to_string()).unwrap_or_default();
         assert!(refused.contains("O is being rebuilt by CTAS_O_3"), "{text}: {refused}");
     }
-    // Two servers may have seen that it has caught up.
-    session.change_over("CTAS_O_3");
-    session.change_over("CTAS_O_3");
+    // Two servers may both request the cutover.
+    session.cut_over("CTAS_O_3");
+    session.cut_over("CTAS_O_3");
     assert_eq!(ids(&session), ["CTAS_O_3"]);
     assert_eq!(schema(&session, "O"), "`ITEM` STRING KEY, `TOTAL` INTEGER");
-    // What can be replaced in place is, where the rebuild has put it.
+    // A later in-place replacement keeps the topic of the rebuild.
     let more = "SELECT item, SUM(amount) AS total, AS_VALUE(item) AS copy FROM orders GROUP BY item";
     session.execute(&format!("CREATE OR REPLACE TABLE o AS {more};")).unwrap();
     assert_eq!(ids(&session), ["CTAS_O_3"]);
@@ -217,42 +217,42 @@ fn a_table_is_rebuilt_beside_the_query_that_runs_and_changes_over_once() {
 }
 
 #[test]
-fn a_rebuild_is_asked_for_leaves_no_reader_behind_and_waits_while_it_is_paused() {
+fn rebuild_requires_opt_in_and_no_readers_and_waits_while_paused() {
     let made = "CREATE STREAM o AS SELECT * FROM orders;";
     let replace = "CREATE OR REPLACE STREAM o AS SELECT * FROM orders PARTITION BY item;";
     let refused = problem(made, replace);
     assert!(refused.contains("SET 'tidemill.replace.rebuild' = 'true';"), "{refused}");
     let mut read = rebuilding(session(&format!("{made} CREATE STREAM p AS SELECT * FROM o;")));
     let refused = read.execute(replace).err().map(|error| error.to_string()).unwrap_or_default();
-    assert!(refused.contains("would stay with what it was: [CSAS_P_3]"), "{refused}");
+    assert!(refused.contains("would keep reading its old topic: [CSAS_P_3]"), "{refused}");
     let mut paused = rebuilding(session(&format!("{made} PAUSE CSAS_O_2;")));
     paused.execute(replace).unwrap();
-    paused.change_over("CSAS_O_4");
+    paused.cut_over("CSAS_O_4");
     assert_eq!(ids(&paused), ["CSAS_O_2", "CSAS_O_4"]);
     paused.execute("RESUME ALL;").unwrap();
-    paused.change_over("CSAS_O_4");
+    paused.cut_over("CSAS_O_4");
     assert_eq!(ids(&paused), ["CSAS_O_4"]);
 }
 
 #[test]
-fn a_rebuild_writes_to_a_topic_that_nobody_had_unless_the_statement_names_one() {
+fn rebuild_writes_to_an_unused_topic_unless_one_is_specified() {
     let made = "CREATE STREAM o AS SELECT * FROM orders; CREATE STREAM o_4 AS SELECT * FROM orders;";
     let mut session = rebuilding(session(made));
     for (with, column, id, topic) in [
         ("", "item", "CSAS_O_4", "O_4_"),
         ("WITH (kafka_topic='a')", "amount", "CSAS_O_5", "a"),
-        // What was before is still in topic O.
+        // Topic O still holds the original records.
         ("", "item", "CSAS_O_6", "O_6"),
     ] {
         let query = format!("SELECT * FROM orders PARTITION BY {column}");
         session.execute(&format!("CREATE OR REPLACE STREAM o {with} AS {query};")).unwrap();
-        session.change_over(id);
+        session.cut_over(id);
         assert_eq!(&*session.catalog().source("O").unwrap().topic.name, topic);
     }
 }
 
 #[test]
-fn a_chain_is_rebuilt_by_way_of_a_new_one_beside_it() {
+fn chain_of_tables_is_rebuilt_through_a_parallel_chain() {
     let chain = "CREATE TABLE a AS SELECT item, COUNT(*) AS n FROM orders GROUP BY item;
         CREATE TABLE b AS SELECT * FROM a; CREATE TABLE c AS SELECT * FROM b;";
     let mut session = rebuilding(session(chain));
@@ -260,7 +260,7 @@ fn a_chain_is_rebuilt_by_way_of_a_new_one_beside_it() {
     session
         .execute(&format!("CREATE TABLE a_new AS {totals}; CREATE TABLE b_new AS SELECT * FROM a_new;"))
         .unwrap();
-    // From the last to the first they read the new ones, then from the first to the last each other again.
+    // Point the tables at the new chain from last to first, then back at each other from first to last.
     for (name, query) in [
         ("c", "SELECT * FROM b_new"),
         ("b", "SELECT * FROM a_new"),
@@ -270,7 +270,7 @@ fn a_chain_is_rebuilt_by_way_of_a_new_one_beside_it() {
     ] {
         session.execute(&format!("CREATE OR REPLACE TABLE {name} AS {query};")).unwrap();
         let id = Arc::clone(session.rebuilds().next().unwrap().0);
-        session.change_over(&id);
+        session.cut_over(&id);
     }
     session.execute("DROP TABLE b_new; DROP TABLE a_new;").unwrap();
     assert_eq!(ids(&session), ["CTAS_A_9", "CTAS_B_10", "CTAS_C_11"]);

@@ -1,10 +1,12 @@
-//! Folds rows before they go through a topic: of those that are processed between two commits, each group has one record there.
+//! Pre-aggregates rows before the repartition topic, so that a group needs as little as one record there per
+//! commit.
 //!
 //! ```text
-//! rows -> groups: a single row as it is, or the state that several come to -> topic -> the state of the table
+//! rows -> buffer (per group: a single row, or a partial aggregate) -> repartition topic -> table state
 //! ```
 //!
-//! Rows wait for others only while more and more come. Nothing is kept beyond a commit: restarts know nothing of it.
+//! Rows are buffered only while the input has a backlog. Every commit flushes the buffer, so it needs no
+//! recovery.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,58 +14,61 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tidemill_streams::{Header, Headers, Record};
 
-use super::aggregate::{Folding, State};
+use super::aggregate::{Aggregator, State};
 use super::key::Key;
 use super::row_serde::write_all;
 use crate::value::{Row, memory_bytes};
 
-/// Larger rows are not folded: what several come to may have some of each, and records have a limit.
+/// Larger rows are not pre-aggregated: a partial aggregate may hold values of several rows and exceed the
+/// record size limit.
 const LARGE_BYTES: usize = 64 * 1024;
-/// After rows of which hardly two had the same group, so many go on as they come for each of them: where groups do not repeat, next to
-/// nothing is spent on looking for them.
-const PASSING_ROWS: usize = 63;
-/// With fewer rows in a run, hardly any wait behind them: the groups go on at once.
+/// After a flush in which few rows shared a group, this many rows bypass the buffer for each row that was
+/// flushed. High-cardinality input therefore spends almost no time on lookups.
+const BYPASS_ROWS: usize = 63;
+/// A run (a batch of input records) with fewer rows indicates that there is no backlog, so the buffer is
+/// flushed immediately.
 const LONG_RUN: usize = 256;
-/// With more than that, the groups go on.
+/// Limit on one buffer, in bytes. Above it, the buffer is flushed at the end of the run.
 const MAX_BYTES: usize = 8 << 20;
-/// With more than that in all queries of this process, those of whichever query looks next go on.
-const MAX_BYTES_OF_ALL: usize = 64 << 20;
+/// Process-wide limit on pre-aggregation buffers, in bytes. Above it, the next query to check flushes its
+/// buffer.
+const MAX_TOTAL_BYTES: usize = 64 << 20;
 
-/// What the groups of all queries of this process take.
-static BYTES_OF_ALL: AtomicUsize = AtomicUsize::new(0);
+/// The total size of all pre-aggregation buffers in this process.
+static TOTAL_BYTES: AtomicUsize = AtomicUsize::new(0);
 
 struct Group {
-    /// With its first row, as long as that is the only one.
+    /// Holds the first row of the group until a second one arrives.
     record: Record<Key, Row>,
-    /// What the rows come to if there are more.
+    /// The partial aggregate, once the group has more than one row.
     state: Option<State>,
-    /// What row or state, and headers, take.
+    /// Memory used by the row or state, and the headers.
     size_bytes: usize,
 }
 
-/// See the module.
-pub(super) struct EarlyFold {
-    folding: Arc<Folding>,
+/// The pre-aggregation buffer of one task.
+pub(super) struct PartialAggregator {
+    aggregator: Arc<Aggregator>,
     groups: Vec<Group>,
-    /// Where they are, by the bytes of their keys.
+    /// Indexes into `groups`, by serialized key.
     places: HashMap<Box<[u8]>, usize>,
     key_bytes: Vec<u8>,
-    /// How many rows they have.
+    /// Rows added since the last flush.
     rows: usize,
-    /// How many of them came in this run.
+    /// Rows added in the current run.
     run_rows: usize,
-    /// What the groups take.
+    /// Memory used by the buffer.
     size_bytes: usize,
-    /// How much of that is among the bytes of all.
+    /// The part of `size_bytes` already included in the process-wide total.
     counted_bytes: usize,
-    /// How many rows more go on as they come.
-    passing: usize,
+    /// The number of further rows that bypass the buffer.
+    bypass: usize,
 }
 
-impl EarlyFold {
-    pub(super) fn new(folding: Arc<Folding>) -> Self {
+impl PartialAggregator {
+    pub(super) fn new(aggregator: Arc<Aggregator>) -> Self {
         Self {
-            folding,
+            aggregator,
             groups: Vec::new(),
             places: HashMap::new(),
             key_bytes: Vec::new(),
@@ -71,14 +76,14 @@ impl EarlyFold {
             run_rows: 0,
             size_bytes: 0,
             counted_bytes: 0,
-            passing: 0,
+            bypass: 0,
         }
     }
 
-    /// Takes a row with the key of its group, or returns it: then it goes on at once.
+    /// Buffers a row that has its grouping key, or returns it if the caller must forward it immediately.
     pub(super) fn take(&mut self, record: Record<Key, Row>) -> Option<Record<Key, Row>> {
-        if self.passing > 0 {
-            self.passing -= 1;
+        if self.bypass > 0 {
+            self.bypass -= 1;
             return Some(record);
         }
         self.rows += 1;
@@ -89,7 +94,7 @@ impl EarlyFold {
         let is_large = row_bytes > LARGE_BYTES;
         let place = self.places.get(self.key_bytes.as_slice()).copied().filter(|_| !is_large);
         let Some(place) = place else {
-            // What follows a large row begins anew, so that the order within the group stays.
+            // Rows after a large row start a new entry, which preserves the order within the group.
             if is_large {
                 self.places.remove(self.key_bytes.as_slice());
             } else {
@@ -102,59 +107,59 @@ impl EarlyFold {
         let Group { record: group, state, size_bytes } = &mut self.groups[place];
         let before = match state.take() {
             Some(state) => state,
-            // It takes the place of the first row.
-            None => self.folding.add(&std::mem::take(&mut group.value), self.folding.initial()),
+            // The partial aggregate replaces the first row.
+            None => self.aggregator.add(&std::mem::take(&mut group.value), self.aggregator.initial()),
         };
-        let folded = self.folding.add(&record.value, before);
+        let partial = self.aggregator.add(&record.value, before);
         self.size_bytes -= *size_bytes;
-        *size_bytes = memory_bytes(&folded) + headers_bytes(&record.headers);
+        *size_bytes = memory_bytes(&partial) + headers_bytes(&record.headers);
         self.size_bytes += *size_bytes;
-        *state = Some(folded);
+        *state = Some(partial);
         group.timestamp = group.timestamp.max(record.timestamp);
-        // Those of the last row stay with the result, as if each had gone through the topic.
+        // The result keeps the headers of the last row, as it does without pre-aggregation.
         group.headers = record.headers;
         None
     }
 
-    /// Says at the end of a run whether the groups go on now, in place of waiting for more of their rows.
-    pub(super) fn ends_with_run(&mut self) -> bool {
+    /// Ends a run and returns whether the buffer must be flushed now.
+    pub(super) fn should_flush(&mut self) -> bool {
         let is_short = std::mem::take(&mut self.run_rows) < LONG_RUN;
-        is_short || self.size_bytes > MAX_BYTES || self.count_bytes() > MAX_BYTES_OF_ALL
+        is_short || self.size_bytes > MAX_BYTES || self.count_bytes() > MAX_TOTAL_BYTES
     }
 
-    /// Tells the others how much the groups take now; returns what those of all do.
+    /// Adds the current size of the buffer to the process-wide total, and returns that total.
     fn count_bytes(&mut self) -> usize {
         let before = std::mem::replace(&mut self.counted_bytes, self.size_bytes);
-        let of_all = BYTES_OF_ALL.fetch_add(self.size_bytes, Ordering::Relaxed) + self.size_bytes;
-        BYTES_OF_ALL.fetch_sub(before, Ordering::Relaxed);
-        of_all - before
+        let total = TOTAL_BYTES.fetch_add(self.size_bytes, Ordering::Relaxed) + self.size_bytes;
+        TOTAL_BYTES.fetch_sub(before, Ordering::Relaxed);
+        total - before
     }
 
-    /// Returns the records of the groups, in the order of their first rows.
+    /// Drains the buffer, in the order of each group's first row.
     pub(super) fn take_groups(&mut self) -> impl Iterator<Item = Record<Key, Row>> {
         if self.groups.len() * 4 > self.rows * 3 {
-            self.passing = self.rows * PASSING_ROWS;
+            self.bypass = self.rows * BYPASS_ROWS;
         }
         (self.rows, self.size_bytes) = (0, 0);
         self.count_bytes();
-        // Their memory is given back.
+        // Replacing the map frees its memory.
         self.places = HashMap::new();
-        let folding = &self.folding;
+        let aggregator = &self.aggregator;
         std::mem::take(&mut self.groups).into_iter().map(move |Group { record, state, .. }| match state {
-            Some(state) => record.with_value(folding.packed(state)),
+            Some(state) => record.with_value(aggregator.encode_partial(state)),
             None => record,
         })
     }
 }
 
-impl Drop for EarlyFold {
+impl Drop for PartialAggregator {
     fn drop(&mut self) {
         self.size_bytes = 0;
         self.count_bytes();
     }
 }
 
-/// Estimates how many bytes of memory headers take.
+/// Estimates the memory used by headers, in bytes.
 fn headers_bytes(headers: &Headers) -> usize {
     let header_bytes = |header: &Header| {
         size_of::<Header>() + header.key.len() + header.value.as_ref().map_or(0, |value| value.len())
@@ -173,7 +178,7 @@ mod tests {
     use tidemill_streams::{RunSize, TestDriverOptions, TopologyTestDriver};
 
     use super::*;
-    use crate::engine::{Problems, Session, asked_topology};
+    use crate::engine::{Problems, Session, queryable_topology};
 
     const SOURCE: &str =
         "CREATE STREAM s (b STRING, a BIGINT, d DOUBLE) WITH (kafka_topic='s', value_format='JSON');";
@@ -185,11 +190,11 @@ mod tests {
     /// Columns `b` and `a`, and a timestamp.
     type Given = (Option<String>, Option<i64>, i64);
 
-    /// Gives a query the rows of one commit after the other. Returns what it writes to the topic of its table, in the order of keys, and
-    /// how many records the topic before has.
+    /// Runs a query over the rows of each commit in turn. Returns the records of its sink topic, sorted by
+    /// key, and the number of records in its repartition topic.
     fn run(
         query: &str,
-        folds_early: bool,
+        pre_aggregates: bool,
         commits: &[Vec<Given>],
         run_size: RunSize,
     ) -> (Vec<String>, usize) {
@@ -197,8 +202,8 @@ mod tests {
         session.execute(&format!("{SOURCE} {query}")).unwrap();
         let (id, started) = session.started().iter().next().unwrap();
         let shared = Arc::default();
-        let server = Some((&shared, folds_early));
-        let (topology, _) = asked_topology(Problems::of(id), &started.query, false, server).unwrap();
+        let server = Some((&shared, pre_aggregates));
+        let (topology, _) = queryable_topology(Problems::of(id), &started.query, false, server).unwrap();
         let options = TestDriverOptions { run_size, ..TestDriverOptions::default() };
         let driver = TopologyTestDriver::with_options(&topology, options).unwrap();
         let record = |(b, a, timestamp): &Given| {
@@ -226,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_of_a_group_that_are_together_are_one_record_where_nobody_can_tell() {
+    fn rows_are_pre_aggregated_only_if_the_result_is_unaffected() {
         let cases = [
             (COUNT, true, 1),
             (ALL, true, 1),
@@ -238,14 +243,14 @@ mod tests {
                 5,
             ),
         ];
-        for (query, folds_early, expected) in cases {
-            let (_, records) = run(query, folds_early, &[of_group("x", 5)], RunSize::AtMost(100));
-            assert_eq!(records, expected, "{query} {folds_early}");
+        for (query, pre_aggregates, expected) in cases {
+            let (_, records) = run(query, pre_aggregates, &[of_group("x", 5)], RunSize::AtMost(100));
+            assert_eq!(records, expected, "{query} {pre_aggregates}");
         }
     }
 
     #[test]
-    fn groups_wait_for_more_rows_while_many_come_and_there_is_memory() {
+    fn buffer_is_kept_across_long_runs_within_the_memory_limit() {
         let twice = |group: fn(usize) -> String| -> Vec<Given> {
             (0..2 * LONG_RUN).map(|number| (Some(group(number % LONG_RUN)), None, 0)).collect()
         };
@@ -263,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_that_wait_through_several_runs_come_to_the_same_and_go_on_with_each_commit() {
+    fn buffer_spanning_several_runs_is_flushed_at_each_commit() {
         const GROUPS: usize = 100;
         let rows = (0..4 * LONG_RUN).zip(0..);
         let rows = rows.map(|(row, number)| (Some((row % GROUPS).to_string()), Some(number), number % 7));
@@ -275,23 +280,23 @@ mod tests {
     }
 
     #[test]
-    fn where_groups_do_not_repeat_rows_go_on_as_they_come_for_a_while() {
+    fn rows_bypass_the_buffer_after_a_flush_of_distinct_groups() {
         let different = ["v", "w", "x", "y"].map(|group| of_group(group, 1)).concat();
         let commits = [different, of_group("x", 300)];
         let (table, records) = run(COUNT, true, &commits, RunSize::AtMost(1_000));
-        assert_eq!(records, 4 + 4 * PASSING_ROWS + 1);
+        assert_eq!(records, 4 + 4 * BYPASS_ROWS + 1);
         assert_eq!(table, run(COUNT, false, &commits, RunSize::AtMost(1)).0);
     }
 
     #[test]
-    fn large_rows_are_records_of_their_own() {
+    fn large_rows_are_not_pre_aggregated() {
         const LATEST: &str = "CREATE TABLE t AS SELECT SUBSTRING(b, 1, 1) AS x, LATEST_BY_OFFSET(a) \
              AS latest FROM s GROUP BY SUBSTRING(b, 1, 1);";
         let rows = [1, 1, LARGE_BYTES, 1, 1].into_iter().zip(0..);
         let rows = rows.map(|(length, number)| (Some("x".repeat(length)), Some(number), number));
         let commits = [rows.collect::<Vec<Given>>()];
         let (table, records) = run(LATEST, true, &commits, RunSize::AtMost(1_000));
-        assert_eq!(records, 3, "what comes behind the large row is not folded into what came before");
+        assert_eq!(records, 3, "rows after the large row must not merge with rows before it");
         assert_eq!(table, run(LATEST, false, &commits, RunSize::AtMost(1)).0);
     }
 
@@ -304,7 +309,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(64))]
 
         #[test]
-        fn a_table_is_the_same_whatever_was_folded_before_the_topic(first in rows(), second in rows(), seed in any::<u64>()) {
+        fn pre_aggregation_does_not_change_the_table(first in rows(), second in rows(), seed in any::<u64>()) {
             let commits = [first, second];
             let (expected, _) = run(ALL, false, &commits, RunSize::AtMost(1));
             let (table, _) = run(ALL, true, &commits, RunSize::Random(seed));

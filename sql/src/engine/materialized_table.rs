@@ -1,5 +1,7 @@
-//! Finds the rows of a table that a query keeps, as of its last commit: in a store of its topology. What the query does behind that
-//! store is done with each row that is found.
+//! Reads a materialized table from the state store of its query, as of the last commit.
+//!
+//! The steps that follow the store in the query, such as `HAVING` and the projection, are applied to each row
+//! that is read.
 
 use std::collections::BTreeSet;
 use std::iter::Peekable;
@@ -19,16 +21,16 @@ use crate::plan::Aggregation;
 use crate::schema::Column;
 use crate::value::{Row, Value};
 
-/// The name of the store; a query has one table at most.
+/// The name of the store. A query materializes at most one table.
 pub(crate) const STORE: &str = "rows";
-/// Entries of the store that make a page.
+/// The number of store entries per page.
 const PAGE: usize = 1_000;
 
 type Step = Arc<dyn Fn(Row) -> Option<Row> + Send + Sync>;
-/// Makes the row of a group.
+/// Converts the state of a group to its output row.
 type GroupResult = Arc<dyn Fn(&Vec<Value>, Option<Window>) -> Row + Send + Sync>;
 
-/// What the store has.
+/// The contents of the store.
 #[derive(Clone)]
 enum Stored {
     Rows,
@@ -37,59 +39,62 @@ enum Stored {
     Sessions(GroupResult),
 }
 
-/// See the module.
+/// Describes how to read the rows of a table from its store.
 #[derive(Clone)]
-pub(crate) struct KeptTable {
-    /// Writes the keys of the store.
+pub(crate) struct MaterializedTable {
+    /// The key serde of the store.
     keys: KeySerde,
     stored: Stored,
-    /// Whether the bytes of a key say for certain which partition it is in: the query has written the topic in front of the store.
+    /// Whether the hash of a key reliably identifies its partition, which holds if the query itself
+    /// repartitions before the store.
     is_placed_by_key: bool,
     steps: Vec<Step>,
 }
 
-/// A row that was found.
-pub(super) struct KeptRow {
+/// A row read from the store.
+pub(super) struct MaterializedRow {
     pub(super) key: Key,
     pub(super) row: Row,
     pub(super) timestamp: i64,
     pub(super) partition: i32,
 }
 
-/// Which rows are looked for.
+/// The rows to read.
 pub(super) enum Wanted {
-    /// Those of keys without windows. Their windows begin between these times, in milliseconds, both included.
+    /// Point lookups by unwindowed key. `window_starts` bounds the window start times, inclusive, in
+    /// milliseconds.
     Keys { keys: Vec<Key>, window_starts: (i64, i64) },
-    /// Those in parts of the store that have nothing in common.
+    /// Scans of disjoint key ranges.
     Ranges(Vec<KeyRange>),
 }
 
-/// What other servers may have of the rows that a query asks for.
+/// Describes the rows of a pull query that other servers may hold.
 pub(crate) struct Rest {
-    /// With so many rows, wherever they come from, the answer is whole.
+    /// The result is complete once it has this many rows, from any server.
     pub(crate) whole: usize,
-    /// The servers that have it if all who wrote the topic of the table chose partitions as Kafka's clients do.
+    /// The servers that own the missing keys, if all producers of the table's topic used Kafka's default
+    /// partitioner.
     pub(crate) owners: BTreeSet<String>,
-    /// The partitions that were read here.
+    /// The partitions that were read locally.
     pub(crate) read: Vec<i32>,
 }
 
-/// Entries of the store, as rows.
-type Entries = Box<dyn Iterator<Item = Result<KeptRow, StateError>> + Send>;
+/// Store entries, converted to rows.
+type Entries = Box<dyn Iterator<Item = Result<MaterializedRow, StateError>> + Send>;
 type WindowedEntry = StoreEntry<Windowed<Key>, Vec<Value>>;
 
 fn rows<E>(
     entries: impl Iterator<Item = Result<E, StateError>> + Send + 'static,
-    row: impl Fn(E) -> KeptRow + Send + 'static,
+    row: impl Fn(E) -> MaterializedRow + Send + 'static,
 ) -> Entries {
     Box::new(entries.map(move |entry| entry.map(&row)))
 }
 
-/// Finds rows in a store that has one for each key.
+/// Reads rows from a key-value store.
 fn values<V: Data>(
     store: &ReadOnlyKeyValueStore<Key, V>,
     wanted: &Wanted,
-    row: impl Fn(StoreEntry<Key, V>) -> KeptRow + Send + 'static,
+    row: impl Fn(StoreEntry<Key, V>) -> MaterializedRow + Send + 'static,
 ) -> Result<Entries, StateError> {
     match wanted {
         Wanted::Keys { keys, .. } => {
@@ -103,18 +108,18 @@ fn values<V: Data>(
     }
 }
 
-/// The rows of a table, in pages; steps may leave nothing of one.
-pub(super) struct KeptRows {
+/// The rows of a table, in pages. A page is empty if the steps filter out all of its rows.
+pub(super) struct MaterializedRows {
     entries: Peekable<Entries>,
     steps: Vec<Step>,
-    /// How many entries were read so far, whatever steps leave of them.
+    /// The number of entries read so far, including filtered ones.
     count: usize,
     /// The partitions that are read.
     partitions: Vec<i32>,
 }
 
-impl Iterator for KeptRows {
-    type Item = Result<Vec<KeptRow>, QueryError>;
+impl Iterator for MaterializedRows {
+    type Item = Result<Vec<MaterializedRow>, QueryError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.entries.peek()?;
@@ -127,19 +132,19 @@ impl Iterator for KeptRows {
                 Err(error) => return Some(Err(error.into())),
             };
             let row = self.steps.iter().try_fold(found.row, |row, step| step(row));
-            page.extend(row.map(|row| KeptRow { row, ..found }));
+            page.extend(row.map(|row| MaterializedRow { row, ..found }));
         }
         Some(Ok(page))
     }
 }
 
-impl KeptTable {
-    /// Makes the table of a store that has its rows.
+impl MaterializedTable {
+    /// Creates a table whose store holds rows.
     pub(super) fn of_rows(keys: KeySerde) -> Self {
         Self { keys, stored: Stored::Rows, is_placed_by_key: false, steps: Vec::new() }
     }
 
-    /// Makes the table of a store that has what groups remember.
+    /// Creates a table whose store holds aggregation state.
     pub(super) fn of_groups(
         keys: KeySerde,
         step: &Aggregation,
@@ -154,35 +159,36 @@ impl KeptTable {
         Self { keys, stored, is_placed_by_key: !step.is_keyed, steps: Vec::new() }
     }
 
-    /// Adds a step; a row for which it returns nothing is not part of the table.
+    /// Appends a step. A row for which it returns `None` is not part of the table.
     pub(super) fn then(&mut self, step: impl Fn(Row) -> Option<Row> + Send + Sync + 'static) {
         self.steps.push(Arc::new(step));
     }
 
-    /// Returns the parts of the store that have all rows for which a condition can hold; `columns` are those of the key.
+    /// Returns key ranges that cover all rows that can match `condition`. `columns` are the key columns.
     pub(super) fn ranges(&self, condition: &Expression, columns: &[Column]) -> Vec<KeyRange> {
         let ordered = OrderedKey::new(columns, &self.keys);
         ordered.map_or_else(|| vec![KeyRange::ALL], |key| key.ranges(condition))
     }
 
-    /// Returns the rows that are wanted, as far as they are here; if there are `copies`, of these partitions, which others may use.
+    /// Returns the wanted rows of the local active partitions. If `standbys` is not empty, reads those
+    /// partitions instead, which may be standby replicas.
     ///
     /// # Errors
-    /// Why they cannot be read.
+    /// [`QueryError`] if the store cannot be read.
     pub(super) fn find(
         &self,
         application: &Application,
         wanted: &Wanted,
-        copies: &BTreeSet<i32>,
-    ) -> Result<KeptRows, QueryError> {
-        let is_copy = !copies.is_empty();
+        standbys: &BTreeSet<i32>,
+    ) -> Result<MaterializedRows, QueryError> {
+        let is_standby = !standbys.is_empty();
         let asked: Vec<i32> =
-            if is_copy { copies.iter().copied().collect() } else { application.open_partitions(STORE) };
+            if is_standby { standbys.iter().copied().collect() } else { application.open_partitions(STORE) };
         let (mut parts, mut partitions) = (Vec::new(), Vec::new());
         for partition in asked {
-            match self.entries(application, (partition, is_copy), wanted) {
-                // Another server has it since a moment ago.
-                Err(StateError::NotOpen { .. }) if !is_copy => {}
+            match self.entries(application, (partition, is_standby), wanted) {
+                // The partition has just moved to another server.
+                Err(StateError::NotOpen { .. }) if !is_standby => {}
                 found => {
                     parts.push(found?);
                     partitions.push(partition);
@@ -190,24 +196,25 @@ impl KeptTable {
             }
         }
         let entries: Entries = Box::new(parts.into_iter().flatten());
-        Ok(KeptRows { entries: entries.peekable(), steps: self.steps.clone(), count: 0, partitions })
+        Ok(MaterializedRows { entries: entries.peekable(), steps: self.steps.clone(), count: 0, partitions })
     }
 
-    /// Says what others may have of the rows that are wanted, once the first page was read of those that are here.
+    /// Determines which of the wanted rows other servers may hold. Call it after reading the first page of
+    /// `found`.
     ///
     /// # Errors
-    /// Why nobody knows.
+    /// [`QueryError`] if the store locations are unavailable or a key cannot be serialized.
     pub(super) fn rest(
         &self,
         application: &Application,
         wanted: &Wanted,
-        found: &KeptRows,
+        found: &MaterializedRows,
     ) -> Result<Rest, QueryError> {
         let read = found.partitions.clone();
         let Wanted::Keys { keys, .. } = wanted else {
             return Ok(Rest { whole: usize::MAX, owners: BTreeSet::new(), read });
         };
-        // A key is in one partition, with all of its windows; without windows it has one row.
+        // A key and all its windows are in one partition. Without windows, a key has one row.
         let is_counted = keys.len() == 1 || matches!(self.stored, Stored::Rows | Stored::Groups(_));
         let whole = if is_counted { keys.len() } else { usize::MAX };
         if found.count >= whole {
@@ -233,26 +240,27 @@ impl KeptTable {
         })
     }
 
-    /// Returns the rows that are wanted of a partition, as they are stored. Others may use it if it is a copy.
+    /// Returns the wanted rows of one partition, before any steps. With `is_standby`, the store may be a standby
+    /// replica.
     fn entries(
         &self,
         application: &Application,
-        (partition, is_copy): (i32, bool),
+        (partition, is_standby): (i32, bool),
         wanted: &Wanted,
     ) -> Result<Entries, StateError> {
         let windowed = |result: &GroupResult, scans: Result<Vec<StoreScan<WindowedEntry>>, StateError>| {
             let result = Arc::clone(result);
             let row = move |StoreEntry { key, value, timestamp }: WindowedEntry| {
                 let row = result(&value, Some(key.window));
-                KeptRow { key: Key::windowed(key), row, timestamp, partition }
+                MaterializedRow { key: Key::windowed(key), row, timestamp, partition }
             };
             Ok(rows(scans?.into_iter().flatten(), row))
         };
         match &self.stored {
             Stored::Rows => {
                 let store = application.key_value_store::<Key, Row>(STORE)?.with_partition(partition);
-                let store = if is_copy { store.with_copies() } else { store };
-                values(&store, wanted, move |StoreEntry { key, value, timestamp }| KeptRow {
+                let store = if is_standby { store.with_stale_stores() } else { store };
+                values(&store, wanted, move |StoreEntry { key, value, timestamp }| MaterializedRow {
                     key,
                     row: value,
                     timestamp,
@@ -261,9 +269,9 @@ impl KeptTable {
             }
             Stored::Groups(result) => {
                 let store = application.key_value_store::<Key, Vec<Value>>(STORE)?.with_partition(partition);
-                let store = if is_copy { store.with_copies() } else { store };
+                let store = if is_standby { store.with_stale_stores() } else { store };
                 let result = Arc::clone(result);
-                values(&store, wanted, move |StoreEntry { key, value, timestamp }| KeptRow {
+                values(&store, wanted, move |StoreEntry { key, value, timestamp }| MaterializedRow {
                     key,
                     row: result(&value, None),
                     timestamp,
@@ -272,7 +280,7 @@ impl KeptTable {
             }
             Stored::Windows(result) => {
                 let store = application.window_store::<Key, Vec<Value>>(STORE)?.with_partition(partition);
-                let store = if is_copy { store.with_copies() } else { store };
+                let store = if is_standby { store.with_stale_stores() } else { store };
                 let scans = match wanted {
                     Wanted::Keys { keys, window_starts: (min, last) } => {
                         keys.iter().map(|key| store.scan_key(key, *min, *last)).collect()
@@ -285,7 +293,7 @@ impl KeptTable {
             }
             Stored::Sessions(result) => {
                 let store = application.session_store::<Key, Vec<Value>>(STORE)?.with_partition(partition);
-                let store = if is_copy { store.with_copies() } else { store };
+                let store = if is_standby { store.with_stale_stores() } else { store };
                 let scans = match wanted {
                     Wanted::Keys { keys, .. } => keys.iter().map(|key| store.scan_key(key)).collect(),
                     Wanted::Ranges(ranges) => {
@@ -297,7 +305,8 @@ impl KeptTable {
         }
     }
 
-    /// Says whether the keys of the store have windows in them, so that a key alone finds nothing.
+    /// Returns whether the keys of a key-value store include their window, which rules out lookups by key
+    /// alone.
     pub(super) fn has_windows_in_keys(&self, is_windowed: bool) -> bool {
         is_windowed && matches!(self.stored, Stored::Rows)
     }
