@@ -1,13 +1,18 @@
-//! Continuous SQL over topics, compatible with ksqlDB: a statement becomes a plan, a plan a topology of Tidemill Streams.
+//! Continuous SQL over Kafka topics, compatible with ksqlDB. Statements are compiled to Tidemill Streams
+//! topologies.
+//!
+//! [`SqlServer`] serves ksqlDB's REST API. [`Session`] executes statements without a broker, for example in
+//! tests.
 //!
 //! ```text
 //! text -> parser -> ast -> analyzer (reads the catalog) -> plan -> engine -> topology
 //! ```
 //!
-//! In reading order: `schema` and `value` are what flows, `ast` is what was written, `expressions` what has a value, with the
-//! `functions` and `aggregates` that it may call, `catalog` what statements may name, `formats` how rows become bytes. The analyser
-//! makes a `plan` of a query, and the `engine` runs it. `history` answers queries that end, in full SQL. A `server` keeps statements and
-//! runs their queries on a cluster; `rest` is how it is asked.
+//! In reading order: `schema` and `value` define types and rows, and `ast` the syntax tree. `expressions`
+//! compiles expressions, which call `functions` and `aggregates`. `catalog` holds streams, tables and types,
+//! and `formats` serializes rows. The `analyzer` turns a query into a `plan`, which the `engine` runs.
+//! `batch` runs standard SQL queries with DataFusion. `server` stores statements and runs their queries on a
+//! cluster, and `rest` is its HTTP API.
 
 mod aggregates;
 mod analyzer;

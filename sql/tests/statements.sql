@@ -1,4 +1,4 @@
--- What the tests of robustness change, statement by statement. First what the others read.
+-- The corpus that the robustness tests mutate, one statement per line. The first part defines the sources.
 CREATE STREAM parcels (id STRING KEY, weight DOUBLE, pieces INT, route BIGINT, price DECIMAL(8, 2), fragile BOOLEAN, note STRING, sent TIMESTAMP, stops ARRAY<STRING>, tags MAP<STRING, INT>, sender STRUCT<name STRING, city STRING>) WITH (kafka_topic='parcels', value_format='JSON');
 CREATE STREAM scans (parcel STRING KEY, depot STRING, moment BIGINT) WITH (kafka_topic='scans', value_format='DELIMITED', timestamp='moment');
 CREATE STREAM archive (id STRING KEY, weight DOUBLE) WITH (kafka_topic='archive', value_format='JSON');

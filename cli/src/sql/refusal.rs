@@ -8,7 +8,7 @@
 
 const LABEL: &str = "Statement: ";
 /// Tidemill servers append this marker and the reason why the statement also failed as a batch query.
-const FULL_SQL: &str = "\nIn full SQL: ";
+const BATCH_MARKER: &str = "\nAs a batch query: ";
 
 /// Returns a server's message with the line of the statement that it refers to.
 pub(super) fn explain(statement: &str, message: &str) -> String {
@@ -23,8 +23,8 @@ pub(super) fn explain(statement: &str, message: &str) -> String {
     if column > 0 {
         text += &format!("\n{:>width$}", '^', width = LABEL.len() + column);
     }
-    if let Some((_, reason)) = after.split_once(FULL_SQL) {
-        text += &format!("{FULL_SQL}{reason}");
+    if let Some((_, reason)) = after.split_once(BATCH_MARKER) {
+        text += &format!("{BATCH_MARKER}{reason}");
     }
     text
 }
@@ -72,9 +72,9 @@ mod tests {
 
     #[test]
     fn the_batch_query_error_follows_the_caret() {
-        let message = format!("Line: 1, Col: 8: no.\n{LABEL}{STATEMENT}{FULL_SQL}there is no column PRICE");
+        let message = format!("Line: 1, Col: 8: no.\n{LABEL}{STATEMENT}{BATCH_MARKER}unknown column PRICE");
         let expected =
-            "no.\nStatement: SELECT id,\n                  ^\nIn full SQL: there is no column PRICE";
+            "no.\nStatement: SELECT id,\n                  ^\nAs a batch query: unknown column PRICE";
         assert!(explain(STATEMENT, &message).ends_with(expected), "{}", explain(STATEMENT, &message));
     }
 

@@ -33,7 +33,7 @@ const ESTIMATES: [(&[&str], Estimate); 5] = [
     }),
 ];
 
-/// Replaces these functions in a session.
+/// Replaces the functions in [`ESTIMATES`] with wrappers that reserve memory.
 pub(super) fn register(context: &SessionContext, pool: &Arc<dyn MemoryPool>) {
     for (names, estimate) in ESTIMATES {
         for inner in names.iter().filter_map(|name| context.udf(name).ok()) {

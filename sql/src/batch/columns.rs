@@ -1,11 +1,11 @@
-//! Values as Arrow has them, and back.
+//! Converts between SQL rows and Arrow arrays.
 //!
 //! ```text
 //! BOOLEAN Boolean   INTEGER Int32   BIGINT Int64   DOUBLE Float64   DECIMAL(p, s) Decimal128(p, s)   STRING Utf8   BYTES Binary
 //! DATE Date32   TIME Time32(ms)   TIMESTAMP Timestamp(ms)   ARRAY List   MAP Map   STRUCT Struct
 //! ```
 //!
-//! Queries may have results of other types, such as unsigned numbers: they become the nearest of these.
+//! Results of other Arrow types, such as unsigned integers, are cast to the closest of these.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use datafusion::arrow::error::ArrowError;
 use crate::schema::{SqlType, StructField};
 use crate::value::{Decimal, Rounding, Row, Value};
 
-/// Values have no more, whatever their type says.
+/// The maximum precision of a decimal value, whatever its declared type.
 const MAX_DIGITS: u8 = 38;
 
 fn digits(precision: u32, scale: u32) -> (u8, i8) {
@@ -49,7 +49,7 @@ fn members(fields: &[StructField]) -> Fields {
     fields.iter().map(|field| Field::new(&*field.name, arrow_type(&field.kind), true)).collect()
 }
 
-/// Returns the type that a column has in Arrow.
+/// Returns the Arrow type of a SQL type.
 pub(super) fn arrow_type(kind: &SqlType) -> DataType {
     match kind {
         SqlType::Boolean => DataType::Boolean,
@@ -71,7 +71,7 @@ pub(super) fn arrow_type(kind: &SqlType) -> DataType {
     }
 }
 
-/// Returns the type in which a result is answered; nothing for what has no values of ours.
+/// Returns the SQL type of a result column, or `None` if no SQL type can represent it.
 pub(super) fn sql_type(data_type: &DataType) -> Option<SqlType> {
     let decimal = |precision: &u8, scale: &i8| SqlType::Decimal {
         precision: u32::from((*precision).min(MAX_DIGITS)),
@@ -88,7 +88,7 @@ pub(super) fn sql_type(data_type: &DataType) -> Option<SqlType> {
         | DataType::Decimal64(precision, scale)
         | DataType::Decimal128(precision, scale)
         | DataType::Decimal256(precision, scale) => decimal(precision, scale),
-        // Lengths of time have no type of their own.
+        // Intervals and durations have no SQL type and become strings.
         DataType::Utf8 | DataType::LargeUtf8 | DataType::Utf8View | DataType::Null => SqlType::String,
         DataType::Interval(_) | DataType::Duration(_) => SqlType::String,
         DataType::Binary | DataType::LargeBinary | DataType::BinaryView | DataType::FixedSizeBinary(_) => {
@@ -122,10 +122,10 @@ pub(super) fn sql_type(data_type: &DataType) -> Option<SqlType> {
     })
 }
 
-/// Makes a batch of rows whose first values are the columns of the schema.
+/// Builds a record batch from rows. Values beyond the columns of the schema are ignored.
 ///
 /// # Errors
-/// [`ArrowError`] if a value has no place, such as a map whose key is null.
+/// [`ArrowError`] if Arrow cannot represent a value, such as a map with a null key.
 pub(super) fn batch(schema: &SchemaRef, kinds: &[SqlType], rows: &[Row]) -> Result<RecordBatch, ArrowError> {
     let column = |(index, kind): (usize, &SqlType)| {
         let values: Vec<&Value> = rows.iter().map(|row| &row[index]).collect();
@@ -148,7 +148,7 @@ fn map_entries(value: &Value) -> &[(Value, Value)] {
     }
 }
 
-/// Makes an array of values that are null or of one type.
+/// Builds an array from values that are null or of type `kind`.
 ///
 /// # Errors
 /// As [`batch`].
@@ -199,7 +199,7 @@ pub(super) fn array(values: &[&Value], kind: &SqlType) -> Result<ArrayRef, Arrow
     })
 }
 
-/// Does what [`array`] does for values that have others inside.
+/// Like [`array`], for arrays, maps and structs.
 fn container(values: &[&Value], kind: &SqlType) -> Result<ArrayRef, ArrowError> {
     let nulls = Some(values.iter().map(|value| !value.is_null()).collect::<NullBuffer>());
     Ok(match kind {
@@ -231,7 +231,7 @@ fn container(values: &[&Value], kind: &SqlType) -> Result<ArrayRef, ArrowError> 
     })
 }
 
-/// Returns the rows of a batch whose columns are to have these types.
+/// Converts a record batch to rows with the column types `kinds`.
 ///
 /// # Errors
 /// [`ArrowError`] if a value is too large for its type.
@@ -242,10 +242,10 @@ pub(super) fn rows(batch: &RecordBatch, kinds: &[SqlType]) -> Result<Vec<Row>, A
     Ok((0..batch.num_rows()).map(row).collect())
 }
 
-/// Returns the values of an array, which are to have this type.
+/// Converts an array to values of type `kind`.
 ///
 /// # Errors
-/// [`ArrowError`] if a value is too large for it.
+/// [`ArrowError`] if a value is too large for that type.
 pub(super) fn values_as(array: &ArrayRef, kind: &SqlType) -> Result<Vec<Value>, ArrowError> {
     let options = CastOptions { safe: false, ..CastOptions::default() };
     Ok(values(&cast_with_options(array, &arrow_type(kind), &options)?, kind))
@@ -255,13 +255,13 @@ fn natives<T: ArrowPrimitiveType>(array: &ArrayRef, value: impl Fn(T::Native) ->
     array.as_primitive::<T>().iter().map(|native| native.map_or(Value::Null, &value)).collect()
 }
 
-/// Returns the part of a list's or map's contents that is in one of them.
+/// Returns the range of child values that belongs to the list or map at `index`.
 fn contents(offsets: &[i32], index: usize) -> Range<usize> {
     let offset = |index: usize| usize::try_from(offsets[index]).unwrap_or_default();
     offset(index)..offset(index + 1)
 }
 
-/// Returns the values of an array that has the type of [`arrow_type`].
+/// Returns the values of an array whose type is [`arrow_type`] of `kind`.
 fn values(array: &ArrayRef, kind: &SqlType) -> Vec<Value> {
     let each = |value: &dyn Fn(usize) -> Value| -> Vec<Value> {
         (0..array.len()).map(|index| if array.is_null(index) { Value::Null } else { value(index) }).collect()
@@ -308,7 +308,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_of_all_types_come_back_as_they_were() {
+    fn values_of_all_types_round_trip() {
         let field = |name: &str, kind| StructField { name: name.into(), kind };
         let decimal = |text: &str| Value::Decimal(text.parse().unwrap());
         let list = |values: &[i32]| Value::array(values.iter().copied().map(Value::Integer).collect());
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn results_of_other_types_become_the_nearest_of_ours() {
+    fn other_arrow_types_are_cast_to_the_closest_sql_type() {
         let (small, large) = (UInt64Array::from(vec![7]), UInt64Array::from(vec![u64::MAX]));
         let kinds = [sql_type(&DataType::UInt64).unwrap()];
         let found = |array: UInt64Array| {

@@ -1,5 +1,5 @@
-//! ksqlDB's aggregate functions, where DataFusion has none of the same name. What they remember is a value, and so a column where one
-//! part of a plan hands it to another.
+//! Registers ksqlDB's aggregate functions with DataFusion, unless it has one of the same name. An aggregate's
+//! state is a SQL value, so it passes from partial to final aggregation as a single column.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,10 +23,10 @@ use crate::functions::Argument;
 use crate::schema::SqlType;
 use crate::value::{Value, memory_bytes};
 
-/// Those whose result depends on which row comes first.
+/// The functions whose result depends on the order of rows.
 const ORDERED: [&str; 4] = ["COLLECT_LIST", "COLLECT_SET", "EARLIEST_BY_OFFSET", "LATEST_BY_OFFSET"];
 
-/// Says whether a function needs the rows as they are read.
+/// Returns whether a function needs its rows in source order.
 pub(super) fn needs_order(name: &str) -> bool {
     ORDERED.contains(&name)
 }
@@ -49,14 +49,14 @@ fn kinds(types: &[DataType]) -> Result<Vec<SqlType>> {
     types.iter().map(kind).collect()
 }
 
-/// An aggregate function of ksqlDB. Its name is all that tells it from others.
+/// A ksqlDB aggregate function, identified by its name.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct KsqlAggregate {
     name: String,
     signature: Signature,
 }
 
-/// A call: its columns, then its constants, such as the 3 of `TOPK(x, 3)`.
+/// A resolved call. Its arguments are columns followed by constants, such as the 3 of `TOPK(x, 3)`.
 struct Call {
     overload: &'static AggregateOverload,
     kinds: Vec<SqlType>,
@@ -72,7 +72,7 @@ impl Call {
         made.map_err(|error| DataFusionError::Plan(error.to_string()))
     }
 
-    /// Makes it with any constants: its types do not depend on them.
+    /// Builds the aggregate with placeholder constants, on which its types do not depend.
     fn example(&self) -> Result<Box<dyn Aggregate>> {
         let constants = self.kinds.iter().skip(self.columns().len());
         let constant =
@@ -96,7 +96,7 @@ impl KsqlAggregate {
             Ok::<_, DataFusionError>(Call { overload, kinds })
         };
         let kinds = kinds(types)?;
-        // Whole numbers that a query names are BIGINT here, and INTEGER in ksqlDB.
+        // Integer literals are BIGINT in DataFusion, but INTEGER in ksqlDB.
         let mut narrowed = kinds.clone();
         if let Some(last) = narrowed.iter_mut().rfind(|kind| **kind == SqlType::Bigint) {
             *last = SqlType::Integer;
@@ -119,7 +119,7 @@ impl AggregateUDFImpl for KsqlAggregate {
     }
 
     fn coerce_types(&self, types: &[DataType]) -> Result<Vec<DataType>> {
-        // They are converted with the values.
+        // The arguments are converted when their values are read.
         Ok(types.to_vec())
     }
 
@@ -135,14 +135,14 @@ impl AggregateUDFImpl for KsqlAggregate {
     fn accumulator(&self, given: AccumulatorArgs<'_>) -> Result<Box<dyn Accumulator>> {
         let refused = |reason: &str| DataFusionError::Plan(format!("{} {reason}", self.name.to_uppercase()));
         if given.is_distinct {
-            return Err(refused("knows no DISTINCT"));
+            return Err(refused("does not support DISTINCT"));
         }
         let call = self.call(&types(given.expr_fields))?;
         let columns = call.columns().to_vec();
         let mut constants = Vec::with_capacity(call.overload.constants);
         for (argument, kind) in given.exprs.iter().zip(&call.kinds).skip(columns.len()) {
             let literal = argument.downcast_ref::<Literal>();
-            let literal = literal.ok_or_else(|| refused("takes constants behind its columns"))?;
+            let literal = literal.ok_or_else(|| refused("requires literals for the arguments after its columns"))?;
             constants.extend(values_as(&literal.value().to_array()?, kind)?);
         }
         let aggregate = call.make(&constants)?;
@@ -150,7 +150,7 @@ impl AggregateUDFImpl for KsqlAggregate {
     }
 }
 
-/// What an aggregate remembers of the rows of a group.
+/// The accumulator of one group.
 struct Group {
     aggregate: Box<dyn Aggregate>,
     columns: Vec<SqlType>,
@@ -173,7 +173,7 @@ impl Accumulator for Group {
         let columns = columns.collect::<Result<Vec<Vec<Value>>, _>>()?;
         for index in 0..columns.first().map_or(0, Vec::len) {
             let row: Vec<Value> = columns.iter().map(|column| column[index].clone()).collect();
-            // A row that cannot be taken leaves the state as it was.
+            // A row that fails leaves the state unchanged.
             let _ = self.aggregate.add(&mut self.state, &row);
         }
         Ok(())

@@ -1,7 +1,7 @@
-//! What ksqlDB writes in its own way, made standard SQL:
+//! Rewrites ksqlDB-specific syntax to standard SQL:
 //!
 //! ```text
-//! ROWTIME > '2026-01-31T12:00'   ->   ROWTIME > 1769860800000     so do WINDOWSTART and WINDOWEND
+//! ROWTIME > '2026-01-31T12:00'   ->   ROWTIME > 1769860800000     likewise WINDOWSTART and WINDOWEND
 //! DATEADD(DAYS, 3, due)          ->   DATEADD('DAYS', 3, due)
 //! SELECT EXPLODE(tags)           ->   SELECT UNNEST(EXPLODE(tags))
 //! ```
@@ -21,17 +21,18 @@ use crate::parser::interval_unit;
 use crate::schema::SqlType;
 use crate::value::{Value, parse_time_text};
 
-/// Changes an expression whose parts are standard SQL already. It breaks off with what is wrong with a time.
+/// Rewrites an expression whose operands have already been rewritten. Breaks with the error of an invalid
+/// time literal.
 pub(super) fn standardize(expression: &mut Expr) -> ControlFlow<String> {
     match expression {
         Expr::BinaryOp { left, op, right } if compares(op) => {
-            if is_moment(left) {
+            if is_time_column(left) {
                 number(right)?;
-            } else if is_moment(right) {
+            } else if is_time_column(right) {
                 number(left)?;
             }
         }
-        Expr::Between { expr, low, high, .. } if is_moment(expr) => {
+        Expr::Between { expr, low, high, .. } if is_time_column(expr) => {
             number(low)?;
             number(high)?;
         }
@@ -71,7 +72,7 @@ pub(super) fn standardize(expression: &mut Expr) -> ControlFlow<String> {
     ControlFlow::Continue(())
 }
 
-/// Says whether a function takes a unit such as `DAYS` at a position.
+/// Returns whether a function takes a unit such as `DAYS` at an argument position.
 pub(super) fn takes_unit(function: &functions::Function, position: usize) -> bool {
     let is_unit = |overload: &Overload| {
         overload
@@ -94,8 +95,8 @@ fn compares(operator: &BinaryOperator) -> bool {
     )
 }
 
-/// Says whether an expression is the time of a record or of a window.
-fn is_moment(side: &Expr) -> bool {
+/// Returns whether an expression is `ROWTIME`, `WINDOWSTART` or `WINDOWEND`.
+fn is_time_column(side: &Expr) -> bool {
     let name = match side {
         Expr::Identifier(name) => Some(name),
         Expr::CompoundIdentifier(names) => names.last(),
@@ -104,7 +105,7 @@ fn is_moment(side: &Expr) -> bool {
     name.is_some_and(|name| [ROWTIME, WINDOW_START, WINDOW_END].contains(&&*name.value))
 }
 
-/// Makes a number of a time that is written as a text.
+/// Converts a timestamp string to epoch milliseconds.
 fn number(side: &mut Expr) -> ControlFlow<String> {
     let Expr::Value(written) = &*side else { return ControlFlow::Continue(()) };
     let Written::SingleQuotedString(text) = &written.value else { return ControlFlow::Continue(()) };
@@ -116,7 +117,7 @@ fn number(side: &mut Expr) -> ControlFlow<String> {
     ControlFlow::Continue(())
 }
 
-/// Makes texts of the units among the arguments of a call, which would be names of columns.
+/// Quotes the unit arguments of a call, which would otherwise be read as column names.
 fn quote_units(call: &mut Function, function: &functions::Function) {
     let FunctionArguments::List(arguments) = &mut call.args else { return };
     for (position, argument) in arguments.args.iter_mut().enumerate() {
@@ -152,7 +153,7 @@ mod tests {
     use crate::batch::StandardQuery;
 
     #[test]
-    fn what_only_ksqldb_writes_becomes_standard_sql() {
+    fn ksqldb_syntax_is_rewritten_to_standard_sql() {
         for (text, expected) in [
             (
                 "SELECT a FROM s WHERE rowtime >= '2026-01-31' AND '1970-01-01T00:00:01' > s.rowtime ORDER BY a;",

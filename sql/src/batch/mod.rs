@@ -1,18 +1,22 @@
-//! Full SQL over what there is now: tables as they are, streams from their first record to the last one when the query was asked.
+//! Batch queries: standard SQL, executed by DataFusion, over the current rows of tables and over streams up
+//! to their end offsets at the start of the query.
 //!
 //! ```text
-//! text -> statement -> query (plans and runs it, with DataFusion) -> rows
-//!                        | asks each stream and table, in ksqlDB's own words:  SELECT `ID`, `TOTAL` FROM `TOTALS` WHERE `ID` IN ('a');
+//! text -> statement -> query (plans and runs it with DataFusion) -> rows
+//!                        | one pull query per source:  SELECT `ID`, `TOTAL` FROM `TOTALS` WHERE `ID` IN ('a');
 //!                        v
-//!                      source_table -> table_state: the pull queries of all servers, topic_scan: a part of a topic
+//!                      source_table -> table_state (rows from all servers), topic_scan (offset ranges of a topic)
 //! ```
 //!
-//! What ksqlDB's pull queries can do never comes here: they have their own way, which is prepared for single keys. In reading order:
-//! `statement` reads standard SQL with ksqlDB's names, `ksql_syntax` what only ksqlDB writes so, `provenance` keeps the columns out of
-//! `*` that say where a record lies, `pushdown` tells a source which rows are needed, `source_table` is a stream or table as DataFusion
-//! sees it, `columns` are values as Arrow has them, `shared` and `ksql_aggregates` calculate with these, and
-//! `bounded` limits the memory of DataFusion's own functions. `syntax_check` tells standard SQL from a typing mistake. `reader` is what a
-//! server has to offer for all that.
+//! Queries that ksqlDB supports as pull queries bypass this module and take a path optimized for key lookups.
+//!
+//! * Parsing: `syntax_check` tells standard SQL from a typo, and `statement` parses it with ksqlDB's
+//!   identifier rules. `ksql_syntax` and `sort_columns` rewrite it, and `provenance` keeps pseudocolumns out
+//!   of `*`.
+//! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
+//!   interface that the server implements. `columns` converts rows to and from Arrow.
+//! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions, and `bounded` limits the memory
+//!   of DataFusion's own.
 
 mod bounded;
 mod columns;
@@ -30,7 +34,7 @@ mod syntax_check;
 mod table_state;
 mod topic_scan;
 
-pub(crate) use query::{History, HistoryLimits};
+pub(crate) use query::{BatchEngine, BatchLimits};
 pub(crate) use reader::{Offsets, Ranges, SourceReader};
-pub(crate) use statement::{StandardQuery, Unread};
+pub(crate) use statement::{StandardQuery, ParseError};
 pub(crate) use syntax_check::Dialect;

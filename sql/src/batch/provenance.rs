@@ -1,5 +1,5 @@
-//! Keeps `ROWTIME`, `ROWPARTITION` and `ROWOFFSET` out of `*`, as ksqlDB does. A source has them only for queries that name them;
-//! there `*` becomes
+//! Keeps the pseudocolumns `ROWTIME`, `ROWPARTITION` and `ROWOFFSET` out of `*`, as ksqlDB does. A source
+//! exposes them only to queries that name them, and in those queries `*` is rewritten:
 //!
 //! ```text
 //! SELECT * FROM ORDERS O JOIN ITEMS USING (ID)   ->   SELECT O.* EXCLUDE (ROWTIME), ITEMS.* EXCLUDE (ID, ROWTIME) FROM ..
@@ -13,22 +13,22 @@ use datafusion::sql::sqlparser::ast::{
     SelectItemQualifiedWildcardKind, TableFactor, TableWithJoins, VisitorMut, WildcardAdditionalOptions,
 };
 
-/// See the module.
+/// The visitor that rewrites `*`.
 pub(super) struct Stars {
-    /// What `*` does not mean, by source.
+    /// The columns to exclude, by source name.
     pub(super) hidden: BTreeMap<String, Vec<String>>,
 }
 
-/// Something behind `FROM` or `JOIN`.
+/// A table or subquery after `FROM` or `JOIN`.
 struct Relation {
     name: Ident,
     hidden: Vec<Ident>,
-    /// Columns of `USING`, which `*` has from the relation before.
+    /// The `USING` columns, which `*` takes from the preceding relation.
     joined: Vec<Ident>,
 }
 
 impl Relation {
-    /// Makes `NAME.* EXCLUDE (..)`.
+    /// Builds `NAME.* EXCLUDE (..)`.
     fn star(&self, with_joined: bool) -> SelectItem {
         let joined = self.joined.iter().filter(|_| !with_joined);
         let excluded: Vec<ObjectName> =
@@ -45,7 +45,8 @@ fn last(name: &ObjectName) -> Option<&Ident> {
     name.0.last()?.as_ident()
 }
 
-/// Returns the columns of `USING`; nothing for joins whose columns cannot be told without their sources.
+/// Returns the `USING` columns of a join, or `None` if its output columns cannot be determined without the
+/// schemas.
 fn joined(operator: &JoinOperator) -> Option<Vec<Ident>> {
     let (JoinOperator::Join(constraint)
     | JoinOperator::Inner(constraint)
@@ -77,7 +78,7 @@ impl Stars {
         Some(Relation { name, hidden: hidden.into_iter().flatten().map(Ident::new).collect(), joined })
     }
 
-    /// Returns all relations of a `SELECT`; nothing if one has no name or is too special.
+    /// Returns all relations of a `SELECT`, or `None` if one is unnamed or of an unsupported kind.
     fn relations(&self, from: &[TableWithJoins]) -> Option<Vec<Relation>> {
         let mut relations = Vec::new();
         for TableWithJoins { relation, joins } in from {
@@ -140,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn stars_have_no_columns_that_say_where_a_record_lies() {
+    fn star_excludes_pseudocolumns() {
         for (text, expected) in [
             ("SELECT * FROM a;", "SELECT A.* EXCLUDE (ROWTIME) FROM A"),
             ("SELECT rowtime, x.* FROM a AS x;", "SELECT ROWTIME, X.* EXCLUDE (ROWTIME) FROM A AS X"),

@@ -1,5 +1,5 @@
-//! What a stream or table is told of a query, so that it reads less: comparisons of its columns with constants. They need not be all of
-//! the condition, which is checked again with the rows that come.
+//! Filter pushdown: comparisons of columns with constants are added to the pull query that reads a source.
+//! They may be weaker than the original condition, which DataFusion applies again.
 //!
 //! ```text
 //! id IN ('a', 'b') AND amount > 5 AND length(note) = 3   ->   SELECT `ID` FROM `ORDERS` WHERE `ID` IN ('a', 'b') AND `AMOUNT` > 5;
@@ -13,9 +13,9 @@ use datafusion::scalar::ScalarValue;
 
 use crate::schema::{Column, quoted};
 
-/// Longer lists do not help: a table is read as a whole then.
+/// The longest `IN` list that is pushed down. For longer ones the table is scanned.
 const MAX_VALUES: usize = 1_000;
-/// ksqlDB's parser does not take conditions of any size.
+/// The maximum number of pushed conditions, because the ksqlDB parser limits expression size.
 const MAX_BOUNDS: usize = 100;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,7 +24,8 @@ enum Constant {
     Text(String),
 }
 
-/// A comparison: `=` with one of several values, anything else with one. `LIKE` has a beginning and a `%`.
+/// A comparison of a column with constants. `=` may have several values, the other operators one. A `LIKE`
+/// pattern is a prefix followed by `%`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Bound {
     column: String,
@@ -42,7 +43,7 @@ fn constant(expression: &Expr) -> Option<Constant> {
 }
 
 impl Bound {
-    /// Reads a condition; nothing if it is something else.
+    /// Converts a filter, or returns `None` if it cannot be pushed down.
     pub(super) fn of(condition: &Expr) -> Option<Self> {
         match condition {
             Expr::BinaryExpr(BinaryExpr { left, op: Operator::Or, right }) => {
@@ -71,7 +72,8 @@ impl Bound {
             Expr::Like(like) if !(like.negated || like.case_insensitive) && like.escape_char.is_none() => {
                 let Expr::Column(column) = &*like.expr else { return None };
                 let Constant::Text(pattern) = constant(&like.pattern)? else { return None };
-                // Behind that, wildcards and escapes are not the same here and there.
+                // Only the literal prefix is used, because the two engines treat wildcards and escapes
+                // differently.
                 let beginning = pattern.split(['%', '_', '\\']).next().filter(|text| !text.is_empty())?;
                 let values = vec![Constant::Text(format!("{beginning}%"))];
                 Some(Self { column: column.name.clone(), operator: Operator::LikeMatch, values })
@@ -80,7 +82,7 @@ impl Bound {
         }
     }
 
-    /// Returns it in ksqlDB's words.
+    /// Formats the comparison in ksqlDB syntax.
     fn text(&self) -> String {
         let value = |value: &Constant| match value {
             Constant::Number(number) => number.to_string(),
@@ -94,7 +96,7 @@ impl Bound {
         }
     }
 
-    /// Returns the numbers that are left, and some more if there are gaps; nothing if it is about texts.
+    /// Returns the smallest range that contains all matching integers, or `None` for strings.
     fn range(&self) -> Option<Range<i64>> {
         let number = |value: &Constant| match value {
             Constant::Number(number) => Some(*number),
@@ -112,13 +114,13 @@ impl Bound {
     }
 }
 
-/// Returns the numbers that a column can have, by all that is said of it.
+/// Returns the range of an integer column that satisfies all bounds.
 pub(super) fn range(bounds: &[Bound], column: &str) -> Range<i64> {
     let ranges = bounds.iter().filter(|bound| bound.column == column).filter_map(Bound::range);
     ranges.fold(i64::MIN..i64::MAX, |all, one| all.start.max(one.start)..all.end.min(one.end))
 }
 
-/// Writes the query that a source is asked.
+/// Builds the pull query that reads a source.
 pub(super) fn pull_query(source: &str, columns: &[Column], bounds: &[Bound], limit: Option<usize>) -> String {
     let columns = columns.iter().map(|column| quoted(&column.name)).collect::<Vec<_>>().join(", ");
     let conditions: Vec<String> = bounds.iter().take(MAX_BOUNDS).map(Bound::text).collect();
@@ -140,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_is_asked_for_the_rows_that_conditions_leave() {
+    fn supported_filters_are_pushed_into_the_pull_query() {
         let columns = [Column::key("ID", SqlType::String), Column::value("it`s", SqlType::Integer)];
         let conditions = [
             column("ID").eq(lit("a")).or(column("ID").eq(lit("it's"))),
@@ -169,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn comparisons_of_a_column_leave_a_range() {
+    fn comparisons_of_a_column_intersect_to_a_range() {
         let conditions = [
             column("N").gt_eq(lit(10_i64)),
             column("N").lt(lit(20_i64)),

@@ -1,7 +1,7 @@
-//! Plans a query and runs it: DataFusion does both. It may read and nothing else, within limits of memory and time.
+//! Plans and executes batch queries with DataFusion. Queries are read-only and limited in memory and time.
 //!
-//! Nothing is answered before the first rows are there, or none: what is wrong with a query is mostly known by then. If it fails later,
-//! the last row of the answer is an error.
+//! The response starts only after the first record batch or the end of the result, because most errors are
+//! known by then. A later failure is sent as the last row.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::columns::{rows, sql_type};
 use super::provenance::Stars;
 use super::reader::SourceReader;
-use super::shared::{self, Surroundings};
+use super::shared::{self, QueryResources};
 use super::source_table::SourceTable;
 use super::statement::StandardQuery;
 use super::{bounded, ksql_aggregates};
@@ -36,62 +36,62 @@ use crate::engine::{AnswerRow, QueryError, Tally};
 use crate::schema::SqlType;
 use crate::value::memory_bytes;
 
-/// How many rows wait for whoever asked.
+/// The number of rows buffered for the client.
 const ROWS: usize = 1_000;
 const LARGE_ROW_BYTES: usize = 64 << 10;
 
-/// What all queries together may take, and how long each.
+/// The memory limit shared by all batch queries, and the timeout of each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct HistoryLimits {
+pub(crate) struct BatchLimits {
     pub(crate) memory_bytes: usize,
     pub(crate) timeout: Duration,
 }
 
-/// See the module.
-pub(crate) struct History {
+/// Executes the batch queries of one server.
+pub(crate) struct BatchEngine {
     environment: Arc<RuntimeEnv>,
-    limits: HistoryLimits,
-    /// Where queries run, so that nobody else waits for them.
+    limits: BatchLimits,
+    /// A dedicated runtime, so that batch queries do not delay other requests.
     threads: Handle,
 }
 
-/// The columns and the rows of a query.
-pub(crate) struct HistoryAnswer {
+/// The columns and the row stream of a batch query.
+pub(crate) struct BatchResult {
     pub(crate) columns: Vec<SelectedColumn>,
     pub(crate) rows: mpsc::Receiver<AnswerRow>,
 }
 
-/// A query whose first rows are there.
-struct Begun {
+/// A query that has produced its first record batch.
+struct StartedExecution {
     columns: Vec<SelectedColumn>,
     first: Option<RecordBatch>,
     rest: SendableRecordBatchStream,
 }
 
-impl History {
-    /// Makes what runs queries on these threads.
-    pub(crate) fn new(limits: HistoryLimits, threads: Handle) -> Self {
+impl BatchEngine {
+    /// Creates an engine that runs queries on `threads`.
+    pub(crate) fn new(limits: BatchLimits, threads: Handle) -> Self {
         let no_disk = DiskManagerBuilder::default().with_mode(DiskManagerMode::Disabled);
         let environment = RuntimeEnvBuilder::new()
             .with_memory_pool(Arc::new(GreedyMemoryPool::new(limits.memory_bytes)))
             .with_disk_manager_builder(no_disk)
             .build_arc();
-        let environment = environment.expect("without a disk there is nothing to fail");
+        let environment = environment.expect("building a runtime without a disk manager cannot fail");
         Self { environment, limits, threads }
     }
 
-    /// Returns what takes memory for rows that are read before the query that needs them: it is told how many bytes they take by now, and
-    /// gives them back when it is dropped.
+    /// Returns a function that reserves batch memory for rows that are read outside DataFusion. Its argument
+    /// is the new total in bytes. Dropping the function releases the memory.
     pub(crate) fn memory(&self) -> impl Fn(usize) -> Result<(), QueryError> + Send + use<> {
         let (limits, pool) = (self.limits, &self.environment.memory_pool);
         let taken = MemoryConsumer::new("rows").register(pool);
         move |bytes| taken.try_resize(bytes).map_err(|error| limits.explain(&error))
     }
 
-    /// Waits for rows that are read before the query that needs them, as long as any query may take.
+    /// Blocks on a read outside DataFusion, subject to the batch query timeout.
     ///
     /// # Errors
-    /// That it takes longer, or what went wrong.
+    /// [`QueryError::Timeout`], or the error of the read.
     pub(crate) fn wait_for<T>(
         &self,
         rows: impl Future<Output = Result<T, QueryError>>,
@@ -100,24 +100,24 @@ impl History {
         block_in_place(|| self.threads.block_on(limited)).map_err(|_| self.limits.exceeded())?
     }
 
-    /// Begins to answer a query. It blocks, and must not be called by a thread of a runtime.
+    /// Starts a query. It blocks, so it must not be called from an async runtime thread.
     ///
     /// # Errors
-    /// What is wrong with it, for the user.
-    pub(crate) fn ask(
+    /// [`QueryError`] if the query is invalid, or fails before its first record batch.
+    pub(crate) fn execute(
         &self,
         query: StandardQuery,
         catalog: &Catalog,
         reader: &Arc<dyn SourceReader>,
         tally: &Arc<Tally>,
-    ) -> Result<HistoryAnswer, QueryError> {
+    ) -> Result<BatchResult, QueryError> {
         let limits = self.limits;
         let config = config().with_round_robin_repartition(!query.is_ordered);
         let mut context = SessionContext::new_with_config_rt(config, Arc::clone(&self.environment));
         let pool = Arc::clone(&self.environment.memory_pool);
         ksql_aggregates::register(&context);
         bounded::register(&context, &pool);
-        shared::register(&mut context, Surroundings { pool, tally: Arc::clone(tally) })
+        shared::register(&mut context, QueryResources { pool, tally: Arc::clone(tally) })
             .map_err(|error| limits.explain(&error))?;
         let statement = prepared(query, catalog, &context, reader)?;
         let deadline = Instant::now() + limits.timeout;
@@ -134,25 +134,25 @@ impl History {
                 },
                 () = sender.closed() => return,
             };
-            // Nobody may listen any more.
+            // The client may have disconnected.
             let _ = sender.send(AnswerRow::failed(&failure.to_string())).await;
         });
-        Ok(HistoryAnswer { columns, rows: received })
+        Ok(BatchResult { columns, rows: received })
     }
 }
 
 fn config() -> SessionConfig {
     let mut config = SessionConfig::new();
     let parser = &mut config.options_mut().sql_parser;
-    // The names have their case already.
+    // `statement` has already normalized the case of identifiers.
     parser.enable_ident_normalization = false;
     parser.map_string_types_to_utf8view = false;
-    // As in ksqlDB, 0.1 is a tenth.
+    // As in ksqlDB, 0.1 is a decimal.
     parser.parse_float_as_decimal = true;
     config
 }
 
-/// Makes known what a query names, and puts the right columns in the place of `*`.
+/// Registers the sources of a query, and rewrites `*` to exclude pseudocolumns.
 fn prepared(
     query: StandardQuery,
     catalog: &Catalog,
@@ -169,13 +169,13 @@ fn prepared(
     }
     let mut statement = query.statement;
     if let Statement::Statement(statement) = &mut statement {
-        // It visits all of it.
+        // The visitor never breaks.
         let _ = statement.visit(&mut Stars { hidden });
     }
     Ok(statement)
 }
 
-async fn begin(context: &SessionContext, statement: Statement) -> Result<Begun> {
+async fn begin(context: &SessionContext, statement: Statement) -> Result<StartedExecution> {
     let plan = context.state().statement_to_plan(statement).await?;
     let only_reads =
         SQLOptions::new().with_allow_ddl(false).with_allow_dml(false).with_allow_statements(false);
@@ -184,33 +184,33 @@ async fn begin(context: &SessionContext, statement: Statement) -> Result<Begun> 
     let columns = selected(frame.schema())?;
     let mut rest = frame.execute_stream().await?;
     let first = rest.next().await.transpose()?;
-    Ok(Begun { columns, first, rest })
+    Ok(StartedExecution { columns, first, rest })
 }
 
-/// Returns the columns of an answer. As in ksqlDB, each has a name of its own.
+/// Returns the result columns. As in ksqlDB, their names must be unique.
 fn selected(schema: &DFSchema) -> Result<Vec<SelectedColumn>> {
     if schema.fields().is_empty() {
-        return Err(DataFusionError::Plan("nothing is selected".to_owned()));
+        return Err(DataFusionError::Plan("the query selects no columns".to_owned()));
     }
     let mut names = BTreeSet::new();
     let mut columns = Vec::new();
     for field in schema.fields() {
         let name = field.name();
         if !names.insert(name) {
-            let message = format!("two columns are called {name}: name them, and use AS");
+            let message = format!("duplicate result column {name}; list the columns and rename one with AS");
             return Err(DataFusionError::Plan(message));
         }
         let kind = sql_type(field.data_type()).ok_or_else(|| {
-            DataFusionError::Plan(format!("{name} has a type that cannot be answered: {}", field.data_type()))
+            DataFusionError::Plan(format!("result column {name} has the unsupported type {}", field.data_type()))
         })?;
         columns.push(SelectedColumn { name: name.as_str().into(), kind, key: None });
     }
     Ok(columns)
 }
 
-/// Sends all rows, as long as somebody takes them.
-async fn send(begun: Begun, sender: &mpsc::Sender<AnswerRow>) -> Result<()> {
-    let Begun { columns, first, mut rest } = begun;
+/// Sends rows until the result ends or the client disconnects.
+async fn send(begun: StartedExecution, sender: &mpsc::Sender<AnswerRow>) -> Result<()> {
+    let StartedExecution { columns, first, mut rest } = begun;
     let kinds: Vec<SqlType> = columns.into_iter().map(|column| column.kind).collect();
     let mut next = first;
     while let Some(batch) = next {
@@ -229,13 +229,13 @@ async fn send(begun: Begun, sender: &mpsc::Sender<AnswerRow>) -> Result<()> {
     Ok(())
 }
 
-impl HistoryLimits {
+impl BatchLimits {
     fn exceeded(self) -> QueryError {
         let timeout_ms = self.timeout.as_millis();
         QueryError::Timeout { timeout_ms }
     }
 
-    /// Says in the words of users what is wrong.
+    /// Converts a DataFusion error to a message for the user.
     fn explain(self, error: &DataFusionError) -> QueryError {
         let error = error.find_root();
         match error {
@@ -247,7 +247,7 @@ impl HistoryLimits {
                 SchemaError::FieldNotFound { field, valid_fields } => {
                     let known: Vec<String> = valid_fields.iter().map(|field| field.flat_name()).collect();
                     let hint = if field.name == ROWOFFSET {
-                        ": only streams have it, tables have ROWTIME and ROWPARTITION"
+                        "; only streams have ROWOFFSET, tables have ROWTIME and ROWPARTITION"
                     } else {
                         ""
                     };

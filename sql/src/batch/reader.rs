@@ -1,4 +1,4 @@
-//! What a server offers to queries in full SQL.
+//! The interface through which batch queries read a server's streams and tables.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,32 +9,33 @@ use tokio::sync::mpsc;
 
 use crate::engine::{AnswerRow, QueryError};
 
-/// An offset of each partition.
+/// An offset for each partition.
 pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
-/// The offsets of each partition that are read.
+/// The offset range to read from each partition.
 pub(crate) type Ranges = BTreeMap<TopicPartition, Range<i64>>;
 
-/// Reads streams and tables, each by a pull query without `LIMIT`. All methods block, and are called where that is allowed.
+/// Reads streams and tables through pull queries. All methods block, so they are called on the blocking pool.
 pub(crate) trait SourceReader: fmt::Debug + Send + Sync {
-    /// Returns the latest rows of a table, those of other servers too.
+    /// Returns the current rows of a table, from all servers.
     ///
     /// # Errors
-    /// Why there are none, for the user.
+    /// [`QueryError`] if the source cannot be read.
     fn table_rows(&self, query: &str) -> Result<mpsc::Receiver<AnswerRow>, QueryError>;
 
-    /// Returns the rows of a stream that lie in these ranges. Partitions without a range are not read.
+    /// Returns the rows of a stream in these offset ranges. Partitions without a range are not read.
     ///
     /// # Errors
     /// As [`table_rows`](Self::table_rows).
     fn stream_rows(&self, query: &str, ranges: Ranges) -> Result<mpsc::Receiver<AnswerRow>, QueryError>;
 
-    /// Returns where the partitions of a topic end now.
+    /// Returns the current end offsets of a topic.
     ///
     /// # Errors
     /// As [`table_rows`](Self::table_rows).
     fn ends(&self, topic: &str) -> Result<Offsets, QueryError>;
 
-    /// Returns the first record of each of these partitions; those that have no such record are left out.
+    /// Returns the offset for `first` in each partition of `ends`. Partitions without such a record are
+    /// omitted.
     ///
     /// # Errors
     /// As [`table_rows`](Self::table_rows).

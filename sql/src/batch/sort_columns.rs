@@ -13,7 +13,7 @@ use datafusion::sql::sqlparser::ast::{
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::parser::Parser;
 
-/// See the module.
+/// The visitor that moves the unselected sort keys into a subquery.
 pub(super) struct SortColumns;
 
 impl VisitorMut for SortColumns {

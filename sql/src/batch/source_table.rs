@@ -1,4 +1,4 @@
-//! A stream or table as DataFusion sees it. Its rows come in batches while they are read.
+//! Exposes a stream or table to DataFusion as a `TableProvider` that streams record batches.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,16 +24,16 @@ use crate::catalog::{ROWOFFSET, Source, extended, is_pseudo, starred};
 use crate::engine::{AnswerRow, QueryError};
 use crate::schema::{Column, SqlType};
 
-/// How many rows make a batch, if they are there.
+/// The maximum number of rows in a record batch.
 const ROWS: usize = 1_000;
 
-/// See the module.
+/// A stream or table in one batch query.
 #[derive(Debug)]
 pub(super) struct SourceTable {
     source: Arc<Source>,
     columns: Vec<Column>,
     schema: SchemaRef,
-    /// Where the topic of a stream ended when the query was asked.
+    /// The end offsets of a stream's topic at the start of the query.
     ends: Offsets,
     reader: Arc<dyn SourceReader>,
 }
@@ -44,10 +44,10 @@ fn schema(columns: &[Column]) -> SchemaRef {
 }
 
 impl SourceTable {
-    /// Makes the table of a source, with these of the columns that say where a record lies. It blocks.
+    /// Creates the provider for a source, with the pseudocolumns in `provenance`. It blocks.
     ///
     /// # Errors
-    /// Why the topic of a stream cannot be read.
+    /// [`QueryError`] if the end offsets of a stream's topic cannot be listed.
     pub(super) fn new(
         source: &Arc<Source>,
         provenance: &BTreeSet<String>,
@@ -55,7 +55,7 @@ impl SourceTable {
     ) -> Result<Self, QueryError> {
         let is_stream = source.kind == SourceKind::Stream;
         let all = extended(&source.schema, source.topic.key.window.is_some());
-        // Of the rows of a table it is not kept which record made them.
+        // Tables do not store the offset of the record that produced a row.
         let provenance = provenance.iter().filter(|name| is_stream || **name != ROWOFFSET);
         let names = starred(&all).into_iter().chain(provenance.map(|name| name.as_str().into()));
         let columns: Vec<Column> = names.filter_map(|name| all.find(&name).cloned()).collect();
@@ -69,7 +69,7 @@ impl SourceTable {
         })
     }
 
-    /// Returns the names of its columns that say where a record lies.
+    /// Returns the names of its pseudocolumns.
     pub(super) fn provenance(&self) -> Vec<String> {
         let names = self.columns.iter().map(|column| column.name.to_string());
         names.filter(|name| is_pseudo(name)).collect()
@@ -107,11 +107,11 @@ impl TableProvider for SourceTable {
         };
         let schema = schema(&columns);
         if columns.is_empty() {
-            // Rows are counted: one column is enough for that.
+            // The query only counts rows, but a pull query must select a column.
             columns.extend(self.columns.first().cloned());
         }
         let bounds: Vec<Bound> = filters.iter().filter_map(Bound::of).collect();
-        // A scan of a topic ends when nobody takes its rows.
+        // A stream needs no `LIMIT`: its scan stops when the receiver is dropped.
         let pushed = limit.filter(|_| self.source.kind == SourceKind::Table);
         let scan = SourceScan {
             query: pull_query(&self.source.name, &columns, &bounds, pushed),
@@ -127,11 +127,11 @@ impl TableProvider for SourceTable {
     }
 }
 
-/// One reading of a source.
+/// One scan of a source.
 #[derive(Debug, Clone)]
 struct SourceScan {
     query: String,
-    /// The types of what the query selects; the schema may have fewer columns.
+    /// The types of the columns that `query` selects. `schema` may have fewer columns.
     kinds: Vec<SqlType>,
     schema: SchemaRef,
     bounds: Vec<Bound>,
@@ -141,7 +141,7 @@ struct SourceScan {
 }
 
 impl SourceScan {
-    /// Begins to read. It blocks.
+    /// Starts the scan. It blocks.
     fn begin(&self) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         if self.source.kind == SourceKind::Table {
             return self.reader.table_rows(&self.query);

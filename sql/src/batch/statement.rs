@@ -1,4 +1,5 @@
-//! Reads queries of standard SQL, with the names of ksqlDB: they are in upper case unless they are quoted, and `a->b` is a field.
+//! Parses standard SQL queries with ksqlDB's identifier rules: unquoted names are upper-cased, and `a->b`
+//! accesses a struct field.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -18,25 +19,25 @@ use super::sort_columns::SortColumns;
 use super::syntax_check::check_size;
 use crate::catalog::is_pseudo;
 
-/// A tree as deep as this many words and signs can make it is freed on the stack of any thread.
+/// Bounds the depth of the syntax tree, so that dropping it cannot overflow any thread's stack.
 const MAX_TOKENS: usize = 5_000;
 
-/// A query that was read, and not looked at in any catalog yet.
+/// A parsed query whose names have not been resolved yet.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct StandardQuery {
     pub(super) statement: Statement,
     /// The names of the streams and tables that it reads.
     pub(crate) sources: Vec<String>,
-    /// Those of `ROWTIME`, `ROWPARTITION` and `ROWOFFSET` that it names anywhere.
+    /// The pseudocolumns (`ROWTIME`, `ROWPARTITION`, `ROWOFFSET`) that the query mentions.
     pub(super) provenance: BTreeSet<String>,
-    /// Whether a function in it needs the rows as they are read.
+    /// Whether it calls an aggregate that needs its rows in source order.
     pub(super) is_ordered: bool,
 }
 
-/// Why a text is not a query that can be planned.
+/// The error of parsing a batch query.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Unread {
-    /// It is not one query of standard SQL with a semicolon.
+pub(crate) enum ParseError {
+    /// The text is not a single standard SQL query that ends with a semicolon.
     #[error("{0}")]
     Syntax(String),
     /// It is too large, a name has too many parts, or a time is invalid.
@@ -44,7 +45,7 @@ pub(crate) enum Unread {
     Invalid(String),
 }
 
-impl Unread {
+impl ParseError {
     /// Puts the position first, where the other syntax errors have it.
     fn syntax(error: impl ToString) -> Self {
         let text = error.to_string();
@@ -60,18 +61,18 @@ impl Unread {
 }
 
 impl StandardQuery {
-    /// Reads a text that is one query, with its semicolon.
+    /// Parses a single query that ends with a semicolon.
     ///
     /// # Errors
-    /// [`Unread`].
-    pub(crate) fn read(text: &str) -> Result<Self, Unread> {
+    /// [`ParseError`] if the syntax is invalid or the query exceeds a size limit.
+    pub(crate) fn read(text: &str) -> Result<Self, ParseError> {
         let mut tokens =
-            Tokenizer::new(&GenericDialect {}, text).tokenize_with_location().map_err(Unread::syntax)?;
+            Tokenizer::new(&GenericDialect {}, text).tokenize_with_location().map_err(ParseError::syntax)?;
         tokens.retain(|token| !matches!(token.token, Token::Whitespace(_)));
         if tokens.len() > MAX_TOKENS {
-            return Err(Unread::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
+            return Err(ParseError::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
         }
-        let tokens = named(with_templates(&tokens).map_err(|error| Unread::Syntax(error.message))?);
+        let tokens = named(with_templates(&tokens).map_err(|error| ParseError::Syntax(error.message))?);
         let provenance = tokens.iter().filter_map(|token| match &token.token {
             Token::Word(word) if is_pseudo(&word.value) => Some(word.value.clone()),
             _ => None,
@@ -80,26 +81,27 @@ impl StandardQuery {
         let is_ordered =
             tokens.iter().any(|token| matches!(&token.token, Token::Word(word) if needs_order(&word.value)));
         let mut parser = Parser::new(&GenericDialect {}).with_tokens_with_locations(tokens);
-        let mut query = parser.parse_query().map_err(Unread::syntax)?;
+        let mut query = parser.parse_query().map_err(ParseError::syntax)?;
         parser
             .expect_token(&Token::SemiColon)
             .and_then(|_| parser.expect_token(&Token::EOF))
-            .map_err(Unread::syntax)?;
-        check_size(&query).map_err(|error| Unread::Invalid(error.message))?;
+            .map_err(ParseError::syntax)?;
+        check_size(&query).map_err(|error| ParseError::Invalid(error.message))?;
         if let ControlFlow::Break(reason) = ast::visit_expressions_mut(&mut query, standardize) {
-            return Err(Unread::Invalid(reason));
+            return Err(ParseError::Invalid(reason));
         }
         // Neither stops early.
         let _ = (query.visit(&mut Templates), query.visit(&mut SortColumns));
         let statement = Statement::Statement(Box::new(ast::Statement::Query(query)));
         let named = resolve_table_references(&statement, false);
-        let (named, _) = named.map_err(|error| Unread::Invalid(error.message().into_owned()))?;
+        let (named, _) = named.map_err(|error| ParseError::Invalid(error.message().into_owned()))?;
         let sources = named.iter().map(TableReference::table).map(str::to_owned).collect();
         Ok(Self { statement, sources, provenance, is_ordered })
     }
 }
 
-/// Gives names the case that they have in the catalog, and makes `["FIELD"]` of `->field`; the quotes tell it from a map key.
+/// Upper-cases unquoted names, and rewrites `->field` to `["FIELD"]`. The double quotes distinguish it from a
+/// map key.
 fn named(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let mut tokens = tokens.into_iter().peekable();
     let mut named = Vec::new();
@@ -134,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn names_have_the_case_of_ksqldb() {
+    fn unquoted_names_are_upper_cased() {
         assert_eq!(
             read("select id, `Key`, address->city as c from orders o order by id;").as_deref(),
             Some("SELECT ID, `Key`, ADDRESS[\"CITY\"] AS C FROM ORDERS O ORDER BY ID")
@@ -144,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn only_one_whole_query_is_read() {
+    fn only_a_single_complete_query_is_parsed() {
         for other in [
             "SELECT * FROM s",
             "SELECT * FROM s EMIT CHANGES;",

@@ -7,19 +7,20 @@ use datafusion::sql::sqlparser::ast::{Expr, Query, Select, TableFactor, Visit, V
 use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
-/// The most nested expressions, as in continuous queries.
+/// The maximum expression depth, as in continuous queries.
 const MAX_DEPTH: usize = 400;
-/// The most `SELECT`s and tables together.
+/// The maximum total number of `SELECT`s and tables.
 const MAX_RELATIONS: usize = 256;
 
-/// What the tokens of a text show it to be.
+/// The SQL dialect that the tokens of a text indicate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Dialect {
     /// A query with a clause that only standard SQL has. Its errors are those of the batch engine.
     Standard,
-    /// Not a query, a push query, or a slip that the standard parser would tolerate. It never reaches the batch engine.
+    /// A statement other than a query, a push query, or a typo that the standard parser would tolerate. It
+    /// never reaches the batch engine.
     Ksql,
-    /// Neither; the batch engine answers it if it can.
+    /// Neither; the batch engine runs it if it can.
     Unknown,
 }
 

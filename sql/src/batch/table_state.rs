@@ -1,6 +1,8 @@
-//! The latest rows of a table, on all servers: each is asked a pull query, so that single keys are looked up and not searched for.
+//! Decodes the table rows that a batch query receives. Tables are read through a pull query on every server,
+//! so that key conditions become lookups instead of scans.
 //!
-//! Rows of other servers come as JSON, with the texts that users see. There, times of a day have no milliseconds.
+//! Rows from other servers arrive in the JSON format of query responses, in which `TIME` values have no
+//! milliseconds.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +15,10 @@ use crate::formats::FormatError;
 use crate::schema::SqlType;
 use crate::value::{Decimal, Row, Value, parse_time_text};
 
-/// Returns the values of a row; nothing for a row that is gone.
+/// Returns the values of a row, or `None` for a tombstone.
 ///
 /// # Errors
-/// What is wrong with a row of another server.
+/// [`QueryError`] if the pull query failed or another server's row is malformed.
 pub(super) fn values(row: AnswerRow, kinds: &[SqlType]) -> Result<Option<Row>, QueryError> {
     match row {
         AnswerRow::Values(values) => Ok(Some(values)),
@@ -40,7 +42,7 @@ fn json<'a, T: serde::Deserialize<'a>>(text: &'a str) -> Result<T, FormatError> 
     serde_json::from_str(text).map_err(|error| FormatError::Data(error.to_string()))
 }
 
-/// Reads a value as answers have it.
+/// Parses a value in the JSON format of query responses.
 fn value(text: &str, kind: &SqlType) -> Result<Value, FormatError> {
     if text == "null" {
         return Ok(Value::Null);
@@ -49,7 +51,7 @@ fn value(text: &str, kind: &SqlType) -> Result<Value, FormatError> {
         SqlType::Boolean => Value::Boolean(json(text)?),
         SqlType::Integer => Value::Integer(json(text)?),
         SqlType::Bigint => Value::Bigint(json(text)?),
-        // What is no number is a text: "NaN".
+        // Non-finite values are strings, such as "NaN".
         SqlType::Double => {
             let number = text.trim_matches('"').parse::<f64>();
             Value::Double(number.map_err(|error| FormatError::Data(error.to_string()))?)
@@ -97,7 +99,7 @@ mod tests {
     use crate::schema::StructField;
 
     #[test]
-    fn rows_of_other_servers_have_the_values_that_they_were_written_of() {
+    fn json_rows_of_other_servers_are_decoded_exactly() {
         let numbers = SqlType::Map(Box::new(SqlType::Integer), Box::new(SqlType::Double));
         let decimal = Value::Decimal("12345678901234567890.5".parse().unwrap());
         let list = Value::array(vec![Value::Boolean(true), Value::Null]);

@@ -1,8 +1,8 @@
-//! Which records of a topic are read for a stream: up to those that were there when the query was asked, and only where conditions on
-//! `ROWPARTITION`, `ROWOFFSET` and `ROWTIME` leave some.
+//! Computes the offset ranges to read for a stream: up to the end offsets at the start of the query, narrowed
+//! by conditions on `ROWPARTITION`, `ROWOFFSET` and `ROWTIME`.
 //!
 //! ```text
-//! ROWTIME >= t   begins with the first record that is not older; what comes behind may be older again, so that nothing bounds the end
+//! ROWTIME >= t   starts at the first record with such a timestamp; timestamps may be out of order, so none bounds the end
 //! ```
 
 use tidemill_client::OffsetSpec;
@@ -11,14 +11,14 @@ use super::pushdown::{self, Bound};
 use super::reader::{Offsets, Ranges};
 use crate::catalog::{ROWOFFSET, ROWPARTITION, ROWTIME, Source};
 
-/// Returns the record of each partition that the scan begins with.
+/// Returns the offset lookup that finds the start of the scan in each partition.
 pub(super) fn start(bounds: &[Bound], source: &Source) -> OffsetSpec {
     let since = pushdown::range(bounds, ROWTIME).start;
-    // The time of a row may be that of a column, of which the topic knows nothing.
+    // With a `TIMESTAMP` column, `ROWTIME` differs from the record timestamps that the broker indexes.
     if since > 0 && source.timestamp.is_none() { OffsetSpec::AtOrAfter(since) } else { OffsetSpec::Earliest }
 }
 
-/// Returns what is read of each partition; those that are left out have no record for the query.
+/// Returns the offset range of each partition that can hold matching records.
 pub(super) fn ranges(bounds: &[Bound], starts: &Offsets, ends: &Offsets) -> Ranges {
     let (partitions, offsets) = (pushdown::range(bounds, ROWPARTITION), pushdown::range(bounds, ROWOFFSET));
     let mut ranges = Ranges::new();
@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_part_of_a_topic_is_read_that_conditions_leave() {
+    fn conditions_narrow_the_offset_ranges() {
         let column = |name: &str| Expr::Column(datafusion::common::Column::new_unqualified(name));
         let offsets = |list: &[i64]| -> Offsets {
             let partition = |(number, offset): (i32, &i64)| (TopicPartition::new("t", number), *offset);

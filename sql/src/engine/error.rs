@@ -1,4 +1,4 @@
-//! Errors of building and running queries. Capitalised messages reproduce ksqlDB's.
+//! Errors of building and running queries. Capitalized messages reproduce ksqlDB's.
 
 use tidemill_client::{AdminError, ConfigError, OffsetError, SubscribeError};
 use tidemill_date_format::PatternError;
@@ -23,7 +23,7 @@ pub(crate) enum LoweringError {
     /// The analyzer should have rejected the statement.
     #[error("invalid plan: {0}")]
     InvalidPlan(&'static str),
-    #[error("there is no column {name}")]
+    #[error("timestamp column {name} does not exist")]
     MissingTimestampColumn { name: String },
 }
 
@@ -52,51 +52,51 @@ pub(crate) enum QueryError {
     Offset(#[from] OffsetError),
     #[error(transparent)]
     Start(#[from] StartError),
-    #[error("it takes longer than {timeout_ms} ms (tidemill.batch.timeout.ms)")]
+    #[error("query exceeded the {timeout_ms} ms timeout; add a filter or raise tidemill.batch.timeout.ms")]
     Timeout { timeout_ms: u128 },
     #[error(
-        "it needs more memory than there is for such queries, {memory_bytes} bytes (tidemill.batch.memory.bytes): ask for \
-                     less at once"
+        "query exceeded the {memory_bytes}-byte memory limit shared by batch queries; add a filter or raise \
+         tidemill.batch.memory.bytes"
     )]
     MemoryLimit { memory_bytes: usize },
-    #[error("there is no column {name} among {known}{hint}")]
+    #[error("unknown column {name}; the columns are {known}{hint}")]
     UnknownColumn { name: String, known: String, hint: &'static str },
     #[error("{name} does not exist.")]
     UnknownSource { name: String },
     /// DataFusion rejected or failed a batch query.
     #[error("{message}")]
     DataFusion { message: String },
-    #[error("another server has answered with {text}: {error}")]
+    #[error("another server returned the invalid row {text}: {error}")]
     InvalidRemoteRow { text: String, error: FormatError },
     /// The query that feeds a batch query failed; `entity` is its JSON error.
     #[error("{entity}")]
     Upstream { entity: String },
-    #[error("{host} has a part of the table and does not answer: {reason}")]
+    #[error("server {host} holds partitions of the table, but the request to it failed: {reason}")]
     RemoteServer { host: String, reason: String },
-    #[error("{server} does not have the whole table")]
+    #[error("server {server} does not hold all partitions of the table")]
     NotLocal { server: String },
-    #[error("a thread that asks another server has ended")]
+    #[error("a thread panicked while forwarding the query to another server")]
     ForwardingPanicked,
-    #[error("a part of the table has gone to another server, or away: ask again")]
+    #[error("a partition of the table was reassigned or closed during the query; retry the query")]
     PartitionMoved,
-    #[error("a part of the table has not come to {server} yet: ask again")]
+    #[error("a partition of the table is still moving to server {server}; retry the query")]
     PartitionMoving { server: String },
-    #[error("{server} has no copy of partition {missing} that is new enough")]
+    #[error("server {server} has no standby replica of partition {missing} within the allowed lag")]
     NoStandby { server: String, missing: i32 },
-    #[error("The `{name}` table changes over to what a rebuild has made: ask again.")]
+    #[error("table `{name}` is cutting over to its rebuild; retry the query")]
     CuttingOver { name: String },
     #[error(
         "The `{name}` table isn't queryable. To derive a queryable table, you can do 'CREATE TABLE QUERYABLE_{name} AS SELECT * \
                  FROM {name}'. See https://cnfl.io/queries for more info."
     )]
     NotQueryable { name: String },
-    #[error("The query that maintains `{name}` is failing: {error}")]
+    #[error("the query that maintains `{name}` is failing: {error}")]
     MaintainerFailing { name: String, error: String },
-    #[error("The `{name}` table is being restored: ask again later.")]
+    #[error("table `{name}` is being restored; retry the query later")]
     Restoring { name: String },
-    #[error("nobody waits for it")]
+    #[error("the client has disconnected")]
     Abandoned,
-    #[error("The `{name}` table is read from its topic: {reason}")]
+    #[error("cannot read table `{name}` from its topic: {reason}")]
     TopicScan { name: String, reason: Box<QueryError> },
     /// The persistent query that maintains the table did not start.
     #[error("{reason}")]

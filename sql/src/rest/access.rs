@@ -1,4 +1,5 @@
-//! Who sends a request, and whether he may ask this server at all. What else a request needs is asked for by whatever carries it out.
+//! Middleware that checks whether the caller may describe the server. Handlers authorize specific operations
+//! themselves.
 
 use std::sync::Arc;
 
@@ -10,13 +11,13 @@ use tidemill_access::{Operation, Resource};
 
 use crate::server::{Caller, Instance};
 
-/// Returns who sends these headers.
+/// Returns the caller that the `Authorization` header identifies.
 pub(super) fn caller(headers: &HeaderMap) -> Caller {
     let authorization = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     Caller::Client(authorization.map(str::to_owned))
 }
 
-/// Lets a request pass whose sender may ask this server.
+/// Rejects a request whose caller may not describe the server.
 pub(super) async fn check(State(instance): State<Arc<Instance>>, request: Request, next: Next) -> Response {
     match instance.context.access.authorize(&caller(request.headers()), Operation::Describe, Resource::Server)
     {

@@ -1,4 +1,4 @@
-//! The servers of a service: how they are, and their end.
+//! Handlers for `/clusterStatus`, `/heartbeat`, `/lag` and `/ksql/terminate`.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use axum::http::HeaderMap;
 use serde_json::{Value as Json, json};
 
 use super::access::caller;
-use super::answer::{Answer, blocking, ok};
+use super::response::{HandlerResult, blocking, ok};
 use crate::server::{Instance, RequestError};
 
 type Server = State<Arc<Instance>>;
@@ -17,25 +17,25 @@ fn read(body: &str) -> Result<Json, RequestError> {
         .map_err(|error| RequestError::BadRequest(format!("Could not parse the request: {error}")))
 }
 
-pub(super) async fn status(State(instance): Server, headers: HeaderMap) -> Answer {
+pub(super) async fn status(State(instance): Server, headers: HeaderMap) -> HandlerResult {
     let caller = caller(&headers);
     let status = blocking(move || Ok(instance.cluster.cluster_status(&caller))).await?;
     ok(&headers, &json!({ "clusterStatus": status }))
 }
 
-/// Answers another server that wants to know whether this one is there: with what it asks next, too.
-pub(super) async fn heartbeat(State(instance): Server, headers: HeaderMap, body: String) -> Answer {
+/// Responds to another server's heartbeat, and includes the store lags to save a second request.
+pub(super) async fn heartbeat(State(instance): Server, headers: HeaderMap, body: String) -> HandlerResult {
     read(&body)?;
     ok(&headers, &json!({ "isOk": true, "hostStoreLags": instance.cluster.store_lags() }))
 }
 
-/// Takes what ksqlDB's servers tell each other. Those of this program ask when somebody wants to know.
-pub(super) async fn lag(headers: HeaderMap, body: String) -> Answer {
+/// Accepts and ignores a ksqlDB lag report. Tidemill servers fetch lags on demand.
+pub(super) async fn lag(headers: HeaderMap, body: String) -> HandlerResult {
     read(&body)?;
     ok(&headers, &json!({ "isOk": true }))
 }
 
-pub(super) async fn terminate(State(instance): Server, headers: HeaderMap, body: String) -> Answer {
+pub(super) async fn terminate(State(instance): Server, headers: HeaderMap, body: String) -> HandlerResult {
     let request = read(&body)?;
     let patterns = request["deleteTopicList"].as_array().into_iter().flatten();
     let patterns: Vec<String> = patterns.filter_map(Json::as_str).map(str::to_owned).collect();

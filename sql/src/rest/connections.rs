@@ -1,5 +1,5 @@
-//! The connections of clients. One that has no data in either direction for `ksql.idle.connection.timeout.seconds` is closed, and with it
-//! end the queries that it asked for.
+//! Closes client connections that transfer no data for `ksql.idle.connection.timeout.seconds`, which also
+//! ends their queries.
 
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
@@ -12,14 +12,13 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, Sleep, sleep};
 
-/// Accepts connections.
+/// A listener whose connections have an idle timeout.
 pub(crate) struct Connections {
     listener: TcpListener,
     max_idle: Duration,
 }
 
 impl Connections {
-    /// Makes them of a listener.
     pub(crate) fn new(listener: TcpListener, max_idle: Duration) -> Self {
         Self { listener, max_idle }
     }
@@ -31,9 +30,9 @@ impl Listener for Connections {
 
     async fn accept(&mut self) -> (Connection, SocketAddr) {
         let (stream, address) = Listener::accept(&mut self.listener).await;
-        // Rows and acknowledgements are small, and somebody waits for each.
+        // Rows and acknowledgements are small and latency-sensitive.
         if let Err(error) = stream.set_nodelay(true) {
-            tracing::debug!(%error, "small packets of a connection may be late");
+            tracing::debug!(%error, "cannot set TCP_NODELAY on a connection");
         }
         let idle = Box::pin(sleep(self.max_idle));
         (Connection { stream, max_idle: self.max_idle, idle }, address)
@@ -44,16 +43,16 @@ impl Listener for Connections {
     }
 }
 
-/// See the module.
+/// A TCP stream whose reads fail after the idle timeout.
 pub(crate) struct Connection {
     stream: TcpStream,
     max_idle: Duration,
-    /// Over when no data has come or gone for so long.
+    /// Fires when no data has been read or written for `max_idle`.
     idle: Pin<Box<Sleep>>,
 }
 
 impl Connection {
-    /// Begins to wait anew if there was data.
+    /// Resets the idle timer if the read or write has completed.
     fn watched<T>(&mut self, done: Poll<T>) -> Poll<T> {
         if done.is_ready() {
             self.idle.as_mut().reset(Instant::now() + self.max_idle);
@@ -73,7 +72,7 @@ impl AsyncRead for Connection {
         if read.is_ready() {
             return read;
         }
-        // Whoever serves a connection reads from it all the time, if only to notice its end.
+        // The HTTP server always has a read pending, if only to detect a close, so the timer is polled here.
         self.idle.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
     }
 }

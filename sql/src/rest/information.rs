@@ -1,4 +1,4 @@
-//! How the server is, and what became of statements.
+//! Handlers for server information, health checks, command statuses and `/is_valid_property`.
 
 use std::sync::Arc;
 
@@ -7,19 +7,19 @@ use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Redirect};
 use serde_json::{Value as Json, json};
 
-use super::answer::{Answer, blocking, ok};
+use super::response::{HandlerResult, blocking, ok};
 use crate::server::{Instance, RequestError, check_name};
 
 type Server = State<Arc<Instance>>;
 
-/// The release of ksqlDB whose API this is: clients look at it.
+/// The ksqlDB release whose API the server implements. Clients check it.
 const KSQLDB_VERSION: &str = "0.29.0";
 
 pub(super) async fn root() -> impl IntoResponse {
     Redirect::temporary("/info")
 }
 
-pub(super) async fn info(State(instance): Server, headers: HeaderMap) -> Answer {
+pub(super) async fn info(State(instance): Server, headers: HeaderMap) -> HandlerResult {
     let info = json!({
         "version": KSQLDB_VERSION, "kafkaClusterId": instance.context.cluster_id(), "ksqlServiceId": instance.context.service_id(),
         "serverStatus": "RUNNING",
@@ -27,7 +27,7 @@ pub(super) async fn info(State(instance): Server, headers: HeaderMap) -> Answer 
     ok(&headers, &json!({ "KsqlServerInfo": info }))
 }
 
-pub(super) async fn health(State(instance): Server, headers: HeaderMap) -> Answer {
+pub(super) async fn health(State(instance): Server, headers: HeaderMap) -> HandlerResult {
     let follows = instance.commands.check_commands().is_ok();
     let reaches = blocking(move || Ok(instance.context.reaches_cluster())).await?;
     let detail = |is_healthy: bool| json!({ "isHealthy": is_healthy });
@@ -36,26 +36,26 @@ pub(super) async fn health(State(instance): Server, headers: HeaderMap) -> Answe
     ok(&headers, &json!({ "isHealthy": reaches && follows, "details": details, "serverState": "READY" }))
 }
 
-/// Names the clusters that a server belongs to.
+/// Returns the Kafka cluster id and the service id.
 fn cluster_id(instance: &Instance) -> Json {
     let clusters = json!({ "kafka-cluster": instance.context.cluster_id(), "ksql-cluster": instance.context.service_id() });
     json!({ "id": "", "scope": { "path": [], "clusters": clusters } })
 }
 
-pub(super) async fn metadata(State(instance): Server, headers: HeaderMap) -> Answer {
+pub(super) async fn metadata(State(instance): Server, headers: HeaderMap) -> HandlerResult {
     ok(&headers, &json!({ "version": KSQLDB_VERSION, "clusterId": cluster_id(&instance) }))
 }
 
-pub(super) async fn metadata_id(State(instance): Server, headers: HeaderMap) -> Answer {
+pub(super) async fn metadata_id(State(instance): Server, headers: HeaderMap) -> HandlerResult {
     ok(&headers, &cluster_id(&instance))
 }
 
-/// Answers whoever wants to know only whether somebody answers.
-pub(super) async fn alive(headers: HeaderMap) -> Answer {
+/// Handles liveness and readiness probes.
+pub(super) async fn alive(headers: HeaderMap) -> HandlerResult {
     ok(&headers, &json!({}))
 }
 
-pub(super) async fn statuses(State(instance): Server, headers: HeaderMap) -> Answer {
+pub(super) async fn statuses(State(instance): Server, headers: HeaderMap) -> HandlerResult {
     ok(&headers, &json!({ "commandStatuses": instance.commands.statuses() }))
 }
 
@@ -63,12 +63,12 @@ pub(super) async fn status(
     State(instance): Server,
     Path((kind, entity, action)): Path<(String, String, String)>,
     headers: HeaderMap,
-) -> Answer {
+) -> HandlerResult {
     let status = instance.commands.command_status(&format!("{kind}/{entity}/{action}"));
     ok(&headers, &status.ok_or_else(|| RequestError::NotFound("Command not found".to_owned()))?)
 }
 
-pub(super) async fn is_valid_property(Path(name): Path<String>, headers: HeaderMap) -> Answer {
+pub(super) async fn is_valid_property(Path(name): Path<String>, headers: HeaderMap) -> HandlerResult {
     check_name(&name)?;
     ok(&headers, &json!(true))
 }

@@ -1,4 +1,4 @@
-//! `/inserts-stream`: records are written as they arrive, and each is acknowledged while others may follow.
+//! `/inserts-stream`: produces rows as they arrive, and acknowledges each while the request is still open.
 //!
 //! ```text
 //! -> {"target":"ORDERS"}
@@ -6,8 +6,9 @@
 //! <- {"seq":0,"status":"ok"}
 //! ```
 //!
-//! Who asks for JSON gets the acknowledgements as an array. Whoever sends more than the buffers of a connection hold has to read them
-//! meanwhile, which a client of HTTP/1.1 may not do.
+//! A client that accepts `application/json` gets the acknowledgements as an array. A client that sends more
+//! than the socket buffers hold must read acknowledgements concurrently, which HTTP/1.1 clients may not
+//! support.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -21,15 +22,15 @@ use serde_json::{Value as Json, json};
 
 use super::MAX_BODY_BYTES;
 use super::access::caller;
-use super::answer::{Answer, JSON, accepted, blocking, codes};
+use super::response::{HandlerResult, JSON, accepted, blocking, codes};
 use crate::server::{Caller, Instance, RequestError};
 
-pub(super) async fn insert(State(instance): State<Arc<Instance>>, headers: HeaderMap, body: Body) -> Answer {
+pub(super) async fn insert(State(instance): State<Arc<Instance>>, headers: HeaderMap, body: Body) -> HandlerResult {
     let mut lines = Lines { data: body.into_data_stream(), rest: Vec::new(), has_ended: false };
     let mut first = lines.next().await?.into_iter();
     let head: Json = first.next().and_then(|line| serde_json::from_str(&line).ok()).unwrap_or_default();
     let missing =
-        || RequestError::BadRequest("No target in the first line: {\"target\":\"STREAM\"}".to_owned());
+        || RequestError::BadRequest("the first line must name the target: {\"target\":\"STREAM\"}".to_owned());
     let target = head["target"].as_str().ok_or_else(missing)?;
     let target = match target.strip_prefix('`').and_then(|name| name.strip_suffix('`')) {
         Some(quoted) => quoted.to_owned(),
@@ -49,19 +50,19 @@ pub(super) async fn insert(State(instance): State<Arc<Instance>>, headers: Heade
     Ok(([(header::CONTENT_TYPE, media_type)], Body::from_stream(acknowledged)).into_response())
 }
 
-/// The lines of a request, as they arrive.
+/// Splits a streamed request body into lines.
 struct Lines {
     data: BodyDataStream,
-    /// The beginning of a line whose end has not come.
+    /// The incomplete last line.
     rest: Vec<u8>,
     has_ended: bool,
 }
 
 impl Lines {
-    /// Returns the lines that came together; none once the request has ended.
+    /// Returns the next complete lines, or an empty list at the end of the request.
     async fn next(&mut self) -> Result<Vec<String>, RequestError> {
         while !self.has_ended {
-            // Whoever is gone has said all.
+            // A disconnect counts as the end of the body.
             let data = self.data.next().await.and_then(Result::ok);
             self.has_ended = data.is_none();
             let data = data.as_deref().unwrap_or(b"\n");
@@ -70,7 +71,7 @@ impl Lines {
             self.rest.extend_from_slice(data);
             if self.rest.len() - end > MAX_BODY_BYTES {
                 self.has_ended = true;
-                return Err(RequestError::BadRequest(format!("A line has more than {MAX_BODY_BYTES} bytes")));
+                return Err(RequestError::BadRequest(format!("a line exceeds the limit of {MAX_BODY_BYTES} bytes")));
             }
             if end == 0 {
                 continue;
@@ -88,21 +89,21 @@ impl Lines {
     }
 }
 
-/// A request that is being answered.
+/// An `/inserts-stream` request in progress.
 struct Inserts {
     instance: Arc<Instance>,
     caller: Caller,
     target: String,
     lines: Lines,
-    /// Those that came together with the first line.
+    /// The rows that arrived together with the first line.
     waiting: Vec<String>,
-    /// The number of the next record.
+    /// The sequence number of the next row.
     sequence: u64,
     is_array: bool,
 }
 
 impl Inserts {
-    /// Writes the next records; returns what is to be said of them, and whether it is the last.
+    /// Produces the next rows. Returns their acknowledgements, and whether the response is complete.
     async fn next(&mut self) -> (String, bool) {
         let records = match std::mem::take(&mut self.waiting) {
             waiting if waiting.is_empty() => self.lines.next().await,

@@ -1,17 +1,19 @@
 //! The REST API of ksqlDB, over HTTP/1.1 and HTTP/2.
 //!
-//! `statements` takes statements, `rows` answers queries, as `web_socket` does, `inserts` takes records, `information` says how the
-//! server is, `cluster` how the others are; `answer` is how all of them answer, `row_text` and `value_json` how rows and values are
-//! written, `parts` how they go out. `connections` closes those that nobody uses. Every request passes `access` first.
+//! * Handlers: `statements` (`/ksql`), `rows` and `web_socket` (queries), `inserts`, `information` (this
+//!   server) and `cluster` (all servers).
+//! * Responses: `response` builds bodies and errors, `row_text` and `value_json` encode rows and values,
+//!   `notices` adds warnings, and `chunks` streams bodies.
+//! * `access` authorizes every request first, and `connections` closes idle connections.
 
 mod access;
-mod answer;
+mod chunks;
 mod cluster;
 mod connections;
 mod information;
 mod inserts;
 mod notices;
-mod parts;
+mod response;
 mod row_text;
 mod rows;
 mod statements;
@@ -28,10 +30,10 @@ use axum::routing::{any, get, post};
 use crate::server::Instance;
 pub(crate) use connections::Connections;
 
-/// A request, or one line of `/inserts-stream`, has no more.
+/// The maximum size of a request body, or of one line of `/inserts-stream`.
 const MAX_BODY_BYTES: usize = 10 << 20;
 
-/// Returns what answers requests. A server whose statements are in a file only says how it is.
+/// Builds the router. A headless server has only the information and cluster status routes.
 pub(crate) fn router(instance: Arc<Instance>) -> Router {
     let mut router = Router::new()
         .route("/", get(information::root))
@@ -58,7 +60,7 @@ pub(crate) fn router(instance: Arc<Instance>) -> Router {
             .route("/ws/query", any(web_socket::query));
     }
     router
-        .fallback(answer::not_found)
+        .fallback(response::not_found)
         .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .layer(from_fn_with_state(Arc::clone(&instance), access::check))
         .with_state(instance)

@@ -1,4 +1,4 @@
-//! Tells the client of a query about skipped and late records.
+//! Reports skipped and late records to the client of a query.
 //!
 //! A client that sends `Tidemill-Warnings: inline` gets `{"warning": ".."}` objects between the rows. ksqlDB's clients would reject
 //! them, so others get the warnings beside the `finalMessage` of `/query`.
@@ -11,10 +11,10 @@ use axum::http::HeaderMap;
 use crate::engine::Tally;
 use crate::server::Request;
 
-/// The least time between the inline warnings of a running query.
+/// The minimum interval between the inline warnings of a running query.
 pub(super) const INTERVAL: Duration = Duration::from_secs(2);
 
-/// The warnings of one answer.
+/// The warnings of one query response.
 pub(super) struct Notices {
     own: Arc<Tally>,
     inherited: Arc<Tally>,

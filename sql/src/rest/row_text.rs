@@ -1,4 +1,4 @@
-//! How the rows of an answer are written.
+//! Encodes the header, rows and final message of a query response in one of ksqlDB's four formats.
 //!
 //! ```text
 //! Objects    [{"header":{"queryId":"..","schema":"`K` STRING"}},            Arrays    [{"queryId":"..","columnNames":["K"],..},
@@ -9,7 +9,8 @@
 //!            and "protobufBytes" in place of "columns"                                ["a"]
 //! ```
 //!
-//! The header of a table's changes has `keyColumns`, too: the places of the columns by which a row replaces another.
+//! The header of a push query over a table also has `keyColumns`: the indexes of the columns that identify a
+//! row.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -20,9 +21,9 @@ use crate::analyzer::SelectedColumn;
 use crate::engine::AnswerRow;
 use crate::formats::{self, FormatError, RowFormat};
 use crate::schema::{Column, SqlType, quoted};
-use crate::server::{Answer, AnswerEnd, RequestError, kind_json};
+use crate::server::{RowStream, ResponseEnd, RequestError, kind_json};
 
-/// See the module.
+/// A response format; the module documentation shows each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
     Objects,
@@ -31,18 +32,18 @@ pub(super) enum Form {
     Lines,
 }
 
-/// Writes the rows of one answer.
+/// Encodes the rows of one response.
 pub(super) struct RowText {
     form: Form,
     head: Json,
-    end: AnswerEnd,
+    end: ResponseEnd,
     kinds: Vec<SqlType>,
-    /// Writes messages of Protobuf.
+    /// The row encoder of the Protobuf format.
     messages: Option<Box<dyn RowFormat>>,
 }
 
-/// Describes the columns of an answer, each by itself.
-pub(super) fn fields(answer: &Answer) -> Json {
+/// Returns the schema as a JSON array of fields.
+pub(super) fn fields(answer: &RowStream) -> Json {
     let field = |column: &SelectedColumn| {
         let mut field = json!({ "name": column.name, "schema": kind_json(&column.kind) });
         if answer.shows_keys && column.key.is_some() {
@@ -53,8 +54,8 @@ pub(super) fn fields(answer: &Answer) -> Json {
     answer.columns.iter().map(field).collect()
 }
 
-/// Returns the schema of an answer in one text.
-fn schema(answer: &Answer) -> String {
+/// Returns the schema as a SQL column list.
+fn schema(answer: &RowStream) -> String {
     let is_key = |column: &SelectedColumn| answer.shows_keys && column.key.is_some();
     let column = |column: &SelectedColumn| {
         let key = if is_key(column) { " KEY" } else { "" };
@@ -64,17 +65,17 @@ fn schema(answer: &Answer) -> String {
 }
 
 impl RowText {
-    /// Makes what writes the rows of an answer.
+    /// Creates the encoder for a query's response.
     ///
     /// # Errors
-    /// [`RequestError::BadRequest`] if Protobuf lacks the type of a column.
-    pub(super) fn new(answer: &Answer, form: Form) -> Result<Self, RequestError> {
+    /// [`RequestError::BadRequest`] if Protobuf cannot represent the type of a column.
+    pub(super) fn new(answer: &RowStream, form: Form) -> Result<Self, RequestError> {
         let columns = &answer.columns;
         let (mut head, mut messages) = (json!({ "queryId": answer.id }), None);
         if matches!(form, Form::Objects | Form::Messages) {
             head["schema"] = schema(answer).into();
             if answer.is_table && !answer.shows_keys {
-                // Clients of ksqlDB ignore it; ours redraws rows in place.
+                // ksqlDB's clients ignore it; the Tidemill shell uses it to redraw rows in place.
                 let keys = columns.iter().enumerate().filter(|(_, column)| column.key.is_some());
                 head["keyColumns"] = keys.map(|(index, _)| index).collect::<Vec<_>>().into();
             }
@@ -96,7 +97,7 @@ impl RowText {
         Ok(Self { form, head, end: answer.end, kinds, messages })
     }
 
-    /// Returns what stands before all rows.
+    /// Returns the text that precedes the rows.
     pub(super) fn head(&self) -> String {
         match self.form {
             Form::Objects | Form::Messages => format!("[{}", json!({ "header": self.head })),
@@ -105,7 +106,7 @@ impl RowText {
         }
     }
 
-    /// Appends a row that is not the first part of the answer.
+    /// Appends a row with the separator that precedes or follows it.
     pub(super) fn row(&self, row: &AnswerRow, text: &mut String) {
         if self.form != Form::Lines {
             text.push_str(",\n");
@@ -113,14 +114,14 @@ impl RowText {
         if matches!(self.form, Form::Objects | Form::Messages) {
             return self.object(row, text);
         }
-        // Only messages have types that they cannot write.
+        // Only Protobuf encoding can fail.
         let _ = self.values(row, text);
         if self.form == Form::Lines {
             text.push('\n');
         }
     }
 
-    /// Appends a row as an object, which says what it is.
+    /// Appends a `row` or `errorMessage` object.
     pub(super) fn object(&self, row: &AnswerRow, text: &mut String) {
         if let AnswerRow::Failed(error) = row {
             return text.push_str(&format!("{{\"errorMessage\":{error}}}"));
@@ -165,11 +166,11 @@ impl RowText {
         text.push_str(&if self.form == Form::Lines { format!("{object}\n") } else { format!(",\n{object}") });
     }
 
-    /// Returns what stands behind all rows.
+    /// Returns the text that follows the rows.
     pub(super) fn end(&self, message: &str, warnings: &[String]) -> String {
         match self.form {
             Form::Lines => String::new(),
-            Form::Objects | Form::Messages if self.end == AnswerEnd::Spoken || !warnings.is_empty() => {
+            Form::Objects | Form::Messages if self.end == ResponseEnd::FinalMessage || !warnings.is_empty() => {
                 let mut end = json!({ "finalMessage": message });
                 if !warnings.is_empty() {
                     end["warnings"] = warnings.into();
@@ -186,9 +187,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_query_that_fails_behind_other_rows_ends_with_an_error_and_no_row() {
+    fn a_failure_after_rows_is_encoded_as_an_error() {
         let written = |form| {
-            let (head, end, kinds) = (Json::Null, AnswerEnd::Silent, Vec::new());
+            let (head, end, kinds) = (Json::Null, ResponseEnd::LastRow, Vec::new());
             let mut text = String::new();
             let rows = RowText { form, head, end, kinds, messages: None };
             rows.row(&AnswerRow::Failed("{\"message\":\"m\"}".to_owned()), &mut text);

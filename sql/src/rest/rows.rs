@@ -1,4 +1,4 @@
-//! Answers queries row by row.
+//! Handlers for `/query`, `/query-stream` and `/close-query`, which stream rows as they are produced.
 
 use std::sync::Arc;
 
@@ -12,21 +12,21 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
 use super::access::caller;
-use super::answer::{Answer, JSON, KSQL_JSON, accepted, blocking, media_type, ok, with_warnings};
+use super::response::{HandlerResult, JSON, KSQL_JSON, accepted, blocking, media_type, ok, with_warnings};
 use super::notices::{INTERVAL, Notices};
-use super::parts::body;
+use super::chunks::body;
 use super::row_text::{Form, RowText};
 use crate::engine::AnswerRow;
-use crate::server::{self, AnswerEnd, Answered, Instance, Request, RequestError};
+use crate::server::{self, ResponseEnd, QueryOutput, Instance, Request, RequestError};
 
 type Server = State<Arc<Instance>>;
 
 const DELIMITED: &str = "application/vnd.ksqlapi.delimited.v1";
 const MESSAGES: &str = "application/vnd.ksql.v1+protobuf";
-/// How many rows go out together, if they are there.
-pub(super) const ROWS_TOGETHER: usize = 100;
+/// The maximum number of rows in a chunk.
+pub(super) const ROWS_PER_CHUNK: usize = 100;
 
-pub(super) async fn query(State(instance): Server, headers: HeaderMap, body: String) -> Answer {
+pub(super) async fn query(State(instance): Server, headers: HeaderMap, body: String) -> HandlerResult {
     let accepted = accepted(&headers);
     let form = if accepted.contains(MESSAGES) {
         Form::Messages
@@ -38,7 +38,7 @@ pub(super) async fn query(State(instance): Server, headers: HeaderMap, body: Str
     answer(instance, &headers, &body, form).await
 }
 
-pub(super) async fn query_stream(State(instance): Server, headers: HeaderMap, body: String) -> Answer {
+pub(super) async fn query_stream(State(instance): Server, headers: HeaderMap, body: String) -> HandlerResult {
     let accepted = accepted(&headers);
     let form = if accepted.contains(MESSAGES) {
         Form::Messages
@@ -52,12 +52,12 @@ pub(super) async fn query_stream(State(instance): Server, headers: HeaderMap, bo
     answer(instance, &headers, &body, form).await
 }
 
-async fn answer(instance: Arc<Instance>, headers: &HeaderMap, body: &str, form: Form) -> Answer {
-    // Dropped with this future when the client goes.
-    let asking = Arc::new(());
+async fn answer(instance: Arc<Instance>, headers: &HeaderMap, body: &str, form: Form) -> HandlerResult {
+    // Dropped with this future when the client disconnects.
+    let client_token = Arc::new(());
     let mut request = Request {
-        in_messages: form == Form::Messages,
-        asking: Some(Arc::downgrade(&asking)),
+        is_protobuf: form == Form::Messages,
+        client_token: Some(Arc::downgrade(&client_token)),
         ..Request::read(body, caller(headers))?
     };
     let media_type = match form {
@@ -72,15 +72,15 @@ async fn answer(instance: Arc<Instance>, headers: &HeaderMap, body: &str, form: 
         None => blocking(move || instance.queries.query(&request)).await?,
     };
     let response = match answered {
-        Answered::Rows(answer) => {
+        QueryOutput::Rows(answer) => {
             ([(header::CONTENT_TYPE, media_type)], text(*answer, form, notices)?).into_response()
         }
-        Answered::Lines(printed) => lines(printed).into_response(),
+        QueryOutput::Lines(printed) => lines(printed).into_response(),
     };
     Ok(with_warnings(response, &warnings))
 }
 
-pub(super) async fn close(State(instance): Server, headers: HeaderMap, body: String) -> Answer {
+pub(super) async fn close(State(instance): Server, headers: HeaderMap, body: String) -> HandlerResult {
     let json: Json = serde_json::from_str(&body).unwrap_or_default();
     let id = json["queryId"].as_str().unwrap_or_default();
     if !instance.open_queries.close_query(&caller(&headers), id)? {
@@ -89,25 +89,25 @@ pub(super) async fn close(State(instance): Server, headers: HeaderMap, body: Str
     ok(&headers, &json!({}))
 }
 
-/// Makes the body of lines that come.
+/// Builds the response body of `PRINT`.
 fn lines(printed: mpsc::Receiver<String>) -> Body {
     body(stream::unfold(printed, |mut printed| async move { Some((printed.recv().await?, printed)) }))
 }
 
-/// The rows of an answer, up to its limit.
+/// The rows of a query, up to its `LIMIT`.
 pub(super) struct Rows {
-    answer: server::Answer,
-    /// How many there may be yet.
+    answer: server::RowStream,
+    /// The number of rows that may still be returned.
     left: usize,
 }
 
 impl Rows {
-    pub(super) fn of(answer: server::Answer) -> Self {
+    pub(super) fn of(answer: server::RowStream) -> Self {
         let left = answer.limit.map_or(usize::MAX, |limit| limit as usize);
         Self { answer, left }
     }
 
-    /// Returns the next rows, at most so many; none once there are no more.
+    /// Returns up to `most` rows, or an empty list at the end.
     pub(super) async fn next(&mut self, most: usize) -> Vec<AnswerRow> {
         let mut rows = Vec::new();
         if self.left > 0 {
@@ -115,9 +115,9 @@ impl Rows {
             tokio::select! {
                 _ = self.answer.rows.recv_many(&mut rows, self.left.min(most)) => {}
                 () = closed.notified() => {
-                    // Without a word, what is there so far would look like all rows.
-                    if self.answer.end == AnswerEnd::Silent {
-                        rows.push(AnswerRow::failed("the query was ended before its last row"));
+                    // Without an error, a truncated result would look complete.
+                    if self.answer.end == ResponseEnd::LastRow {
+                        rows.push(AnswerRow::failed("the query was closed before its last row"));
                     }
                 }
             }
@@ -128,7 +128,7 @@ impl Rows {
         }
         let failure = rows.iter().position(|row| matches!(row, AnswerRow::Failed(_)));
         self.left = match failure {
-            // What comes behind it, of other servers, is no answer any more.
+            // Rows of other servers that follow a failure are discarded.
             Some(failure) => {
                 rows.truncate(failure + 1);
                 0
@@ -139,12 +139,12 @@ impl Rows {
     }
 }
 
-/// Makes the body of an answer, which is written while its rows come.
-fn text(answer: server::Answer, form: Form, notices: Notices) -> Result<Body, RequestError> {
+/// Builds a response body that streams the rows of a query.
+fn text(answer: server::RowStream, form: Form, notices: Notices) -> Result<Body, RequestError> {
     let text = RowText::new(&answer, form)?;
     let head = stream::iter([text.head()]);
-    // A line is a part: see `parts`.
-    let most = if form == Form::Lines { 1 } else { ROWS_TOGETHER };
+    // The delimited format needs one chunk per line; see `chunks`.
+    let most = if form == Form::Lines { 1 } else { ROWS_PER_CHUNK };
     let rest = stream::unfold(
         Some((Rows::of(answer), text, notices, Instant::now() + INTERVAL)),
         move |left| async move {

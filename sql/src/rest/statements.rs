@@ -1,4 +1,4 @@
-//! `/ksql`: statements, each with an answer.
+//! The handler for `/ksql`, which executes statements and returns their response entities.
 
 use std::sync::Arc;
 
@@ -7,14 +7,14 @@ use axum::http::HeaderMap;
 use serde_json::{Value as Json, json};
 
 use super::access::caller;
-use super::answer::{Answer, blocking, ok, with_warnings};
+use super::response::{HandlerResult, blocking, ok, with_warnings};
 use crate::server::{Instance, Request};
 
 pub(super) async fn execute(
     State(instance): State<Arc<Instance>>,
     headers: HeaderMap,
     body: String,
-) -> Answer {
+) -> HandlerResult {
     let request = Request::read(&body, caller(&headers))?;
     let mut executed = blocking(move || instance.statements.execute(&request)).await?;
     if let Some(Json::Array(listed)) =

@@ -1,4 +1,4 @@
-//! Values as answers have them: times are texts, decimals keep all their digits.
+//! Encodes SQL values as JSON for query responses. Times are strings, and decimals keep all their digits.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -8,7 +8,6 @@ use crate::schema::SqlType;
 use crate::value::{Value, simple_text, time_text};
 
 fn text(text: &str, output: &mut String) {
-    // A text has a form in JSON.
     output.push_str(&serde_json::Value::from(text).to_string());
 }
 
@@ -28,7 +27,7 @@ fn list<T>(
     output.push(close);
 }
 
-/// Appends a value of a type.
+/// Appends the JSON of a value of type `kind`.
 pub(super) fn write(value: &Value, kind: &SqlType, output: &mut String) {
     match (value, kind) {
         (Value::Null, _) => output.push_str("null"),

@@ -1,4 +1,4 @@
-//! `/ws/query`: rows as they come, each in a frame of text.
+//! `/ws/query`: streams query rows over a WebSocket, one text frame per row.
 //!
 //! ```text
 //! -> GET /ws/query?request={"ksql":"SELECT V FROM S EMIT CHANGES;","streamsProperties":{}}
@@ -7,7 +7,8 @@
 //! <- {"error":"done"}
 //! ```
 //!
-//! The last frame says why the socket is closed, even if nothing is wrong. `PRINT` has no schema, and its lines are texts.
+//! The last frame gives the reason for closing, even on success. `PRINT` has no schema frame, and its lines
+//! are JSON strings.
 
 use std::sync::Arc;
 
@@ -19,16 +20,16 @@ use serde_json::{Value as Json, json};
 use tokio::sync::mpsc;
 
 use super::access::caller;
-use super::answer::blocking;
+use super::response::blocking;
 use super::row_text::{Form, RowText, fields};
-use super::rows::{ROWS_TOGETHER, Rows};
+use super::rows::{ROWS_PER_CHUNK, Rows};
 use crate::engine::AnswerRow;
-use crate::server::{Answered, Caller, Instance, Request, RequestError};
+use crate::server::{QueryOutput, Caller, Instance, Request, RequestError};
 
-/// Why a socket is closed (RFC 6455, 7.4.1): all was said, or the request cannot be answered.
+/// Close codes (RFC 6455, 7.4.1) for a completed and a rejected query.
 const DONE: u16 = 1000;
 const REFUSED: u16 = 1003;
-/// A frame that closes a socket has no place for more.
+/// The maximum length of the reason in a close frame.
 const MAX_REASON_BYTES: usize = 123;
 
 pub(super) async fn query(
@@ -51,36 +52,36 @@ pub(super) async fn query(
     })
 }
 
-/// What is sent.
+/// The source of a socket's frames.
 enum Frames {
     Rows(Box<Rows>, RowText, Option<Json>),
-    /// Of `PRINT`.
+    /// The lines of `PRINT`.
     Lines(mpsc::Receiver<String>),
 }
 
-/// Begins to answer what stands in an address.
+/// Starts the query in the `request` parameter of a URL's query string.
 async fn frames(instance: Arc<Instance>, caller: Caller, query: &str) -> Result<Frames, RequestError> {
     let request = form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "request");
     let missing = || RequestError::BadRequest("Error parsing request: missing request parameter".to_owned());
     let request = Request::read(&request.ok_or_else(missing)?.1, caller)?;
     Ok(match blocking(move || instance.queries.query(&request)).await? {
-        Answered::Rows(answer) => {
+        QueryOutput::Rows(answer) => {
             let (schema, text) = (fields(&answer), RowText::new(&answer, Form::Objects)?);
             Frames::Rows(Box::new(Rows::of(*answer)), text, Some(schema))
         }
-        Answered::Lines(lines) => Frames::Lines(lines),
+        QueryOutput::Lines(lines) => Frames::Lines(lines),
     })
 }
 
 impl Frames {
-    /// Returns the next frames; none once there are no more.
+    /// Returns the next frames, or an empty list at the end.
     async fn next(&mut self) -> Vec<String> {
         match self {
             Self::Rows(rows, text, schema) => {
                 if let Some(schema) = schema.take() {
                     return vec![schema.to_string()];
                 }
-                let found = rows.next(ROWS_TOGETHER).await;
+                let found = rows.next(ROWS_PER_CHUNK).await;
                 let object = |row: &AnswerRow| {
                     let mut object = String::new();
                     text.object(row, &mut object);
@@ -96,7 +97,7 @@ impl Frames {
     }
 }
 
-/// Sends all frames; says whether whoever asked is still there.
+/// Sends all frames, and returns whether the client is still connected.
 async fn send(mut frames: Frames, socket: &mut WebSocket) -> bool {
     loop {
         let next = tokio::select! {
@@ -124,7 +125,7 @@ async fn close(mut socket: WebSocket, code: u16, reason: &str) {
     let last = Message::text(json!({ "error": reason }).to_string());
     for message in [last, closing] {
         if socket.send(message).await.is_err() {
-            // Whoever asked is gone.
+            // The client has disconnected.
             return;
         }
     }

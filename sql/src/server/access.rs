@@ -1,19 +1,19 @@
-//! Who may do what. Nothing comes of a request before whoever embeds the server was asked here:
+//! Authorization. The embedding application's authorizer is called before a request has any effect:
 //!
 //! ```text
 //! every request                                describe the server
 //! CREATE, ALTER, DROP, TERMINATE, PAUSE, ..    alter the server
-//! /close-query, if somebody else has asked     alter the server
-//! SELECT, also behind AS and INSERT INTO       read each topic
+//! /close-query for another caller's query      alter the server
+//! SELECT, also after AS and INSERT INTO        read each topic
 //! PRINT                                        read the topic
 //! INSERT, CREATE .. AS                         write the topic
-//! /inserts-stream                              write the topic, for each record
+//! /inserts-stream                              write the topic, checked for each record
 //! DROP .. DELETE TOPIC                         alter the topic
-//! statements about one connector               describe or alter it
+//! statements about one connector               describe or alter the connector
 //! ```
 //!
-//! What the server needs of others of its service it asks for in the name of the same caller, and they ask again. Queries that were
-//! started run as the server itself.
+//! A request that is forwarded to another server of the service carries the caller's credentials and is
+//! authorized again there. Persistent queries run as the server itself.
 
 use tidemill_access::{Access, Authorizer, Operation, Resource};
 
@@ -21,13 +21,13 @@ use super::request::RequestError;
 use crate::ast::Query;
 use crate::engine::Session;
 
-/// Whom a request comes from.
+/// The sender of a request.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) enum Caller {
-    /// The server itself, which executes the statements of its file.
+    /// The server itself, for example when it executes a queries file.
     #[default]
     Server,
-    /// A client, with the `Authorization` header that it may have sent.
+    /// A client, with its `Authorization` header if it sent one.
     Client(Option<String>),
 }
 
@@ -46,10 +46,10 @@ impl AccessControl {
         Self { authorizer }
     }
 
-    /// Asks whether a caller may do something.
+    /// Checks that the caller may perform an operation on a resource.
     ///
     /// # Errors
-    /// [`RequestError::Forbidden`] or [`RequestError::ForbiddenTopic`] if not.
+    /// [`RequestError::Forbidden`] or [`RequestError::ForbiddenTopic`] if the authorizer denies it.
     pub(crate) fn authorize(
         &self,
         caller: &Caller,
@@ -64,7 +64,7 @@ impl AccessControl {
         })
     }
 
-    /// Asks for the topics of streams and tables; for what there is not, nobody is asked.
+    /// Checks an operation on the topics of the named streams and tables. Unknown names are skipped.
     ///
     /// # Errors
     /// As [`authorize`](Self::authorize).

@@ -9,12 +9,12 @@ use tidemill_config::{Warning, resolve_references};
 use tidemill_http::{RequestGuard, listen_address};
 
 use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query};
-use crate::batch::HistoryLimits;
+use crate::batch::BatchLimits;
 
 /// The configuration of a server. `docs/configuration.md` describes the keys.
 #[derive(Debug, Clone)]
 pub struct SqlServerConfig {
-    /// `listeners`: the `host:port` of the REST API; port 0 takes a free one. Default 127.0.0.1:8088.
+    /// `listeners`: the `host:port` of the REST API; port 0 selects a free port. Default `127.0.0.1:8088`.
     pub listen: String,
     /// `ksql.service.id`: servers with the same id share their statements. Default `default_`.
     pub service_id: String,
@@ -30,8 +30,8 @@ pub struct SqlServerConfig {
     pub(crate) queries_file: Option<PathBuf>,
     pub(crate) max_push_queries: usize,
     pub(crate) max_idle: Duration,
-    pub(crate) answers_full_sql: bool,
-    pub(crate) history: HistoryLimits,
+    pub(crate) batch_enabled: bool,
+    pub(crate) batch_limits: BatchLimits,
     pub(crate) query_threads: usize,
     pub(crate) state_memory_bytes: usize,
     /// The keys that were set and take effect, under their full names.
@@ -40,7 +40,8 @@ pub struct SqlServerConfig {
 }
 
 impl SqlServerConfig {
-    /// Creates the default configuration of a server on the cluster at `bootstrap`, a list of `host:port`.
+    /// Creates the default configuration for the Kafka cluster at `bootstrap`, a comma-separated list of
+    /// `host:port`.
     ///
     /// # Errors
     /// [`ConfigError`] if `bootstrap` is malformed.
@@ -48,7 +49,7 @@ impl SqlServerConfig {
         Self::from_properties(&Properties::from([("bootstrap.servers".to_owned(), bootstrap.to_owned())]))
     }
 
-    /// Reads ksqlDB's keys.
+    /// Parses a configuration with the keys of `ksql-server.properties`.
     ///
     /// # Errors
     /// [`ConfigError`] names the first key that is malformed or unsupported.
@@ -83,8 +84,8 @@ impl SqlServerConfig {
             max_idle: Duration::from_secs(
                 if max_idle_seconds == 0 { u32::MAX } else { max_idle_seconds }.into(),
             ),
-            answers_full_sql: settings.boolean("tidemill.batch.enabled"),
-            history: HistoryLimits {
+            batch_enabled: settings.boolean("tidemill.batch.enabled"),
+            batch_limits: BatchLimits {
                 memory_bytes: settings.integer("tidemill.batch.memory.bytes"),
                 timeout: settings.millis("tidemill.batch.timeout.ms"),
             },
@@ -117,13 +118,13 @@ impl SqlServerConfig {
         all
     }
 
-    /// Says whether the server's configuration sets the key with this full name.
+    /// Returns whether the server's configuration sets the key with this full name.
     pub(crate) fn is_set(&self, key: &str) -> bool {
         self.properties.contains_key(key)
     }
 
-    /// Says whether a query with these properties fails at a row that its topic rejects.
-    pub(crate) fn fails_at_refusals(&self, query: &Properties) -> bool {
+    /// Returns `ksql.fail.on.production.error` for a query with these properties.
+    pub(crate) fn fails_on_production_error(&self, query: &Properties) -> bool {
         let value =
             query.get(FAIL_ON_PRODUCTION_ERROR).or_else(|| self.properties.get(FAIL_ON_PRODUCTION_ERROR));
         value.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"))
@@ -142,7 +143,8 @@ impl SqlServerConfig {
         [&keys::defaults(), &own, query].into_iter().flat_map(keys::of_streams).collect()
     }
 
-    /// Returns the connection keys alone. The command topic's clients take no tuning that could weaken it.
+    /// Returns only the connection keys. The command topic's clients ignore tuning that could weaken its
+    /// durability.
     pub(crate) fn connection(&self, client_prefix: &str) -> Properties {
         CONNECTION.select(&keys::of_streams(&self.properties), &["", client_prefix])
     }
@@ -189,7 +191,7 @@ fn is_stored_with_statements(key: &str) -> bool {
 fn with_full_names(given: Properties, warnings: &mut Vec<Warning>) -> Properties {
     let (mut renamed, others): (Properties, Properties) =
         given.into_iter().partition(|(name, _)| full_name(name) == *name);
-    // A name with the `ksql.streams.` prefix goes before one without it.
+    // A name with the `ksql.streams.` prefix takes precedence over one without it.
     let (prefixed, bare): (Vec<_>, Vec<_>) =
         others.into_iter().partition(|(name, _)| name.starts_with("ksql."));
     for (name, value) in prefixed.into_iter().chain(bare) {
@@ -267,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_timeout_connections_stay() {
+    fn an_idle_timeout_of_zero_keeps_connections_open() {
         let config = read(&[("ksql.idle.connection.timeout.seconds", "0")]).unwrap();
         assert!(config.max_idle > Duration::from_secs(1 << 31));
     }

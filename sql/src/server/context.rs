@@ -11,8 +11,8 @@ use std::time::Duration;
 use tidemill_access::Authorizer;
 use tidemill_client::{Admin, AdminConfig, BlockingAdmin, BlockingProducer, Producer};
 
-/// How long it is tried to ask the cluster for what an answer can do without.
-const LITTLE_PATIENCE: Duration = Duration::from_secs(3);
+/// The timeout of admin requests for details that a response can omit.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The resources that every component of a server shares.
 pub(crate) struct ServerContext {
@@ -20,7 +20,7 @@ pub(crate) struct ServerContext {
     pub(crate) access: AccessControl,
     pub(crate) admin: BlockingAdmin,
     /// Has a short timeout, for details that a response can omit.
-    pub(crate) hasty_admin: BlockingAdmin,
+    pub(crate) short_timeout_admin: BlockingAdmin,
     pub(crate) producer: BlockingProducer,
     /// Receives the failures of single records.
     pub(crate) problems: ProcessingLog,
@@ -41,8 +41,8 @@ impl ServerContext {
     ) -> Result<Self, CommandLogError> {
         let failed = |error: &dyn std::fmt::Display| CommandLogError::client(&error.to_string());
         let admin = config.admin().and_then(Admin::connect).map_err(|error| failed(&error))?.blocking();
-        let hasty = config.admin().map(|admin| AdminConfig { api_timeout: LITTLE_PATIENCE, ..admin });
-        let hasty_admin = hasty.and_then(Admin::connect).map_err(|error| failed(&error))?.blocking();
+        let short_timeout = config.admin().map(|admin| AdminConfig { api_timeout: SHORT_TIMEOUT, ..admin });
+        let short_timeout_admin = short_timeout.and_then(Admin::connect).map_err(|error| failed(&error))?.blocking();
         let producer =
             config.producer().and_then(Producer::connect).map_err(|error| failed(&error))?.blocking();
         Ok(Self {
@@ -54,12 +54,12 @@ impl ServerContext {
             is_stopping: AtomicBool::new(false),
             config,
             admin,
-            hasty_admin,
+            short_timeout_admin,
             producer,
         })
     }
 
-    /// Returns the id of the cluster.
+    /// Returns the Kafka cluster id.
     pub(crate) fn cluster_id(&self) -> &str {
         &self.cluster_id
     }
@@ -69,17 +69,17 @@ impl ServerContext {
         &self.config.service_id
     }
 
-    /// Returns where other servers reach it.
-    pub(crate) fn listens_at(&self) -> &str {
+    /// Returns the address at which other servers reach this one.
+    pub(crate) fn advertised_address(&self) -> &str {
         &self.address
     }
 
-    /// Says whether the cluster answers.
+    /// Returns whether the Kafka cluster responds.
     pub(crate) fn reaches_cluster(&self) -> bool {
         self.admin.describe_cluster().is_ok()
     }
 
-    /// Says whether its statements are in a file.
+    /// Returns whether the server runs a queries file (`ksql.queries.file`).
     pub(crate) fn is_headless(&self) -> bool {
         self.config.queries_file.is_some()
     }

@@ -29,7 +29,7 @@ use super::transient::batch::BatchQueries;
 use super::transient::executor::QueryExecutor;
 use super::transient::open_queries::OpenQueries;
 use super::transient::push::PushQueries;
-use crate::batch::History;
+use crate::batch::BatchEngine;
 use crate::engine::Session;
 
 /// The components of a server that the REST API and the background threads call.
@@ -72,7 +72,7 @@ impl Instance {
         let inserts = Arc::new(Inserts { context: Arc::clone(&context), commands: Arc::clone(&commands) });
         let inference = Arc::new(ColumnInference { context: Arc::clone(&context) });
         let (describer, connectors) = describer(&context, &persistent, &open_queries, &rebuilds);
-        let engine = Arc::new(History::new(context.config.history, batch_threads));
+        let engine = Arc::new(BatchEngine::new(context.config.batch_limits, batch_threads));
         let pull = Arc::new(PullQueries {
             context: Arc::clone(&context),
             commands: Arc::clone(&commands),

@@ -9,7 +9,7 @@ use tidemill_streams::StreamsConfig;
 /// The prefix of the keys of Streams and its clients. It is optional, as in ksqlDB.
 pub(super) const STREAMS: &str = "ksql.streams.";
 pub(super) const FAIL_ON_PRODUCTION_ERROR: &str = "ksql.fail.on.production.error";
-/// How many changelog records a standby replica may lack and still answer a query.
+/// The maximum changelog lag, in records, of a standby replica that serves a pull query.
 pub(super) const MAX_LAG: &str = "ksql.query.pull.max.allowed.offset.lag";
 
 const DESERIALIZATION_HANDLER: &str = "deserialization.exception.handler";
@@ -57,21 +57,22 @@ pub(super) fn defaults() -> Properties {
     honoured.filter_map(|key| Some((key.name.to_owned(), key.default?.to_owned()))).collect()
 }
 
-/// Says whether a statement may set the key with this full name.
+/// Returns whether a statement may set the key with this full name.
 pub(super) fn is_per_query(name: &str) -> bool {
     let is_declared_so = SERVER_KEYS.find(name).is_some_and(|key| key.has_flag("query"));
     is_declared_so || (name.starts_with(STREAMS) && !is_prohibited(name))
 }
 
-/// Says whether a request that sets the key with this full name is rejected. Statements are stored in a topic and shown to
-/// every user, so they carry no secrets and cannot redirect a query to another cluster or directory.
+/// Returns whether a request that sets the key with this full name is rejected. Statements are stored in a
+/// topic and shown to every user, so they carry no secrets and cannot redirect a query to another cluster or
+/// directory.
 pub(super) fn is_prohibited(name: &str) -> bool {
     let key = name.strip_prefix(STREAMS).unwrap_or(name);
     let key = CLIENT_PREFIXES.iter().find_map(|prefix| key.strip_prefix(prefix)).unwrap_or(key);
     SERVER_ONLY.iter().any(|prefix| key.starts_with(prefix)) || is_secret(name)
 }
 
-/// Says whether the value of a key must not be shown.
+/// Returns whether the value of a key must be hidden.
 pub(super) fn is_secret(name: &str) -> bool {
     is_secret_name(name) || name.contains("auth")
 }
@@ -90,7 +91,8 @@ pub(super) fn of_streams(properties: &Properties) -> Properties {
     selected
 }
 
-/// Checks the values that the declarations cannot judge, such as class names, by configuring Streams and its clients.
+/// Checks the values that the declarations cannot validate, such as class names, by configuring Streams and
+/// its clients.
 pub(super) fn check_streams_values(properties: &Properties) -> Result<(), ConfigError> {
     let handler_key = format!("{STREAMS}{DESERIALIZATION_HANDLER}");
     let handlers = [

@@ -1,11 +1,12 @@
-//! The processing log: a topic with all that went wrong with single records, and the stream `KSQL_PROCESSING_LOG` over it.
+//! The processing log: a topic of record-level failures, and the stream `KSQL_PROCESSING_LOG` over it.
 //!
 //! ```text
 //! {"level":"ERROR","logger":"processing.CSAS_O_1.Project","time":1700000000000,"message":{"type":1,
 //!  "recordProcessingError":{"errorMessage":"..","record":null,"cause":[],"topic":"clicks","partition":0,"offset":7},..}}
 //! ```
 //!
-//! This is ksqlDB's form, and where the record lies: rows themselves are never in it.
+//! Entries have ksqlDB's format plus the record's topic, partition and offset. They never contain the row
+//! itself.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,39 +21,40 @@ use super::statements::topics;
 use crate::engine::{Problem, ProblemKind, Problems, QueryLog, StartedQuery};
 use crate::plan::{Node, logger};
 
-/// How many problems wait for the cluster; others are only counted.
+/// The capacity of the queue to the writer thread. Failures that do not fit are only counted.
 const QUEUE: usize = 10_000;
 
-/// Takes the problems of all queries of a server.
+/// Collects the record failures of all queries of a server.
 pub(crate) struct ProcessingLog {
-    /// The topic, and the queue of what writes to it. Nothing without a topic.
+    /// The topic and the queue to its writer thread, or `None` if there is no processing log.
     log: Option<(Arc<str>, SyncSender<Problem>)>,
     clock: Arc<dyn Clock>,
 }
 
 impl ProcessingLog {
-    /// Makes the topic if it is missing, and starts what writes to it. A server without it runs all the same.
+    /// Creates the topic if it is missing and starts the writer thread. On failure, the server runs without
+    /// the log.
     pub(super) fn open(config: &SqlServerConfig, admin: &BlockingAdmin, producer: &BlockingProducer) -> Self {
         let log = config.log_topic.as_deref().and_then(|topic| {
             let started = create(topic, config.log_replicas, admin).map_err(|error| error.to_string());
             let started = started.and_then(|()| start(topic, producer).map_err(|error| error.to_string()));
             let queue =
-                started.inspect_err(|error| tracing::warn!(error, topic, "there is no processing log"));
+                started.inspect_err(|error| tracing::warn!(error, topic, "cannot open the processing log"));
             Some((Arc::from(topic), queue.ok()?))
         });
         Self { log, clock: Arc::new(SystemClock::new()) }
     }
 
-    /// Returns what takes the problems of a query with this plan; `others` are the queries that run.
+    /// Returns the failure collector for a query with this plan. `others` are the running queries.
     pub(super) fn problems(&self, query: &str, plan: &Node, others: &[&StartedQuery]) -> Problems {
         let Some((topic, queue)) = &self.log else { return Problems::of(query) };
-        // A query that reads the log and fails would go on for ever: its problems are counted, and nobody takes them.
+        // A query that reads the log could loop on its own failures, so they are counted but not logged.
         let queue = if reads(plan, topic, others) { sync_channel(0).0 } else { queue.clone() };
         Problems::logged(query, QueryLog::new(queue, Arc::clone(&self.clock)))
     }
 }
 
-/// Says whether a plan reads a topic, or what other queries make of it.
+/// Returns whether a plan reads a topic, directly or through other queries.
 fn reads(plan: &Node, topic: &str, others: &[&StartedQuery]) -> bool {
     let mut made = BTreeSet::from([topic]);
     loop {
@@ -85,12 +87,12 @@ fn start(topic: &str, producer: &BlockingProducer) -> std::io::Result<SyncSender
     Ok(queue)
 }
 
-/// Writes problems until there is nobody left to have any.
+/// Writes entries until every sender has been dropped.
 fn write(problems: &Receiver<Problem>, topic: &Arc<str>, producer: &BlockingProducer) {
     for problem in problems {
         let record = ProducerRecord::new(Arc::clone(topic)).value(entry(&problem).to_string());
         if let Err(error) = producer.send(record.timestamp(problem.time_ms)) {
-            tracing::warn!(%error, %topic, "the processing log cannot be written");
+            tracing::warn!(%error, %topic, "cannot write to the processing log");
         }
     }
 }
@@ -132,7 +134,7 @@ fn entry(problem: &Problem) -> Json {
     json!({ "level": "ERROR", "logger": logger, "time": problem.time_ms, "message": message })
 }
 
-/// Returns the statement that makes the stream; nothing if it is not wanted.
+/// Returns the statement that creates the processing log stream, or `None` if it is disabled.
 pub(super) fn stream(config: &SqlServerConfig) -> Option<String> {
     let (topic, stream) = (config.log_topic.as_ref()?, config.log_stream.as_ref()?);
     let place = "`topic` VARCHAR, `partition` INT, `offset` BIGINT";
@@ -157,7 +159,7 @@ mod tests {
     use crate::engine::Session;
 
     #[test]
-    fn queries_that_read_the_log_or_what_others_make_of_it_are_known() {
+    fn direct_and_indirect_readers_of_the_log_are_detected() {
         let config = SqlServerConfig::new("localhost:9092").unwrap();
         let mut session = Session::new(&BTreeMap::new());
         session.execute(&stream(&config).unwrap()).unwrap();

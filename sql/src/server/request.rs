@@ -1,4 +1,4 @@
-//! What a server is asked, and how it refuses.
+//! The parsed body of a REST request, and the errors that a request can fail with.
 
 use std::sync::{Arc, Weak};
 
@@ -12,33 +12,34 @@ use crate::ast::Span;
 use crate::engine::{SqlError, Tally};
 use crate::expressions::AnalysisError;
 
-/// Statements with what holds for them.
+/// SQL text with its properties, variables and caller.
 #[derive(Clone, Default)]
 pub(crate) struct Request {
-    /// By default, the server itself.
+    /// Defaults to the server itself.
     pub(crate) caller: Caller,
     pub(crate) text: String,
-    /// `streamsProperties`: each name begins with `ksql.`.
+    /// `streamsProperties`, under their full names, which start with `ksql.`.
     pub(crate) properties: Properties,
     /// A warning for each given property that has no effect.
     pub(crate) warnings: Vec<String>,
     /// `sessionVariables`
     pub(crate) variables: Properties,
-    /// `commandSequenceNumber`: commands up to this one must have been executed.
+    /// `commandSequenceNumber`: the request waits until the command at this offset has been executed.
     pub(crate) after: Option<i64>,
-    /// Whether rows are to be messages of Protobuf: other servers are asked for them so, too.
-    pub(crate) in_messages: bool,
-    /// Gone when nobody waits any more for the answer to begin, if that is known.
-    pub(crate) asking: Option<Weak<()>>,
-    /// Whether a query is refused that would have to wait for a table, or for other servers: whoever answers it serves everybody.
+    /// Whether rows are encoded as Protobuf. Forwarded queries request the same encoding.
+    pub(crate) is_protobuf: bool,
+    /// If present, it loses its last strong reference when the client disconnects before the response starts.
+    pub(crate) client_token: Option<Weak<()>>,
+    /// Whether the query fails instead of waiting for a table or another server. Set while it runs on a
+    /// runtime thread.
     pub(crate) must_not_wait: bool,
-    /// The problems that the query meets.
+    /// The query's own record failures and warnings.
     pub(crate) tally: Arc<Tally>,
-    /// The problems of the queries that maintain the tables it reads.
+    /// The warnings of the queries that maintain the tables that it reads.
     pub(crate) inherited: Arc<Tally>,
 }
 
-/// Why a request is refused. The numbers are those of ksqlDB.
+/// The error of a request. Each variant lists its ksqlDB `error_code`.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum RequestError {
     /// 40000
@@ -67,10 +68,10 @@ pub(crate) enum RequestError {
     Assertion { message: String, text: String },
     /// 42801
     #[error(
-        "There is no schema registry, and so no schemas in one: ASSERT TOPIC is there, and DESCRIBE shows columns"
+        "ASSERT SCHEMA is not supported because there is no schema registry; use ASSERT TOPIC or DESCRIBE"
     )]
     NoRegistry { text: String },
-    /// The status of a Connect worker, and two zeros.
+    /// The HTTP status of the Connect worker, times 100.
     #[error("{message}")]
     Connect { status: u16, message: String },
     /// 50000
@@ -82,12 +83,12 @@ pub(crate) enum RequestError {
 }
 
 impl RequestError {
-    /// Says that a statement cannot be executed.
+    /// Creates the error of an invalid statement.
     pub(crate) fn statement(error: SqlError, text: &str) -> Self {
         Self::Statement { message: error.0, text: text.to_owned() }
     }
 
-    /// Says where in a text a statement is wrong, unless something else is.
+    /// Adds the position of `span` in `text` to a bad request or statement error. Other errors are unchanged.
     pub(super) fn at(self, span: Span, text: &str, statement: &str) -> Self {
         let placed = |message: String| SqlError::in_text(&AnalysisError::at(span, message), text, statement);
         match self {
@@ -106,7 +107,7 @@ impl From<CommandLogError> for RequestError {
 
 impl From<tidemill_client::AdminError> for RequestError {
     fn from(error: tidemill_client::AdminError) -> Self {
-        Self::Failed(format!("the cluster cannot be asked: {error}"))
+        Self::Failed(format!("a request to the Kafka cluster failed: {error}"))
     }
 }
 
@@ -116,10 +117,10 @@ fn texts(json: &Json) -> impl Iterator<Item = (&String, String)> {
 }
 
 impl Request {
-    /// Reads `{"ksql":"..","streamsProperties":{..}}`, or the same with the names of `/query-stream`.
+    /// Parses `{"ksql":"..","streamsProperties":{..}}`, or the equivalent body of `/query-stream`.
     ///
     /// # Errors
-    /// [`RequestError::BadRequest`] if it is something else.
+    /// [`RequestError::BadRequest`] if the body is malformed or a property is invalid.
     pub(crate) fn read(body: &str, caller: Caller) -> Result<Self, RequestError> {
         let json: Json = serde_json::from_str(body)
             .map_err(|error| RequestError::BadRequest(format!("Could not parse the request: {error}")))?;
@@ -137,21 +138,21 @@ impl Request {
             warnings,
             variables: texts(&json["sessionVariables"]).map(|(name, value)| (name.clone(), value)).collect(),
             after: json["commandSequenceNumber"].as_i64().filter(|number| *number >= 0),
-            in_messages: false,
-            asking: None,
+            is_protobuf: false,
+            client_token: None,
             must_not_wait: false,
             tally: Arc::default(),
             inherited: Arc::default(),
         })
     }
 
-    /// Says whether another server has sent it.
+    /// Returns whether another server forwarded the request.
     pub(crate) fn is_forwarded(&self) -> bool {
-        super::cluster::forwarding::asked_topic(self).is_some()
+        super::cluster::forwarding::forwarded_topic(self).is_some()
     }
 
-    /// Says whether whoever asked has gone before there was an answer.
+    /// Returns whether the client disconnected before the response started.
     pub(super) fn is_abandoned(&self) -> bool {
-        self.asking.as_ref().is_some_and(|asking| asking.strong_count() == 0)
+        self.client_token.as_ref().is_some_and(|client_token| client_token.strong_count() == 0)
     }
 }

@@ -1,4 +1,4 @@
-//! A server from the outside: it starts, says where it listens, and stops.
+//! [`SqlServer`], the public handle that starts and stops a server.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,29 +16,29 @@ use super::instance::Instance;
 use super::statements::headless::execute_file;
 use crate::rest::{self, Connections};
 
-/// Why a server does not start.
+/// The error of starting a SQL server.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// Its threads cannot be started.
-    #[error("cannot start the threads of the server")]
+    /// A thread cannot be spawned.
+    #[error("cannot start the server's threads")]
     Threads(#[source] io::Error),
-    /// Nobody can listen there.
+    /// The address of the REST API cannot be bound.
     #[error("cannot listen on {address} (listeners)")]
     Listen {
-        /// The address.
+        /// The configured `host:port`.
         address: String,
-        /// Why not.
+        /// The error of binding it.
         source: io::Error,
     },
-    /// The statements of its service cannot be read, or those of its file not be executed.
+    /// The command topic cannot be read, or the queries file cannot be executed.
     #[error("{reason}")]
     Statements {
-        /// What went wrong.
+        /// The error message.
         reason: String,
     },
 }
 
-/// What a server is made of; [`start`](Self::start) makes it.
+/// Configures a [`SqlServer`] with options that are not properties.
 #[must_use]
 pub struct SqlServerBuilder {
     config: SqlServerConfig,
@@ -46,18 +46,19 @@ pub struct SqlServerBuilder {
 }
 
 impl SqlServerBuilder {
-    /// Has `allows` decide who may do what: it is called before anything comes of a request, and must not block. What is refused is
-    /// answered with 403. Without it, everybody may do everything.
+    /// Sets the authorizer. `allows` is called before a request has any effect and must not block. A denied
+    /// request gets HTTP status 403. By default, every request is allowed.
     ///
-    /// Each request describes the server; statements that change something alter it; queries read topics, inserts write them, whatever
-    /// the streams and tables are called. `/inserts-stream` asks for each record. The servers of a service ask each other with the
-    /// `Authorization` header of the request, and each asks its own `allows`.
+    /// Every request needs `Describe` on the server, and statements that change the catalog or queries need
+    /// `Alter`. Queries need `Read` and inserts `Write` on the underlying topics, whatever the streams and
+    /// tables are called. `/inserts-stream` is authorized for each record. A forwarded request carries the
+    /// original `Authorization` header and is authorized again by the receiving server.
     ///
     /// ```no_run
     /// # fn run(config: tidemill_sql::SqlServerConfig) -> Result<(), tidemill_sql::StartError> {
     /// use tidemill_sql::{Resource, SqlServer};
     ///
-    /// // Nobody reads, writes or deletes the topic `payroll` here.
+    /// // Denies reading, writing and deleting the topic `payroll`.
     /// let server = SqlServer::builder(config).authorizer(|access| access.resource != Resource::Topic("payroll"));
     /// println!("http://{}/info", server.start()?.address());
     /// # Ok(())
@@ -68,34 +69,34 @@ impl SqlServerBuilder {
         self
     }
 
-    /// Starts the server; the queries of its service go on.
+    /// Starts the server and resumes the persistent queries of its service.
     ///
     /// # Errors
-    /// [`StartError`] if the address is taken or the cluster does not answer.
+    /// [`StartError`] if the address cannot be bound, Kafka is unreachable, or the queries file is invalid.
     pub fn start(self) -> Result<SqlServer, StartError> {
         SqlServer::open(self.config, self.authorizer)
     }
 }
 
-/// A running server. Dropping it stops it.
+/// A running ksqlDB-compatible server. Dropping it shuts it down.
 pub struct SqlServer {
     runtime: Option<Runtime>,
-    /// Runs queries in full SQL, which may take a processor for long.
-    history: Option<Runtime>,
+    /// A separate runtime for batch queries, which may occupy a CPU for a long time.
+    batch_runtime: Option<Runtime>,
     instance: Arc<Instance>,
     address: SocketAddr,
-    /// Dropped, it ends the REST API.
+    /// Dropping it stops the REST API.
     stop: Option<oneshot::Sender<()>>,
     follower: Option<JoinHandle<()>>,
 }
 
 impl SqlServer {
-    /// Begins to make a server that is more than its configuration.
+    /// Returns a builder, which can also set an authorizer.
     pub fn builder(config: SqlServerConfig) -> SqlServerBuilder {
         SqlServerBuilder { config, authorizer: Authorizer::default() }
     }
 
-    /// Starts a server; the queries of its service go on.
+    /// Starts a server and resumes the persistent queries of its service.
     ///
     /// ```no_run
     /// use tidemill_sql::{SqlServer, SqlServerConfig};
@@ -106,12 +107,11 @@ impl SqlServer {
     /// ```
     ///
     /// # Errors
-    /// [`StartError`] if the address is taken or the cluster does not answer.
+    /// [`StartError`] if the address cannot be bound, Kafka is unreachable, or the queries file is invalid.
     pub fn start(config: SqlServerConfig) -> Result<Self, StartError> {
         Self::builder(config).start()
     }
 
-    /// See [`start`](Self::start).
     fn open(config: SqlServerConfig, authorizer: Authorizer) -> Result<Self, StartError> {
         config.warnings().iter().for_each(|warning| tidemill_config::warn(warning));
         let runtime = runtime_with_threads("sql")?;
@@ -119,8 +119,8 @@ impl SqlServer {
         let failed = |source| StartError::Listen { address: listen.clone(), source };
         let listener = runtime.block_on(TcpListener::bind(&config.listen)).map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
-        let history = runtime_with_threads("history")?;
-        let opened = Instance::open(config, authorizer, address, history.handle().clone());
+        let batch_runtime = runtime_with_threads("batch")?;
+        let opened = Instance::open(config, authorizer, address, batch_runtime.handle().clone());
         let (instance, mut reader) =
             opened.map_err(|error| StartError::Statements { reason: error.to_string() })?;
         let following = Arc::clone(&instance);
@@ -136,20 +136,20 @@ impl SqlServer {
         runtime.spawn(async move {
             let stopped = async move { drop(stopped.await) };
             if let Err(error) = axum::serve(connections, router).with_graceful_shutdown(stopped).await {
-                tracing::error!(%error, "the REST API does not answer any more");
+                tracing::error!(%error, "the REST API has stopped");
             }
         });
-        // Dropped after an error, it stops what runs already.
+        // If a later step fails, dropping the server stops what is already running.
         let server = Self {
             runtime: Some(runtime),
-            history: Some(history),
+            batch_runtime: Some(batch_runtime),
             instance,
             address,
             stop: Some(stop),
             follower: Some(follower),
         };
         let watching = Arc::clone(&server.instance);
-        // It ends by itself when the server stops.
+        // The thread exits when the server stops.
         let watcher = std::thread::Builder::new().name("rebuilds".to_owned()).stack_size(THREAD_STACK_BYTES);
         watcher.spawn(move || watching.rebuilds.watch_rebuilds()).map_err(StartError::Threads)?;
         let executed = execute_file(&server.instance.statements);
@@ -157,13 +157,13 @@ impl SqlServer {
         Ok(server)
     }
 
-    /// Returns where the REST API listens.
+    /// Returns the local address of the REST API.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Stops all queries, after their last commit.
+    /// Shuts the server down, and waits for its queries to commit and close.
     pub fn shutdown(mut self) {
         self.close();
     }
@@ -174,11 +174,11 @@ impl SqlServer {
         if let Some(follower) = self.follower.take()
             && follower.join().is_err()
         {
-            tracing::error!("the thread that follows statements had panicked");
+            tracing::error!("the command runner thread panicked");
         }
-        // It may have started a query meanwhile.
+        // The command runner may have started another query before it exited.
         self.instance.stop();
-        for runtime in [self.runtime.take(), self.history.take()].into_iter().flatten() {
+        for runtime in [self.runtime.take(), self.batch_runtime.take()].into_iter().flatten() {
             runtime.shutdown_background();
         }
     }

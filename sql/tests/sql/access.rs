@@ -1,4 +1,4 @@
-//! Who may do what, if whoever embeds the server decides that.
+//! Tests the authorizer that an embedding application passes to the SQL server.
 
 use serde_json::{Value as Json, json};
 use tidemill_sql::{Operation, Resource};
@@ -6,7 +6,7 @@ use tidemill_sql::{Operation, Resource};
 use crate::cluster::{ACCOUNTANT, Cluster, eventually};
 use crate::rest::frames;
 
-/// Returns the method and the path of everything that the REST API answers, as its source lists them.
+/// Returns the method and path of every REST route, extracted from the router's source.
 fn routes() -> Vec<(&'static str, String)> {
     let routes = include_str!("../../src/rest/mod.rs").split(".route(").skip(1);
     let route = |route: &'static str| {
@@ -19,7 +19,7 @@ fn routes() -> Vec<(&'static str, String)> {
 #[test]
 fn every_route_asks_before_it_answers() {
     let cluster = Cluster::start();
-    let server = cluster.server_that_asks("a", |_| false);
+    let server = cluster.server_with_authorizer("a", |_| false);
     let routes = routes();
     assert!(routes.contains(&("POST", "/inserts-stream".to_owned())), "{routes:?}");
     for (method, path) in routes {
@@ -34,7 +34,7 @@ fn every_route_asks_before_it_answers() {
 #[test]
 fn a_refused_topic_is_neither_read_nor_written_nor_deleted_on_any_way() {
     let cluster = Cluster::start();
-    let server = cluster.server_that_asks("a", |access| access.resource != Resource::Topic("payroll"));
+    let server = cluster.server_with_authorizer("a", |access| access.resource != Resource::Topic("payroll"));
     for (name, topic) in [("PAYROLL", "payroll"), ("ORDERS", "orders")] {
         server.execute(&format!(
             "CREATE STREAM {name} (ID INT KEY, V STRING) WITH (KAFKA_TOPIC='{topic}', VALUE_FORMAT='JSON', PARTITIONS=1);"
@@ -72,9 +72,9 @@ fn a_refused_topic_is_neither_read_nor_written_nor_deleted_on_any_way() {
 }
 
 #[test]
-fn servers_ask_each_other_in_the_name_of_whoever_asked_the_first() {
+fn forwarded_requests_carry_the_callers_credentials() {
     let cluster = Cluster::start();
-    let start = |name| cluster.server_that_asks(name, |access| access.authorization == Some(ACCOUNTANT));
+    let start = |name| cluster.server_with_authorizer(name, |access| access.authorization == Some(ACCOUNTANT));
     let servers = ["one", "other"].map(start);
     servers[0].execute(
         "CREATE STREAM S (ID STRING KEY, V INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=2);
@@ -83,11 +83,11 @@ fn servers_ask_each_other_in_the_name_of_whoever_asked_the_first() {
     servers[0].execute("INSERT INTO S VALUES ('a', 1);");
     let addresses = servers.each_ref().map(|server| server.address().to_string());
     for server in &servers {
-        // One of them does not have it.
-        eventually("the row is there", || {
+        // One of the servers does not hold the row and must forward the query.
+        eventually("the row is returned", || {
             server.post("/query", &json!({ "ksql": "SELECT * FROM T;" })).1.contains("[\"a\",1]")
         });
-        eventually("both servers are known to be there", || {
+        eventually("both servers are alive", || {
             let hosts = server.get("/clusterStatus")["clusterStatus"].clone();
             addresses.iter().all(|host| hosts[host]["hostAlive"] == true)
         });
@@ -95,12 +95,12 @@ fn servers_ask_each_other_in_the_name_of_whoever_asked_the_first() {
 }
 
 #[test]
-fn who_may_only_ask_ends_queries_of_his_own_alone() {
+fn a_caller_without_alter_can_close_only_its_own_queries() {
     let cluster = Cluster::start();
     cluster.server("a").execute(
         "CREATE STREAM S (ID INT KEY, V STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);",
     );
-    let server = cluster.server_that_asks("b", |access| access.operation != Operation::Alter);
+    let server = cluster.server_with_authorizer("b", |access| access.operation != Operation::Alter);
     let mut lines = server.lines("SELECT V FROM S EMIT CHANGES;");
     let head: Json = serde_json::from_str(&lines.next().unwrap()).unwrap();
     let query = json!({ "queryId": head["queryId"] });

@@ -90,7 +90,7 @@ fn link_tables_and_keys_with_microseconds_keep_their_rows() {
 }
 
 #[test]
-fn the_key_of_a_window_has_its_bounds_as_fields() {
+fn a_windowed_key_has_its_bounds_as_fields() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     create_topics(&server, &["orders"]);

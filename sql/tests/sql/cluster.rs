@@ -1,4 +1,4 @@
-//! One broker, and servers that are asked over HTTP.
+//! The test harness: one broker, SQL servers, and an HTTP client for them.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
@@ -16,10 +16,10 @@ use ureq::middleware::MiddlewareNext;
 use ureq::typestate::AgentScope;
 use ureq::{Agent, Body, SendBody};
 
-/// How often a question is asked whose answer needs a while, with a pause in between.
-const QUESTIONS: u32 = 600;
+/// The number of attempts when polling for an eventual result.
+const ATTEMPTS: u32 = 600;
 const PAUSE: Duration = Duration::from_millis(50);
-/// The `Authorization` header of requests to servers that ask who may do what.
+/// The `Authorization` header of requests to servers with an authorizer.
 pub(crate) const ACCOUNTANT: &str = "Bearer accountant";
 
 pub(crate) struct Cluster {
@@ -39,24 +39,24 @@ impl Cluster {
         Self { broker, folder }
     }
 
-    /// Starts a server; those of one name have the same state, one after the other.
+    /// Starts a server. Successive servers with the same name share a state directory.
     pub(crate) fn server(&self, name: &str) -> Server {
         self.server_with(name, &[])
     }
 
-    /// Starts a server with more properties.
+    /// Starts a server with additional properties.
     pub(crate) fn server_with(&self, name: &str, more: &[(&str, &str)]) -> Server {
         let server = SqlServer::start(self.config(name, more)).unwrap();
         Server { server, agent: agent().build().into() }
     }
 
-    /// Starts a server that asks who may do what. Requests to it are those of [`ACCOUNTANT`].
-    pub(crate) fn server_that_asks(&self, name: &str, allows: fn(&Access<'_>) -> bool) -> Server {
+    /// Starts a server with an authorizer. Requests to it carry the header [`ACCOUNTANT`].
+    pub(crate) fn server_with_authorizer(&self, name: &str, allows: fn(&Access<'_>) -> bool) -> Server {
         let server = SqlServer::builder(self.config(name, &[])).authorizer(allows).start().unwrap();
         Server { server, agent: agent().middleware(as_accountant).build().into() }
     }
 
-    /// Starts a server that refuses to start; returns why.
+    /// Returns the error of a server that must fail to start.
     pub(crate) fn refusal(&self, more: &[(&str, &str)]) -> String {
         SqlServer::start(self.config("refused", more)).err().unwrap().to_string()
     }
@@ -69,7 +69,7 @@ impl Cluster {
         producer.send(record).unwrap().wait().unwrap();
     }
 
-    /// Writes records in their order.
+    /// Writes records in order.
     pub(crate) fn write_all(&self, records: impl IntoIterator<Item = ProducerRecord>) {
         let producer =
             Producer::connect(ProducerConfig::new(&self.broker.bootstrap_servers())).unwrap().blocking();
@@ -122,15 +122,15 @@ fn as_accountant(
     next.handle(request)
 }
 
-/// Looks until something holds.
+/// Polls until a condition holds.
 pub(crate) fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
-    for _ in 0..QUESTIONS {
+    for _ in 0..ATTEMPTS {
         if holds() {
             return;
         }
         std::thread::sleep(PAUSE);
     }
-    panic!("it never holds that {what}");
+    panic!("timed out waiting until {what}");
 }
 
 impl Server {
@@ -143,7 +143,7 @@ impl Server {
         serde_json::from_str(&answer.body_mut().read_to_string().unwrap()).unwrap()
     }
 
-    /// Returns the answer in one of its forms.
+    /// Posts a request with an `Accept` header, and returns the JSON response.
     pub(crate) fn post_for(&self, path: &str, accept: &str, body: &Json) -> Json {
         let request = self.agent.post(format!("http://{}{path}", self.server.address()));
         let mut answer = request.header("Accept", accept).send(body.to_string()).unwrap();
@@ -178,20 +178,20 @@ impl Server {
         (status, serde_json::from_str(&body).unwrap())
     }
 
-    /// Executes statements until what they answer is as it should be.
+    /// Executes statements repeatedly until the response satisfies the predicate.
     pub(crate) fn wait_for(&self, statements: &str, is_right: impl Fn(&Json) -> bool) {
         let mut answer = Json::Null;
-        for _ in 0..QUESTIONS {
+        for _ in 0..ATTEMPTS {
             answer = self.execute(statements);
             if is_right(&answer) {
                 return;
             }
             std::thread::sleep(PAUSE);
         }
-        panic!("{statements} answers {answer}");
+        panic!("timed out: {statements} returned {answer}");
     }
 
-    /// Returns the rows that a query answers with.
+    /// Returns the rows of a query.
     pub(crate) fn rows(&self, query: &str) -> Vec<Json> {
         let (status, body) = self.post("/query", &json!({ "ksql": query }));
         assert_eq!(status, 200, "{body}");
@@ -205,7 +205,7 @@ impl Server {
         let answer: Json = serde_json::from_str(&body).unwrap();
         let last = answer.as_array().and_then(|parts| parts.iter().find_map(|part| part.get("errorMessage")));
         let message = last.unwrap_or(&answer)["message"].as_str();
-        message.unwrap_or_else(|| panic!("{query:.200} answers {body:.500}")).to_owned()
+        message.unwrap_or_else(|| panic!("{query:.200} returned {body:.500}")).to_owned()
     }
 
     /// Returns the inline warnings of a query.
@@ -220,12 +220,12 @@ impl Server {
         parts.iter().filter_map(|part| part["warning"].as_str()).collect::<Vec<_>>().join("\n")
     }
 
-    /// Asks a query until it answers with these rows, in whatever order.
+    /// Repeats a query until it returns these rows, in any order.
     pub(crate) fn expect(&self, query: &str, expected: &Json) {
         self.expect_arranged(query, expected, |rows| rows.sort_by_key(ToString::to_string));
     }
 
-    /// Asks a query until it answers with these rows in this order.
+    /// Repeats a query until it returns these rows in this order.
     pub(crate) fn expect_in_order(&self, query: &str, expected: &Json) {
         self.expect_arranged(query, expected, |_| {});
     }
@@ -234,7 +234,7 @@ impl Server {
         let mut found = Vec::new();
         let mut expected = expected.as_array().unwrap().clone();
         arrange(&mut expected);
-        for _ in 0..QUESTIONS {
+        for _ in 0..ATTEMPTS {
             found = self.rows(query);
             arrange(&mut found);
             if found == expected {
@@ -242,10 +242,10 @@ impl Server {
             }
             std::thread::sleep(PAUSE);
         }
-        panic!("{query} answers {found:?}, expected {expected:?}");
+        panic!("{query} returned {found:?}, expected {expected:?}");
     }
 
-    /// Begins a query that goes on; returns its lines as they come, up to the end that the server gives them.
+    /// Starts a query on `/query-stream`, and returns its lines as they arrive.
     pub(crate) fn lines(&self, query: &str) -> impl Iterator<Item = String> {
         let request = self.agent.post(format!("http://{}/query-stream", self.server.address()));
         let answer = request.send(json!({ "sql": query }).to_string()).unwrap();

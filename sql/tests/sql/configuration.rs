@@ -1,4 +1,4 @@
-//! Settings take effect as shown, or their author is told that they do not.
+//! Tests that settings take effect as `SHOW PROPERTIES` lists them, or cause a warning.
 
 use serde_json::{Value as Json, json};
 

@@ -1,4 +1,5 @@
-//! Ordinary records are read, and the client learns of those that are not.
+//! Tests that common input variations are deserialized, and that skipped, late and misplaced records are
+//! reported to the client.
 
 use serde_json::json;
 use tidemill_client::ProducerRecord;

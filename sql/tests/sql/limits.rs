@@ -1,4 +1,5 @@
-//! A statement that would need too much stack or memory fails alone. `make faults` runs this under a memory cap.
+//! Tests that a statement that needs too much stack or memory fails without affecting the server. `make
+//! faults` runs this under a memory cap.
 
 use serde_json::json;
 

@@ -1,15 +1,14 @@
-//! What holds whoever asks: `queries` and `restarts` of a SQL server with a broker, `robustness` of the engine alone. `access`: who may
-//! ask for what.
+//! Integration tests of the SQL crate. Most run servers against a broker through the `cluster` harness;
+//! `robustness` and `test_driver` use only the engine.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod access;
+mod batch;
 mod change_events;
 mod cluster;
 mod configuration;
 mod diagnostics;
-mod gone_servers;
-mod history;
 mod limits;
 mod many_queries;
 mod mistakes;
@@ -23,4 +22,5 @@ mod restarts;
 mod robustness;
 mod statements;
 mod test_driver;
+mod unreachable_servers;
 mod worker;

@@ -1,4 +1,4 @@
-//! Many queries of one server, which share threads, fetches and rows.
+//! Tests many persistent queries on one server, which share threads, fetches and decoded rows.
 
 use serde_json::json;
 
@@ -6,10 +6,10 @@ use crate::cluster::Cluster;
 
 const QUERIES: usize = 30;
 
-/// Says whether a thread of this process has a name that begins like this.
+/// Returns whether the name of a thread of this process starts with `name`.
 fn has_thread(name: &str) -> bool {
     let tasks = std::fs::read_dir("/proc/self/task").unwrap();
-    // One may end meanwhile.
+    // A thread may exit while the list is read.
     let mut names = tasks.filter_map(|task| std::fs::read_to_string(task.ok()?.path().join("comm")).ok());
     names.any(|found| found.starts_with(name))
 }
@@ -37,7 +37,7 @@ fn many_queries_of_one_topic_share_threads_and_each_has_its_rows() {
     }
     assert!(!has_thread("_tidemill-sql"), "queries have no threads of their own");
 
-    // One that is paused holds nobody up.
+    // A paused query does not block the others.
     server.execute("PAUSE CSAS_F3_4;");
     server.execute(&inserts([3, 4]));
     server.expect("SELECT N FROM F4;", &json!([[4], [4], [34]]));

@@ -1,10 +1,10 @@
-//! What people get wrong, and what several of them get wrong together: everything goes on, and somebody is told.
+//! Tests user errors and conflicting concurrent statements: each is reported, and the server keeps working.
 
 use serde_json::{Value as Json, json};
 
 use crate::cluster::{Cluster, Server, eventually};
 
-/// Makes sure that statements are refused with this status, and words.
+/// Asserts that statements fail with this status and a message that contains `words`.
 fn expect_refused(server: &Server, statements: &str, status: u16, words: &str) {
     let (found, error) = server.refused(statements);
     let message = error["message"].as_str().unwrap();
@@ -12,13 +12,13 @@ fn expect_refused(server: &Server, statements: &str, status: u16, words: &str) {
 }
 
 #[test]
-fn a_mistyped_name_is_refused_with_its_place_and_the_nearest() {
+fn a_mistyped_name_is_rejected_with_its_position_and_a_suggestion() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(
         "CREATE STREAM ORDERS (ID INT KEY, PRICE INT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON', PARTITIONS=1);",
     );
-    // A caret stands in front of the name.
+    // A caret marks the start of the name.
     for (marked, meant) in [
         ("SET ^'auto.ofset.reset' = 'earliest';", "Did you mean 'auto.offset.reset'?"),
         ("DESCRIBE ^ORDRES;", "Did you mean ORDERS?"),
@@ -37,7 +37,7 @@ fn a_mistyped_name_is_refused_with_its_place_and_the_nearest() {
 }
 
 #[test]
-fn what_is_there_or_gone_already_is_no_mistake_if_the_statement_says_so() {
+fn if_exists_and_if_not_exists_turn_errors_into_no_ops() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     let create =
@@ -50,17 +50,17 @@ fn what_is_there_or_gone_already_is_no_mistake_if_the_statement_says_so() {
 }
 
 #[test]
-fn who_asks_for_a_schema_hears_that_there_is_no_registry() {
+fn assert_schema_reports_that_there_is_no_registry() {
     let cluster = Cluster::start();
     let (status, error) = cluster.server("a").refused("ASSERT SCHEMA SUBJECT 'orders-value';");
     assert_eq!((status, &error["error_code"]), (428, &json!(42_801)));
 }
 
 #[test]
-fn topics_are_joined_if_they_have_as_many_partitions() {
+fn a_join_requires_equal_partition_counts() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
-    // Statements say nothing of the partitions of a topic that is there already.
+    // `SAME` declares no partition count, so the check must get it from the broker.
     server.execute(
         "CREATE STREAM A (ID INT KEY, V INT) WITH (KAFKA_TOPIC='a', VALUE_FORMAT='JSON', PARTITIONS=2);
          CREATE TABLE B (ID INT PRIMARY KEY, W INT) WITH (KAFKA_TOPIC='b', VALUE_FORMAT='JSON', PARTITIONS=3);
@@ -73,7 +73,7 @@ fn topics_are_joined_if_they_have_as_many_partitions() {
 }
 
 #[test]
-fn a_query_goes_on_while_the_schema_of_its_topic_changes() {
+fn a_query_continues_while_the_schema_of_its_topic_changes() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     let stream = |name: &str, columns: &str| {
@@ -94,7 +94,7 @@ fn a_query_goes_on_while_the_schema_of_its_topic_changes() {
 }
 
 #[test]
-fn a_query_says_which_row_its_topic_refuses_and_goes_on_without_it_if_it_may() {
+fn a_query_reports_a_rejected_row_and_skips_it_if_configured() {
     const ROWS: &str = "(ID INT KEY, T BIGINT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON'";
     let cluster = Cluster::start();
     let server = cluster.server("a");
@@ -104,7 +104,7 @@ fn a_query_says_which_row_its_topic_refuses_and_goes_on_without_it_if_it_may() {
          CREATE STREAM COPY (T BIGINT) WITH (KAFKA_TOPIC='COPY', VALUE_FORMAT='JSON', PARTITIONS=1); DROP STREAM COPY;
          CREATE STREAM COPY AS SELECT * FROM TIMED;"
     ));
-    // Microseconds, taken for milliseconds, are in the far future.
+    // Microseconds that are read as milliseconds are in the far future.
     server.execute("INSERT INTO S VALUES (1, 1767225600000000);");
     let reason = "a batch for COPY-0 failed with INVALID_TIMESTAMP";
     server.wait_for("EXPLAIN CSAS_COPY_4;", |answer| {
@@ -117,7 +117,7 @@ fn a_query_says_which_row_its_topic_refuses_and_goes_on_without_it_if_it_may() {
     let log = format!(
         "SELECT LOGGER, {error}->ERRORMESSAGE AS REASON FROM KSQL_PROCESSING_LOG WHERE {error} IS NOT NULL;"
     );
-    eventually("the processing log has it", || {
+    eventually("the processing log has the error", || {
         let rows = server.rows(&log);
         rows.iter().any(|row| row[0] == "processing.CSAS_COPY_4" && row[1].to_string().contains(reason))
     });
@@ -136,13 +136,13 @@ fn a_query_says_which_row_its_topic_refuses_and_goes_on_without_it_if_it_may() {
 }
 
 #[test]
-fn a_row_that_is_refused_takes_no_others_of_its_group_along() {
+fn skipping_a_rejected_row_keeps_the_other_rows_of_its_group() {
     let cluster = Cluster::start();
     let server = cluster.server_with("a", &[("ksql.fail.on.production.error", "false")]);
     server.execute(
         "CREATE STREAM S (ID INT KEY, ITEM STRING, V STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);",
     );
-    // They are there before the query is, which reads them together.
+    // The rows exist before the query starts, so it reads them in one batch.
     let insert = |value: &str| format!("INSERT INTO S VALUES (1, 'pen', {value});");
     server.execute(&["'a'", "RPAD('z', 30000, 'z')", "'b'"].map(insert).concat());
     server.execute(
@@ -153,7 +153,7 @@ fn a_row_that_is_refused_takes_no_others_of_its_group_along() {
 }
 
 #[test]
-fn streams_that_write_each_other_go_once_their_queries_are_gone() {
+fn streams_in_a_cycle_can_be_dropped_after_their_queries_are_terminated() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(
@@ -168,7 +168,7 @@ fn streams_that_write_each_other_go_once_their_queries_are_gone() {
 }
 
 #[test]
-fn of_two_servers_that_define_a_name_at_once_one_is_refused() {
+fn one_of_two_concurrent_definitions_of_a_name_is_rejected() {
     let cluster = Cluster::start();
     let (one, other) = (cluster.server("one"), cluster.server("other"));
     let define = |server: &Server, column: &str| {

@@ -13,7 +13,7 @@ const SETUP: &str = "
     INSERT INTO e VALUES (2, -2, 0, 0.0, -0.05, 'http://h:1/p?q=é', FALSE, TO_BYTES('', 'utf8'), '1969-12-31T23:59:59.999', '1970-01-01', '00:00:00',
         ARRAY[0], ARRAY[''], MAP('' := 0), STRUCT(g := 0, h := ''), '[1,\"b\"]');";
 
-/// Returns the column names and types, and the rows, or the status of a refusal.
+/// Returns the schema and rows of a query, or its error response.
 fn answer(server: &Server, query: &str) -> Result<Vec<Json>, String> {
     let (status, body) = server.post("/query", &json!({ "ksql": query }));
     if status != 200 {
@@ -153,12 +153,12 @@ fn aggregates_agree_between_a_table_and_a_batch_query() {
 }
 
 #[test]
-fn an_error_names_the_real_mistake_and_a_slip_changes_no_engine() {
+fn an_error_names_the_real_mistake_and_a_typo_does_not_switch_engines() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(SETUP);
     for (query, expected) in [
-        ("SELECT nope FROM e ORDER BY id;", "there is no column NOPE"),
+        ("SELECT nope FROM e ORDER BY id;", "unknown column NOPE"),
         ("SELECT id FROM nope ORDER BY id;", "NOPE does not exist"),
         ("SELECT id FROM e WHERE i > ORDER BY id;", "line 1:"),
         ("WITH q AS (SELECT id FROM e) SELCT * FROM q;", "line 1:30: Syntax Error"),
@@ -167,6 +167,6 @@ fn an_error_names_the_real_mistake_and_a_slip_changes_no_engine() {
         ("SELECT REGEXP_EXTRACT('(', s) FROM e ORDER BY id;", "Argument 1 of REGEXP_EXTRACT is invalid"),
     ] {
         let error = server.query_error(query);
-        assert!(error.starts_with(expected) && !error.contains("full SQL"), "{query}: {error}");
+        assert!(error.starts_with(expected) && !error.contains("As a batch query"), "{query}: {error}");
     }
 }

@@ -1,11 +1,11 @@
-//! What queries answer.
+//! Tests pull queries, push queries and their diagnostics, `PRINT` and `/inserts-stream`.
 
 use serde_json::json;
 
 use crate::cluster::Cluster;
 
 #[test]
-fn a_row_that_cannot_be_read_ends_no_query() {
+fn an_unreadable_row_does_not_stop_a_query() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(
@@ -21,7 +21,7 @@ fn a_row_that_cannot_be_read_ends_no_query() {
 }
 
 #[test]
-fn a_query_with_changes_goes_on_until_it_is_closed() {
+fn a_push_query_runs_until_it_is_closed() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(
@@ -40,16 +40,16 @@ fn a_query_with_changes_goes_on_until_it_is_closed() {
 }
 
 #[test]
-fn a_query_that_has_no_rows_yet_says_why() {
+fn explain_reports_why_a_push_query_has_no_rows() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(
         "CREATE STREAM S (ID INT KEY, V STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);",
     );
     for (query, expected) in [
-        ("SELECT V FROM S WHERE V = 'y' EMIT CHANGES;", "rows that do not fulfil WHERE: 1 of 1"),
-        ("SELECT V, COUNT(*) FROM S WHERE V = 'y' GROUP BY V EMIT CHANGES;", "fulfil WHERE: 2 of 2"),
-        ("SELECT V, COUNT(*) FROM S GROUP BY V HAVING COUNT(*) > 9 EMIT CHANGES;", "fulfil HAVING: 3 of 3"),
+        ("SELECT V FROM S WHERE V = 'y' EMIT CHANGES;", "rows filtered out by WHERE: 1 of 1"),
+        ("SELECT V, COUNT(*) FROM S WHERE V = 'y' GROUP BY V EMIT CHANGES;", "out by WHERE: 2 of 2"),
+        ("SELECT V, COUNT(*) FROM S GROUP BY V HAVING COUNT(*) > 9 EMIT CHANGES;", "out by HAVING: 3 of 3"),
     ] {
         let mut lines = server.lines(query);
         let head: serde_json::Value = serde_json::from_str(&lines.next().unwrap()).unwrap();
@@ -64,7 +64,7 @@ fn a_query_that_has_no_rows_yet_says_why() {
 }
 
 #[test]
-fn a_query_that_writes_nothing_says_why() {
+fn explain_reports_why_a_persistent_query_writes_nothing() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(
@@ -78,9 +78,9 @@ fn a_query_that_writes_nothing_says_why() {
         let reasons = answer[0]["warnings"].to_string();
         let expected = [
             "records left to read in s: 0 of 2",
-            "rows that do not fulfil WHERE: 1 of 2",
-            "the latest of which is of 1970-01-01T00:00:03.000",
-            "once one of 1970-01-01T00:01:00.000 or later",
+            "rows filtered out by WHERE: 1 of 2",
+            "record timestamp), now 1970-01-01T00:00:03.000",
+            "with timestamp 1970-01-01T00:01:00.000 or later",
         ];
         expected.iter().all(|reason| reasons.contains(reason))
     });
@@ -101,7 +101,7 @@ fn records_of_inserts_stream_are_acknowledged_one_by_one() {
 }
 
 #[test]
-fn a_table_is_asked_for_keys_and_for_ranges_of_keys_and_of_windows() {
+fn pull_queries_select_keys_key_ranges_and_window_ranges() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(
@@ -134,7 +134,7 @@ fn a_table_is_asked_for_keys_and_for_ranges_of_keys_and_of_windows() {
 }
 
 #[test]
-fn records_are_printed_from_the_first_or_from_the_next_on_behind_their_formats() {
+fn print_lists_formats_then_records_from_the_beginning_or_the_end() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(

@@ -1,4 +1,5 @@
-//! What cannot be replaced in place is computed anew while the query before goes on.
+//! Tests rebuilds: `CREATE OR REPLACE` recomputes a result while the old query keeps running, and then cuts
+//! over.
 
 use std::collections::BTreeSet;
 
@@ -16,11 +17,11 @@ fn names(queries: &Json) -> Vec<&str> {
     queries[0]["queries"].as_array().unwrap().iter().filter_map(|query| query["id"].as_str()).collect()
 }
 
-/// Asks a table until its rows have so many columns, and returns them.
+/// Queries the table until its rows have this many columns, and returns them.
 fn rows_of(server: &Server, columns: usize) -> Vec<Json> {
     let mut rows = Vec::new();
-    eventually("the table has changed over", || {
-        // There is an answer all the time, in full SQL too.
+    eventually("the table has cut over", || {
+        // Pull and batch queries succeed throughout the rebuild.
         rows = server.rows("SELECT * FROM TOTALS;");
         server.rows("SELECT * FROM TOTALS ORDER BY ITEM;");
         rows.iter().all(|row| row.as_array().unwrap().len() == columns)
@@ -32,11 +33,12 @@ fn rows_of(server: &Server, columns: usize) -> Vec<Json> {
 #[test]
 fn a_table_is_rebuilt_through_a_restart_and_changes_over_with_all_its_rows() {
     let cluster = Cluster::start();
-    // A rebuild begins with the first record all the same.
+    // A rebuild starts from the beginning despite these settings.
     let resets = ["ksql.streams.auto.offset.reset", "ksql.streams.consumer.auto.offset.reset"];
     let latest = resets.map(|reset| (reset, "latest"));
     let server = cluster.server_with("a", &latest);
-    // Queries have the numbers of their statements. By its id, that of the rebuild comes first: CTAS_TOTALS_10, then CTAS_TOTALS_8.
+    // Query ids end in the command offset. The padding makes the rebuild, CTAS_TOTALS_10, sort before
+    // CTAS_TOTALS_8.
     server.execute(&"RESUME ALL;".repeat(7));
     server.execute(ORDERS);
     server.execute("INSERT INTO ORDERS VALUES ('1', 'pen', 2); INSERT INTO ORDERS VALUES ('2', 'pen', 3);");
@@ -44,14 +46,14 @@ fn a_table_is_rebuilt_through_a_restart_and_changes_over_with_all_its_rows() {
     let (_, refused) = server.refused(REPLACE);
     assert!(refused["message"].as_str().unwrap().contains(REBUILD), "{refused}");
 
-    // One that is paused stays as it is, until the server has started again.
+    // The rebuild of a paused query is paused too, so it is still pending after the restart.
     server.execute("PAUSE CTAS_TOTALS_8;");
     let explained = server.execute(&format!("{REBUILD} EXPLAIN {REPLACE}"));
     let replaced = server.execute(&format!("{REBUILD} {REPLACE}"));
     assert_eq!(replaced[0]["commandStatus"]["queryId"], "CTAS_TOTALS_10");
     assert_eq!(explained[0]["warnings"], replaced[0]["warnings"]);
     let warning = replaced[0]["warnings"][0]["message"].as_str().unwrap();
-    assert!(warning.contains("CTAS_TOTALS_8 goes on until that has caught up"), "{warning}");
+    assert!(warning.contains("CTAS_TOTALS_8 keeps running until the new query has caught up"), "{warning}");
     server.execute("INSERT INTO ORDERS VALUES ('3', 'ink', 7);");
     assert_eq!(server.rows("SELECT * FROM TOTALS;"), [json!(["pen", 5])]);
     server.stop();
@@ -60,17 +62,17 @@ fn a_table_is_rebuilt_through_a_restart_and_changes_over_with_all_its_rows() {
     let queries = server.execute("SHOW QUERIES;");
     assert_eq!(names(&queries), ["CTAS_TOTALS_8", "CTAS_TOTALS_10"]);
     let left = queries[0]["warnings"][0]["message"].as_str().unwrap();
-    assert!(left.starts_with("CTAS_TOTALS_10 rebuilds TOTALS while CTAS_TOTALS_8 goes on: "), "{left}");
+    assert!(left.starts_with("CTAS_TOTALS_10 rebuilds TOTALS while CTAS_TOTALS_8 keeps running: "), "{left}");
     assert!(left.ends_with(" of 3 records are left to read"), "{left}");
     let outdated = server.lines("SELECT * FROM TOTALS EMIT CHANGES;");
     server.execute("RESUME ALL;");
     assert_eq!(rows_of(&server, 3), [json!(["ink", 1, 7]), json!(["pen", 2, 5])]);
-    // Nothing more comes to the topic that it reads: it ends.
+    // The push query on the old topic is closed at the cutover.
     outdated.for_each(drop);
     server.wait_for("SHOW QUERIES;", |queries| names(queries) == ["CTAS_TOTALS_10"]);
     assert_eq!(server.execute("DESCRIBE TOTALS;")[0]["sourceDescription"]["topic"], "TOTALS_10");
 
-    // The query before has left its results, and nothing else.
+    // Only the sink topic of the old query remains.
     server.execute("ASSERT TOPIC TOTALS;");
     server.wait_for("SHOW ALL TOPICS;", |topics| !topics.to_string().contains("CTAS_TOTALS_8"));
     server.stop();
@@ -82,14 +84,14 @@ fn a_table_is_rebuilt_through_a_restart_and_changes_over_with_all_its_rows() {
 #[test]
 fn servers_change_over_to_a_rebuild_without_mixing_its_rows_with_those_before() {
     let cluster = Cluster::start();
-    // Transactions leave marks behind the last records.
+    // Transactions leave markers after the last records.
     let exactly_once = [("ksql.streams.processing.guarantee", "exactly_once_v2")];
     let servers = ["one", "other"].map(|name| cluster.server_with(name, &exactly_once));
     servers[0].execute(ORDERS);
     let insert = |number: u32| format!("INSERT INTO ORDERS VALUES ('{number}', 'item-{number}', 1);");
     servers[0].execute(&(0..20).map(insert).collect::<String>());
     let widths = |server: &Server| -> Option<(usize, BTreeSet<usize>)> {
-        // One of them may be ahead: then the other says that it is to be asked again.
+        // One server may cut over first; the other then returns a retriable error.
         let (status, body) = server.post("/query", &json!({ "ksql": "SELECT * FROM TOTALS;" }));
         let parts: Vec<Json> = serde_json::from_str(&body).ok().filter(|_| status == 200)?;
         let rows = parts.iter().filter_map(|part| part.pointer("/row/columns")?.as_array());
@@ -101,7 +103,7 @@ fn servers_change_over_to_a_rebuild_without_mixing_its_rows_with_those_before() 
     }
     servers[0].execute(&format!("{REBUILD} {REPLACE}"));
     for server in &servers {
-        eventually("the table has changed over", || {
+        eventually("the table has cut over", || {
             let found = widths(server);
             assert!(found.as_ref().is_none_or(|(_, widths)| widths.len() < 2), "{found:?}");
             found == Some((20, BTreeSet::from([3])))
@@ -111,7 +113,7 @@ fn servers_change_over_to_a_rebuild_without_mixing_its_rows_with_those_before() 
 }
 
 #[test]
-fn what_others_read_is_rebuilt_while_they_read_a_new_one() {
+fn a_table_with_readers_is_rebuilt_while_they_read_a_temporary_one() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(ORDERS);
@@ -123,7 +125,7 @@ fn what_others_read_is_rebuilt_while_they_read_a_new_one() {
     assert!(message.contains("[CTAS_LARGE_2]"), "{message}");
     assert!(message.contains("CREATE TABLE `TOTALS_NEW` AS SELECT"), "{message}");
 
-    // As docs/compatibility.md says.
+    // The procedure that the compatibility documentation describes.
     let settings = format!("SET 'auto.offset.reset' = 'earliest'; {REBUILD}");
     let new = REPLACE.replace("OR REPLACE TABLE TOTALS", "TABLE TOTALS_NEW");
     server.execute(&format!("{settings} {new}"));
@@ -135,7 +137,7 @@ fn what_others_read_is_rebuilt_while_they_read_a_new_one() {
     ] {
         server.execute(&format!("{settings} {statement}"));
         server.wait_for("SHOW QUERIES;", |queries| {
-            // Its row is there all the time.
+            // The row of `LARGE` stays visible throughout.
             assert_eq!(server.rows("SELECT * FROM LARGE;").len(), 1);
             queries[0]["warnings"] == json!([])
         });
@@ -147,9 +149,9 @@ fn what_others_read_is_rebuilt_while_they_read_a_new_one() {
 }
 
 #[test]
-fn a_rebuild_whose_input_is_gone_is_listed_all_the_same() {
+fn a_rebuild_whose_source_topic_was_deleted_is_still_listed() {
     let cluster = Cluster::start();
-    // Whoever reads the topic would bring it back.
+    // Otherwise a consumer would recreate the topic.
     let server = cluster.server_with("a", &[("ksql.streams.consumer.allow.auto.create.topics", "false")]);
     server.execute(ORDERS);
     server.execute(&format!("PAUSE ALL; {REBUILD} {REPLACE}"));

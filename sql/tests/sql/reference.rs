@@ -1,4 +1,4 @@
-//! The documentation of SQL is what the code says of itself.
+//! Checks that the generated SQL reference pages match the code.
 
 #[test]
 fn the_pages_about_sql_are_up_to_date() {
@@ -7,6 +7,6 @@ fn the_pages_about_sql_are_up_to_date() {
         (include_str!("../../../docs/sql-functions.md"), tidemill_sql::function_reference()),
     ];
     for (page, expected) in pages {
-        assert_eq!(page, expected, "the page says how it is made");
+        assert_eq!(page, expected, "regenerate the page with the command that it names");
     }
 }

@@ -1,4 +1,4 @@
-//! What clients rely on beside the answers themselves: protocols, forms, limits.
+//! Tests the REST API's protocols, response formats, limits, status endpoints and headless mode.
 
 use std::io::Read;
 use std::net::TcpStream;
@@ -17,7 +17,7 @@ use crate::cluster::{Cluster, Server, eventually};
 const STREAM: &str =
     "CREATE STREAM S (ID INT KEY, V STRING) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);";
 
-/// A request over HTTP/2 whose parts are sent one by one, while those of the answer come.
+/// A full-duplex HTTP/2 request, whose body is sent while the response is read.
 struct OpenRequest {
     runtime: Runtime,
     request: SendStream<Bytes>,
@@ -42,7 +42,7 @@ impl OpenRequest {
         self.request.send_data(Bytes::copy_from_slice(part.as_bytes()), is_last).unwrap();
     }
 
-    /// Returns the next part of the answer; nothing at its end.
+    /// Returns the next data frame of the response, or `None` at its end.
     fn next(&mut self) -> Option<String> {
         let Self { runtime, begins, answer, .. } = self;
         runtime.block_on(async {
@@ -53,7 +53,7 @@ impl OpenRequest {
             }
             loop {
                 let part = answer.as_mut().unwrap().data().await?.unwrap();
-                // The last frame may have nothing but its flag.
+                // The last frame may be empty and carry only `END_STREAM`.
                 if !part.is_empty() {
                     return Some(String::from_utf8(part.to_vec()).unwrap());
                 }
@@ -63,7 +63,7 @@ impl OpenRequest {
 }
 
 #[test]
-fn records_are_acknowledged_while_more_of_them_may_come() {
+fn inserts_are_acknowledged_while_the_request_is_open() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(STREAM);
@@ -94,7 +94,7 @@ fn each_row_has_a_frame_of_its_own_in_http_2() {
     assert_eq!(query.next(), None);
 }
 
-/// Asks over a WebSocket; returns the frames of text.
+/// Runs a query over a WebSocket, and returns its text frames.
 pub(crate) fn frames(server: &Server, statement: &str) -> Vec<Json> {
     let request = json!({ "ksql": statement }).to_string();
     let query = form_urlencoded::Serializer::new(String::new()).append_pair("request", &request).finish();
@@ -108,7 +108,7 @@ pub(crate) fn frames(server: &Server, statement: &str) -> Vec<Json> {
 }
 
 #[test]
-fn rows_come_over_a_web_socket_behind_their_schema() {
+fn a_web_socket_sends_the_schema_and_then_the_rows() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(STREAM);
@@ -122,7 +122,7 @@ fn rows_come_over_a_web_socket_behind_their_schema() {
 }
 
 #[test]
-fn rows_are_messages_of_protobuf_for_those_who_ask_so() {
+fn rows_are_encoded_as_protobuf_on_request() {
     const FORM: &str = "application/vnd.ksql.v1+protobuf";
     let cluster = Cluster::start();
     let (one, other) = (cluster.server("one"), cluster.server("other"));
@@ -132,10 +132,10 @@ fn rows_are_messages_of_protobuf_for_those_who_ask_so() {
     );
     one.execute("INSERT INTO S VALUES ('a', 1);");
     let body = json!({ "sql": "SELECT * FROM T;" });
-    // Wherever the row is, each server has it: 1: "a", 2: 1.
+    // Either server returns the row, wherever it is stored. The message has the fields 1: "a" and 2: 1.
     let row = json!({ "row": { "protobufBytes": "CgFhEAE=" } });
     for server in [&one, &other] {
-        eventually("the row is there", || server.post_for("/query-stream", FORM, &body)[1] == row);
+        eventually("the row is returned", || server.post_for("/query-stream", FORM, &body)[1] == row);
     }
     let answer = one.post_for("/query-stream", FORM, &body);
     let declared =
@@ -144,7 +144,7 @@ fn rows_are_messages_of_protobuf_for_those_who_ask_so() {
 }
 
 #[test]
-fn a_query_ends_when_its_client_goes_and_makes_place_for_another() {
+fn a_disconnect_closes_a_push_query_and_frees_its_slot() {
     let cluster = Cluster::start();
     let server = cluster.server_with("a", &[("ksql.max.push.queries", "1")]);
     server.execute(STREAM);
@@ -155,28 +155,28 @@ fn a_query_ends_when_its_client_goes_and_makes_place_for_another() {
     let (status, body) = server.post("/query", &other);
     assert!(status == 400 && body.contains("40003"), "{body}");
     drop(lines);
-    eventually("another query may go on", || server.post("/query", &other).0 == 200);
-    eventually("no query goes on", || server.execute("SHOW QUERIES;")[0]["queries"] == json!([]));
+    eventually("another push query can start", || server.post("/query", &other).0 == 200);
+    eventually("no query is running", || server.execute("SHOW QUERIES;")[0]["queries"] == json!([]));
 }
 
 #[test]
-fn rows_that_are_cut_off_do_not_look_like_all_rows() {
+fn a_truncated_result_ends_with_an_error() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(STREAM);
     server.execute("CREATE TABLE T AS SELECT ID, COUNT(*) AS N FROM S GROUP BY ID;");
     server.execute(&(0..30).map(|id| format!("INSERT INTO S VALUES ({id}, 'x');")).collect::<String>());
     eventually("all rows are there", || server.rows("SELECT * FROM T;").len() == 30);
-    // They are more than a connection holds.
+    // The rows exceed the socket buffers.
     let mut lines = server.lines("SELECT ID, RPAD('x', 1000000, 'x') AS PADDED FROM T;");
     let head: Json = serde_json::from_str(&lines.next().unwrap()).unwrap();
     assert_eq!(server.post("/close-query", &json!({ "queryId": head["queryId"] })).0, 200);
     let last = lines.last().unwrap();
-    assert!(last.contains("ended before its last row"), "{} bytes", last.len());
+    assert!(last.contains("closed before its last row"), "{} bytes", last.len());
 }
 
 #[test]
-fn a_connection_that_nobody_uses_is_closed() {
+fn an_idle_connection_is_closed() {
     let cluster = Cluster::start();
     let server = cluster.server_with("a", &[("ksql.idle.connection.timeout.seconds", "1")]);
     let mut connection = TcpStream::connect(server.address()).unwrap();
@@ -185,7 +185,7 @@ fn a_connection_that_nobody_uses_is_closed() {
 }
 
 #[test]
-fn a_server_says_which_clusters_it_is_in_and_who_else_serves() {
+fn a_server_reports_its_cluster_ids_and_its_peers() {
     let cluster = Cluster::start();
     let (one, other) = (cluster.server("one"), cluster.server("other"));
     let id = one.get("/v1/metadata/id");
@@ -194,14 +194,14 @@ fn a_server_says_which_clusters_it_is_in_and_who_else_serves() {
     one.execute(&STREAM.replace("PARTITIONS=1", "PARTITIONS=2"));
     one.execute("CREATE TABLE T AS SELECT ID, COUNT(*) AS N FROM S GROUP BY ID;");
     let both = [&one, &other].map(|server| server.address().to_string());
-    eventually("both servers are known to be there", || {
+    eventually("both servers are alive", || {
         let hosts = one.get("/clusterStatus")["clusterStatus"].clone();
         both.iter().all(|host| hosts[host]["hostAlive"] == true)
     });
 }
 
 #[test]
-fn a_server_says_how_it_is_and_what_became_of_statements() {
+fn a_server_reports_its_health_and_command_statuses() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(STREAM);
@@ -221,7 +221,7 @@ fn a_server_says_how_it_is_and_what_became_of_statements() {
 }
 
 #[test]
-fn a_service_that_is_terminated_begins_anew() {
+fn a_terminated_service_starts_empty() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(STREAM);
@@ -237,13 +237,13 @@ fn a_service_that_is_terminated_begins_anew() {
     assert_eq!(
         names,
         ["KEPT", "default_ksql_processing_log", "s"],
-        "only what queries have written is deleted, and only if its whole name is meant"
+        "only sink topics are deleted, and only if a pattern matches the whole name"
     );
     server.execute(STREAM);
 }
 
 #[test]
-fn a_server_with_a_file_of_statements_takes_no_others_and_goes_on_when_it_starts_again() {
+fn a_headless_server_rejects_statements_and_resumes_after_a_restart() {
     let cluster = Cluster::start();
     let file = tempfile::NamedTempFile::new().unwrap();
     let totals = "CREATE STREAM TOTALS (ID INT KEY, N BIGINT) WITH (KAFKA_TOPIC='totals', VALUE_FORMAT='JSON', PARTITIONS=1);";
@@ -252,14 +252,14 @@ fn a_server_with_a_file_of_statements_takes_no_others_and_goes_on_when_it_starts
     let path = file.path().display().to_string();
     let watching = cluster.server_with("watching", &[("ksql.service.id", "watching")]);
     watching.execute(&format!("{STREAM} {totals}"));
-    // A query that begins anew does not see what was there before.
+    // With `latest`, a query that restarted from scratch would miss the earlier record.
     let config = [("ksql.queries.file", path.as_str()), ("ksql.streams.auto.offset.reset", "latest")];
     for count in 1..=2 {
         let server = cluster.server_with("a", &config);
         assert_eq!(server.post("/ksql", &json!({ "ksql": "SHOW STREAMS;" })).0, 404);
         assert_eq!(server.get("/healthcheck")["isHealthy"], true);
         watching.execute("INSERT INTO S VALUES (7, 'x');");
-        eventually("the query has counted on", || {
+        eventually("the count has increased", || {
             watching.rows("SELECT * FROM TOTALS;").last() == Some(&json!([7, count]))
         });
         server.stop();
@@ -267,7 +267,7 @@ fn a_server_with_a_file_of_statements_takes_no_others_and_goes_on_when_it_starts
 }
 
 #[test]
-fn a_server_refuses_a_file_with_other_statements_or_a_rebuild_or_without_a_query() {
+fn a_queries_file_with_unsupported_statements_a_rebuild_or_no_query_is_rejected() {
     const TABLE: &str = "CREATE TABLE T AS SELECT ID, COUNT(*) AS N FROM S GROUP BY ID;";
     let cluster = Cluster::start();
     let file = tempfile::NamedTempFile::new().unwrap();
@@ -276,7 +276,7 @@ fn a_server_refuses_a_file_with_other_statements_or_a_rebuild_or_without_a_query
     for (statements, expected) in [
         (format!("{TABLE} DROP TABLE T;"), "Unsupported statement"),
         (String::new(), "does not contain any persistent queries"),
-        (format!("{TABLE} SET 'tidemill.replace.rebuild' = 'true'; {replace}"), "rebuilds nothing"),
+        (format!("{TABLE} SET 'tidemill.replace.rebuild' = 'true'; {replace}"), "does not support rebuilds"),
     ] {
         std::fs::write(file.path(), format!("{STREAM} {statements}")).unwrap();
         let reason = cluster.refusal(&[("ksql.queries.file", &path)]);

@@ -1,4 +1,4 @@
-//! What goes on when servers start, stop and are several.
+//! Tests server restarts, and services with several servers.
 
 use serde_json::{Value as Json, json};
 
@@ -8,7 +8,7 @@ const ORDERS: &str = "CREATE STREAM ORDERS (ID STRING KEY, AMOUNT INT) WITH (KAF
     CREATE TABLE TOTALS AS SELECT ID, SUM(AMOUNT) AS TOTAL FROM ORDERS GROUP BY ID;";
 
 #[test]
-fn queries_go_on_when_their_server_starts_again() {
+fn queries_resume_after_a_restart() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(ORDERS);
@@ -37,26 +37,26 @@ fn servers_of_one_service_know_the_same_statements() {
 }
 
 #[test]
-fn a_server_that_cannot_read_what_a_later_version_wrote_says_so_and_takes_no_more_statements() {
+fn a_command_of_a_later_version_makes_a_server_unhealthy_and_reject_statements() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(ORDERS);
     let later = json!({ "version": 99, "statement": "REWIND ALL;", "properties": {} });
     cluster.write("_tidemill-sql-default_-commands", &later.to_string());
     let health = || server.get("/healthcheck");
-    eventually("the server is behind", || health()["details"]["commandRunner"]["isHealthy"] == false);
+    eventually("the command runner is unhealthy", || health()["details"]["commandRunner"]["isHealthy"] == false);
     assert_eq!(health()["isHealthy"], false);
     let (status, error) =
         server.refused("CREATE STREAM S (V INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);");
     assert_eq!(status, 500);
-    assert!(error["message"].as_str().unwrap().contains("is of version 99"), "{error}");
-    // Nothing came of it, and what there was goes on.
+    assert!(error["message"].as_str().unwrap().contains("has version 99"), "{error}");
+    // The rejected statement had no effect, and existing queries keep running.
     server.execute("ASSERT NOT EXISTS TOPIC 's'; INSERT INTO ORDERS VALUES ('a', 1);");
     server.expect("SELECT * FROM TOTALS;", &json!([["a", 1]]));
 }
 
 #[test]
-fn a_table_that_is_spread_over_servers_is_answered_whole_by_each() {
+fn every_server_returns_all_rows_of_a_distributed_table() {
     let cluster = Cluster::start();
     let (one, other) = (cluster.server("one"), cluster.server("other"));
     one.execute(ORDERS);
@@ -74,8 +74,8 @@ fn a_table_that_is_spread_over_servers_is_answered_whole_by_each() {
 }
 
 #[test]
-fn a_table_has_each_row_once_while_parts_of_it_move_to_a_new_server() {
-    // Servers read a thousand at a time.
+fn a_table_returns_each_row_once_while_partitions_move_to_a_new_server() {
+    // Several pages: servers read 1,000 rows at a time.
     const ROWS: usize = 3_000;
     let cluster = Cluster::start();
     let one = cluster.server("one");
@@ -92,16 +92,16 @@ fn a_table_has_each_row_once_while_parts_of_it_move_to_a_new_server() {
     };
     eventually("all rows are there", || count(&one, json!({})) == Some(ROWS));
     let other = cluster.server("other");
-    eventually("the new server has a part", || {
+    eventually("the new server holds a partition", || {
         for server in [&one, &other] {
-            // It may say that it is to be asked again.
+            // A retriable error is acceptable, but a wrong count is not.
             let found = count(server, json!({}));
             assert!(found.is_none_or(|found| found == ROWS), "{found:?}");
         }
         count(&other, json!({ "ksql.query.pull.skip.forwarding": "TOTALS" })).is_some_and(|own| own > 0)
     });
     for server in [&one, &other] {
-        eventually("each server answers with all rows", || count(server, json!({})) == Some(ROWS));
+        eventually("each server returns all rows", || count(server, json!({})) == Some(ROWS));
         server.expect("SELECT COUNT(*) AS N, SUM(TOTAL) AS TOTAL FROM TOTALS;", &json!([[ROWS, 7 * ROWS]]));
     }
 }

@@ -1,9 +1,10 @@
-//! Whatever is sent as SQL has an answer within a second of CPU time: a plan or an error, never a panic or an overflow of the stack.
+//! Fuzzes the SQL front end. Any input must yield a plan or an error within one second of CPU time, without a
+//! panic or a stack overflow.
 //!
-//! `statements.sql` has statements that `mutation` changes; `grammar` makes new ones. `TIDEMILL_STATEMENTS` says how many of each are
-//! tried (`make faults`, which also limits the memory), `TIDEMILL_SEED` with which seed they begin. An overflow of the stack ends the
-//! process without a word, as does a lack of memory: what was tried then is in `statement-*.sql`, in the folder for temporary files of
-//! tests.
+//! `mutation` mutates the statements of `statements.sql`, and `grammar` generates new ones.
+//! `TIDEMILL_STATEMENTS` sets the number of each (`make faults` raises it and limits memory), and
+//! `TIDEMILL_SEED` the first seed. A stack overflow or an allocation failure aborts the process without
+//! naming the input, so the current input is saved to `statement-*.sql` in `CARGO_TARGET_TMPDIR`.
 
 mod grammar;
 mod mutation;
@@ -21,12 +22,13 @@ use tidemill_streams::THREAD_STACK_BYTES;
 const STATEMENTS: &str = include_str!("../statements.sql");
 const COUNT: u64 = 5_000;
 const LIMIT: Duration = Duration::from_secs(1);
-/// Others may use the machine: what takes too long is tried again.
+/// A slow statement is retried, because the machine may be busy.
 const TRIES: usize = 3;
-/// As much of a statement as a message shows.
+/// The number of characters of a statement that a failure message shows.
 const SHOWN_CHARACTERS: usize = 2_000;
 
-/// What others read, what a session executes, and what needs a server.
+/// The parts of the corpus: source definitions, statements that a session executes, and statements that need
+/// a server.
 fn parts() -> [&'static str; 3] {
     let parts: Vec<&str> = STATEMENTS.split("\n---\n").collect();
     parts.try_into().expect("the file has three parts")
@@ -46,7 +48,7 @@ impl Trial {
         Self { session, current }
     }
 
-    /// Executes a text, and returns what is wrong with it; `what` tells which text it is.
+    /// Executes `text` and returns its error. `what` identifies the input in failure messages.
     fn answer(&self, text: &str, what: &str) -> Result<(), String> {
         std::fs::write(&self.current, text).unwrap();
         let shown: String = text.chars().take(SHOWN_CHARACTERS).collect();
@@ -55,12 +57,12 @@ impl Trial {
             let begun = thread_cpu_time();
             let executed = catch_unwind(AssertUnwindSafe(|| session.execute(text).map(drop)));
             let took = thread_cpu_time() - begun;
-            let executed = executed.unwrap_or_else(|_| panic!("{what}: a panic at\n{shown}"));
+            let executed = executed.unwrap_or_else(|_| panic!("{what}: panicked on\n{shown}"));
             if took < LIMIT {
                 return executed.map_err(|error| error.to_string());
             }
         }
-        panic!("{what}: {TRIES} times longer than {LIMIT:?} for\n{shown}");
+        panic!("{what}: exceeded {LIMIT:?} in {TRIES} attempts on\n{shown}");
     }
 }
 
@@ -69,14 +71,14 @@ fn thread_cpu_time() -> Duration {
     clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap()
 }
 
-/// Runs a test with as much stack as a server has.
+/// Runs a test with the stack size of a server thread.
 fn as_in_a_server(test: impl FnOnce() + Send + 'static) {
     let thread = std::thread::Builder::new().stack_size(THREAD_STACK_BYTES).spawn(test).unwrap();
-    // What it panicked with has been printed.
-    assert!(thread.join().is_ok(), "it failed");
+    // The panic message has already been printed.
+    assert!(thread.join().is_ok(), "the test thread panicked");
 }
 
-/// Tries as many statements as are wanted; returns how many there were, and how many of them were accepted.
+/// Executes the configured number of statements. Returns that number and how many were accepted.
 fn tried(name: &str, statement: impl Fn(&mut SeededRandom) -> String) -> (u64, u64) {
     let number =
         |variable: &str, usual: u64| std::env::var(variable).map_or(usual, |text| text.parse().unwrap());
@@ -107,7 +109,7 @@ fn changed_statements_have_a_plan_or_an_error_within_a_second() {
         println!(
             "statements: {count} changed ones, {accepted} of them accepted, no panic, none longer than {LIMIT:?}"
         );
-        assert!(accepted > count / 100, "hardly any statement was still one: {accepted} of {count}");
+        assert!(accepted > count / 100, "too few mutated statements are valid: {accepted} of {count}");
     });
 }
 
@@ -123,11 +125,12 @@ fn random_queries_have_a_plan_or_an_error_within_a_second() {
 }
 
 #[test]
-fn no_nesting_is_too_deep_for_an_answer() {
+fn deep_nesting_yields_a_plan_or_an_error() {
     as_in_a_server(|| {
         let trial = Trial::new("nested");
         for (begin, [column, constant], end) in mutation::NESTINGS {
-            // The deepest are refused by the parser; the others show that the analyser has stack for what the parser accepts.
+            // The parser rejects the deepest; the others show that the analyzer has enough stack for anything
+            // that the parser accepts.
             for depth in [10_000, 390, 195, 90, 30] {
                 let nested = |inside: &str| format!("{}{inside}{}", begin.repeat(depth), end.repeat(depth));
                 let query = format!("CREATE STREAM o AS SELECT id, {} AS x FROM parcels;", nested(column));
@@ -148,7 +151,7 @@ fn no_nesting_is_too_deep_for_an_answer() {
 }
 
 #[test]
-fn no_statement_is_too_long_for_an_answer() {
+fn long_statements_yield_a_plan_or_an_error() {
     as_in_a_server(|| {
         let mut trial = Trial::new("long");
         let list = |text: &dyn Fn(usize) -> String| (0..10_000).map(text).collect::<Vec<_>>().join(", ");
@@ -170,7 +173,7 @@ fn no_statement_is_too_long_for_an_answer() {
                 select(format!("ARRAY[{}] AS x", list(&|index| index.to_string()))),
             ),
             ("10,000 alternatives", select(format!("c0 IN ({}) AS x", list(&|index| index.to_string())))),
-            ("a text of a megabyte", format!("INSERT INTO parcels (id, note) VALUES ('a', '{letters}');")),
+            ("a string of a megabyte", format!("INSERT INTO parcels (id, note) VALUES ('a', '{letters}');")),
             ("a literal of a megabyte", select(format!("'{letters}' AS x"))),
             ("50,000 statements", "DEFINE a = 'b';".repeat(50_000)),
         ];
@@ -178,12 +181,12 @@ fn no_statement_is_too_long_for_an_answer() {
             trial.answer(&text, what).unwrap();
         }
         let refused = [
-            ("comments without an end", "/* ".repeat(300_000)),
+            ("unterminated comments", "/* ".repeat(300_000)),
             ("quotes of all kinds", "'\"`".repeat(300_000)),
             ("a number of a megabyte", select("9".repeat(1_000_000))),
             ("too many operators", select(format!("c0{}", " + c1".repeat(100_000)))),
-            ("brackets without an end", select("(".repeat(1_000_000))),
-            ("more than a server reads", " ".repeat(2_000_000)),
+            ("unclosed parentheses", select("(".repeat(1_000_000))),
+            ("a request above the size limit", " ".repeat(2_000_000)),
         ];
         for (what, text) in refused {
             assert!(trial.answer(&text, what).is_err(), "{what}");

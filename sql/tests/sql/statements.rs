@@ -1,4 +1,5 @@
-//! What statements change, and what they answer.
+//! Tests the effects and responses of DDL, connector, `DESCRIBE` and `ASSERT` statements, and the processing
+//! log.
 
 use std::sync::mpsc::sync_channel;
 
@@ -10,7 +11,7 @@ use crate::worker::Worker;
 const NUMBERS: &str = "CREATE STREAM NUMBERS (ID STRING KEY, N INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=1);";
 
 #[test]
-fn a_column_is_added_and_a_query_that_is_replaced_goes_on_where_it_was() {
+fn a_column_is_added_and_a_replaced_query_resumes_from_its_offsets() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(NUMBERS);
@@ -40,7 +41,7 @@ fn a_column_is_added_and_a_query_that_is_replaced_goes_on_where_it_was() {
     assert!(error["message"].as_str().unwrap().contains("`C` BIGINT"), "{error}");
 }
 
-/// Makes sure that the processing log has these problems of a kind: logger, topic, partition, offset.
+/// Asserts the processing log's entries of one kind, as rows of logger, topic, partition and offset.
 fn expect_problems(server: &Server, kind: &str, expected: &Json) {
     let error = format!("MESSAGE->{kind}");
     let query = format!(
@@ -50,7 +51,7 @@ fn expect_problems(server: &Server, kind: &str, expected: &Json) {
 }
 
 #[test]
-fn what_goes_wrong_with_a_row_is_in_the_processing_log_with_its_place() {
+fn record_failures_are_in_the_processing_log_with_their_offsets() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(NUMBERS);
@@ -68,7 +69,7 @@ fn what_goes_wrong_with_a_row_is_in_the_processing_log_with_its_place() {
 }
 
 #[test]
-fn a_record_whose_key_cannot_be_read_or_that_has_no_time_is_in_the_processing_log_with_its_place() {
+fn unreadable_keys_and_missing_timestamps_are_in_the_processing_log() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(
@@ -87,7 +88,7 @@ fn a_record_whose_key_cannot_be_read_or_that_has_no_time_is_in_the_processing_lo
 }
 
 #[test]
-fn connectors_are_those_of_the_worker() {
+fn connector_statements_are_executed_by_the_worker() {
     let (cluster, worker) = (Cluster::start(), Worker::start());
     let server = cluster.server_with("a", &[("ksql.connect.url", worker.url.as_str())]);
     server.execute(
@@ -121,19 +122,19 @@ fn connectors_are_those_of_the_worker() {
 }
 
 #[test]
-fn a_worker_that_does_not_answer_is_named() {
+fn the_error_names_an_unreachable_worker() {
     let cluster = Cluster::start();
     let server = cluster.server_with("a", &[("ksql.connect.url", "http://127.0.0.1:1")]);
     let (status, error) = server.refused("SHOW CONNECTORS;");
     assert_eq!(status, 500);
     assert!(
-        error["message"].as_str().unwrap().contains("no Connect worker answers at http://127.0.0.1:1"),
+        error["message"].as_str().unwrap().contains("cannot reach the Connect worker at http://127.0.0.1:1"),
         "{error}"
     );
 }
 
 #[test]
-fn descriptions_say_how_far_queries_have_come_and_what_they_do() {
+fn descriptions_include_offsets_metrics_and_plans() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(NUMBERS);
@@ -160,7 +161,7 @@ fn descriptions_say_how_far_queries_have_come_and_what_they_do() {
 }
 
 #[test]
-fn a_property_of_the_system_holds_for_later_statements() {
+fn alter_system_applies_to_later_statements() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute("ALTER SYSTEM 'ksql.output.topic.name.prefix'='out-';");
@@ -177,7 +178,7 @@ fn a_property_of_the_system_holds_for_later_statements() {
 }
 
 #[test]
-fn sixteen_may_wait_for_a_topic_and_others_hear_at_once_that_they_cannot() {
+fn at_most_sixteen_assertions_wait_and_others_fail_immediately() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     let (answered, answers) = sync_channel(20);

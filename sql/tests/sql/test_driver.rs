@@ -1,4 +1,5 @@
-//! Statements become topologies that do what they say, tried on the test driver.
+//! Runs the topologies of SQL statements on the `TopologyTestDriver`, and checks the errors of invalid
+//! statements.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use tidemill_streams::{Emission, Record, TestDriverOptions, TopologyTestDriver};
 const CLICKS: &str =
     "CREATE STREAM clicks (page STRING KEY, ms INT) WITH (kafka_topic='clicks', value_format='JSON');";
 
-/// Executes statements, gives the last query these records `(topic, key, value, timestamp)`, and returns what it writes as texts.
+/// Executes statements, pipes the records `(topic, key, value, timestamp)` into the last query, and returns
+/// its output as strings.
 fn run(statements: &str, inputs: &[(&str, &str, &str, i64)]) -> Vec<String> {
     let mut session = Session::new(&BTreeMap::new());
     session.execute(statements).unwrap();
@@ -42,7 +44,7 @@ fn problem(statements: &str) -> String {
 }
 
 #[test]
-fn rows_are_filtered_and_projected_and_what_fails_is_null() {
+fn rows_are_filtered_and_projected_and_failed_expressions_are_null() {
     let statements = format!(
         "{CLICKS} CREATE STREAM o AS SELECT page, 100 / ms AS part FROM clicks WHERE page LIKE 'a%';"
     );
@@ -57,7 +59,7 @@ fn rows_are_filtered_and_projected_and_what_fails_is_null() {
 }
 
 #[test]
-fn a_record_is_skipped_for_what_is_wrong_with_it_whether_or_not_a_query_needs_it() {
+fn an_invalid_record_is_skipped_even_if_the_query_does_not_use_the_invalid_field() {
     let statements = "CREATE STREAM bids (bid STRUCT<price INT, tags ARRAY<INT>>, happened TIMESTAMP) WITH (kafka_topic='bids', \
          value_format='JSON', timestamp='happened'); CREATE STREAM o AS SELECT bid->price AS price FROM bids WHERE bid IS NOT NULL;";
     let inputs = [
@@ -86,7 +88,7 @@ fn groups_are_counted_in_their_windows() {
 }
 
 #[test]
-fn streams_meet_tables_by_key() {
+fn a_stream_joins_a_table_by_key() {
     let statements = format!(
         "{CLICKS} CREATE TABLE pages (id STRING PRIMARY KEY, title STRING) WITH (kafka_topic='pages', value_format='JSON'); \
          CREATE STREAM o AS SELECT c.page, title, ms FROM clicks c LEFT JOIN pages p ON c.page = p.id EMIT CHANGES;"
@@ -117,7 +119,7 @@ fn values_are_inserted_in_the_format_of_the_stream() {
 }
 
 #[test]
-fn what_cannot_be_says_where_and_why() {
+fn invalid_statements_report_the_position_and_the_reason() {
     let cases = [
         ("SELECT FROM x;", "Syntax Error"),
         (
@@ -160,7 +162,7 @@ fn what_cannot_be_says_where_and_why() {
         ),
         (
             "INSERT INTO clicks VALUES ('a', UNIX_DATE(PARSE_DATE('soon', 'yyyy-MM-dd')));",
-            "'soon' does not go with the pattern",
+            "'soon' does not match the pattern",
         ),
     ];
     for (statement, expected) in cases {
@@ -170,12 +172,12 @@ fn what_cannot_be_says_where_and_why() {
 }
 
 #[test]
-fn a_mistake_is_named_with_its_place() {
+fn errors_have_the_positions_marked_in_the_mistakes_file() {
     let (sources, mistakes) = include_str!("../mistakes.txt").split_once("---\n").unwrap();
     let mut session = Session::new(&BTreeMap::new());
     session.execute(sources).unwrap();
     for case in mistakes.lines().collect::<Vec<_>>().chunks(2) {
-        let [statement, marked] = case else { panic!("{case:?} is no statement with its caret") };
+        let [statement, marked] = case else { panic!("{case:?} is not a statement followed by a caret line") };
         let (before, words) = marked.split_once("^ ").unwrap();
         let expected = format!("Line: 1, Col: {}: {words}", before.len() + 1);
         let problem = session.execute(statement).err().map(|error| error.to_string()).unwrap_or_default();
@@ -184,7 +186,7 @@ fn a_mistake_is_named_with_its_place() {
 }
 
 #[test]
-fn a_null_in_the_arithmetic_of_a_lambda_leaves_its_function_without_a_value() {
+fn a_null_in_lambda_arithmetic_makes_the_whole_call_null() {
     let statements =
         "CREATE STREAM lists (id STRING KEY, n ARRAY<INT>) WITH (kafka_topic='lists', value_format='JSON');
          CREATE STREAM o AS SELECT id, TRANSFORM(n, x => x + 1) AS more, n[2] + 1 AS second FROM lists;";
@@ -194,7 +196,7 @@ fn a_null_in_the_arithmetic_of_a_lambda_leaves_its_function_without_a_value() {
 }
 
 #[test]
-fn a_join_needs_topics_with_as_many_partitions() {
+fn a_join_requires_equal_partition_counts() {
     let statement = |partitions| {
         format!(
             "CREATE STREAM a (id INT KEY, v INT) WITH (kafka_topic='a', value_format='JSON', partitions=2);

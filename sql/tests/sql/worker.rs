@@ -1,4 +1,4 @@
-//! A stand-in for a Connect worker: it keeps connectors, and says that each of them runs with one task.
+//! A fake Connect worker. It stores connectors and reports each as running with one task.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -15,7 +15,7 @@ type Connectors = Arc<Mutex<BTreeMap<String, Json>>>;
 
 pub(crate) struct Worker {
     pub(crate) url: String,
-    /// Dropped, it ends the worker.
+    /// Dropping it stops the worker.
     _runtime: Runtime,
 }
 

@@ -1,4 +1,5 @@
-//! A template as a function of DataFusion. It converts its arguments and evaluates row by row; a row that fails is null and is reported.
+//! Wraps a template as a DataFusion scalar function. It converts the Arrow arguments and evaluates row by
+//! row; a row that fails yields null and is reported.
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
@@ -28,7 +29,7 @@ const MAX_DEPTH: usize = 32;
 
 /// The resources of the query that a function runs in.
 #[derive(Debug, Clone)]
-pub(in crate::batch) struct Surroundings {
+pub(in crate::batch) struct QueryResources {
     pub(in crate::batch) pool: Arc<dyn MemoryPool>,
     pub(in crate::batch) tally: Arc<Tally>,
 }
@@ -36,19 +37,19 @@ pub(in crate::batch) struct Surroundings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum Mode {
     Plain,
-    /// The result is null if an argument is.
+    /// The result is null if any argument is null.
     Strict,
     /// Nested templates that have all their casts.
     Fused,
 }
 
-/// See the module.
+/// A scalar function that evaluates one template.
 pub(super) struct TemplateFunction {
     name: String,
     template: Expression,
     mode: Mode,
     signature: Signature,
-    surroundings: Surroundings,
+    resources: QueryResources,
     last: Mutex<Option<(Vec<DataType>, Arc<Typed>)>>,
 }
 
@@ -58,7 +59,7 @@ impl TemplateFunction {
         template: Expression,
         mode: Mode,
         arguments: Vec<Expr>,
-        surroundings: &Surroundings,
+        resources: &QueryResources,
     ) -> Expr {
         // A call without arguments returns a random number or the time.
         let is_volatile = |part: &Expression| matches!(&part.kind, ExpressionKind::Call { arguments, .. } if arguments.is_empty());
@@ -70,13 +71,13 @@ impl TemplateFunction {
         } else {
             Signature::any(arguments.len(), volatility)
         };
-        let (name, surroundings) = (template.to_string(), surroundings.clone());
+        let (name, resources) = (template.to_string(), resources.clone());
         ScalarUDF::new_from_impl(Self {
             name,
             template,
             mode,
             signature,
-            surroundings,
+            resources,
             last: Mutex::default(),
         })
         .call(arguments)
@@ -101,7 +102,7 @@ impl TemplateFunction {
             return Ok(Value::Null);
         }
         let report =
-            |error: &EvaluationError| self.surroundings.tally.add(TallyKind::Failed, || error.to_string());
+            |error: &EvaluationError| self.resources.tally.add(TallyKind::Failed, || error.to_string());
         match typed.compiled.evaluate_watched(row, &report) {
             Err(error) if error.is_too_large() => Err(DataFusionError::Execution(error.to_string())),
             outcome => Ok(outcome.inspect_err(report).unwrap_or(Value::Null)),
@@ -133,13 +134,13 @@ fn inlined(expression: &Expr, schema: &DFSchema, leaves: &mut Vec<Expr>) -> Resu
 }
 
 /// Fuses a call during planning if its templates are nested deeper than [`MAX_DEPTH`].
-pub(super) fn shallow(call: Expr, schema: &DFSchema, surroundings: &Surroundings) -> Result<Expr> {
+pub(super) fn shallow(call: Expr, schema: &DFSchema, resources: &QueryResources) -> Result<Expr> {
     if depth(&call) <= MAX_DEPTH {
         return Ok(call);
     }
     let mut leaves = Vec::new();
     let template = inlined(&call, schema, &mut leaves)?;
-    let fused = TemplateFunction::call(template, Mode::Fused, leaves, surroundings);
+    let fused = TemplateFunction::call(template, Mode::Fused, leaves, resources);
     let returned = call.get_type(schema)?;
     Ok(if fused.get_type(schema).is_ok_and(|kind| kind == returned) { fused } else { call })
 }
@@ -196,7 +197,7 @@ impl ScalarUDFImpl for TemplateFunction {
                 template,
                 Mode::Fused,
                 fused,
-                &self.surroundings,
+                &self.resources,
             )));
         }
         Ok(ExprSimplifyResult::Original(arguments))
@@ -209,7 +210,7 @@ impl ScalarUDFImpl for TemplateFunction {
             let rows = if matches!(argument, ColumnarValue::Scalar(_)) { 1 } else { given.number_rows };
             columns.push(values_as(&argument.to_array(rows)?, kind)?);
         }
-        let reservation = MemoryConsumer::new("computed values").register(&self.surroundings.pool);
+        let reservation = MemoryConsumer::new("computed values").register(&self.resources.pool);
         let (mut row, mut results, mut bytes) =
             (Vec::with_capacity(columns.len()), Vec::with_capacity(given.number_rows), 0);
         for index in 0..given.number_rows {

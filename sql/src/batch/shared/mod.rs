@@ -14,7 +14,7 @@ mod template;
 mod tokens;
 mod tree;
 
-pub(super) use function::Surroundings;
+pub(super) use function::QueryResources;
 pub(super) use planner::register;
 pub(super) use tokens::with_templates;
 pub(super) use tree::Templates;

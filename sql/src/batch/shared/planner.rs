@@ -14,7 +14,7 @@ use datafusion::scalar::ScalarValue;
 use datafusion::sql::sqlparser::ast::BinaryOperator;
 
 use super::CARRIER;
-use super::function::{Mode, Surroundings, TemplateFunction, shallow};
+use super::function::{Mode, QueryResources, TemplateFunction, shallow};
 use super::template::{expression, placeholder, substituted, typed};
 use crate::analyzer::admit_expression;
 use crate::ast::{Expression, ExpressionKind};
@@ -26,11 +26,11 @@ use crate::schema::SqlType;
 use crate::value::Decimal;
 use crate::{expressions, functions};
 
-/// Has a session plan templates.
+/// Registers the template planner with a session.
 ///
 /// # Errors
-/// [`DataFusionError`] if it takes no planners.
-pub(in crate::batch) fn register(context: &mut SessionContext, surroundings: Surroundings) -> Result<()> {
+/// [`DataFusionError`] if the session does not accept expression planners.
+pub(in crate::batch) fn register(context: &mut SessionContext, resources: QueryResources) -> Result<()> {
     let unplanned =
         Arc::new(|_: &[_]| Err(DataFusionError::Internal("a template was not planned".to_owned())));
     SessionContext::register_udf(
@@ -38,14 +38,14 @@ pub(in crate::batch) fn register(context: &mut SessionContext, surroundings: Sur
         create_udf(&CARRIER.to_lowercase(), Vec::new(), DataType::Null, Volatility::Immutable, unplanned),
     );
     let fallbacks = context.state().scalar_functions().clone();
-    context.register_expr_planner(Arc::new(Planner { fallbacks, surroundings }))
+    context.register_expr_planner(Arc::new(Planner { fallbacks, resources }))
 }
 
 #[derive(Debug)]
 struct Planner {
     /// DataFusion's functions, by lower-case name.
     fallbacks: HashMap<String, Arc<ScalarUDF>>,
-    surroundings: Surroundings,
+    resources: QueryResources,
 }
 
 impl ExprPlanner for Planner {
@@ -110,8 +110,8 @@ impl Planner {
         if let Err(refusal) = accepted {
             return Ok(Err(refusal));
         }
-        let call = TemplateFunction::call(template, mode, variables, &self.surroundings);
-        shallow(call, schema, &self.surroundings).map(Ok)
+        let call = TemplateFunction::call(template, mode, variables, &self.resources);
+        shallow(call, schema, &self.resources).map(Ok)
     }
 
     fn carried(&self, arguments: &[Expr], schema: &DFSchema) -> Result<Expr> {

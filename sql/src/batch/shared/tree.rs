@@ -14,7 +14,7 @@ use crate::batch::ksql_syntax::call;
 use crate::functions;
 use crate::parser::parse_expression;
 
-/// See the module. It visits the innermost expressions first.
+/// The visitor that writes templates, innermost expressions first.
 pub(in crate::batch) struct Templates;
 
 impl VisitorMut for Templates {
@@ -59,7 +59,7 @@ impl VisitorMut for Templates {
     }
 }
 
-/// Wraps a template in a custom operator, the only planning hook that is told the types of its operands.
+/// Wraps a template in a custom operator, the only planning hook that receives the types of its operands.
 fn carried(template: String, arguments: Vec<Expr>) -> Expr {
     let left =
         call(CARRIER, std::iter::once(Expr::value(Value::SingleQuotedString(template))).chain(arguments));
@@ -87,7 +87,7 @@ fn number(expression: &Expr) -> Option<String> {
     }
 }
 
-/// Gives a number that is a result its type in continuous queries.
+/// Gives a numeric literal in a result position the type that it has in continuous queries.
 fn type_literal(expression: &mut Expr) {
     if let Some(number) = number(expression).filter(|number| parse_expression(number).is_ok()) {
         *expression = carried(number, Vec::new());

@@ -1,4 +1,7 @@
-//! The rows of a table are spread over the servers of its service: the one that is asked asks the others.
+//! HTTP requests between the servers of a service: forwarded pull queries and heartbeats.
+//!
+//! A table's partitions are spread over the servers, so the server that receives a pull query forwards it to
+//! the others.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
@@ -11,36 +14,36 @@ use crate::engine::{AnswerRow, Pages, QueryError};
 use crate::server::access::Caller;
 use crate::server::request::Request;
 
-/// What a server is told that is asked by another, not by a user: the topic of the table that is meant. After a rebuild, one server changes
-/// over before the other, and rows of both tables do not go together.
+/// The property that marks a forwarded query. Its value is the table's topic: servers cut over to a rebuild
+/// at slightly different times, and rows of the old and the new table must not be mixed.
 const IS_FORWARDED: &str = "ksql.query.pull.skip.forwarding";
-/// What it is told besides: which partitions it is asked for, with commas in between. Nobody else is.
+/// The property with the comma-separated partitions that the receiving server alone must read.
 pub(crate) const PARTITIONS: &str = "ksql.query.pull.partitions";
-/// The same if it is to answer for one that does not: it follows them.
-pub(crate) const COPIES: &str = "ksql.query.pull.copies";
-/// How long it may take to reach a server: a machine that is gone does not even refuse.
+/// Like [`PARTITIONS`], for partitions that the receiving server reads from its standby replicas.
+pub(crate) const STANDBY_PARTITIONS: &str = "ksql.query.pull.copies";
+/// The connect timeout. A host that is down does not even refuse the connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a server may take to begin an answer.
+/// How long a server may take to send the response headers.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// How long it may search for the next row.
+/// How long a server may take to send the next row.
 const ROW_TIMEOUT: Duration = Duration::from_secs(300);
-/// Rows that make a page.
+/// The number of rows in a page.
 const PAGE: usize = 1_000;
-/// How long it may take a server to say that it is there.
+/// How long a server may take to respond to a heartbeat.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Returns the topic of the table that another server asks for; nothing if a user asks.
-pub(crate) fn asked_topic(request: &Request) -> Option<&str> {
+/// Returns the table's topic for a forwarded query, or `None` for a client's query.
+pub(crate) fn forwarded_topic(request: &Request) -> Option<&str> {
     request.properties.get(IS_FORWARDED).map(String::as_str)
 }
 
-/// Returns the partitions that another server asks for by this name, [`PARTITIONS`] or [`COPIES`]; none if it does not.
-pub(crate) fn asked_partitions(request: &Request, name: &str) -> BTreeSet<i32> {
+/// Returns the partitions listed in the property `name`, which is [`PARTITIONS`] or [`STANDBY_PARTITIONS`].
+pub(crate) fn forwarded_partitions(request: &Request, name: &str) -> BTreeSet<i32> {
     let partitions = request.properties.get(name).into_iter().flat_map(|listed| listed.split(','));
     partitions.filter_map(|partition| partition.parse().ok()).collect()
 }
 
-/// Begins a request to another server, in the name of whoever asked this one.
+/// Builds a request to another server with the caller's credentials.
 fn post(client: &Client, url: &str, caller: &Caller, body: &Json) -> tidemill_http::Request {
     let request = client.request(Method::POST, url).body("application/json", body.to_string());
     match caller {
@@ -49,18 +52,19 @@ fn post(client: &Client, url: &str, caller: &Caller, body: &Json) -> tidemill_ht
     }
 }
 
-/// Reads a row as another server writes it: an array in JSON, or an object with a message of Protobuf.
-fn row(line: &str, in_messages: bool) -> Option<AnswerRow> {
-    if !in_messages {
+/// Parses a line of another server's response: a JSON array, or an object with a Protobuf message.
+fn row(line: &str, is_protobuf: bool) -> Option<AnswerRow> {
+    if !is_protobuf {
         return line.starts_with('[').then(|| AnswerRow::Written(line.to_owned()));
     }
-    // It is a part of an array.
+    // The line is an element of a JSON array.
     let part = serde_json::from_str::<Json>(line.trim_end_matches([',', ']']));
     let message = part.as_ref().ok().and_then(|part| part.pointer("/row/protobufBytes"));
     message.map(|message| AnswerRow::Written(message.to_string()))
 }
 
-/// Returns the rows that another server has for a query of the table in this topic, in these partitions: [`PARTITIONS`] or [`COPIES`].
+/// Forwards a pull query over the table in `topic` to `host`, and returns the rows of the given partitions.
+/// `name` is [`PARTITIONS`] or [`STANDBY_PARTITIONS`].
 pub(crate) fn rows(
     host: &str,
     request: &Request,
@@ -74,8 +78,8 @@ pub(crate) fn rows(
     properties.insert(name.to_owned(), partitions.join(",").into());
     let body =
         json!({ "sql": request.text, "properties": properties, "sessionVariables": request.variables });
-    let in_messages = request.in_messages;
-    let form = if in_messages { "vnd.ksql.v1+protobuf" } else { "vnd.ksqlapi.delimited.v1" };
+    let is_protobuf = request.is_protobuf;
+    let form = if is_protobuf { "vnd.ksql.v1+protobuf" } else { "vnd.ksqlapi.delimited.v1" };
     let url = format!("http://{host}/query-stream");
     let host = host.to_owned();
     let failed = move |reason: String| QueryError::RemoteServer { host: host.clone(), reason };
@@ -91,13 +95,13 @@ pub(crate) fn rows(
         let reason = answer.text();
         return Err(failed(reason.unwrap_or_else(|error| error.to_string())));
     }
-    // The first line says what the columns are.
+    // The first line is the header with the schema.
     let mut lines = BufReader::new(answer).lines().skip(1);
     Ok(Box::new(std::iter::from_fn(move || {
         let read = lines.by_ref().take(PAGE);
         let row = |line: std::io::Result<String>| {
             let line = line.map_err(|error| failed(error.to_string()))?;
-            row(&line, in_messages).ok_or_else(|| failed(line))
+            row(&line, is_protobuf).ok_or_else(|| failed(line))
         };
         match read.map(row).collect::<Result<Vec<AnswerRow>, QueryError>>() {
             Ok(page) if page.is_empty() => None,
@@ -106,7 +110,7 @@ pub(crate) fn rows(
     })))
 }
 
-/// Asks another server whether it is there; it answers with how far its tables are behind.
+/// Sends a heartbeat and returns the store lags of `host`, or `None` if it does not respond.
 pub(super) fn heartbeat(host: &str, own: &str, caller: &Caller, now_ms: i64) -> Option<Json> {
     let body = json!({ "hostInfo": own, "timestamp": now_ms });
     let request =

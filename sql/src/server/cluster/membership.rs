@@ -1,4 +1,7 @@
-//! The servers of a service. They know each other by the groups of their queries, and ask each other how they are when somebody asks them.
+//! `/clusterStatus`, store lags and `/ksql/terminate`.
+//!
+//! Servers discover each other through the consumer groups of their queries. They send heartbeats only when a
+//! client requests the cluster status.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,13 +23,14 @@ use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::RunningQuery;
 use crate::server::request::{Request, RequestError};
 
-/// The command that ends a service: its streams, tables and queries are gone, and what follows is a new beginning.
+/// The command that resets a service: it drops all streams, tables and queries.
 pub(crate) const TERMINATE: &str = "TERMINATE CLUSTER;";
 pub(crate) const TERMINATED: &str = "Cluster terminated";
 const TERMINATE_ID: &str = "cluster/TerminateCluster/terminate";
 
-/// Describes what a server has of a query: the partitions of the first topic that it reads, and the store of its table.
-fn shares(query: &RunningQuery, host: &StateHost) -> Json {
+/// Describes a host's assignment for a query: its partitions of the first source topic, and the table's
+/// store.
+fn assignment(query: &RunningQuery, host: &StateHost) -> Json {
     let topic = query.started.query.plan.topics().first().copied();
     let partitions = |tasks: &[TaskId]| -> Json {
         let partitions: BTreeSet<i32> = tasks.iter().map(|task| task.partition).collect();
@@ -48,17 +52,17 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Describes all servers of the service, by their addresses.
+    /// Returns the status of every server of the service, by address.
     pub(crate) fn cluster_status(&self, caller: &Caller) -> Json {
-        let (own, now_ms) = (self.context.listens_at(), SystemClock::new().now().wall_ms);
+        let (own, now_ms) = (self.context.advertised_address(), SystemClock::new().now().wall_ms);
         let mut hosts: BTreeMap<String, Map<String, Json>> = BTreeMap::from([(own.to_owned(), Map::new())]);
         for (id, query) in self.persistent.running() {
             for host in query.hosts() {
-                let share = shares(&query, &host);
+                let share = assignment(&query, &host);
                 hosts.entry(host.endpoint).or_default().insert(id.to_string(), share);
             }
         }
-        // One that does not answer keeps nobody else waiting.
+        // Heartbeats are sent concurrently, so that an unresponsive server does not delay the others.
         let lags = |host: &String| {
             if *host == own {
                 return Some(self.store_lags());
@@ -81,10 +85,10 @@ impl Cluster {
         described.collect()
     }
 
-    /// Says how many records the tables of this server are behind. Only those are whose state is being restored; their partitions count
-    /// together.
+    /// Returns the lag of this server's stores, in records. Only a store that is being restored lags; each of
+    /// its partitions reports the total of the store.
     pub(crate) fn store_lags(&self) -> Json {
-        let own = self.context.listens_at();
+        let own = self.context.advertised_address();
         let mut stores = Map::new();
         for (id, query) in self.persistent.running() {
             let Ok(Some((_, application))) = query.kept() else { continue };
@@ -102,11 +106,11 @@ impl Cluster {
         json!({ "stateStoreLags": stores, "updateTimeMs": SystemClock::new().now().wall_ms })
     }
 
-    /// Ends the queries of the service and forgets its streams and tables, on all servers. Topics that queries have written are deleted
-    /// if their whole name matches one of these patterns.
+    /// Terminates all queries and drops all streams and tables, on every server. Deletes the sink topics
+    /// whose whole name matches one of the patterns.
     ///
     /// # Errors
-    /// [`RequestError`] if the caller may not, a pattern is none, or the cluster does not answer.
+    /// [`RequestError`] if the caller is not authorized, a pattern is invalid, or a Kafka request fails.
     pub(crate) fn terminate_cluster(
         &self,
         caller: &Caller,
@@ -119,7 +123,7 @@ impl Cluster {
         };
         let patterns = patterns.iter().map(pattern).collect::<Result<Vec<_>, _>>()?;
         let session = self.commands.session(&Request::default());
-        let written = session.started().values().filter(|started| !started.only_keeps);
+        let written = session.started().values().filter(|started| !started.only_materializes);
         let topics: BTreeSet<&str> = written
             .map(|started| &*started.query.sink.topic.name)
             .filter(|topic| patterns.iter().any(|pattern| pattern.is_match(topic).unwrap_or_default()))

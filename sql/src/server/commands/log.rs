@@ -1,13 +1,14 @@
-//! The statements that count, in a topic with one partition: each server executes them in their order, from the first.
+//! The command topic: a single-partition log of statements that every server executes in order, from the
+//! beginning.
 //!
 //! ```text
 //! key    stream/ORDERS/create
 //! value  {"version":2,"statement":"CREATE STREAM ..;","properties":{"ksql.streams.auto.offset.reset":"earliest",..}}
 //! ```
 //!
-//! The version is that of the plans that are made of statements: a server does not execute what a later one has written.
+//! The version is that of the planner. A server does not execute a command with a later version than its own.
 //!
-//! A server whose statements are in a file has no topic for them, and hands them to itself.
+//! A headless server has no command topic and passes commands through an in-memory channel.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -22,34 +23,34 @@ use tidemill_client::{
 use crate::server::config::SqlServerConfig;
 use crate::server::statements::topics;
 
-/// The version of plans. 2: `CREATE OR REPLACE` may rebuild.
+/// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild.
 const VERSION: u32 = 2;
 
-/// Why statements cannot be read or written.
+/// A failure to access the command topic.
 #[derive(Debug, thiserror::Error)]
-#[error("cannot {action} {topic}, where the statements are: {reason}")]
+#[error("cannot {action} {topic}: {reason}")]
 pub(crate) struct CommandLogError {
     action: &'static str,
     topic: String,
     reason: String,
     /// Whether the same may succeed later.
-    pub(crate) may_pass: bool,
+    pub(crate) is_retriable: bool,
 }
 
 impl CommandLogError {
-    /// Says that the cluster cannot be used at all.
+    /// Creates the error for a Kafka client that cannot connect.
     pub(crate) fn client(reason: &str) -> Self {
-        let topic = "the cluster".to_owned();
-        Self { action: "reach", topic, reason: reason.to_owned(), may_pass: false }
+        let topic = "the Kafka cluster".to_owned();
+        Self { action: "reach", topic, reason: reason.to_owned(), is_retriable: false }
     }
 }
 
-/// A statement that counts.
+/// A statement as it is stored in the command topic.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Command {
     version: u32,
     pub(crate) statement: String,
-    /// Those of ksqlDB and of Kafka Streams that it was written with.
+    /// The ksqlDB and Streams properties that were in effect for the statement.
     pub(crate) properties: Properties,
 }
 
@@ -59,25 +60,25 @@ impl Command {
     }
 }
 
-/// A command as it lies in the log.
+/// A command with its offset and record key.
 pub(crate) struct LoggedCommand {
     pub(crate) offset: i64,
-    /// `stream/ORDERS/create`
+    /// The command id, such as `stream/ORDERS/create`.
     pub(crate) id: String,
     pub(crate) command: Command,
 }
 
-/// Writes commands.
+/// Appends commands to the log.
 pub(crate) enum CommandWriter {
     Topic(TopicWriter),
-    /// Has the offset of the next command.
-    Own(AtomicI64, SyncSender<LoggedCommand>),
+    /// The channel of a headless server, with the offset of the next command.
+    InMemory(AtomicI64, SyncSender<LoggedCommand>),
 }
 
-/// Reads commands, from the first.
+/// Reads the log from the beginning.
 pub(crate) enum CommandReader {
     Topic(TopicReader),
-    Own(Receiver<LoggedCommand>),
+    InMemory(Receiver<LoggedCommand>),
 }
 
 pub(crate) struct TopicWriter {
@@ -89,23 +90,23 @@ pub(crate) struct TopicReader {
     topic: String,
     partition: TopicPartition,
     consumer: BlockingConsumer,
-    /// The offset behind the last command that was read.
+    /// The offset after the last command that was read.
     next: i64,
 }
 
-/// Opens the log of a service, and creates its topic if it is missing.
+/// Opens the command log of a service, and creates its topic if it is missing.
 pub(crate) fn open(config: &SqlServerConfig) -> Result<(CommandWriter, CommandReader), CommandLogError> {
     if config.queries_file.is_some() {
-        // Whoever writes a command waits until it was executed.
+        // A capacity of one suffices: the writer waits until each command has been executed.
         let (commands, written) = sync_channel(1);
-        return Ok((CommandWriter::Own(AtomicI64::new(0), commands), CommandReader::Own(written)));
+        return Ok((CommandWriter::InMemory(AtomicI64::new(0), commands), CommandReader::InMemory(written)));
     }
     let topic = format!("_tidemill-sql-{}-commands", config.service_id);
     let failed = |action: &'static str, error: &dyn std::fmt::Display| CommandLogError {
         action,
         topic: topic.clone(),
         reason: error.to_string(),
-        may_pass: false,
+        is_retriable: false,
     };
     let admin = config.admin().and_then(Admin::connect).map_err(|error| failed("reach", &error))?;
     create(&admin.blocking(), &topic, config).map_err(|error| failed("create", &error))?;
@@ -145,10 +146,10 @@ impl CommandWriter {
     pub(crate) fn write(&self, id: &str, command: &Command) -> Result<i64, CommandLogError> {
         match self {
             Self::Topic(writer) => writer.write(id, command),
-            Self::Own(next, commands) => {
+            Self::InMemory(next, commands) => {
                 let offset = next.fetch_add(1, Ordering::Relaxed);
                 let logged = LoggedCommand { offset, id: id.to_owned(), command: command.clone() };
-                commands.send(logged).map_err(|_| CommandLogError::client("the server stops"))?;
+                commands.send(logged).map_err(|_| CommandLogError::client("the server is shutting down"))?;
                 Ok(offset)
             }
         }
@@ -156,22 +157,23 @@ impl CommandWriter {
 }
 
 impl CommandReader {
-    /// Returns the offset behind the last command.
+    /// Returns the log end offset.
     pub(crate) fn end(&self) -> Result<i64, CommandLogError> {
         match self {
             Self::Topic(reader) => reader.end(),
-            Self::Own(_) => Ok(0),
+            Self::InMemory(_) => Ok(0),
         }
     }
 
-    /// Returns the next commands; none if nothing comes for so long.
+    /// Returns the next commands, or an empty list if none arrives within the timeout.
     ///
     /// # Errors
-    /// [`CommandLogError`] if the topic cannot be read, or a later version has written to it. The next call begins at the same command.
-    pub(crate) fn read(&mut self, patience: Duration) -> Result<Vec<LoggedCommand>, CommandLogError> {
+    /// [`CommandLogError`] if the topic cannot be read or the next command has a later version. The next call
+    /// starts at the same command.
+    pub(crate) fn read(&mut self, timeout: Duration) -> Result<Vec<LoggedCommand>, CommandLogError> {
         match self {
-            Self::Topic(reader) => reader.read(patience),
-            Self::Own(written) => Ok(written.recv_timeout(patience).into_iter().collect()),
+            Self::Topic(reader) => reader.read(timeout),
+            Self::InMemory(written) => Ok(written.recv_timeout(timeout).into_iter().collect()),
         }
     }
 }
@@ -182,7 +184,7 @@ impl TopicWriter {
             action: "write",
             topic: self.topic.clone(),
             reason: error.to_string(),
-            may_pass: false,
+            is_retriable: false,
         };
         let value = serde_json::to_vec(command).map_err(|error| failed(&error))?;
         let record = ProducerRecord::new(self.topic.as_str()).key(id.to_owned()).value(value);
@@ -194,7 +196,7 @@ impl TopicWriter {
 impl TopicReader {
     fn failed(&self, error: &dyn std::fmt::Display) -> CommandLogError {
         let (topic, reason) = (self.topic.clone(), error.to_string());
-        CommandLogError { action: "read", topic, reason, may_pass: false }
+        CommandLogError { action: "read", topic, reason, is_retriable: false }
     }
 
     fn end(&self) -> Result<i64, CommandLogError> {
@@ -202,9 +204,9 @@ impl TopicReader {
         Ok(ends.map_err(|error| self.failed(&error))?.values().copied().next().unwrap_or_default())
     }
 
-    fn read(&mut self, patience: Duration) -> Result<Vec<LoggedCommand>, CommandLogError> {
+    fn read(&mut self, timeout: Duration) -> Result<Vec<LoggedCommand>, CommandLogError> {
         let mut commands = Vec::new();
-        let read = self.read_into(&mut commands, patience);
+        let read = self.read_into(&mut commands, timeout);
         self.next = commands.last().map_or(self.next, |last| last.offset + 1);
         if let Err(error) = read {
             self.consumer.seek(&self.partition, self.next).map_err(|error| self.failed(&error))?;
@@ -215,14 +217,14 @@ impl TopicReader {
         Ok(commands)
     }
 
-    /// Adds commands up to the first that cannot be read.
+    /// Appends commands up to the first unreadable one.
     fn read_into(
         &self,
         commands: &mut Vec<LoggedCommand>,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<(), CommandLogError> {
-        let failed = |error: PollError| CommandLogError { may_pass: may_pass(&error), ..self.failed(&error) };
-        let polled = self.consumer.poll(patience).map_err(failed)?;
+        let failed = |error: PollError| CommandLogError { is_retriable: is_retriable(&error), ..self.failed(&error) };
+        let polled = self.consumer.poll(timeout).map_err(failed)?;
         for batch in polled.batches() {
             for record in batch.records() {
                 let record = record.map_err(|error| self.failed(&error))?;
@@ -230,7 +232,8 @@ impl TopicReader {
                     .map_err(|error| self.failed(&error))?;
                 if command.version > VERSION {
                     let reason = format!(
-                        "the statement at {} is of version {}, this server knows {VERSION} and has to be updated",
+                        "the command at offset {} has version {}, but this server supports only up to {VERSION}; \
+                         upgrade the server",
                         record.offset, command.version
                     );
                     return Err(self.failed(&reason));
@@ -243,8 +246,9 @@ impl TopicReader {
     }
 }
 
-/// Says whether a topic may be read later all the same: what a broker refuses, it may allow. One that does not answer is no error.
-fn may_pass(error: &PollError) -> bool {
+/// A broker's rejection, such as a missing ACL, can be lifted later. An unreachable broker does not fail the
+/// poll.
+fn is_retriable(error: &PollError) -> bool {
     matches!(error, PollError::Refused { .. })
 }
 
@@ -255,11 +259,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_broker_refuses_is_read_later_and_what_is_damaged_never() {
+    fn broker_rejections_are_retriable_and_corrupt_batches_are_not() {
         let partition = TopicPartition::new("commands", 0);
         let code = ErrorCode::TopicAuthorizationFailed;
-        assert!(may_pass(&PollError::Refused { partition: partition.clone(), code }));
+        assert!(is_retriable(&PollError::Refused { partition: partition.clone(), code }));
         let source = BatchError::Incomplete { needed: 2, available: 1 };
-        assert!(!may_pass(&PollError::Corrupt { partition, offset: 7, source }));
+        assert!(!is_retriable(&PollError::Corrupt { partition, offset: 7, source }));
     }
 }

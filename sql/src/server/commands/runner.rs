@@ -7,7 +7,7 @@ use crate::engine::{Session, SqlError, StartedQuery};
 use crate::server::cluster::membership::{TERMINATE, TERMINATED};
 use crate::server::context::ServerContext;
 use crate::server::keys::full_name;
-use crate::server::persistent::rebuilds::CHANGE_OVER;
+use crate::server::persistent::rebuilds::CUTOVER_COMMAND;
 use crate::server::processing_log;
 use crate::server::request::{Request, RequestError};
 use parking_lot::{Condvar, Mutex};
@@ -18,40 +18,41 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tidemill_client::Properties;
 
-/// How long it is waited for the next command before something else is looked at.
-const LOOK: Duration = Duration::from_millis(250);
-/// The longest pause between two attempts to read commands; each is twice as long as the one before.
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
-/// How many looks without a command are between two attempts to start a query that failed to.
-const LOOKS_BETWEEN_STARTS: u32 = 20;
-/// How long it may take to execute a command.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// How many failures are remembered for those who wait for them.
+/// The poll timeout for the command log, which bounds how long shutdown goes unnoticed.
+const POLL_TIMEOUT: Duration = Duration::from_millis(250);
+/// The maximum backoff between attempts to read the log. The backoff doubles after each failure.
+const MAX_BACKOFF: Duration = Duration::from_secs(2);
+/// The number of empty polls between attempts to restart queries that failed to start.
+const POLLS_BETWEEN_RESTARTS: u32 = 20;
+/// How long a request waits for a command to be executed.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
+/// The maximum number of command failures kept for waiting requests.
 const MAX_FAILURES: usize = 1_000;
 
-/// What the commands come to that were executed so far.
+/// The state that results from the commands executed so far.
 struct Progress {
-    /// Its properties are those that hold for a request without any of its own.
+    /// The session, with the properties of a request that overrides none.
     session: Arc<Session>,
-    /// How many rebuilds have changed over.
-    change_overs: usize,
+    /// The number of rebuilds that have cut over.
+    cutovers: usize,
     /// The offset of the next command.
     next: i64,
-    /// Why no more commands are read, for now or for good.
+    /// The error that prevents reading the log, if any.
     problem: Option<String>,
-    /// Whether it is for good.
-    reads_no_more: bool,
+    /// Whether that error is permanent.
+    is_permanent: bool,
     failures: BTreeMap<i64, SqlError>,
-    /// What became of the last command with each id.
+    /// The status of the latest command with each id.
     statuses: BTreeMap<String, CommandStatus>,
 }
 
 impl Progress {
-    /// Returns what became of the command at an offset once that is settled: what is in the log is executed as soon as it is read.
+    /// Returns the outcome of the command at `offset`, or `None` while it is pending. A command that is in
+    /// the log is executed as soon as it can be read, so only a permanent read error fails it.
     fn outcome(&self, offset: i64) -> Option<Result<(), RequestError>> {
         match &self.problem {
             _ if self.next > offset => Some(Ok(())),
-            Some(problem) if self.reads_no_more => Some(Err(RequestError::Failed(problem.clone()))),
+            Some(problem) if self.is_permanent => Some(Err(RequestError::Failed(problem.clone()))),
             _ => None,
         }
     }
@@ -78,59 +79,59 @@ impl CommandRunner {
         session.set_number(0);
         let progress = Progress {
             session: Arc::new(session),
-            change_overs: 0,
+            cutovers: 0,
             next: 0,
             problem: None,
-            reads_no_more: false,
+            is_permanent: false,
             failures: BTreeMap::new(),
             statuses: BTreeMap::new(),
         };
         Self { context, log, progress: Mutex::new(progress), advanced: Condvar::new() }
     }
 
-    /// Executes commands as they come, until the server stops or one of them cannot be read.
+    /// Executes new commands until the server stops or a read fails permanently.
     pub(crate) fn follow(&self, reader: &mut CommandReader, on_session: impl Fn(&Session)) {
-        let (mut looks, mut pause) = (0, LOOK);
+        let (mut polls, mut pause) = (0, POLL_TIMEOUT);
         while !self.context.is_stopping.load(Ordering::Acquire) {
-            let commands = match reader.read(LOOK) {
+            let commands = match reader.read(POLL_TIMEOUT) {
                 Ok(commands) => commands,
                 Err(error) => {
-                    self.note_unread(&error);
-                    if !error.may_pass {
+                    self.record_read_error(&error);
+                    if !error.is_retriable {
                         return;
                     }
                     std::thread::sleep(pause);
-                    pause = (pause * 2).min(LONGEST_PAUSE);
+                    pause = (pause * 2).min(MAX_BACKOFF);
                     continue;
                 }
             };
-            pause = LOOK;
+            pause = POLL_TIMEOUT;
             self.progress.lock().problem = None;
-            looks += 1;
-            if !commands.is_empty() || looks >= LOOKS_BETWEEN_STARTS {
-                looks = 0;
+            polls += 1;
+            if !commands.is_empty() || polls >= POLLS_BETWEEN_RESTARTS {
+                polls = 0;
                 self.execute_commands(commands, &on_session);
             }
         }
     }
 
-    /// Has statements refused that would not be executed here, until commands are read again.
-    fn note_unread(&self, error: &CommandLogError) {
+    /// Records a read error. New statements are rejected until the log is readable again.
+    fn record_read_error(&self, error: &CommandLogError) {
         let problem = error.to_string();
         let mut progress = self.progress.lock();
-        progress.reads_no_more = !error.may_pass;
+        progress.is_permanent = !error.is_retriable;
         let known = progress.problem.replace(problem.clone());
         drop(progress);
         if known.as_ref() != Some(&problem) {
-            tracing::error!(%error, "statements of this service are not followed");
+            tracing::error!(%error, "cannot read the command topic; new statements are rejected");
         }
         self.advanced.notify_all();
     }
 
-    /// Makes sure that commands are read: what is written would not be executed here otherwise.
+    /// Checks that the log is being read. Otherwise this server would not execute a command that it writes.
     ///
     /// # Errors
-    /// [`RequestError::Failed`] with what is in the way.
+    /// [`RequestError::Failed`] with the read error.
     pub(crate) fn check_commands(&self) -> Result<(), RequestError> {
         let problem = self.progress.lock().problem.clone();
         problem.map_or(Ok(()), |problem| Err(RequestError::Failed(problem)))
@@ -138,9 +139,9 @@ impl CommandRunner {
 
     /// Applies commands, and passes the new session to `on_session` before it wakes the waiting requests.
     fn execute_commands(&self, commands: Vec<LoggedCommand>, on_session: impl Fn(&Session)) {
-        // Only one thread does this: nobody else changes the session.
+        // Only this thread changes the session, so it can work on a copy without the lock.
         let mut session = Session::clone(&self.progress.lock().session);
-        let (mut next, mut failures, mut statuses, mut change_overs) = (None, Vec::new(), Vec::new(), 0);
+        let (mut next, mut failures, mut statuses, mut cutovers) = (None, Vec::new(), Vec::new(), 0);
         for LoggedCommand { offset, id, command } in commands {
             let is_end = command.statement == TERMINATE;
             session = if is_end {
@@ -149,19 +150,19 @@ impl CommandRunner {
                 session.with_properties(&command.properties)
             };
             session.set_number(usize::try_from(offset).unwrap_or_default());
-            let executed = match command.statement.strip_prefix(CHANGE_OVER) {
+            let executed = match command.statement.strip_prefix(CUTOVER_COMMAND) {
                 _ if is_end => Ok(CommandStatus::done(TERMINATED, None)),
                 Some(id) => {
-                    session.change_over(id);
-                    change_overs += 1;
-                    Ok(CommandStatus::done("Query has caught up and changed over.", Some(id.into())))
+                    session.cut_over(id);
+                    cutovers += 1;
+                    Ok(CommandStatus::done("Query has caught up and cut over.", Some(id.into())))
                 }
                 None => session
                     .execute_again(&command.statement)
                     .map(|statement| CommandStatus::of(&statement, &session, offset)),
             };
             let status = executed.unwrap_or_else(|error| {
-                tracing::warn!(offset, %error, "a statement was overtaken by another and has no effect");
+                tracing::warn!(offset, %error, "a command conflicts with an earlier one and has no effect");
                 let status = CommandStatus::failed(&error);
                 failures.push((offset, error));
                 status
@@ -172,10 +173,10 @@ impl CommandRunner {
         let mut properties = self.context.config.shared();
         properties.extend(session.system().iter().map(|(name, value)| (full_name(name), value.clone())));
         let session = Arc::new(session.with_properties(&properties));
-        // Before queries end: whoever is answered from now on asks those that stay.
+        // Publish the session before stopping queries, so that new requests use only the queries that remain.
         let mut progress = self.progress.lock();
         progress.session = Arc::clone(&session);
-        progress.change_overs += change_overs;
+        progress.cutovers += cutovers;
         drop(progress);
         on_session(&session);
         let mut progress = self.progress.lock();
@@ -189,10 +190,10 @@ impl CommandRunner {
         self.advanced.notify_all();
     }
 
-    /// Writes a command, and returns its offset once it was executed here.
+    /// Writes a command, waits until this server has executed it, and returns its offset.
     ///
     /// # Errors
-    /// [`RequestError`] if it is not written, or another command came before it and it has no effect.
+    /// [`RequestError`] if the write fails, or the command conflicts with one that was logged before it.
     pub(crate) fn submit(&self, id: &str, command: &Command) -> Result<i64, RequestError> {
         self.check_commands()?;
         let offset = self.log.write(id, command)?;
@@ -203,12 +204,12 @@ impl CommandRunner {
         }
     }
 
-    /// Waits until the command at an offset was executed.
+    /// Waits until the command at `offset` has been executed.
     pub(crate) fn wait_for(&self, offset: i64) -> Result<(), RequestError> {
         let mut progress = self.progress.lock();
-        // It is woken up now and then without a command: the time counts from here all the same.
+        // Wake-ups without progress do not restart the timeout.
         let is_awaited = |progress: &mut Progress| progress.outcome(offset).is_none();
-        self.advanced.wait_while_for(&mut progress, is_awaited, PATIENCE);
+        self.advanced.wait_while_for(&mut progress, is_awaited, COMMAND_TIMEOUT);
         progress.outcome(offset).unwrap_or_else(|| {
             Err(RequestError::Behind(format!(
                 "Timed out while waiting for a previous command to execute. command sequence number: {offset}"
@@ -216,7 +217,7 @@ impl CommandRunner {
         })
     }
 
-    /// Returns the session as a request sees it. Most have nothing of their own, and share one.
+    /// Returns the session for a request. Requests without properties or variables share one session.
     pub(crate) fn session(&self, request: &Request) -> Arc<Session> {
         let session = Arc::clone(&self.progress.lock().session);
         if request.properties.is_empty() && request.variables.is_empty() {
@@ -226,37 +227,38 @@ impl CommandRunner {
         Arc::new(own.with_variables(&request.variables))
     }
 
-    /// Returns what holds for a request: its own properties above those of `ALTER SYSTEM` and those of the server.
+    /// Returns the effective properties of a request: its own override those of `ALTER SYSTEM` and of the
+    /// server.
     pub(crate) fn properties(&self, own: &Properties) -> Properties {
         let mut properties = self.progress.lock().session.properties().clone();
         properties.extend(own.clone());
         properties
     }
 
-    /// Returns the queries that rebuild something, by id.
+    /// Returns the rebuilding queries, by id.
     pub(crate) fn rebuilds(&self) -> BTreeMap<Arc<str>, StartedQuery> {
         let progress = self.progress.lock();
         progress.session.rebuilds().map(|(id, started, _)| (Arc::clone(id), started.clone())).collect()
     }
 
-    /// Returns how many rebuilds have changed over since the server began.
-    pub(crate) fn change_overs(&self) -> usize {
-        self.progress.lock().change_overs
+    /// Returns the number of rebuilds that have cut over since the server started.
+    pub(crate) fn cutovers(&self) -> usize {
+        self.progress.lock().cutovers
     }
 
-    /// Says whether a stream or table is in another topic by now.
+    /// Returns whether a stream or table has since moved to another topic.
     pub(crate) fn has_moved(&self, source: &Source) -> bool {
         let progress = self.progress.lock();
         let known = progress.session.catalog().source(&source.name);
         known.is_some_and(|known| known.topic.name != source.topic.name)
     }
 
-    /// Returns what became of the last command with each id.
+    /// Returns the status name of the latest command with each id.
     pub(crate) fn statuses(&self) -> BTreeMap<String, &'static str> {
         self.progress.lock().statuses.iter().map(|(id, status)| (id.clone(), status.status)).collect()
     }
 
-    /// Returns the same in full for one id.
+    /// Returns the full status of the latest command with this id.
     pub(crate) fn command_status(&self, id: &str) -> Option<Json> {
         self.progress.lock().statuses.get(id).map(CommandStatus::json)
     }
@@ -270,7 +272,7 @@ impl CommandRunner {
         let end = reader.end()?;
         let mut commands: Vec<LoggedCommand> = Vec::new();
         while commands.last().map_or(0, |last| last.offset + 1) < end {
-            commands.extend(reader.read(LOOK)?);
+            commands.extend(reader.read(POLL_TIMEOUT)?);
         }
         self.execute_commands(commands, on_session);
         Ok(())
@@ -285,16 +287,16 @@ mod tests {
     fn a_command_fails_only_if_it_is_never_read() {
         let mut progress = Progress {
             session: Arc::new(Session::new(&Properties::new())),
-            change_overs: 0,
+            cutovers: 0,
             next: 7,
             problem: Some("the topic cannot be read".to_owned()),
-            reads_no_more: false,
+            is_permanent: false,
             failures: BTreeMap::new(),
             statuses: BTreeMap::new(),
         };
         assert!(matches!(progress.outcome(6), Some(Ok(()))));
         assert!(progress.outcome(7).is_none(), "it may be read later");
-        progress.reads_no_more = true;
+        progress.is_permanent = true;
         assert!(matches!(progress.outcome(7), Some(Err(RequestError::Failed(_)))));
     }
 }

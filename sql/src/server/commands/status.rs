@@ -1,4 +1,4 @@
-//! What became of a command, in the words of ksqlDB: whoever wrote it is answered so, and `/status` says it to everybody.
+//! The result of a command in ksqlDB's `commandStatus` format, for `/ksql` responses and `/status`.
 
 use std::sync::Arc;
 
@@ -7,20 +7,20 @@ use serde_json::{Value as Json, json};
 use crate::ast::{SourceKind, Statement};
 use crate::engine::{Session, SqlError, StartedQuery};
 
-/// See the module.
+/// The outcome of one command.
 pub(crate) struct CommandStatus {
     pub(crate) status: &'static str,
     message: String,
-    /// The query that it has started.
+    /// The id of the query that the command started.
     query: Option<Arc<str>>,
 }
 
-/// Finds the query that the statement at an offset has started.
+/// Returns the id of the query that the statement at `offset` started.
 fn started(statement: &Statement, session: &Session, offset: i64) -> Option<Arc<str>> {
     let (queries, ends) = (session.started(), format!("_{offset}"));
-    let is_new = |(id, query): &(&Arc<str>, &StartedQuery)| id.ends_with(&ends) && !query.only_keeps;
+    let is_new = |(id, query): &(&Arc<str>, &StartedQuery)| id.ends_with(&ends) && !query.only_materializes;
     let found = queries.iter().find(is_new).or_else(|| match statement {
-        // It has replaced a query, and goes on under its id.
+        // A query that is replaced in place keeps its id.
         Statement::CreateSourceAs(create) => {
             queries.iter().find(|(_, query)| query.query.sink.name == create.name)
         }
@@ -30,17 +30,17 @@ fn started(statement: &Statement, session: &Session, offset: i64) -> Option<Arc<
 }
 
 impl CommandStatus {
-    /// Says that a command was executed.
+    /// Creates a `SUCCESS` status.
     pub(crate) fn done(message: impl Into<String>, query: Option<Arc<str>>) -> Self {
         Self { status: "SUCCESS", message: message.into(), query }
     }
 
-    /// Says that a command has no effect.
+    /// Creates an `ERROR` status for a command that has no effect.
     pub(crate) fn failed(error: &SqlError) -> Self {
         Self { status: "ERROR", message: error.to_string(), query: None }
     }
 
-    /// Says what the statement at an offset has done, which `session` has executed.
+    /// Creates the status of the statement at `offset`, which `session` has already executed.
     pub(crate) fn of(statement: &Statement, session: &Session, offset: i64) -> Self {
         let query = started(statement, session, offset);
         let message = match (statement, &query) {

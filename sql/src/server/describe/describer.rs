@@ -1,6 +1,6 @@
-//! `DESCRIBE` and all other statements that change nothing: what there is, in the shapes of ksqlDB.
+//! Dispatches `SHOW`, `DESCRIBE`, `EXPLAIN`, `ASSERT` and connector statements, which bypass the command log.
 //!
-//! `listings` has what `SHOW` lists, `query_descriptions` what `EXPLAIN` says.
+//! It also has the helpers that build ksqlDB's JSON response entities.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ use crate::server::request::RequestError;
 use crate::server::statements::assertions::TopicAssertions;
 use crate::server::statements::connectors::ConnectorStatements;
 
-/// Describes a type.
+/// Returns a type in ksqlDB's JSON schema format.
 pub(crate) fn kind_json(kind: &SqlType) -> Json {
     let plain = |name: &str| json!({ "type": name, "fields": null, "memberSchema": null });
     match kind {
@@ -58,12 +58,12 @@ pub(super) fn field(column: &Column) -> Json {
     field
 }
 
-/// Makes the warnings of an entity, which are messages.
+/// Builds the `warnings` array of an entity.
 pub(crate) fn warnings(messages: impl IntoIterator<Item = String>) -> Json {
     messages.into_iter().map(|message| json!({ "message": message })).collect()
 }
 
-/// Makes an entity of a type, with what all have.
+/// Builds a response entity of type `kind` from the common fields and `fields`.
 pub(crate) fn entity(kind: &str, text: &str, fields: Json) -> Json {
     let mut entity = json!({ "@type": kind, "statementText": text, "warnings": [] });
     if let (Some(entity), Json::Object(fields)) = (entity.as_object_mut(), fields) {
@@ -84,10 +84,11 @@ pub(crate) struct Describer {
 }
 
 impl Describer {
-    /// Answers a statement of a text that changes nothing here; `session` is as of the statements before it.
+    /// Executes a statement that bypasses the command log. `all` is the text of the whole request, and
+    /// `session` includes the effects of its earlier statements.
     ///
     /// # Errors
-    /// [`RequestError`] if there is no answer.
+    /// [`RequestError`] if the statement is invalid, or a request to Kafka or Connect fails.
     pub(crate) fn describe(
         &self,
         (parsed, all): (&ParsedStatement, &str),
@@ -133,8 +134,9 @@ impl Describer {
                     .query_describer
                     .query_description(id, started)
                     .map_err(|error| failed(error.to_string()))?;
-                // What cannot be found out, because a topic is gone for example, is a reason as well.
-                let reasons = self.diagnostics.silence_of_writer(id, started);
+                // A failure to collect diagnostics, for example because a topic was deleted, is itself a
+                // diagnostic.
+                let reasons = self.diagnostics.diagnose_persistent(id, started);
                 let reasons = warnings(reasons.unwrap_or_else(|error| vec![error.to_string()]));
                 let explained = json!({ "queryDescription": described, "warnings": reasons });
                 Ok(entity("queryDescription", text, explained))

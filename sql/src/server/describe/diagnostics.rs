@@ -1,8 +1,8 @@
-//! Why a query that goes on has no rows yet. The shell asks when nothing comes; `EXPLAIN` of the query's id answers everybody, also about
-//! queries that write.
+//! Explains why a push or persistent query produces no rows. `EXPLAIN <query id>` returns the reasons as
+//! warnings, and the shell requests them when a push query stays silent.
 //!
 //! ```text
-//! EXPLAIN `transient_ORDERS_7`;   ->   a queryDescription with a warning for each reason: offset, failed, late, filtered, time of windows
+//! EXPLAIN `transient_ORDERS_7`;  ->  one warning per reason: start offset, failed, late or filtered records, stream time
 //! ```
 
 use std::collections::BTreeMap;
@@ -23,14 +23,14 @@ use crate::server::request::RequestError;
 use crate::server::transient::open_queries::OpenQuery;
 use crate::value::{Value, time_text};
 
-const FIRST: &str = "SET 'auto.offset.reset' = 'earliest'; has the next query begin with the first record";
+const EARLIEST_HINT: &str = "SET 'auto.offset.reset' = 'earliest'; makes later queries start from the beginning";
 
-/// What is known of a query that goes on.
-pub(crate) struct Watch {
+/// The diagnostic state of a push query.
+pub(crate) struct PushDiagnostics {
     pub(crate) query: Arc<TransientQuery>,
-    /// Whether it began with what comes next.
+    /// Whether the query started at the end of its topics.
     pub(crate) at_end: bool,
-    /// What it has counted, unless it is a topology, which counts by itself.
+    /// The counters of a stateless query. A topology has its own metrics.
     pub(crate) scanned: Arc<ScanCounts>,
     pub(crate) problems: Problems,
 }
@@ -39,17 +39,17 @@ pub(crate) struct Watch {
 struct Counts {
     /// Records in the topics.
     stored: i64,
-    /// Those of them that are behind what a query that writes has committed.
+    /// Records that a persistent query has not committed yet.
     left: Option<i64>,
     /// Records that the query has read.
     read: u64,
-    /// Those that came after the end and the grace period of their windows.
+    /// Records that arrived after the end of their window plus its grace period.
     late: u64,
-    /// What went wrong with single records.
+    /// Records that failed deserialization or processing.
     failed: u64,
-    /// How many rows came to the condition of a clause, and how many went on.
+    /// By clause, the number of rows that its condition has evaluated and accepted.
     conditions: BTreeMap<&'static str, [u64; 2]>,
-    /// The event time of the latest record that came to windows, milliseconds.
+    /// The stream time of the windowed aggregation, in epoch milliseconds.
     window_time_ms: Option<i64>,
 }
 
@@ -80,11 +80,11 @@ pub(crate) struct Diagnostics {
 }
 
 impl Diagnostics {
-    /// Returns why a query may have no rows yet.
+    /// Returns the possible reasons why a push query has no rows yet.
     ///
     /// # Errors
-    /// [`RequestError`] if the cluster does not answer.
-    pub(crate) fn silence(&self, open: &OpenQuery, watch: &Watch) -> Result<Vec<String>, RequestError> {
+    /// [`RequestError`] if a Kafka request fails.
+    pub(crate) fn diagnose_push(&self, open: &OpenQuery, watch: &PushDiagnostics) -> Result<Vec<String>, RequestError> {
         let counts = match &open.application {
             Some((application, _)) => Counts::of_topology(application),
             None => Counts::of_scan(&watch.scanned),
@@ -94,11 +94,11 @@ impl Diagnostics {
             .concat())
     }
 
-    /// Returns why a query may write nothing, with what this server has counted of it.
+    /// Returns the possible reasons why a persistent query writes nothing, from this server's counters.
     ///
     /// # Errors
-    /// [`RequestError`] if the cluster does not answer, or a topic is gone.
-    pub(crate) fn silence_of_writer(
+    /// [`RequestError`] if a Kafka request fails or a topic has been deleted.
+    pub(crate) fn diagnose_persistent(
         &self,
         id: &str,
         started: &StartedQuery,
@@ -107,19 +107,19 @@ impl Diagnostics {
         let Some(running) = running else { return Ok(Vec::new()) };
         let application = match running.application() {
             Ok(application) => application,
-            Err(error) => return Ok(vec![format!("it does not run: {error}")]),
+            Err(error) => return Ok(vec![format!("the query is not running: {error}")]),
         };
         let [_, _, failed] = running.counts();
         let counts = Counts { failed, ..Counts::of_topology(application) };
-        // A table is all of its topic.
+        // A source table is always read from the beginning of its topic.
         let at_end =
-            !skipped_topics(&started.query.plan, &started.properties).is_empty() && !started.only_keeps;
+            !skipped_topics(&started.query.plan, &started.properties).is_empty() && !started.only_materializes;
         let group = application_id(&self.context.config, id);
         Ok([self.reasons(&started.query.plan, at_end, counts, Some(&group))?, running.tally().notes()]
             .concat())
     }
 
-    /// Finds out what topics have, and how far a group has come there, if there is one.
+    /// Adds the size of the source topics and the lag of `group` to `counts`, and returns the reasons.
     fn reasons(
         &self,
         plan: &Node,
@@ -129,9 +129,9 @@ impl Diagnostics {
     ) -> Result<Vec<String>, RequestError> {
         let topics = plan.topics();
         let committed =
-            group.map(|group| self.context.hasty_admin.list_group_offsets(group, None)).transpose()?;
-        let starts = offsets(&self.context.hasty_admin, &topics, OffsetSpec::Earliest)?;
-        let end: i64 = ends(&self.context.hasty_admin, &topics)?.values().sum();
+            group.map(|group| self.context.short_timeout_admin.list_group_offsets(group, None)).transpose()?;
+        let starts = offsets(&self.context.short_timeout_admin, &topics, OffsetSpec::Earliest)?;
+        let end: i64 = ends(&self.context.short_timeout_admin, &topics)?.values().sum();
         let left = committed.map(|committed| {
             let next = |(partition, start): (&TopicPartition, &i64)| {
                 committed.get(partition).map_or(*start, |next| next.offset.max(*start))
@@ -154,9 +154,10 @@ fn reasons(plan: &Node, at_end: bool, counts: &Counts) -> Vec<String> {
         return vec![match (stored, at_end) {
             (0, _) => format!("there are no records in {topics}"),
             (_, true) => format!(
-                "nothing came since it began, and the {stored} records before that are left out. {FIRST}"
+                "no records have arrived since the query started, and it skipped the {stored} earlier records. \
+                 {EARLIEST_HINT}"
             ),
-            (_, false) => format!("it begins to read the {stored} records in {topics}"),
+            (_, false) => format!("the query is starting to read the {stored} records in {topics}"),
         }];
     }
     let is_inner_join = |step: &Step| matches!(step, Step::Join(join) if join.kind == JoinKind::Inner);
@@ -168,48 +169,48 @@ fn reasons(plan: &Node, at_end: bool, counts: &Counts) -> Vec<String> {
         (true, progress),
         (
             failed > 0,
-            format!("problems with single records: {failed}. SELECT * FROM KSQL_PROCESSING_LOG; says which"),
+            format!("failed records: {failed}. SELECT * FROM KSQL_PROCESSING_LOG; lists them"),
         ),
-        (late > 0, format!("records after the end and the GRACE PERIOD of their windows: {late}")),
+        (late > 0, format!("late records, past the end and GRACE PERIOD of their window: {late}")),
     ];
     let last = [
-        (has(plan, is_inner_join), "an inner join has rows for the keys that both sides have".to_owned()),
-        (at_end, format!("records from before it began are left out. {FIRST}")),
+        (has(plan, is_inner_join), "an inner join emits rows only for keys present on both sides".to_owned()),
+        (at_end, format!("records written before the query started are skipped. {EARLIEST_HINT}")),
     ];
     let holds = |(holds, reason): (bool, String)| holds.then_some(reason);
     let first = first.into_iter().filter_map(holds).chain(filtered(plan, counts));
     first.chain(of_windows(plan, counts)).chain(last.into_iter().filter_map(holds)).collect()
 }
 
-/// Returns what the conditions of a plan leave out, in the order in which rows come to them.
+/// Reports the rows that each filter of a plan has dropped, in processing order.
 fn filtered(plan: &Node, counts: &Counts) -> Vec<String> {
     let own = matches!(plan.step, Step::Filter { .. }).then(|| {
         let clause = plan.clause();
         match counts.conditions.get(clause) {
             Some([rows, kept]) => {
-                format!("rows that do not fulfil {clause}: {} of {rows}", rows.saturating_sub(*kept))
+                format!("rows filtered out by {clause}: {} of {rows}", rows.saturating_sub(*kept))
             }
-            None => format!("rows that do not fulfil {clause} are left out"),
+            None => format!("rows may be filtered out by {clause}"),
         }
     });
     plan.inputs().into_iter().flat_map(|input| filtered(input, counts)).chain(own).collect()
 }
 
-/// Returns how far the time of windows has come, and when those are seen of which only the last result is.
+/// Reports the stream time and, for `EMIT FINAL`, when the latest window closes.
 fn of_windows(plan: &Node, counts: &Counts) -> Vec<String> {
     let windowed = plan.aggregation().and_then(|step| Some((step.is_final, step.window?)));
     let Some((is_final, window)) = windowed else { return Vec::new() };
     let text = |time_ms| time_text(&Value::Timestamp(time_ms)).unwrap_or_default();
     let latest = counts.window_time_ms.map(|time_ms| {
-        format!("windows close by the time of their records, the latest of which is of {}", text(time_ms))
+        format!("windows close by stream time (the latest record timestamp), now {}", text(time_ms))
     });
     let closes = counts.window_time_ms.map(|time_ms| {
         let closes = text(closes_at_ms(window, time_ms));
-        format!(": that of the latest once one of {closes} or later is in its partition")
+        format!(": the latest window needs a record with timestamp {closes} or later in its partition")
     });
     let shown = is_final.then(|| {
         let closes = closes.unwrap_or_default();
-        format!("EMIT FINAL shows a window once a record is later than its end and its GRACE PERIOD{closes}")
+        format!("EMIT FINAL emits a window once stream time passes its end plus its GRACE PERIOD{closes}")
     });
     latest.into_iter().chain(shown).collect()
 }
@@ -221,43 +222,43 @@ mod tests {
     use crate::ast::Statement;
     use crate::engine::Session;
 
-    fn said(query: &str, at_end: bool, counts: &Counts) -> String {
+    fn diagnosis(query: &str, at_end: bool, counts: &Counts) -> String {
         let mut session = Session::new(&BTreeMap::new());
         session
             .execute("CREATE STREAM s (k INT KEY, v INT) WITH (kafka_topic='s', value_format='JSON');")
             .unwrap();
         let (_, statements) = session.parsed(query).unwrap();
-        let Statement::Query(query) = &statements[0].statement else { panic!("it is a query") };
+        let Statement::Query(query) = &statements[0].statement else { panic!("expected a query") };
         reasons(&transient_query(query, session.catalog()).unwrap().plan, at_end, counts).join("; ")
     }
 
     #[test]
-    fn a_query_that_has_read_nothing_says_where_it_began() {
+    fn a_query_that_has_read_nothing_reports_its_start_offset() {
         const ALL: &str = "SELECT * FROM s EMIT CHANGES;";
         let stored = Counts { stored: 7, ..Counts::default() };
-        assert_eq!(said(ALL, true, &Counts::default()), "there are no records in s");
+        assert_eq!(diagnosis(ALL, true, &Counts::default()), "there are no records in s");
         assert!(
-            said(ALL, true, &stored)
-                .contains("the 7 records before that are left out. SET 'auto.offset.reset'")
+            diagnosis(ALL, true, &stored)
+                .contains("it skipped the 7 earlier records. SET 'auto.offset.reset'")
         );
-        assert_eq!(said(ALL, false, &stored), "it begins to read the 7 records in s");
+        assert_eq!(diagnosis(ALL, false, &stored), "the query is starting to read the 7 records in s");
         let writes = Counts { left: Some(2), ..stored };
-        assert_eq!(said(ALL, false, &writes), "records left to read in s: 2 of 7");
+        assert_eq!(diagnosis(ALL, false, &writes), "records left to read in s: 2 of 7");
     }
 
     #[test]
-    fn a_query_that_has_read_records_says_what_became_of_them() {
+    fn a_query_reports_failed_and_filtered_records() {
         let conditions = BTreeMap::from([("WHERE", [8, 3]), ("HAVING", [3, 0])]);
         let counts = Counts { stored: 9, read: 9, failed: 1, conditions, ..Counts::default() };
         let filter = "SELECT k, COUNT(*) FROM s WHERE v > 5 GROUP BY k HAVING COUNT(*) > 7 EMIT CHANGES;";
-        let filter = said(filter, false, &counts);
-        assert!(filter.starts_with("records read so far: 9; problems with single records: 1. "), "{filter}");
-        let filtered = "; rows that do not fulfil WHERE: 5 of 8; rows that do not fulfil HAVING: 3 of 3";
+        let filter = diagnosis(filter, false, &counts);
+        assert!(filter.starts_with("records read so far: 9; failed records: 1. "), "{filter}");
+        let filtered = "; rows filtered out by WHERE: 5 of 8; rows filtered out by HAVING: 3 of 3";
         assert!(filter.ends_with(filtered), "{filter}");
     }
 
     #[test]
-    fn a_query_with_windows_says_which_time_has_come_and_which_they_wait_for() {
+    fn a_windowed_query_reports_stream_time_and_when_its_window_closes() {
         let counts = Counts { read: 9, late: 2, window_time_ms: Some(123_000), ..Counts::default() };
         for (window, closes) in [
             ("TUMBLING (SIZE 1 MINUTE)", "00:03:00.000"),
@@ -266,10 +267,10 @@ mod tests {
             ("SESSION (1 MINUTE)", "00:03:03.001"),
         ] {
             let query = format!("SELECT k, COUNT(*) AS n FROM s WINDOW {window} GROUP BY k EMIT FINAL;");
-            let last = said(&query, false, &counts);
-            assert!(last.contains("GRACE PERIOD of their windows: 2; windows close by"), "{last}");
-            assert!(last.contains("the latest of which is of 1970-01-01T00:02:03.000; EMIT FINAL"), "{last}");
-            assert!(last.contains(&format!("once one of 1970-01-01T{closes} or later")), "{last}");
+            let last = diagnosis(&query, false, &counts);
+            assert!(last.contains("GRACE PERIOD of their window: 2; windows close by"), "{last}");
+            assert!(last.contains("record timestamp), now 1970-01-01T00:02:03.000; EMIT FINAL"), "{last}");
+            assert!(last.contains(&format!("with timestamp 1970-01-01T{closes} or later")), "{last}");
         }
     }
 }

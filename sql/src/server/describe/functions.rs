@@ -32,23 +32,24 @@ fn arguments(parameters: &[Parameter], is_variadic: bool) -> Vec<Json> {
     parameters.iter().enumerate().map(argument).collect()
 }
 
-/// Returns types that parameters take. `T`, which may be any, is a struct without fields, which no column is.
+/// Returns an example type for each parameter. The generic `T` is represented by an empty struct, which no
+/// column can have.
 fn examples(parameters: &[Parameter]) -> Vec<SqlType> {
     let letters = BTreeMap::from([('T', SqlType::Struct(Vec::new()))]);
     let decimal = SqlType::Decimal { precision: 1, scale: 0 };
     parameters.iter().map(|parameter| parameter.kind.type_with(&letters).unwrap_or(decimal.clone())).collect()
 }
 
-/// Returns what comes of examples, in the words that parameters have.
-fn words(kind: &SqlType) -> String {
+/// Formats a type derived from [`examples`] in the notation of parameter types.
+fn type_name(kind: &SqlType) -> String {
     match kind {
         SqlType::Integer => ParameterKind::Integer.to_string(),
         SqlType::String => ParameterKind::String.to_string(),
-        SqlType::Array(element) => format!("ARRAY<{}>", words(element)),
-        SqlType::Map(key, value) => format!("MAP<{}, {}>", words(key), words(value)),
+        SqlType::Array(element) => format!("ARRAY<{}>", type_name(element)),
+        SqlType::Map(key, value) => format!("MAP<{}, {}>", type_name(key), type_name(value)),
         SqlType::Struct(fields) if fields.is_empty() => "T".to_owned(),
         SqlType::Struct(fields) => {
-            let fields = fields.iter().map(|field| format!("{} {}", field.name, words(&field.kind)));
+            let fields = fields.iter().map(|field| format!("{} {}", field.name, type_name(&field.kind)));
             format!("STRUCT<{}>", fields.collect::<Vec<_>>().join(", "))
         }
         _ => kind.base_name().to_owned(),
@@ -59,12 +60,12 @@ fn returned(overload: &Overload) -> String {
     match &overload.returned {
         Returned::Kind(kind) => kind.to_string(),
         Returned::Of(returned) => {
-            returned(&examples(overload.parameters)).map(|kind| words(&kind)).unwrap_or_default()
+            returned(&examples(overload.parameters)).map(|kind| type_name(&kind)).unwrap_or_default()
         }
     }
 }
 
-/// Returns the type of an aggregate's result. A column that may be left out is.
+/// Returns the result type of an aggregate that is called without its variadic column.
 fn aggregated(overload: &AggregateOverload) -> String {
     let (columns, constants) = overload.parameters.split_at(overload.parameters.len() - overload.constants);
     let columns = &columns[..columns.len() - usize::from(overload.is_variadic)];
@@ -74,10 +75,10 @@ fn aggregated(overload: &AggregateOverload) -> String {
     };
     let constants: Vec<Value> = constants.iter().map(constant).collect();
     let made = (overload.make)(&examples(columns), &constants, &BTreeMap::new());
-    made.map(|aggregate| words(&aggregate.result_type())).unwrap_or_default()
+    made.map(|aggregate| type_name(&aggregate.result_type())).unwrap_or_default()
 }
 
-/// Describes a function; nothing if there is none of this name.
+/// Describes a function, or returns `None` if it does not exist.
 pub(crate) fn describe(name: &str) -> Option<Json> {
     let described = |name: &str, description: &str, kind: &str, overloads: Vec<Json>| {
         json!({
@@ -115,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn results_are_described_in_the_words_of_parameters() {
+    fn return_types_use_the_notation_of_parameter_types() {
         let returned = |name: &str| -> Vec<String> {
             let described = describe(name).unwrap();
             let overloads = described["functions"].as_array().unwrap().iter();

@@ -1,4 +1,5 @@
-//! What `SHOW` and `LIST` list.
+//! Executes `SHOW` and `LIST` for streams, tables, topics, queries, functions, properties, types and
+//! variables.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,9 +20,9 @@ use crate::server::request::RequestError;
 use crate::server::statements::connectors::ConnectorStatements;
 use crate::server::statements::topics::replicas;
 
-/// Topics that only `SHOW ALL TOPICS` names, beside those that begin with an underscore: they belong to Connect.
+/// Connect's internal topics. Like names that start with an underscore, only `SHOW ALL TOPICS` lists them.
 const HIDDEN: [&str; 4] = ["connect-configs", "connect-offsets", "connect-status", "connect-statuses"];
-/// Properties that ksqlDB has for single queries.
+/// The properties that ksqlDB lists with the level `QUERY`.
 const OF_QUERIES: [&str; 7] = [
     "ksql.cast.strings.preserve.nulls",
     "ksql.nested.error.set.null",
@@ -42,10 +43,10 @@ pub(crate) struct Listings {
 }
 
 impl Listings {
-    /// Lists what there is of a kind.
+    /// Lists the objects of one kind.
     ///
     /// # Errors
-    /// [`RequestError`] if the cluster or the Connect worker has to be asked and does not answer.
+    /// [`RequestError`] if a request to Kafka or the Connect worker fails.
     pub(crate) fn show(
         &self,
         what: Shown,
@@ -129,7 +130,7 @@ impl Listings {
         Ok(entity(kind, text, json!({ "topics": described.collect::<Vec<_>>() })))
     }
 
-    /// Lists the properties that hold for a request; secrets are only named.
+    /// Lists the effective properties of a request, with secret values hidden.
     fn shown_properties(&self, session: &Session) -> Json {
         let own = self.context.config.effective();
         let mut all = own.clone();

@@ -1,4 +1,4 @@
-//! How far queries have come in the topics that they read, and who reads a topic.
+//! Consumer group offsets for `DESCRIBE .. EXTENDED`, and consumer counts for `SHOW TOPICS EXTENDED`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use tidemill_client::{AdminError, BlockingAdmin, OffsetSpec, TopicPartition};
 
 use crate::server::persistent::running_query::offsets;
 
-/// Returns what a group has committed beside what its topics have.
+/// Returns a group's committed offsets together with the start and end offsets of their partitions.
 pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<Json, AdminError> {
     let committed = admin.list_group_offsets(group, None)?;
     let topics: BTreeSet<&str> = committed.keys().map(|partition| &*partition.topic).collect();
@@ -33,15 +33,15 @@ pub(super) fn summary(admin: &BlockingAdmin, group: &str) -> Result<Json, AdminE
     Ok(json!({ "groupId": group, "topicSummaries": summaries }))
 }
 
-/// Who reads a topic.
+/// The consumers of a topic.
 #[derive(Debug, Default)]
 pub(crate) struct Readers {
-    /// How many of its partitions members of groups have, a partition once for each group.
+    /// The number of assigned partitions, summed over all groups.
     pub(super) consumers: usize,
     pub(super) groups: BTreeSet<String>,
 }
 
-/// Returns who reads which topic.
+/// Returns the consumers of each topic.
 pub(crate) fn readers(admin: &BlockingAdmin) -> Result<BTreeMap<Arc<str>, Readers>, AdminError> {
     let groups = admin.list_groups()?;
     let groups: Vec<&str> = groups.iter().map(|group| &*group.group_id).collect();
@@ -49,7 +49,7 @@ pub(crate) fn readers(admin: &BlockingAdmin) -> Result<BTreeMap<Arc<str>, Reader
     if groups.is_empty() {
         return Ok(readers);
     }
-    // A group that is gone meanwhile reads nothing.
+    // Skips groups that have been deleted since they were listed.
     let groups = admin.describe_groups(&groups)?.into_iter().filter_map(|(_, group)| group.ok());
     for group in groups {
         for partition in group.members.iter().flat_map(|member| &member.assignment) {

@@ -1,4 +1,4 @@
-//! Queries as `SHOW QUERIES` and `EXPLAIN` show them.
+//! Builds the query summaries of `SHOW QUERIES` and the query descriptions of `EXPLAIN`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use super::diagnostics::Diagnostics;
 use crate::analyzer::{TransientQuery, transient_query};
 use crate::ast::{Query, Statement};
 use crate::engine::{
-    LoweringError, Problems, Session, StartedQuery, asked_topology, describe, push_topology,
+    LoweringError, Problems, Session, StartedQuery, queryable_topology, describe, push_topology,
 };
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
@@ -29,19 +29,19 @@ pub(crate) struct QueryDescriber {
 }
 
 impl QueryDescriber {
-    /// Describes a query in a few words.
+    /// Returns the summary of a persistent query.
     pub(crate) fn query_summary(&self, id: &str, started: &StartedQuery) -> Json {
         let state = self.persistent.query_state(id);
         let sink = &started.query.sink;
         let (sinks, topics) =
-            if started.only_keeps { (vec![], vec![]) } else { (vec![&sink.name], vec![&sink.topic.name]) };
+            if started.only_materializes { (vec![], vec![]) } else { (vec![&sink.name], vec![&sink.topic.name]) };
         json!({
             "queryString": started.text, "sinks": sinks, "sinkKafkaTopics": topics, "id": id,
             "statusCount": { state: 1 }, "queryType": "PERSISTENT", "state": state,
         })
     }
 
-    /// Describes all queries in a few words, in the order in which they were started.
+    /// Returns the summaries of all persistent queries in start order, followed by the push queries.
     pub(crate) fn query_summaries(&self, session: &Session) -> Vec<Json> {
         let mut queries: Vec<_> = session.started().iter().collect();
         queries.sort_by_key(|(_, started)| started.order);
@@ -56,10 +56,10 @@ impl QueryDescriber {
         persistent.chain(open).collect()
     }
 
-    /// Describes all queries that statements have started.
+    /// Describes all persistent queries.
     ///
     /// # Errors
-    /// None: each was planned before.
+    /// [`LoweringError`], which is not expected because each query has been planned before.
     pub(crate) fn query_descriptions(&self, session: &Session) -> Result<Vec<Json>, LoweringError> {
         session.started().iter().map(|(id, started)| self.query_description(id, started)).collect()
     }
@@ -67,13 +67,13 @@ impl QueryDescriber {
     /// Describes a query with its plan and its topology.
     ///
     /// # Errors
-    /// What the analyser should have refused.
+    /// [`LoweringError`] for a plan that the analyzer should have rejected.
     pub(crate) fn query_description(&self, id: &str, started: &StartedQuery) -> Result<Json, LoweringError> {
         let query = &started.query;
-        let (topology, _) = asked_topology(Problems::of(id), query, started.only_keeps, None)?;
-        let sink = (!started.only_keeps).then_some(&query.sink);
+        let (topology, _) = queryable_topology(Problems::of(id), query, started.only_materializes, None)?;
+        let sink = (!started.only_materializes).then_some(&query.sink);
         let (state, address, shared) =
-            (self.persistent.query_state(id), self.context.listens_at(), self.context.config.shared());
+            (self.persistent.query_state(id), self.context.advertised_address(), self.context.config.shared());
         let properties = started.properties.iter();
         let overridden: BTreeMap<&String, &String> =
             properties.filter(|(name, value)| shared.get(*name) != Some(*value)).collect();
@@ -89,10 +89,10 @@ impl QueryDescriber {
         }))
     }
 
-    /// Explains the statement behind `EXPLAIN` without executing it, and says what it would change.
+    /// Describes the query of a statement without executing it, with a warning about what it would replace.
     ///
     /// # Errors
-    /// Why it could not be executed, or that it starts no query.
+    /// [`AnalysisError`] if the statement is invalid or starts no query.
     pub(crate) fn explain(
         &self,
         statement: &Statement,
@@ -114,7 +114,7 @@ impl QueryDescriber {
                 };
                 let started = changed.started().iter().find(is_new);
                 let (id, started) = started.ok_or_else(|| {
-                    AnalysisError::new("The statement changes nothing: its query runs already")
+                    AnalysisError::new("the statement changes nothing: its query is already running")
                 })?;
                 let consequence =
                     changed.rebuild_consequence(statement).or_else(|| session.consequence(statement));
@@ -130,10 +130,10 @@ impl QueryDescriber {
         Ok(entity("queryDescription", text, explained))
     }
 
-    /// Explains a query that answers somebody, and why it may have no rows yet; nothing if there is none of this id that goes on.
+    /// Describes a running push query with its diagnostics, or returns `None` if no push query has this id.
     ///
     /// # Errors
-    /// [`RequestError`] if the cluster does not answer.
+    /// [`RequestError`] if a Kafka request fails.
     pub(crate) fn explain_open(
         &self,
         id: &str,
@@ -146,7 +146,7 @@ impl QueryDescriber {
         };
         let described = describe_transient(&watch.query, session, &open.text)
             .map_err(|error| RequestError::Failed(error.to_string()))?;
-        let reasons = warnings(self.diagnostics.silence(open, watch)?);
+        let reasons = warnings(self.diagnostics.diagnose_push(open, watch)?);
         let explained = json!({ "queryDescription": described, "warnings": reasons });
         Ok(Some(entity("queryDescription", text, explained)))
     }
@@ -158,7 +158,7 @@ fn explain_transient(query: &Query, session: &Session, text: &str) -> Result<Jso
         .map_err(|error| AnalysisError::new(error.to_string()))
 }
 
-/// Describes a query whose rows go to whoever asks.
+/// Describes a transient query.
 fn describe_transient(
     planned: &Arc<TransientQuery>,
     session: &Session,

@@ -1,4 +1,4 @@
-//! Describes streams and tables.
+//! Builds ksqlDB's `sourceDescription` entity for streams and tables.
 
 use super::describer::field;
 use super::offsets;
@@ -16,9 +16,9 @@ use std::sync::Arc;
 
 type NamedQuery<'a> = (&'a Arc<str>, &'a StartedQuery);
 
-/// Returns the queries that write something and for which `is_meant` holds.
+/// Returns the queries that write to a sink topic and match the predicate.
 fn queries(session: &Session, is_meant: impl Fn(&StartedQuery) -> bool) -> Vec<NamedQuery<'_>> {
-    session.started().iter().filter(|(_, started)| !started.only_keeps && is_meant(started)).collect()
+    session.started().iter().filter(|(_, started)| !started.only_materializes && is_meant(started)).collect()
 }
 
 /// Builds the source descriptions of `DESCRIBE` and `SHOW .. EXTENDED`.
@@ -39,8 +39,8 @@ impl SourceDescriber {
         found.map(|source| self.source_description(source, session, is_extended)).collect()
     }
 
-    /// Describes a stream or table; extended, with the figures of its queries on this server and how far those have come that
-    /// write it.
+    /// Describes a stream or table. The extended form adds this server's metrics for its queries and the
+    /// committed offsets of the queries that write it.
     pub(crate) fn source_description(
         &self,
         source: &Source,

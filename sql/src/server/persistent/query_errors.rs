@@ -1,7 +1,8 @@
-//! Why a query failed of late: `EXPLAIN` says it, and the processing log.
+//! The recent errors of a persistent query, for `EXPLAIN` and the processing log.
 //!
-//! A row that its topic refuses for what it is, for example for its size, is refused again however often it is sent. Its query fails
-//! there and tries again until that is mended, or leaves the row out: `ksql.fail.on.production.error` says which.
+//! A row that its topic rejects, for example because of its size, is rejected again on every retry. Depending
+//! on `ksql.fail.on.production.error`, the query either fails and retries until the cause is fixed, or skips
+//! the row.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,22 +18,21 @@ use tidemill_streams::{
 
 use crate::engine::{ProblemKind, Problems};
 
-/// How many errors of a query are kept; as many as ksqlDB keeps.
+/// The number of errors kept per query, as in ksqlDB.
 const MAX_ERRORS: usize = 10;
 
-/// The last errors of a query, the oldest first, in the form of ksqlDB.
+/// The latest errors of a query, oldest first, in ksqlDB's JSON format.
 #[derive(Clone, Default)]
 pub(crate) struct QueryErrors {
     last: Arc<Mutex<VecDeque<Json>>>,
 }
 
 impl QueryErrors {
-    /// Returns them.
     pub(crate) fn list(&self) -> Vec<Json> {
         self.last.lock().iter().cloned().collect()
     }
 
-    /// Notes an error of one of ksqlDB's types.
+    /// Records an error. `kind` is `USER`, `SYSTEM` or `UNKNOWN`.
     pub(crate) fn add(&self, message: &str, kind: &str) {
         let timestamp = SystemClock::new().now().wall_ms;
         let mut last = self.last.lock();
@@ -42,42 +42,42 @@ impl QueryErrors {
         last.push_back(json!({ "timestamp": timestamp, "errorMessage": message, "type": kind }));
     }
 
-    /// Notes why a thread of a query failed that writes to `topic`, also in the processing log.
+    /// Records the thread failure of a query that writes to `topic`, here and in the processing log.
     fn note(
         &self,
         error: &ThreadError,
         (topic, thread): (&str, &str),
         log: &Problems,
-        fails_at_refusals: bool,
+        fails_on_production_error: bool,
     ) {
         let message = describe(error, topic);
         self.add(&message, type_of(error));
-        let is_of_row = fails_at_refusals && error.is_refused_record();
+        let is_of_row = fails_on_production_error && error.is_refused_record();
         let kind = if is_of_row { ProblemKind::Refused } else { ProblemKind::Thread(thread.to_owned()) };
         log.add_of_query(kind, message);
     }
 
-    /// Has a query that writes to `topic` try again after each failure, and notes why it failed. Rows that are refused are left out unless
-    /// it `fails_at_refusals`.
+    /// Installs handlers that record each failure of a query that writes to `topic` and restart its thread.
+    /// Unless `fails_on_production_error` is set, rejected rows are logged and skipped.
     pub(crate) fn watch(
         &self,
         streams: &mut StreamsConfig,
         problems: &Problems,
         topic: &Arc<str>,
-        fails_at_refusals: bool,
+        fails_on_production_error: bool,
     ) {
         let (errors, log, sink) = (self.clone(), problems.clone(), Arc::clone(topic));
         let thread = streams.application_id.clone();
         streams.thread_failures = ThreadFailureHandler::new(move |error| {
-            errors.note(error, (&sink, &thread), &log, fails_at_refusals);
+            errors.note(error, (&sink, &thread), &log, fails_on_production_error);
             ThreadFailureResponse::ReplaceThread
         });
-        if fails_at_refusals {
+        if fails_on_production_error {
             return;
         }
         let (log, sink) = (problems.clone(), Arc::clone(topic));
         let leave_out = RecordFailureHandler::new(move |error| {
-            // A row that has no form in its format is not refused by the topic.
+            // A serialization failure is not a rejection by the topic.
             let Some(error) = error.downcast_ref::<ThreadError>() else { return RecordFailureResponse::Fail };
             log.add_of_query(ProblemKind::Refused, describe(error, &sink));
             RecordFailureResponse::Continue { dead_letter_topic: None }
@@ -86,7 +86,8 @@ impl QueryErrors {
     }
 }
 
-/// Says what went wrong. What is refused before it is sent does not say where it was to go.
+/// Formats an error. It adds the topic to errors that the producer raises before sending, which do not name
+/// it.
 fn describe(error: &ThreadError, topic: &str) -> String {
     match error {
         ThreadError::Send(_) => format!("{error}; the query writes to topic {topic}"),
@@ -98,12 +99,13 @@ fn describe(error: &ThreadError, topic: &str) -> String {
     }
 }
 
-/// Says whether restarting the query would meet the same error.
-pub(crate) fn is_lasting(error: &ThreadError) -> bool {
+/// Returns whether a restarted query would hit the same error.
+pub(crate) fn is_permanent(error: &ThreadError) -> bool {
     type_of(error) == "USER"
 }
 
-/// Returns `USER` for what does not pass by itself, `SYSTEM` for what may, and `UNKNOWN`.
+/// Returns ksqlDB's error type: `USER` for permanent errors, `SYSTEM` for transient ones, otherwise
+/// `UNKNOWN`.
 fn type_of(error: &ThreadError) -> &'static str {
     match error {
         _ if error.is_refused_record() => "USER",
@@ -128,7 +130,7 @@ mod tests {
     use crate::engine::QueryLog;
 
     #[test]
-    fn a_thread_that_fails_is_in_the_processing_log_and_its_error_says_whether_it_may_pass() {
+    fn a_thread_failure_is_classified_and_written_to_the_processing_log() {
         let (queue, logged) = sync_channel(1);
         let log = Problems::logged("Q", QueryLog::new(queue, Arc::new(SystemClock::new())));
         let errors = QueryErrors::default();

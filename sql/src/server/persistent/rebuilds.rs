@@ -1,11 +1,12 @@
-//! Rebuilds: what `CREATE OR REPLACE` cannot replace in place is computed anew, until that has caught up.
+//! Cuts over to rebuilds. When `CREATE OR REPLACE` cannot replace a query in place, a new query recomputes
+//! the result while the old one keeps running.
 //!
 //! ```text
-//! CREATE OR REPLACE  ->  old and new query run  ->  the new one has read all that there was  ->  CHANGE OVER TO new  ->  the old one ends
+//! CREATE OR REPLACE  ->  both queries run  ->  the new one catches up  ->  CHANGE OVER TO new  ->  the old one stops
 //! ```
 //!
-//! Every server sees by the offsets that the new query has committed how far it has come, and writes the command to change over once it has
-//! caught up. The place of that command among the statements is the moment at which all servers change over; a second one has no effect.
+//! Every server monitors the committed offsets of the new query and writes the cutover command once it has
+//! caught up. All servers cut over at that command's position in the log; a duplicate has no effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -16,39 +17,40 @@ use std::time::Duration;
 use tidemill_client::{AdminError, Consumer, IsolationLevel, OffsetSpec, Properties, TopicPartition};
 
 use super::registry::PersistentQueries;
-use super::running_query::{application_id, ends, offsets, own_topics};
+use super::running_query::{application_id, ends, offsets, internal_topics};
 use crate::engine::{Session, StartedQuery};
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 
-/// The command that has a rebuild take the place of what was there; the id of its query follows.
-pub(crate) const CHANGE_OVER: &str = "CHANGE OVER TO ";
+/// The stored text of the cutover command, which is followed by the id of the rebuilding query.
+pub(crate) const CUTOVER_COMMAND: &str = "CHANGE OVER TO ";
 
-/// How long it is waited between two looks at all rebuilds.
+/// The interval between progress checks.
 const PAUSE: Duration = Duration::from_millis(500);
-/// How often, and how long, it is polled for records in front of the end of a topic.
+/// The number and timeout of the polls that look for unread records before the end offsets.
 const POLLS: u32 = 50;
 const POLL: Duration = Duration::from_millis(100);
-/// How much is fetched to see whether there is a record at all. Bytes.
+/// The fetch size of those polls, in bytes. They only need to see whether a record exists.
 const FETCH_BYTES: u32 = 1 << 16;
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
-/// What a query has to read next to catch up.
+/// The end offsets that a rebuilding query must reach next.
 ///
-/// More may come all the time: to have read what there was at the last look is enough. A record may go through all topics of a query, one
-/// after the other, so that as many goals are set, each once the one before is reached; and one more, since the rows of a table are seen a
-/// moment after the offsets that are committed with them.
+/// Input may arrive continuously, so it suffices to reach the end offsets of the previous check. A record may
+/// pass through each of the query's topics in turn, so one goal is set per topic, each after the previous one
+/// is reached. One more is needed because a table's rows become visible shortly after their offsets are
+/// committed.
 #[derive(Debug, Default)]
 struct Goal {
     ends: Offsets,
-    /// How many were reached. The first one is to read nothing.
+    /// The number of goals reached. The first goal is empty.
     reached: usize,
 }
 
 impl Goal {
-    /// Notes that it was reached, and where the topics end now; says whether the query has caught up.
+    /// Marks the goal as reached and sets `ends` as the next one. Returns whether the query has caught up.
     fn reach(&mut self, ends: Offsets) -> bool {
         let topics = ends.keys().map(|partition| &partition.topic).collect::<BTreeSet<_>>().len();
         let has_caught_up = self.reached > topics;
@@ -66,7 +68,7 @@ pub(crate) struct Rebuilds {
 }
 
 impl Rebuilds {
-    /// Has rebuilds change over once they have caught up, until the server stops.
+    /// Cuts over to each rebuild that has caught up. Runs until the server stops.
     pub(crate) fn watch_rebuilds(&self) {
         let mut goals: BTreeMap<Arc<str>, Goal> = BTreeMap::new();
         while !self.context.is_stopping.load(Ordering::Acquire) {
@@ -74,20 +76,20 @@ impl Rebuilds {
             goals.retain(|id, _| rebuilds.contains_key(id));
             for (id, started) in &rebuilds {
                 match self.has_caught_up(id, started, goals.entry(Arc::clone(id)).or_default()) {
-                    Ok(true) if self.commands.check_commands().is_ok() => self.change_over(id),
+                    Ok(true) if self.commands.check_commands().is_ok() => self.cut_over(id),
                     Ok(_) => {}
-                    Err(error) => tracing::debug!(query = %id, %error, "a rebuild is not looked at for now"),
+                    Err(error) => tracing::debug!(query = %id, %error, "cannot check the progress of a rebuild"),
                 }
             }
             std::thread::sleep(PAUSE);
         }
     }
 
-    fn change_over(&self, id: &str) {
-        let command = Command::new(&format!("{CHANGE_OVER}{id}"), Properties::new());
+    fn cut_over(&self, id: &str) {
+        let command = Command::new(&format!("{CUTOVER_COMMAND}{id}"), Properties::new());
         match self.commands.submit(&format!("query/{id}/replace"), &command) {
-            Ok(offset) => tracing::info!(query = id, offset, "a rebuild has caught up and changed over"),
-            Err(error) => tracing::warn!(query = id, %error, "a rebuild does not change over yet"),
+            Ok(offset) => tracing::info!(query = id, offset, "a rebuild has caught up and cut over"),
+            Err(error) => tracing::warn!(query = id, %error, "cannot cut over to a rebuild; retrying"),
         }
     }
 
@@ -98,17 +100,17 @@ impl Rebuilds {
         goal: &mut Goal,
     ) -> Result<bool, Box<dyn Error>> {
         let group = application_id(&self.context.config, id);
-        // One that is paused or has failed is not to be asked, whatever it has read.
+        // A paused or failed query must not start serving pull queries, whatever its offsets.
         if self.persistent.query_state(id) != "RUNNING" || !self.has_read(&group, &goal.ends)? {
             return Ok(false);
         }
-        let own = own_topics(&self.context.admin, &group)?;
+        let own = internal_topics(&self.context.admin, &group)?;
         let own = own.iter().map(|topic| &**topic).filter(|topic| !topic.ends_with("-changelog"));
         let read: Vec<&str> = started.query.plan.topics().into_iter().chain(own).collect();
         Ok(goal.reach(ends(&self.context.admin, &read)?))
     }
 
-    /// Says whether a group has read all records in front of these offsets.
+    /// Returns whether a group has consumed all records before these offsets.
     fn has_read(&self, group: &str, ends: &Offsets) -> Result<bool, Box<dyn Error>> {
         let committed = self.context.admin.list_group_offsets(group, None)?;
         let next = |partition: &TopicPartition| committed.get(partition).map_or(0, |next| next.offset);
@@ -118,7 +120,7 @@ impl Rebuilds {
         if left.is_empty() {
             return Ok(true);
         }
-        // What is left may be no records but marks of transactions, which nobody commits.
+        // The remaining offsets may hold only transaction markers, which are never committed.
         let mut config = self.context.config.consumer(&BTreeMap::new())?;
         config.isolation_level = IsolationLevel::ReadCommitted;
         config.fetch_max_bytes = FETCH_BYTES;
@@ -142,7 +144,7 @@ impl Rebuilds {
         Ok(false)
     }
 
-    /// Says how far the rebuilds have come: of one stream or table, or of all.
+    /// Reports the progress of the rebuild of `source`, or of all rebuilds.
     pub(crate) fn rebuild_progress(&self, session: &Session, source: Option<&str>) -> Vec<String> {
         let mut progress = Vec::new();
         for (id, started, rebuild) in session.rebuilds() {
@@ -153,13 +155,14 @@ impl Rebuilds {
             let running = self.persistent.get(id);
             let problem = running.and_then(|running| running.kept().err().map(ToString::to_string));
             let state = match problem {
-                Some(problem) => format!("it does not start: {problem}"),
-                // Whoever wants to end it has to find it, whatever has become of its inputs.
+                Some(problem) => format!("it cannot start: {problem}"),
+                // The rebuild must be listed even if its source topics were deleted, so that it can be
+                // terminated.
                 None => {
-                    self.left(id, started).unwrap_or_else(|error| format!("how far is not known: {error}"))
+                    self.left(id, started).unwrap_or_else(|error| format!("progress unknown: {error}"))
                 }
             };
-            progress.push(format!("{id} rebuilds {name} while {} goes on: {state}", rebuild.replaced));
+            progress.push(format!("{id} rebuilds {name} while {} keeps running: {state}", rebuild.replaced));
         }
         progress
     }
@@ -189,14 +192,14 @@ mod tests {
     }
 
     #[test]
-    fn a_query_has_caught_up_when_what_there_was_has_gone_through_all_its_topics() {
+    fn a_query_has_caught_up_after_one_goal_per_topic_and_one_more() {
         let mut goal = Goal::default();
         assert!(!goal.reach(ends(&[("orders", 7)])), "nothing was read");
         assert!(!goal.reach(ends(&[("orders", 9)])), "the first seven were just read");
-        assert!(goal.reach(ends(&[("orders", 12)])), "whatever comes meanwhile");
+        assert!(goal.reach(ends(&[("orders", 12)])), "new input does not delay the cutover");
         let mut goal = Goal::default();
         assert!(!goal.reach(ends(&[("orders", 7), ("by-item", 0)])));
-        assert!(!goal.reach(ends(&[("orders", 7), ("by-item", 7)])), "they are on the way");
+        assert!(!goal.reach(ends(&[("orders", 7), ("by-item", 7)])), "the repartition topic is unread");
         assert!(!goal.reach(ends(&[("orders", 7), ("by-item", 7)])));
         assert!(goal.reach(ends(&[("orders", 7), ("by-item", 7)])));
     }

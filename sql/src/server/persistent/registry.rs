@@ -35,7 +35,7 @@ impl PersistentQueries {
                     self.running.write().remove(&id);
                     query.close();
                     if !wanted.contains_key(&id) {
-                        query.forget(&self.context.admin);
+                        query.clean_up(&self.context.admin);
                     }
                 }
             }
@@ -43,7 +43,7 @@ impl PersistentQueries {
         for (id, started) in wanted {
             if !self.running.read().contains_key(id) {
                 let problems = self.context.problems.problems(id, &started.query.plan, &others);
-                let (address, config) = (self.context.listens_at(), &self.context.config);
+                let (address, config) = (self.context.advertised_address(), &self.context.config);
                 let host = Host { config, address, admin: &self.context.admin, shared: &self.context.shared };
                 let query = RunningQuery::start(&host, id, started.clone(), problems);
                 self.running.write().insert(Arc::clone(id), Arc::new(query));
@@ -51,13 +51,13 @@ impl PersistentQueries {
         }
     }
 
-    /// Returns the queries that run.
+    /// Returns the running queries, by id.
     pub(crate) fn running(&self) -> BTreeMap<Arc<str>, Arc<RunningQuery>> {
         self.running.read().clone()
     }
 
-    /// Finds the query that keeps a table. While that is rebuilt, there are two.
-    pub(crate) fn keeper(&self, source: &Source) -> Option<Arc<RunningQuery>> {
+    /// Returns the query that maintains a table. During a rebuild there are two, which the topic tells apart.
+    pub(crate) fn maintainer(&self, source: &Source) -> Option<Arc<RunningQuery>> {
         let keeps = |running: &&Arc<RunningQuery>| {
             let sink = &running.started.query.sink;
             sink.name == source.name && sink.topic.name == source.topic.name
@@ -65,21 +65,21 @@ impl PersistentQueries {
         self.running.read().values().find(keeps).cloned()
     }
 
-    /// Returns the collector of the problems of a transient query.
+    /// Returns the collector of a transient query's record failures.
     pub(crate) fn problems_of(&self, query: &str, plan: &Node, request: &Request) -> Problems {
         let running = self.running();
         let others: Vec<&StartedQuery> = running.values().map(|other| &other.started).collect();
         self.context.problems.problems(query, plan, &others).with_tally(&request.tally)
     }
 
-    /// Returns what a query does on this server, in the words of ksqlDB.
+    /// Returns ksqlDB's name for the state of a query on this server.
     pub(crate) fn query_state(&self, id: &str) -> &'static str {
         let running = self.get(id);
-        // One that is not there yet is about to start.
+        // A query that is not registered yet is about to start.
         running.map_or("RUNNING", |running| running.state())
     }
 
-    /// Returns why a query failed of late on this server, in the words of ksqlDB.
+    /// Returns the recent errors of a query on this server, in ksqlDB's format.
     pub(crate) fn query_errors(&self, id: &str) -> Vec<Json> {
         let running = self.get(id);
         running.map(|running| running.errors.list()).unwrap_or_default()

@@ -1,4 +1,5 @@
-//! A query that runs: the topology of a statement, on the cluster.
+//! Runs the topology of one persistent query as a Streams application, and deletes its topics and group
+//! afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,44 +15,44 @@ use tidemill_streams::{
 
 use super::query_errors::QueryErrors;
 use crate::ast::SourceKind;
-use crate::engine::{KeptTable, Problems, QueryError, SharedRows, StartedQuery, Tally, asked_topology};
+use crate::engine::{MaterializedTable, Problems, QueryError, SharedRows, StartedQuery, Tally, queryable_topology};
 use crate::plan::Node;
 use crate::server::config::SqlServerConfig;
 use crate::server::keys;
 use crate::server::statements::topics::{NeededTopic, find, partitions};
 
-/// How long a query may take to end.
+/// How long a query may take to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What the queries of a server share.
+/// The resources that the queries of a server share.
 pub(crate) struct Shared {
     /// Threads, connections, fetches and memory for state.
     pub(crate) runtime: SharedRuntime,
     pub(crate) rows: Arc<SharedRows>,
 }
 
-/// Where queries run.
+/// The server that a query runs on.
 pub(crate) struct Host<'a> {
     pub(crate) config: &'a SqlServerConfig,
-    /// Where other servers ask for tables.
+    /// The address at which other servers query this server's tables.
     pub(crate) address: &'a str,
     pub(crate) admin: &'a BlockingAdmin,
     pub(crate) shared: &'a Shared,
 }
 
-/// See the module.
+/// A persistent query on this server, or the error that prevented it from starting.
 pub(crate) struct RunningQuery {
     pub(crate) started: StartedQuery,
     config: Option<StreamsConfig>,
     application: Result<Application, QueryError>,
-    /// The table that others may ask for.
-    kept: Option<KeptTable>,
+    /// The materialized table that pull queries read.
+    kept: Option<MaterializedTable>,
     problems: Problems,
-    /// Why it did not start, or failed since.
+    /// The startup error and later failures.
     pub(crate) errors: QueryErrors,
 }
 
-/// Returns the name of a query's group, which its internal topics begin with.
+/// Returns a query's application id, which is its group id and the prefix of its internal topics.
 pub(crate) fn application_id(config: &SqlServerConfig, query: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "._-".contains(character);
     let query: String =
@@ -59,7 +60,7 @@ pub(crate) fn application_id(config: &SqlServerConfig, query: &str) -> String {
     format!("_tidemill-sql-{}-query-{query}", config.service_id)
 }
 
-/// The keys that say where a query starts; a later one takes precedence.
+/// The keys that set where a query starts; a later one takes precedence.
 const RESET_KEYS: [&str; 3] =
     ["auto.offset.reset", "consumer.auto.offset.reset", "main.consumer.auto.offset.reset"];
 
@@ -104,7 +105,8 @@ pub(crate) fn keyed_topics(admin: &BlockingAdmin, plan: &Node) -> BTreeMap<Strin
     plan.keyed_topics().into_iter().filter_map(count).filter(|(_, count)| *count > 1).collect()
 }
 
-/// Returns how a topology runs, together with others. Later properties are stronger.
+/// Builds the Streams configuration of a query. `properties` override the server's, which override the
+/// plan's.
 pub(crate) fn streams_config(
     (config, shared): (&SqlServerConfig, &Shared),
     application_id: String,
@@ -123,26 +125,27 @@ pub(crate) fn streams_config(
             .inspect(|expected| tracing::warn!(application_id, "{name} is ignored: expected {expected}"))
             .is_none()
     });
-    // Last, so that nobody changes it: what a query leaves behind is found by this name, and deleted.
+    // Inserted last so that it cannot be overridden: cleanup deletes topics and groups by this name.
     all.insert("application.id".to_owned(), application_id);
     let mut config = StreamsConfig::from_properties(&all)?;
     config.runtime = Some(shared.runtime.clone());
     config.deserialization_exceptions =
         DeserializationExceptionHandler::LogAndContinue { dead_letter_topic: None };
     config.thread_failures = ThreadFailureHandler::new(|error| {
-        tracing::warn!(%error, "a query failed and goes on");
+        tracing::warn!(%error, "a query failed and will be retried");
         ThreadFailureResponse::ReplaceThread
     });
     Ok(config)
 }
 
-/// Says whether rows of a query may be folded before their topic: not where each result is seen, or what stands for many may be left out.
-fn folds_early(fails_at_refusals: bool, streams: &StreamsConfig) -> bool {
-    let leaves_out = !fails_at_refusals || streams.production_exceptions.is_set();
+/// Returns whether rows may be pre-aggregated before the repartition topic. They may not if every update is
+/// emitted, or if a rejected record may be skipped, because it would stand for many rows.
+fn pre_aggregates(fails_on_production_error: bool, streams: &StreamsConfig) -> bool {
+    let leaves_out = !fails_on_production_error || streams.production_exceptions.is_set();
     streams.emission == Emission::Coalesced && !leaves_out
 }
 
-/// Has a group begin with what comes next in these topics, unless it has begun before.
+/// Commits the current end offsets of the topics for a group that has no offsets yet.
 pub(crate) fn skip_to_end(admin: &BlockingAdmin, group: &str, topics: &[&str]) -> Result<(), AdminError> {
     if !admin.list_group_offsets(group, None)?.is_empty() {
         return Ok(());
@@ -156,7 +159,7 @@ pub(crate) fn skip_to_end(admin: &BlockingAdmin, group: &str, topics: &[&str]) -
     Ok(())
 }
 
-/// Returns the ends of all partitions of these topics.
+/// Returns the end offsets of all partitions of these topics.
 pub(crate) fn ends(
     admin: &BlockingAdmin,
     topics: &[&str],
@@ -164,7 +167,7 @@ pub(crate) fn ends(
     offsets(admin, topics, OffsetSpec::Latest)
 }
 
-/// Returns the first or the last offsets of all partitions of these topics.
+/// Lists the offsets of all partitions of these topics.
 pub(crate) fn offsets(
     admin: &BlockingAdmin,
     topics: &[&str],
@@ -186,8 +189,8 @@ pub(crate) fn offsets(
     Ok(offsets)
 }
 
-/// Returns the topics that a topology has made for itself.
-pub(super) fn own_topics(admin: &BlockingAdmin, application_id: &str) -> Result<Vec<Arc<str>>, AdminError> {
+/// Returns the internal topics of an application.
+pub(super) fn internal_topics(admin: &BlockingAdmin, application_id: &str) -> Result<Vec<Arc<str>>, AdminError> {
     let prefix = format!("{application_id}-");
     let is_own = |name: &str| {
         name.starts_with(&prefix)
@@ -197,26 +200,26 @@ pub(super) fn own_topics(admin: &BlockingAdmin, application_id: &str) -> Result<
     Ok(topics.filter(|name| is_own(name)).collect())
 }
 
-/// Deletes the group and the topics of a topology that runs nowhere any more.
-pub(crate) fn forget(admin: &BlockingAdmin, config: &StreamsConfig) {
+/// Deletes the local state, internal topics and group of a terminated query.
+pub(crate) fn clean_up(admin: &BlockingAdmin, config: &StreamsConfig) {
     if let Err(error) = Application::clean_up(config) {
-        tracing::warn!(%error, "the state of a query is not deleted");
+        tracing::warn!(%error, "cannot delete the local state of a query");
     }
-    let topics = own_topics(admin, &config.application_id).unwrap_or_default();
+    let topics = internal_topics(admin, &config.application_id).unwrap_or_default();
     let topics: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
     if !topics.is_empty()
         && let Err(error) = admin.delete_topics(&topics)
     {
-        tracing::warn!(%error, "the internal topics of a query are not deleted");
+        tracing::warn!(%error, "cannot delete the internal topics of a query");
     }
-    // A member may count as there for a while; its offsets expire in any case.
+    // The group may still have a member whose session has not expired. Its offsets expire in any case.
     if let Err(error) = admin.delete_groups(&[&config.application_id]) {
-        tracing::debug!(%error, "the group of a query is not deleted");
+        tracing::debug!(%error, "cannot delete the consumer group of a query");
     }
 }
 
 impl RunningQuery {
-    /// Starts the topology of a query; one that cannot be started is there to be tried again.
+    /// Starts a query's topology. If that fails, the result holds the error, and the registry retries later.
     pub(crate) fn start(host: &Host<'_>, id: &str, started: StartedQuery, problems: Problems) -> Self {
         let Host { config, address, admin, shared } = *host;
         let streams = streams_config(
@@ -226,17 +229,17 @@ impl RunningQuery {
             &started.properties,
         );
         let problems = problems.with_keyed_topics(keyed_topics(admin, &started.query.plan));
-        let fails_at_refusals = config.fails_at_refusals(&started.properties);
-        let folds_early = streams.as_ref().is_ok_and(|streams| folds_early(fails_at_refusals, streams));
-        let server = Some((&shared.rows, folds_early));
-        let made = asked_topology(problems.clone(), &started.query, started.only_keeps, server);
+        let fails_on_production_error = config.fails_on_production_error(&started.properties);
+        let pre_aggregates = streams.as_ref().is_ok_and(|streams| pre_aggregates(fails_on_production_error, streams));
+        let server = Some((&shared.rows, pre_aggregates));
+        let made = queryable_topology(problems.clone(), &started.query, started.only_materializes, server);
         let errors = QueryErrors::default();
         let (topology, kept, streams) = match (made, streams) {
             (Ok((topology, kept)), Ok(mut streams)) => {
-                // Other servers ask for tables there.
+                // Other servers forward pull queries to this address.
                 streams.application_server = Some(address.to_owned());
                 let sink = &started.query.sink.topic.name;
-                errors.watch(&mut streams, &problems, sink, fails_at_refusals);
+                errors.watch(&mut streams, &problems, sink, fails_on_production_error);
                 (topology, kept, streams)
             }
             (Err(error), _) => return Self::failed(started, problems, error.into()),
@@ -247,7 +250,7 @@ impl RunningQuery {
             Ok(application) if started.is_paused => application.pause(),
             Ok(_) => {}
             Err(error) => {
-                tracing::warn!(query = id, %error,  "a query does not start");
+                tracing::warn!(query = id, %error, "cannot start a query");
                 errors.add(&error.to_string(), "UNKNOWN");
             }
         }
@@ -260,12 +263,12 @@ impl RunningQuery {
         Self { started, config: None, application: Err(error), kept: None, problems, errors }
     }
 
-    /// Says whether it did not start.
+    /// Returns whether the query failed to start.
     pub(crate) fn is_failed(&self) -> bool {
         self.application.is_err()
     }
 
-    /// Pauses it, or has it go on.
+    /// Pauses or resumes the query.
     pub(crate) fn set_paused(&self, is_paused: bool) {
         if let Ok(application) = &self.application
             && application.is_paused() != is_paused
@@ -274,7 +277,7 @@ impl RunningQuery {
         }
     }
 
-    /// Returns what it does, in the words of ksqlDB.
+    /// Returns ksqlDB's name for the query's state.
     pub(crate) fn state(&self) -> &'static str {
         match &self.application {
             Err(_) => "ERROR",
@@ -287,57 +290,57 @@ impl RunningQuery {
         }
     }
 
-    /// Returns the application that runs it.
+    /// Returns the query's Streams application.
     ///
     /// # Errors
-    /// Why it did not start.
+    /// The error that prevented the query from starting.
     pub(crate) fn application(&self) -> Result<&Application, &QueryError> {
         self.application.as_ref()
     }
 
-    /// Returns the table that it keeps, and the application that has it.
+    /// Returns the query's materialized table, if it has one, and its application.
     ///
     /// # Errors
-    /// Why it did not start.
-    pub(crate) fn kept(&self) -> Result<Option<(&KeptTable, &Application)>, &QueryError> {
+    /// The error that prevented the query from starting.
+    pub(crate) fn kept(&self) -> Result<Option<(&MaterializedTable, &Application)>, &QueryError> {
         let application = self.application()?;
         Ok(self.kept.as_ref().map(|kept| (kept, application)))
     }
 
-    /// Returns how many records it has processed here, how many of them were dropped, and what went wrong with single ones.
+    /// Returns the numbers of processed, dropped and failed records on this server.
     pub(crate) fn counts(&self) -> [u64; 3] {
         let metrics = self.application.as_ref().map(Application::metrics).unwrap_or_default();
         [metrics.processed_records, metrics.dropped_records, self.problems.count()]
     }
 
-    /// Returns the problems that it has met on this server since it started.
+    /// Returns the record failures on this server since the query started.
     pub(crate) fn tally(&self) -> &Tally {
         self.problems.tally()
     }
 
-    /// Returns its last error while it fails for a reason that does not pass by itself.
-    pub(crate) fn lasting_error(&self) -> Option<String> {
+    /// Returns the latest error while the query is failing with a permanent error.
+    pub(crate) fn permanent_error(&self) -> Option<String> {
         let last =
             self.errors.list().pop().filter(|error| error["type"] == "USER" && self.state() == "ERROR")?;
         last["errorMessage"].as_str().map(str::to_owned)
     }
 
-    /// Returns the servers that share its work.
+    /// Returns the servers that run the query's tasks.
     pub(crate) fn hosts(&self) -> Vec<StateHost> {
         self.application.as_ref().map(Application::hosts).unwrap_or_default()
     }
 
-    /// Ends it. Whoever starts it again goes on where it was.
+    /// Stops the query. When restarted, it resumes from its committed offsets.
     pub(crate) fn close(&self) {
         if let Ok(application) = &self.application {
             application.close(CLOSE_TIMEOUT);
         }
     }
 
-    /// Deletes what it has left on the cluster.
-    pub(crate) fn forget(&self, admin: &BlockingAdmin) {
+    /// Deletes the query's local state, internal topics and group.
+    pub(crate) fn clean_up(&self, admin: &BlockingAdmin) {
         if let Some(config) = &self.config {
-            forget(admin, config);
+            clean_up(admin, config);
         }
     }
 }
@@ -351,14 +354,15 @@ fn run(
     let (plan, sink) = (&started.query.plan, &started.query.sink);
     let skipped = skipped_topics(plan, &started.properties);
     if let Some(rebuild) = &started.rebuild {
-        // Its name has the number of the statement, which nobody knew before.
+        // A rebuild's topic name contains the command's offset, so it could not be created before the command
+        // was logged.
         let topic = NeededTopic::of(sink, &rebuild.properties, plan.sources().first().copied());
         topic
-            .provide(admin, &started.text)
+            .create_if_missing(admin, &started.text)
             .map_err(|error| QueryError::SinkTopic { reason: error.to_string() })?;
     }
-    // A table is all of its topic.
-    if !skipped.is_empty() && !started.only_keeps {
+    // A source table is always read from the beginning of its topic.
+    if !skipped.is_empty() && !started.only_materializes {
         skip_to_end(admin, &streams.application_id, &skipped)?;
     }
     Ok(Application::start(topology, streams)?)
@@ -377,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn a_query_never_has_the_name_of_another_application() {
+    fn the_application_id_cannot_be_overridden() {
         let server = SqlServerConfig::new("localhost:9092").unwrap();
         let shared = Shared::new(&server);
         let asked = Properties::from([("ksql.streams.application.id".to_owned(), "orders".to_owned())]);
@@ -386,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn rows_are_not_folded_before_their_topic_where_each_result_is_seen_or_a_refused_one_is_left_out() {
+    fn pre_aggregation_is_off_if_every_update_is_emitted_or_rejected_rows_are_skipped() {
         let shared = Shared::new(&SqlServerConfig::new("localhost:9092").unwrap());
         for (key, value, expected) in [
             ("ksql.fail.on.production.error", "true", true),
@@ -399,7 +403,7 @@ mod tests {
             let server = SqlServerConfig::from_properties(&given).unwrap();
             let streams = streams_config((&server, &shared), "own".to_owned(), &plan(), &given).unwrap();
             assert_eq!(
-                folds_early(server.fails_at_refusals(&Properties::new()), &streams),
+                pre_aggregates(server.fails_on_production_error(&Properties::new()), &streams),
                 expected,
                 "{key}={value}"
             );

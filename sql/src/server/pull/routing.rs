@@ -1,14 +1,14 @@
-//! Who is asked for the rows of a table: this server, then those that most likely have what is missing, then all others. Those of one step
-//! are asked at the same time.
+//! Routes a pull query to the servers that hold its rows: first this server, then the likely owners of the
+//! missing keys, then all others. The servers of one step are queried concurrently.
 //!
 //! ```text
-//! ID = 7       here?  no  ->  the server of the partition that keys like 7 are in?  no  ->  all others
-//! TOTAL > 7    here                                                                and  ->  all others
+//! ID = 7       found here?  no  ->  found on the owner of the key's default partition?  no  ->  all others
+//! TOTAL > 7    here                                                                     and ->  all others
 //! ```
 //!
-//! Each partition is read once, even while it moves: what was not read here is asked of the server that the group has given it to, which
-//! waits until it has it. For one that does not answer, those may answer that follow its partitions
-//! (`ksql.query.pull.enable.standby.reads`).
+//! Each partition is read exactly once, even during a rebalance. A partition that was not read locally is
+//! requested from its assigned server, which waits until it has opened the partition. With
+//! `ksql.query.pull.enable.standby.reads`, standby replicas serve the partitions of an unresponsive server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,54 +16,55 @@ use std::time::Duration;
 use tidemill_streams::{Application, ApplicationState, KeyLocation};
 use tokio::task::block_in_place;
 
-use super::table_rows::Begun;
+use super::table_rows::StartedRead;
 use crate::analyzer::TransientQuery;
-use crate::engine::{KeptTable, Pages, PullRules, QueryError, STORE, pull};
-use crate::server::cluster::forwarding::{self, COPIES, PARTITIONS};
+use crate::engine::{MaterializedTable, Pages, PullRules, QueryError, STORE, pull};
+use crate::server::cluster::forwarding::{self, STANDBY_PARTITIONS, PARTITIONS};
 use crate::server::request::Request;
 
-/// How often it is looked whether a partition has come that moves here, with a pause in between: for 14 s, so that whoever asks for it
-/// still waits.
-const LOOKS: u32 = 700;
+/// How many times to check whether a newly assigned partition is open. With the pauses this takes 14 s, which
+/// is below the timeout of the forwarding server.
+const MAX_CHECKS: u32 = 700;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Partitions by the server that has them.
+/// Partitions by owning server.
 type Parts<'a> = BTreeMap<&'a str, BTreeSet<i32>>;
 
-/// A table that a query asks for, as one of its servers sees it.
+/// The table of one pull query, as seen from this server.
 pub(super) struct SharedTable<'a> {
     pub(crate) query: &'a TransientQuery,
-    pub(crate) kept: &'a KeptTable,
+    pub(crate) kept: &'a MaterializedTable,
     pub(crate) application: &'a Application,
     pub(crate) request: &'a Request,
     /// The topic of the table.
     pub(crate) topic: &'a str,
     pub(crate) rules: PullRules,
-    /// Where other servers reach this one.
+    /// The address at which other servers reach this one.
     pub(crate) own: &'a str,
 }
 
 impl SharedTable<'_> {
-    /// Begins to read the rows. A thread that serves everybody has another take its place before it waits.
+    /// Starts reading the rows. Blocking calls use `block_in_place`, so a runtime thread may call it.
     ///
     /// # Errors
-    /// Why they cannot be read, or which server does not answer.
-    pub(crate) fn begin(&self) -> Result<Begun, QueryError> {
-        let copies = forwarding::asked_partitions(self.request, COPIES);
-        if !copies.is_empty() {
-            return self.copies(&copies);
+    /// [`QueryError`] if a store cannot be read or a server does not respond.
+    pub(crate) fn begin(&self) -> Result<StartedRead, QueryError> {
+        let standbys = forwarding::forwarded_partitions(self.request, STANDBY_PARTITIONS);
+        if !standbys.is_empty() {
+            return self.read_standbys(&standbys);
         }
-        let asked = forwarding::asked_partitions(self.request, PARTITIONS);
+        let asked = forwarding::forwarded_partitions(self.request, PARTITIONS);
         if !asked.is_empty() {
-            return self.due(&asked).and_then(Begun::of);
+            return self.read_assigned(&asked).and_then(StartedRead::of);
         }
         let (pages, rest) =
-            pull(self.query, (self.kept, self.application), self.rules, &copies, &self.request.tally)?;
-        let mut begun = Begun::of(pages)?;
-        if forwarding::asked_topic(self.request).is_some() || begun.count() >= rest.whole {
+            pull(self.query, (self.kept, self.application), self.rules, &standbys, &self.request.tally)?;
+        let mut begun = StartedRead::of(pages)?;
+        if forwarding::forwarded_topic(self.request).is_some() || begun.count() >= rest.whole {
             return Ok(begun);
         }
-        // Looked up afterwards: what has come here since is not read yet, and what has gone since is not read again.
+        // Locations are looked up after the local read: a partition that has arrived since is still unread,
+        // and one that has left since is not read twice.
         let locations = self.application.store_locations(STORE)?;
         let is_known = self.application.hosts().iter().any(|host| host.endpoint == self.own);
         let mut missing = Parts::new();
@@ -79,18 +80,19 @@ impl SharedTable<'_> {
         }
         let (owners, others): (Parts<'_>, Parts<'_>) =
             missing.into_iter().partition(|(host, _)| rest.owners.contains(*host));
-        // Rows that are not counted are read as they are taken: one server that is slow holds up no other.
-        let begin: fn(Pages) -> Result<Begun, QueryError> =
-            if rest.whole == usize::MAX { |pages| Ok(Begun::later(pages)) } else { Begun::of };
+        // If the rows need not be counted, they are read lazily, so that a slow server does not delay the
+        // others.
+        let begin: fn(Pages) -> Result<StartedRead, QueryError> =
+            if rest.whole == usize::MAX { |pages| Ok(StartedRead::later(pages)) } else { StartedRead::of };
         for parts in [owners, others] {
             if parts.is_empty() || begun.count() >= rest.whole {
                 continue;
             }
-            for answer in block_in_place(|| self.ask(&parts, &locations, begin)) {
+            for answer in block_in_place(|| self.query_servers(&parts, &locations, begin)) {
                 match answer {
-                    // The group knows this server by the address that it had before it was started again.
+                    // After a restart, the group may still list this server under its previous address.
                     Err(reason) if !is_known => {
-                        tracing::debug!(%reason, "an address of the past does not answer");
+                        tracing::debug!(%reason, "a stale server address does not respond");
                     }
                     answer => begun.add(answer?),
                 }
@@ -99,20 +101,20 @@ impl SharedTable<'_> {
         Ok(begun)
     }
 
-    /// Asks servers for partitions, and waits until the last one has begun to answer.
-    fn ask(
+    /// Queries the servers concurrently, and waits until all have started to respond.
+    fn query_servers(
         &self,
         parts: &Parts<'_>,
         locations: &[KeyLocation],
-        begin: fn(Pages) -> Result<Begun, QueryError>,
-    ) -> Vec<Result<Begun, QueryError>> {
+        begin: fn(Pages) -> Result<StartedRead, QueryError>,
+    ) -> Vec<Result<StartedRead, QueryError>> {
         let ask = |host: &str, partitions: &BTreeSet<i32>| {
             let pages = if host == self.own {
-                self.due(partitions)
+                self.read_assigned(partitions)
             } else {
                 forwarding::rows(host, self.request, self.topic, (PARTITIONS, partitions))
             };
-            pages.and_then(begin).or_else(|reason| self.stand_in(partitions, reason, locations))
+            pages.and_then(begin).or_else(|reason| self.read_from_standbys(partitions, reason, locations))
         };
         std::thread::scope(|scope| {
             let asked: Vec<_> =
@@ -124,9 +126,10 @@ impl SharedTable<'_> {
         })
     }
 
-    /// Begins to read partitions that the group has given to this server, once they are here: whoever had them gives them up first.
-    fn due(&self, partitions: &BTreeSet<i32>) -> Result<Pages, QueryError> {
-        for _ in 0..LOOKS {
+    /// Starts reading partitions that are assigned to this server, after waiting for their previous owner to
+    /// release them.
+    fn read_assigned(&self, partitions: &BTreeSet<i32>) -> Result<Pages, QueryError> {
+        for _ in 0..MAX_CHECKS {
             let open = self.application.open_partitions(STORE);
             if partitions.iter().all(|partition| open.contains(partition)) {
                 let (pages, _) = pull(
@@ -148,52 +151,53 @@ impl SharedTable<'_> {
         Err(QueryError::PartitionMoving { server: self.own.to_owned() })
     }
 
-    /// Begins to read partitions for a server that does not answer: what has come here meanwhile, and copies, here or where they are
-    /// followed.
-    fn stand_in(
+    /// Starts reading the partitions of an unresponsive server: locally if they have since moved here,
+    /// otherwise from local or remote standby replicas.
+    fn read_from_standbys(
         &self,
         partitions: &BTreeSet<i32>,
         reason: QueryError,
         locations: &[KeyLocation],
-    ) -> Result<Begun, QueryError> {
-        if !self.rules.reads_copies {
+    ) -> Result<StartedRead, QueryError> {
+        if !self.rules.reads_standbys {
             return Err(reason);
         }
-        let there = self.there();
+        let available = self.available_partitions();
         let (mut here, mut elsewhere) = (BTreeSet::new(), Parts::new());
         let lost = locations.iter().filter(|location| partitions.contains(&location.partition));
         for KeyLocation { partition, standby_hosts, .. } in lost {
             let follower = standby_hosts.iter().find(|follower| **follower != self.own);
             let partitions = match follower {
-                _ if there.contains(partition) => &mut here,
+                _ if available.contains(partition) => &mut here,
                 Some(follower) => elsewhere.entry(follower).or_default(),
                 None => return Err(reason),
             };
             partitions.insert(*partition);
         }
-        let mut begun = if here.is_empty() { Begun::default() } else { self.copies(&here)? };
+        let mut begun = if here.is_empty() { StartedRead::default() } else { self.read_standbys(&here)? };
         for (follower, partitions) in elsewhere {
-            let pages = forwarding::rows(follower, self.request, self.topic, (COPIES, &partitions))?;
-            begun.add(Begun::of(pages)?);
+            let pages = forwarding::rows(follower, self.request, self.topic, (STANDBY_PARTITIONS, &partitions))?;
+            begun.add(StartedRead::of(pages)?);
         }
         Ok(begun)
     }
 
-    /// Returns the partitions that are in use here, or followed closely enough.
-    fn there(&self) -> BTreeSet<i32> {
-        let lags = self.application.copy_lags(STORE).into_iter();
-        // The greatest number is one that is not known yet.
+    /// Returns the partitions that are active here or have a local standby replica within the allowed lag.
+    fn available_partitions(&self) -> BTreeSet<i32> {
+        let lags = self.application.standby_lags(STORE).into_iter();
+        // `i64::MAX` means that the lag is not known yet.
         let copied = lags.filter(|(_, lag)| *lag < i64::MAX && *lag <= self.rules.max_lag);
         copied.map(|(partition, _)| partition).chain(self.application.open_partitions(STORE)).collect()
     }
 
-    /// Begins to read partitions that are followed here, or in use by now.
-    fn copies(&self, partitions: &BTreeSet<i32>) -> Result<Begun, QueryError> {
-        if let Some(missing) = partitions.difference(&self.there()).next() {
+    /// Starts reading partitions from local standby replicas, or from active stores if they have been
+    /// promoted.
+    fn read_standbys(&self, partitions: &BTreeSet<i32>) -> Result<StartedRead, QueryError> {
+        if let Some(missing) = partitions.difference(&self.available_partitions()).next() {
             return Err(QueryError::NoStandby { server: self.own.to_owned(), missing: *missing });
         }
         let (pages, _) =
             pull(self.query, (self.kept, self.application), self.rules, partitions, &self.request.tally)?;
-        Begun::of(pages)
+        StartedRead::of(pages)
     }
 }

@@ -1,9 +1,10 @@
-//! The rows that a table has now, wherever they are: each server reads its own, as they were when it began.
+//! Reads the current rows of a table from all servers. Each server reads a snapshot of its own partitions.
 //!
-//! There is an answer when the first rows are read that are here, and other servers have begun to answer: what is wrong is mostly known by
-//! then. The others are read as they are taken.
+//! The response starts once the first local rows have been read and the other servers have started to
+//! respond, because most errors are known by then. The remaining rows are read as the client consumes them.
 //!
-//! A table that no query keeps, made by `CREATE TABLE` over a topic, is read from there, whichever server is asked. ksqlDB refuses that.
+//! A table that no query materializes, such as a plain `CREATE TABLE` over a topic, is read from its topic by
+//! the receiving server. ksqlDB rejects such queries.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +18,7 @@ use tokio::time::timeout;
 
 use super::routing::SharedTable;
 use crate::analyzer::TransientQuery;
-use crate::batch::History;
+use crate::batch::BatchEngine;
 use crate::catalog::Source;
 use crate::engine::{AnswerRow, Pages, TopicScan};
 use crate::engine::{PullRules, QueryError};
@@ -31,21 +32,22 @@ use crate::server::request::Request;
 use crate::server::transient::open_queries::ROWS;
 use crate::server::transient::push::begin;
 
-/// How long a query that was just started may take until its table can be asked.
+/// How long a pull query waits for the table's query to start running.
 const START_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a row may wait to be taken: until the last one is, the disk has what the table was.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// How long the client may take to accept a row. The store snapshot occupies disk space until the last row is
+/// sent.
+const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What was read so far.
+/// A result whose first rows have been read.
 #[derive(Default)]
-pub(super) struct Begun {
+pub(super) struct StartedRead {
     rows: Vec<AnswerRow>,
-    /// What servers have yet.
+    /// The unread pages of each server.
     rest: Vec<Pages>,
 }
 
-impl Begun {
-    /// Reads the first rows of a server.
+impl StartedRead {
+    /// Reads the first page of one server.
     pub(crate) fn of(pages: Pages) -> Result<Self, QueryError> {
         let mut pages = pages.peekable();
         let mut begun = Self { rows: pages.next().transpose()?.unwrap_or_default(), rest: Vec::new() };
@@ -55,53 +57,53 @@ impl Begun {
         Ok(begun)
     }
 
-    /// Leaves all rows of a server to be read as they are taken.
+    /// Defers reading all pages of one server until the client consumes them.
     pub(crate) fn later(pages: Pages) -> Self {
         Self { rows: Vec::new(), rest: vec![pages] }
     }
 
-    /// Adds what was read of another one.
+    /// Appends the result of another server.
     pub(crate) fn add(&mut self, other: Self) {
         self.rows.extend(other.rows);
         self.rest.extend(other.rest);
     }
 
-    /// Returns how many rows were read.
+    /// Returns the number of rows read so far.
     pub(crate) fn count(&self) -> usize {
         self.rows.len()
     }
 
-    fn hand_out(self) -> mpsc::Receiver<AnswerRow> {
+    fn stream_rows(self) -> mpsc::Receiver<AnswerRow> {
         let least = if self.rest.is_empty() { 1 } else { ROWS };
         let (sender, receiver) = mpsc::channel(self.rows.len().max(least));
         for row in self.rows {
-            // There is a place for each.
+            // The channel has capacity for every row.
             let _ = sender.try_send(row);
         }
         for pages in self.rest {
-            tokio::spawn(hand_out(pages, sender.clone()));
+            tokio::spawn(stream_rows(pages, sender.clone()));
         }
         receiver
     }
 }
 
-/// Sends rows; says whether somebody takes them.
+/// Sends a page of rows, and returns whether the receiver is still open.
 ///
 /// # Errors
-/// That one of them waits for too long.
+/// [`Elapsed`] if the receiver does not accept a row in time.
 async fn send(rows: &mpsc::Sender<AnswerRow>, page: Vec<AnswerRow>) -> Result<bool, Elapsed> {
     for row in page {
-        // Most have a place at once, and need no timer.
+        // Most rows fit immediately and need no timer.
         let Err(left) = rows.try_send(row) else { continue };
-        if timeout(PATIENCE, rows.send(left.into_inner())).await?.is_err() {
+        if timeout(SEND_TIMEOUT, rows.send(left.into_inner())).await?.is_err() {
             return Ok(false);
         }
     }
     Ok(!rows.is_closed())
 }
 
-/// Reads the rows of one server as they are taken.
-async fn hand_out(mut pages: Pages, rows: mpsc::Sender<AnswerRow>) {
+/// Streams the pages of one server as the client consumes them.
+async fn stream_rows(mut pages: Pages, rows: mpsc::Sender<AnswerRow>) {
     let failure = loop {
         let page = match spawn_blocking(move || (pages.next(), pages)).await {
             Ok((None, _)) => return,
@@ -117,11 +119,11 @@ async fn hand_out(mut pages: Pages, rows: mpsc::Sender<AnswerRow>) {
             Ok(false) => return,
             Err(_) => {
                 drop(pages);
-                break format!("nobody has taken the next rows for {PATIENCE:?}");
+                break format!("the client has not read any rows for {} seconds", SEND_TIMEOUT.as_secs());
             }
         }
     };
-    // Nobody may listen any more.
+    // The client may have disconnected.
     let _ = rows.send(AnswerRow::failed(&failure)).await;
 }
 
@@ -130,14 +132,15 @@ pub(crate) struct PullQueries {
     pub(crate) context: Arc<ServerContext>,
     pub(crate) commands: Arc<CommandRunner>,
     pub(crate) persistent: Arc<PersistentQueries>,
-    pub(crate) engine: Arc<History>,
+    pub(crate) engine: Arc<BatchEngine>,
 }
 
 impl PullQueries {
-    /// Returns the rows that a table has now, wherever they are. A thread that serves everybody has another take its place before it waits.
+    /// Returns the current rows of a table from all servers. Blocking calls use `block_in_place`, so a
+    /// runtime thread may call it.
     ///
     /// # Errors
-    /// Why it cannot be asked, in the words of ksqlDB.
+    /// [`QueryError`] if the table is not queryable or is temporarily unavailable.
     pub(crate) fn table_rows(
         &self,
         query: &Arc<TransientQuery>,
@@ -145,34 +148,35 @@ impl PullQueries {
         (properties, request): (&Properties, &Request),
     ) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
         let moved = || QueryError::CuttingOver { name: source.name.to_string() };
-        let asked_topic = forwarding::asked_topic(request);
-        if asked_topic.is_some_and(|topic| *topic != *source.topic.name) {
+        let forwarded_topic = forwarding::forwarded_topic(request);
+        if forwarded_topic.is_some_and(|topic| *topic != *source.topic.name) {
             return Err(moved());
         }
-        let keeper = self.persistent.keeper(source);
-        let kept = keeper.as_ref().map(|running| running.kept()).transpose();
+        let maintainer = self.persistent.maintainer(source);
+        let kept = maintainer.as_ref().map(|running| running.kept()).transpose();
         let kept = kept.map_err(|error| QueryError::NotStarted { reason: error.to_string() })?.flatten();
         let rules = self.rules(properties);
-        // Other servers ask for parts of tables that are kept.
-        let may_read_topic = self.context.config.answers_full_sql && rules.allows_scans;
-        if kept.is_none() && asked_topic.is_none() && may_read_topic && !request.must_not_wait {
-            return Ok(Begun::of(self.latest_rows(query, source, request)?)?.hand_out());
+        // A forwarded query reads only materialized partitions, never the topic.
+        let may_read_topic = self.context.config.batch_enabled && rules.allows_scans;
+        if kept.is_none() && forwarded_topic.is_none() && may_read_topic && !request.must_not_wait {
+            return Ok(StartedRead::of(self.latest_rows(query, source, request)?)?.stream_rows());
         }
         let (kept, application) = kept.ok_or_else(|| {
             let name = &source.name;
             QueryError::NotQueryable { name: name.to_string() }
         })?;
-        if let Some(keeper) = &keeper {
+        if let Some(maintainer) = &maintainer {
             let name = &source.name;
-            if let Some(error) = keeper.lasting_error() {
+            if let Some(error) = maintainer.permanent_error() {
                 let message = QueryError::MaintainerFailing { name: name.to_string(), error };
-                // Its state would pass for a current copy of the database, or is not open.
+                // The stale state would be mistaken for a current copy of the database, or the store is not
+                // open.
                 if source.has_change_events() || application.state() == ApplicationState::Starting {
                     return Err(message);
                 }
                 request.inherited.note(&message.to_string());
             }
-            for warning in keeper.tally().warnings() {
+            for warning in maintainer.tally().warnings() {
                 request.inherited.note(&format!("in the query that maintains `{name}`, {warning}"));
             }
         }
@@ -190,17 +194,17 @@ impl PullQueries {
             request,
             topic: &source.topic.name,
             rules,
-            own: self.context.listens_at(),
+            own: self.context.advertised_address(),
         };
         let begun = table.begin()?;
-        // A query that has ended meanwhile may have had no rows any more.
+        // If a rebuild cut over meanwhile, the old query has stopped and its rows may be incomplete.
         if self.commands.has_moved(source) {
             return Err(moved());
         }
-        Ok(begun.hand_out())
+        Ok(begun.stream_rows())
     }
 
-    /// Reads the last row of each key from the topic of a table, as long as somebody waits for them.
+    /// Reads the latest row of each key from a table's topic. Stops if the client disconnects.
     fn latest_rows(
         &self,
         query: &Arc<TransientQuery>,
@@ -228,7 +232,7 @@ impl PullQueries {
         })?;
         let mut rows = latest.into_iter();
         Ok(Box::new(std::iter::from_fn(move || {
-            // The memory is taken until there are no more rows.
+            // The iterator holds the memory reservation until it is dropped.
             let _ = &memory;
             let page: Vec<AnswerRow> = rows.by_ref().take(ROWS).collect();
             (!page.is_empty()).then_some(Ok(page))
@@ -241,8 +245,8 @@ impl PullQueries {
             allows_scans: is_on("ksql.query.pull.table.scan.enabled"),
             allows_ranges: is_on("ksql.query.pull.range.scan.enabled"),
             allows_limits: is_on("ksql.query.pull.limit.clause.enabled"),
-            has_partitions: self.context.config.answers_full_sql,
-            reads_copies: properties
+            has_partitions: self.context.config.batch_enabled,
+            reads_standbys: properties
                 .get("ksql.query.pull.enable.standby.reads")
                 .is_some_and(|value| value.eq_ignore_ascii_case("true")),
             max_lag: properties.get(MAX_LAG).map_or(i64::MAX, |lag| lag.trim().parse().unwrap_or_default()),

@@ -1,4 +1,5 @@
-//! `ASSERT TOPIC`: whether a topic is there as a statement says, now or soon.
+//! `ASSERT TOPIC`: checks that a topic exists with the given partitions and replicas, or is absent,
+//! optionally waiting for it.
 
 use std::sync::Arc;
 
@@ -10,7 +11,7 @@ use crate::ast::{AssertTopic, Expression, ExpressionKind, Properties};
 use crate::server::context::ServerContext;
 use crate::server::request::RequestError;
 
-/// How many statements may wait for topics at the same time: each has a thread of those that answer everybody.
+/// The maximum number of waiting assertions. Each occupies a thread of the pool that executes requests.
 const MAX_WAITING: usize = 16;
 
 /// Executes `ASSERT TOPIC`.
@@ -25,16 +26,16 @@ impl TopicAssertions {
         Self { context, waiting: Semaphore::new(MAX_WAITING) }
     }
 
-    /// Waits until a topic is as a statement says, or is not there.
+    /// Polls until the assertion holds or its timeout expires.
     pub(crate) fn assert_topic(&self, assert: &AssertTopic, text: &str) -> Result<Json, RequestError> {
-        /// How long it is waited between two looks.
+        /// The interval between checks.
         const PAUSE: std::time::Duration = std::time::Duration::from_millis(100);
-        let looks = assert.timeout.map_or(0, |timeout| timeout.as_millis() / PAUSE.as_millis());
+        let retries = assert.timeout.map_or(0, |timeout| timeout.as_millis() / PAUSE.as_millis());
         let mut problem = self.topic_problem(assert)?;
-        if looks > 0 && problem.is_some() {
-            let busy = "Too many statements wait for topics: try again later, or without TIMEOUT";
-            let _place = self.waiting.try_acquire().map_err(|_| RequestError::Behind(busy.to_owned()))?;
-            for _ in 0..looks {
+        if retries > 0 && problem.is_some() {
+            let busy = "too many ASSERT TOPIC statements are waiting; retry later or omit TIMEOUT";
+            let _permit = self.waiting.try_acquire().map_err(|_| RequestError::Behind(busy.to_owned()))?;
+            for _ in 0..retries {
                 std::thread::sleep(PAUSE);
                 problem = self.topic_problem(assert)?;
                 if problem.is_none() {
@@ -58,13 +59,13 @@ impl TopicAssertions {
             Some(_) if !exists => Some(format!("Topic {topic} exists")),
             None if *exists => Some(format!("Topic {topic} does not exist")),
             Some(found) => {
-                let figures = [
+                let counts = [
                     ("PARTITIONS", i64::from(partitions(&found))),
                     ("REPLICAS", i64::from(replicas(&found))),
                 ];
                 let differs =
                     |(name, found): &(&str, i64)| wanted(name).is_some_and(|wanted| wanted != *found);
-                figures.into_iter().find(differs).map(|(name, found)| {
+                counts.into_iter().find(differs).map(|(name, found)| {
                     let name = name.to_lowercase();
                     format!("Mismatched configuration for topic {topic}: For config {name}, expected {} got {found}", wanted(&name).unwrap_or_default())
                 })

@@ -1,4 +1,5 @@
-//! Statements about connectors: they go to a Connect worker, and its answers come back in the shapes of ksqlDB.
+//! Executes connector statements through a Connect worker's REST API, and converts its responses to ksqlDB's
+//! entities.
 //!
 //! ```text
 //! CREATE SOURCE CONNECTOR c WITH (..)  ->  PUT /connector-plugins/CLASS/config/validate, POST /connectors  ->  connector_info
@@ -17,11 +18,11 @@ use crate::server::describe::describer::{entity, warnings};
 use crate::server::describe::sources::SourceDescriber;
 use crate::server::request::RequestError;
 
-/// A worker looks at other systems before it answers.
+/// Generous, because a worker contacts external systems to validate a connector.
 const TIMEOUT: Duration = Duration::from_secs(60);
 const NOT_FOUND: u16 = 404;
 const CONFLICT: u16 = 409;
-/// What is said of a worker that does not answer.
+/// The HTTP status reported for an unreachable worker.
 const UNREACHABLE: u16 = 500;
 
 /// The worker at `ksql.connect.url`.
@@ -29,25 +30,25 @@ struct Worker<'a> {
     url: &'a str,
 }
 
-/// A worker's status and what it says.
-struct Refusal {
+/// The HTTP status and message of a failed request to the worker.
+struct WorkerError {
     status: u16,
     message: String,
 }
 
-impl Refusal {
-    /// Says what was not done because of it.
+impl WorkerError {
+    /// Converts it to a request error whose message starts with `action`.
     fn of(self, action: &str) -> RequestError {
         RequestError::Connect { status: self.status, message: format!("{action}: {}", self.message) }
     }
 }
 
 impl Worker<'_> {
-    /// Sends a request, and returns the answer; null if it is empty.
-    fn ask(&self, method: Method, path: &str, body: Option<&Json>) -> Result<Json, Refusal> {
-        let unreachable = |reason: &dyn std::fmt::Display| Refusal {
+    /// Sends a request and returns the response body, or null if it is empty.
+    fn request(&self, method: Method, path: &str, body: Option<&Json>) -> Result<Json, WorkerError> {
+        let unreachable = |reason: &dyn std::fmt::Display| WorkerError {
             status: UNREACHABLE,
-            message: format!("no Connect worker answers at {} (ksql.connect.url): {reason}", self.url),
+            message: format!("cannot reach the Connect worker at {} (ksql.connect.url): {reason}", self.url),
         };
         let url = format!("{}{path}", self.url.trim_end_matches('/'));
         let request = Client::with_timeout(TIMEOUT).request(method, &url);
@@ -59,19 +60,19 @@ impl Worker<'_> {
             return Ok(json);
         }
         let message = json["message"].as_str().map_or(text, str::to_owned);
-        Err(Refusal { status: answer.status.as_u16(), message })
+        Err(WorkerError { status: answer.status.as_u16(), message })
     }
 
-    /// Says whether there is a connector of this name, in whatever case.
+    /// Returns whether a connector with this name exists, ignoring case.
     fn has(&self, name: &str) -> Result<bool, RequestError> {
-        let failed = |refusal: Refusal| refusal.of("Failed to check for existing connector");
-        let names = self.ask(Method::GET, "/connectors", None).map_err(failed)?;
+        let failed = |error: WorkerError| error.of("Failed to check for existing connector");
+        let names = self.request(Method::GET, "/connectors", None).map_err(failed)?;
         let mut names = names.as_array().into_iter().flatten().filter_map(Json::as_str);
         Ok(names.any(|known| known.eq_ignore_ascii_case(name)))
     }
 }
 
-/// Returns the configuration that a statement gives a connector.
+/// Converts the `WITH` properties of a statement to a connector configuration.
 fn config(name: &str, properties: &Properties) -> Json {
     let mut config = Map::new();
     for (key, value) in properties {
@@ -85,7 +86,7 @@ fn config(name: &str, properties: &Properties) -> Json {
     Json::Object(config)
 }
 
-/// Returns a statement as it is shown again: only the class of the connector is no secret.
+/// Returns the statement text to echo in responses, with every value except `connector.class` masked.
 fn masked(is_source: bool, name: &str, config: &Json) -> String {
     let kind = if is_source { "SOURCE" } else { "SINK" };
     let properties = config.as_object().into_iter().flatten().filter(|(key, _)| *key != "name");
@@ -97,7 +98,7 @@ fn masked(is_source: bool, name: &str, config: &Json) -> String {
     format!("CREATE {kind} CONNECTOR {name} WITH ({});", properties.join(", "))
 }
 
-/// Says how a connector is, with its tasks.
+/// Summarizes the state of a connector and its tasks.
 fn state(status: &Json) -> String {
     let state = status["connector"]["state"].as_str().unwrap_or("UNKNOWN");
     let tasks: Vec<&Json> = status["tasks"].as_array().into_iter().flatten().collect();
@@ -122,10 +123,10 @@ impl ConnectorStatements {
         Worker { url: &self.context.config.connect_url }
     }
 
-    /// Has the worker check a connector that a statement makes, before any statement of the request is executed.
+    /// Validates a `CREATE CONNECTOR` with the worker, before any statement of the request is executed.
     ///
     /// # Errors
-    /// [`RequestError`] if there is one of its name, or its configuration is wrong.
+    /// [`RequestError`] if the connector already exists or its configuration is invalid.
     pub(crate) fn check_connector(&self, statement: &Statement) -> Result<(), RequestError> {
         let Statement::CreateConnector { name, if_not_exists, properties, .. } = statement else {
             return Ok(());
@@ -144,8 +145,8 @@ impl ConnectorStatements {
         let class = config["connector.class"].as_str().map(str::trim).filter(|class| !class.is_empty());
         let class = class.ok_or_else(|| invalid("Connector config contains no connector type"))?;
         let path = format!("/connector-plugins/{}/config/validate", path_segment(class));
-        let checked = worker.ask(Method::PUT, &path, Some(&config));
-        let checked = checked.map_err(|refusal| refusal.of("Failed to validate connector"))?;
+        let checked = worker.request(Method::PUT, &path, Some(&config));
+        let checked = checked.map_err(|error| error.of("Failed to validate connector"))?;
         let values = checked["configs"].as_array().into_iter().flatten().map(|config| &config["value"]);
         let problem = |value: &Json| {
             let errors: Vec<&str> = value["errors"].as_array()?.iter().filter_map(Json::as_str).collect();
@@ -177,33 +178,33 @@ impl ConnectorStatements {
                     return warning(&text, format!("Connector {name} already exists"));
                 }
                 let created = json!({ "name": name, "config": config });
-                let info = worker.ask(Method::POST, "/connectors", Some(&created));
-                let info = info.map_err(|refusal| refusal.of("Failed to create connector"))?;
+                let info = worker.request(Method::POST, "/connectors", Some(&created));
+                let info = info.map_err(|error| error.of("Failed to create connector"))?;
                 Ok(entity("connector_info", &text, json!({ "info": info })))
             }
             Statement::DropConnector { name, if_exists } => {
-                match worker.ask(Method::DELETE, &format!("/connectors/{}", path_segment(name)), None) {
+                match worker.request(Method::DELETE, &format!("/connectors/{}", path_segment(name)), None) {
                     Ok(_) => Ok(entity("drop_connector", text, json!({ "connectorName": name }))),
-                    Err(Refusal { status: NOT_FOUND, .. }) if *if_exists => {
+                    Err(WorkerError { status: NOT_FOUND, .. }) if *if_exists => {
                         warning(text, format!("Connector '{name}' does not exist."))
                     }
-                    Err(refusal) => Err(refusal.of("Failed to drop connector")),
+                    Err(error) => Err(error.of("Failed to drop connector")),
                 }
             }
             Statement::DescribeConnector(name) => self.describe_connector(name, session, text),
-            _ => Err(RequestError::Failed("this statement is not about a connector".to_owned())),
+            _ => Err(RequestError::Failed("expected a connector statement".to_owned())),
         }
     }
 
     fn describe_connector(&self, name: &str, session: &Session, text: &str) -> Result<Json, RequestError> {
         let worker = self.worker();
         let path = format!("/connectors/{}", path_segment(name));
-        let ask = |part: &str, what: &str| {
-            let answer = worker.ask(Method::GET, &format!("{path}{part}"), None);
-            answer.map_err(|refusal| refusal.of(&format!("Failed to query connector {what}")))
+        let request = |part: &str, what: &str| {
+            let answer = worker.request(Method::GET, &format!("{path}{part}"), None);
+            answer.map_err(|error| error.of(&format!("Failed to query connector {what}")))
         };
-        let (status, info) = (ask("/status", "status")?, ask("", "info")?);
-        let (topics, warning) = match ask("/topics", "topics") {
+        let (status, info) = (request("/status", "status")?, request("", "info")?);
+        let (topics, warning) = match request("/topics", "topics") {
             Ok(topics) => (topics[name]["topics"].as_array().cloned().unwrap_or_default(), None),
             Err(error) => (Vec::new(), Some(format!("Could not list related topics due to error: {error}"))),
         };
@@ -217,23 +218,23 @@ impl ConnectorStatements {
         Ok(entity("connector_description", text, described))
     }
 
-    /// Lists connectors, or what a worker can make of them.
+    /// Lists connectors or connector plugins.
     ///
     /// # Errors
     /// As [`connector_statement`](Self::connector_statement).
     pub(crate) fn show_connectors(&self, what: Shown, text: &str) -> Result<Json, RequestError> {
         let worker = self.worker();
         if what == Shown::ConnectorPlugins {
-            let plugins = worker.ask(Method::GET, "/connector-plugins", None);
-            let plugins = plugins.map_err(|refusal| refusal.of("Failed to list connector plugins"))?;
+            let plugins = worker.request(Method::GET, "/connector-plugins", None);
+            let plugins = plugins.map_err(|error| error.of("Failed to list connector plugins"))?;
             let plugins = plugins.as_array().into_iter().flatten().map(|plugin| {
                 json!({ "className": plugin["class"], "type": plugin["type"], "version": plugin["version"] })
             });
             let listed = json!({ "connectorsPlugins": plugins.collect::<Vec<_>>() });
             return Ok(entity("connector_plugins_list", text, listed));
         }
-        let connectors = worker.ask(Method::GET, "/connectors?expand=info&expand=status", None);
-        let connectors = connectors.map_err(|refusal| refusal.of("Failed to list connectors"))?;
+        let connectors = worker.request(Method::GET, "/connectors?expand=info&expand=status", None);
+        let connectors = connectors.map_err(|error| error.of("Failed to list connectors"))?;
         let is_meant = |kind: &Json| match what {
             Shown::SourceConnectors => kind == "source",
             Shown::SinkConnectors => kind == "sink",
@@ -257,7 +258,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_class_of_a_connector_is_shown_again() {
+    fn all_values_except_the_connector_class_are_masked() {
         let config = json!({ "name": "C", "connector.class": "X", "database.password": "secret" });
         let expected =
             "CREATE SINK CONNECTOR C WITH ('connector.class'='X', 'database.password'='[string]');";

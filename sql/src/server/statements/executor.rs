@@ -1,4 +1,5 @@
-//! Executes statements: those that change something go through the command log, the others are answered here.
+//! Validates all statements of a request and then executes them. Statements that change the catalog or the
+//! queries go through the command log; the others run only on this server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,22 +30,22 @@ use crate::server::keys::full_name;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::request::{Request, RequestError};
 
-/// What is to be done for a statement, once all of a request are known to be right.
+/// The action for one statement. Steps run after all statements of the request have been validated.
 enum Step {
-    /// Write a command under its id, after its topic was made; then delete a topic.
+    /// Creates `topic`, writes the command under `id`, and then deletes the topic `deleted`.
     Log {
         id: String,
         command: Command,
         topic: Option<NeededTopic>,
         deleted: Option<String>,
-        /// What becomes of what exists.
+        /// A warning about the effect on existing sources and queries.
         consequence: Option<String>,
     },
     Insert(InsertedRecord),
-    /// Say what there is.
+    /// Runs a statement that bypasses the command log, against this session.
     Describe(Box<Session>),
-    /// Say that there is nothing to do.
-    Answer(Json),
+    /// Returns a prepared response for a statement that has no effect.
+    Respond(Json),
     Nothing,
 }
 
@@ -52,7 +53,7 @@ fn word(kind: SourceKind) -> &'static str {
     if kind == SourceKind::Stream { "stream" } else { "table" }
 }
 
-/// Returns the id of a statement's command; nothing if it is none.
+/// Returns the command id of a statement, or `None` if the statement is not logged.
 fn command_id(statement: &Statement) -> Option<String> {
     Some(match statement {
         Statement::CreateSource(create) => format!("{}/{}/create", word(create.kind), create.name),
@@ -72,8 +73,8 @@ fn command_id(statement: &Statement) -> Option<String> {
     })
 }
 
-/// Answers a statement that has nothing to do, as `IF EXISTS` and `IF NOT EXISTS` allow.
-fn needless(parsed: &ParsedStatement, session: &Session) -> Option<Json> {
+/// Returns the response to a statement that `IF EXISTS` or `IF NOT EXISTS` turns into a no-op.
+fn no_op_response(parsed: &ParsedStatement, session: &Session) -> Option<Json> {
     let is_defined = |name: &str| session.catalog().source(name).is_some();
     let (kind, name) = match &parsed.statement {
         Statement::CreateSource(create) if create.if_not_exists => (create.kind, &create.name),
@@ -125,10 +126,11 @@ pub(crate) struct StatementExecutor {
 }
 
 impl StatementExecutor {
-    /// Executes the statements of a request, after all were checked; returns what ksqlDB answers.
+    /// Validates all statements of a request, executes them, and returns ksqlDB's response entities.
     ///
     /// # Errors
-    /// [`RequestError`] for the first that cannot be executed. Those before it are, unless it was wrong from the beginning.
+    /// [`RequestError`] for the first statement that fails. After a validation error nothing has been
+    /// executed; after an execution error the earlier statements remain in effect.
     pub(crate) fn execute(&self, request: &Request) -> Result<Executed, RequestError> {
         if let Some(after) = request.after {
             self.commands.wait_for(after)?;
@@ -155,7 +157,7 @@ impl StatementExecutor {
                 Statement::UnsetProperty(name) => {
                     let name = full_name(name);
                     properties.remove(&name);
-                    // What holds for all requests holds again.
+                    // Restores the server-wide value.
                     properties.extend(self.commands.properties(&BTreeMap::new()).remove_entry(&name));
                 }
                 _ => {
@@ -170,7 +172,7 @@ impl StatementExecutor {
         }
         if self.context.is_headless() && session.rebuilds().next().is_some() {
             let message =
-                "A server whose statements are in a file rebuilds nothing: it would do so at each start";
+                "a headless server (ksql.queries.file) does not support rebuilds, which would rerun at each start";
             return Err(RequestError::BadRequest(message.to_owned()));
         }
         self.check_topics(&steps, &text)?;
@@ -181,7 +183,7 @@ impl StatementExecutor {
         Ok(Executed { entities: answers, warnings })
     }
 
-    /// Checks a statement on a copy of the session, and says what is to be done.
+    /// Validates a statement on a copy of the session, and returns its step.
     fn step(
         &self,
         parsed: &ParsedStatement,
@@ -198,8 +200,8 @@ impl StatementExecutor {
         }
         let placed = |error: RequestError| error.at(parsed.subject, text, &parsed.text);
         check_property(statement).map_err(placed)?;
-        if let Some(answer) = needless(parsed, session) {
-            return Ok(Step::Answer(answer));
+        if let Some(answer) = no_op_response(parsed, session) {
+            return Ok(Step::Respond(answer));
         }
         let deleted = match statement {
             Statement::DropSource { name, deletes_topic: true, .. } => {
@@ -227,7 +229,7 @@ impl StatementExecutor {
         let executed = session.execute_parsed(parsed, text).map_err(refused)?;
         admit_statement(statement, session.catalog())
             .map_err(|error| refused(SqlError::in_text(&error, text, &parsed.text)))?;
-        // A topic that nobody can be asked about is not compared.
+        // The co-partitioning check skips topics that cannot be described.
         let count =
             |topic: &str| find(&self.context.admin, topic).ok().flatten().map(|found| partitions(&found));
         session.check_partitions(parsed, text, &count).map_err(refused)?;
@@ -244,7 +246,7 @@ impl StatementExecutor {
         }
     }
 
-    /// Asks whether whoever wants a statement executed may have what it needs; `session` has executed it.
+    /// Authorizes the caller for a statement that `session` has already executed.
     fn authorize_step(
         &self,
         caller: &Caller,
@@ -262,13 +264,13 @@ impl StatementExecutor {
             Step::Insert(record) => {
                 self.context.access.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
             }
-            Step::Describe(_) | Step::Answer(_) | Step::Nothing => {}
+            Step::Describe(_) | Step::Respond(_) | Step::Nothing => {}
         }
         match statement {
             Statement::CreateSourceAs(CreateSourceAs { name: target, query, .. })
             | Statement::InsertInto { target, query, .. } => {
                 self.context.access.authorize_topics(caller, Operation::Write, [&**target], session)?;
-                // A rebuild writes to another topic than the stream or table has now.
+                // A rebuild writes to a new topic, not to the current topic of the stream or table.
                 let mut rebuilds = session.rebuilds().map(|(_, started, _)| &started.query.sink);
                 if let Some(sink) = rebuilds.find(|sink| sink.name == *target) {
                     self.context.access.authorize(
@@ -289,9 +291,10 @@ impl StatementExecutor {
         }
     }
 
-    /// Makes sure that statements are executed, and that the topics of all are there or can be made: nobody wants half a request.
+    /// Checks that the command log is readable and that every needed topic exists or can be created, so that
+    /// a request does not fail halfway.
     fn check_topics(&self, steps: &[(&ParsedStatement, Step)], text: &str) -> Result<(), RequestError> {
-        // What is said of these is not true any more when it is their turn.
+        // Topics that an earlier statement creates or deletes, whose current state is therefore irrelevant.
         let mut changed: BTreeSet<&str> = BTreeSet::new();
         for (parsed, step) in steps {
             let Step::Log { topic, deleted, .. } = step else { continue };
@@ -300,7 +303,7 @@ impl StatementExecutor {
                 && changed.insert(topic.name())
             {
                 let span = topic.span().unwrap_or(parsed.subject);
-                let checked = topic.is_there(&self.context.admin, &parsed.text);
+                let checked = topic.check_exists(&self.context.admin, &parsed.text);
                 checked.map_err(|error| error.at(span, text, &parsed.text))?;
             }
             changed.extend(deleted.as_deref());
@@ -316,12 +319,12 @@ impl StatementExecutor {
     ) -> Result<Option<Json>, RequestError> {
         match step {
             Step::Nothing => Ok(None),
-            Step::Answer(answer) => Ok(Some(answer)),
+            Step::Respond(answer) => Ok(Some(answer)),
             Step::Insert(record) => self.inserts.insert(record).map(|()| None),
             Step::Describe(session) => self.describer.describe((parsed, text), &session).map(Some),
             Step::Log { id, command, topic, deleted, consequence } => {
                 if let Some(topic) = topic {
-                    topic.provide(&self.context.admin, &parsed.text)?;
+                    topic.create_if_missing(&self.context.admin, &parsed.text)?;
                 }
                 let offset = self.commands.submit(&id, &command)?;
                 if let Some(topic) = deleted {
@@ -334,7 +337,7 @@ impl StatementExecutor {
         }
     }
 
-    /// Says what a command has done.
+    /// Builds the `currentStatus` entity of an executed command.
     fn status(&self, parsed: &ParsedStatement, id: &str, offset: i64, consequence: Option<String>) -> Json {
         let status =
             CommandStatus::of(&parsed.statement, &self.commands.session(&Request::default()), offset);
@@ -357,10 +360,10 @@ impl StatementExecutor {
     }
 }
 
-/// Returns the topic that goes with a stream or table.
+/// Returns the topic that `DROP .. DELETE TOPIC` deletes.
 ///
 /// # Errors
-/// Why it has to stay, in the words of ksqlDB.
+/// ksqlDB's error if the source is read-only or another source uses the topic.
 fn deleted_topic(name: &str, session: &Session) -> Result<Option<String>, AnalysisError> {
     let Some(source) = session.catalog().source(name) else { return Ok(None) };
     if source.is_read_only {
@@ -379,14 +382,14 @@ fn deleted_topic(name: &str, session: &Session) -> Result<Option<String>, Analys
     )))
 }
 
-/// Returns the topic that a statement needs, which `session` has executed.
+/// Returns the topic that a statement needs. `session` has already executed the statement.
 fn needed_topic(statement: &Statement, session: &Session) -> Option<NeededTopic> {
     let (name, properties) = match statement {
         Statement::CreateSource(create) => (&create.name, &create.properties),
         Statement::CreateSourceAs(create) => (&create.name, &create.properties),
         _ => return None,
     };
-    // Whoever runs a rebuild makes its topic.
+    // The topic of a rebuild is created when its query starts.
     if session.rebuilds().any(|(_, started, _)| started.query.sink.name == *name) {
         return None;
     }

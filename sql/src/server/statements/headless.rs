@@ -1,7 +1,7 @@
-//! Headless mode: a server that executes the statements of a file (`ksql.queries.file`) and takes no others.
+//! Headless mode: the server executes the statements of `ksql.queries.file` and accepts no others.
 //!
-//! It does so whenever it starts, and gives the statements the same numbers: their queries go on where they were. Servers with the same
-//! file and the same `ksql.service.id` share the work.
+//! It executes them at every start with the same sequence numbers, so the queries keep their ids and resume
+//! from their committed offsets. Servers with the same file and `ksql.service.id` share the work.
 
 use super::executor::StatementExecutor;
 use crate::ast::Statement;
@@ -27,10 +27,10 @@ fn is_allowed(statement: &Statement) -> bool {
         )
 }
 
-/// Executes the statements of the file, if there is one.
+/// Executes the queries file, if one is configured.
 ///
 /// # Errors
-/// [`RequestError`] if it cannot be read, or one of them not be executed.
+/// [`RequestError`] if the file cannot be read or a statement fails.
 pub(crate) fn execute_file(executor: &StatementExecutor) -> Result<(), RequestError> {
     let Some(path) = &executor.context.config.queries_file else { return Ok(()) };
     let text = tidemill_config::read_text(path).map_err(|error| {

@@ -23,7 +23,7 @@ use crate::server::request::RequestError;
 /// How many offsets before the end of each partition are searched for a record that is not a tombstone.
 const SEARCHED_OFFSETS: i64 = 200;
 const POLL: Duration = Duration::from_millis(100);
-/// How many times a topic without records is looked at.
+/// The number of times to check a missing or empty topic before giving up.
 const MAX_WAITS: usize = 100;
 const MAX_EMPTY_POLLS: usize = 150;
 
@@ -40,7 +40,7 @@ fn property<'a>(create: &'a CreateSource, name: &str) -> Option<&'a str> {
     }
 }
 
-/// Returns the topic of a statement that leaves its columns to be inferred.
+/// Returns the topic of a statement whose columns must be inferred.
 fn inferred_topic<'a>(create: &'a CreateSource, session: &Session) -> Option<&'a str> {
     let format = property(create, "FORMAT").or_else(|| property(create, "VALUE_FORMAT"))?;
     let is_needless = create.if_not_exists && session.catalog().source(&create.name).is_some();
@@ -52,7 +52,7 @@ fn inferred_topic<'a>(create: &'a CreateSource, session: &Session) -> Option<&'a
 /// Why columns cannot be inferred from a topic.
 #[derive(Debug, thiserror::Error)]
 enum InferenceError {
-    #[error("a headless server would infer them anew at each start; declare the columns")]
+    #[error("a headless server would infer them again at each start; declare the columns")]
     Headless,
     #[error("its records have no key fields; give the source table a primary key, or create a stream")]
     NoKey,
@@ -77,7 +77,7 @@ pub(crate) struct ColumnInference {
 }
 
 impl ColumnInference {
-    /// Returns `text` with a column list in each statement that leaves it to be inferred; nothing if there is no such statement.
+    /// Returns `text` with the inferred column lists inserted, or `None` if no statement needs inference.
     ///
     /// # Errors
     /// [`RequestError`] if the caller may not read the topic, or it has no record with a schema.
@@ -107,7 +107,7 @@ impl ColumnInference {
         Ok(completed)
     }
 
-    /// Returns the texts of the column list and of `COLUMN_TYPES`.
+    /// Returns the SQL text of the column list and the value of `COLUMN_TYPES`.
     fn columns_of(&self, topic: &str, kind: SourceKind) -> Result<(String, String), InferenceError> {
         if self.context.is_headless() {
             return Err(InferenceError::Headless);

@@ -1,4 +1,4 @@
-//! Writes records: those of `INSERT INTO .. VALUES`, and objects in JSON.
+//! Produces the records of `INSERT INTO .. VALUES` and the JSON rows of `/inserts-stream`.
 
 use std::sync::Arc;
 
@@ -42,10 +42,10 @@ impl Inserts {
         self.context.producer.send(record).map_err(|error| failed(&error))
     }
 
-    /// Says whether there is a stream or table of this name.
+    /// Checks that the target stream or table exists.
     ///
     /// # Errors
-    /// [`RequestError::Statement`] if there is none.
+    /// [`RequestError::Statement`] if it does not.
     pub(crate) fn check_target(&self, target: &str) -> Result<(), RequestError> {
         if self.commands.session(&Request::default()).catalog().source(target).is_some() {
             return Ok(());
@@ -54,8 +54,8 @@ impl Inserts {
         Err(RequestError::Statement { message, text: target.to_owned() })
     }
 
-    /// Writes the records of JSON objects together; returns for each whether it fits the stream or table, may be written, and is
-    /// acknowledged.
+    /// Produces JSON rows as one batch, and returns a result for each. A row fails if it does not match the
+    /// schema, the caller is not authorized, or the broker does not acknowledge it.
     pub(crate) fn insert_objects(
         &self,
         caller: &Caller,
@@ -66,7 +66,7 @@ impl Inserts {
         let send = |object: &String| {
             let record = insert_object(session.catalog(), target, object);
             let record = record.map_err(|error| RequestError::BadRequest(error.message))?;
-            // The stream may have another topic than when the request began.
+            // A rebuild may have moved the stream to another topic since the request started.
             self.context.access.authorize(caller, Operation::Write, Resource::Topic(&record.topic))?;
             self.send(record)
         };

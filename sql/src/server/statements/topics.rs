@@ -1,4 +1,5 @@
-//! The topics of streams and tables: made if they are missing, and if the statement says how.
+//! Validates the topic of a stream or table, and creates it if it is missing and its partition count is
+//! known.
 
 use std::sync::Arc;
 
@@ -14,9 +15,9 @@ use crate::server::request::RequestError;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct NeededTopic {
     name: String,
-    /// Where the statement names it, if it does.
+    /// The position of `KAFKA_TOPIC` in the statement, if it is given.
     span: Option<Span>,
-    /// `PARTITIONS`, and `REPLICAS`, as far as they are given.
+    /// `PARTITIONS` and `REPLICAS`, if they are given.
     partitions: Option<i32>,
     replicas: Option<i16>,
     /// The source topic, which gives the default numbers of partitions and replicas.
@@ -24,7 +25,7 @@ pub(crate) struct NeededTopic {
     configs: Vec<(&'static str, String)>,
 }
 
-/// Returns the number that a property has.
+/// Returns the numeric value of a `WITH` property.
 fn number<N: TryFrom<i64>>(properties: &Properties, name: &str) -> Option<N> {
     let value = properties.iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?;
     let number = match &value.1 {
@@ -37,7 +38,7 @@ fn number<N: TryFrom<i64>>(properties: &Properties, name: &str) -> Option<N> {
 }
 
 impl NeededTopic {
-    /// Returns the topic of a source; `first` is what the query reads that writes it.
+    /// Describes the topic of `source`. For a query's sink, `first` is the first source of the query.
     pub(crate) fn of(source: &Source, properties: &Properties, first: Option<&Arc<Source>>) -> Self {
         let window = source.topic.key.window;
         let mut configs = Vec::new();
@@ -63,21 +64,21 @@ impl NeededTopic {
         }
     }
 
-    /// Returns its name.
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
-    /// Returns where the statement names it, if it does.
+    /// Returns the position of `KAFKA_TOPIC` in the statement, if it is given.
     pub(crate) fn span(&self) -> Option<Span> {
         self.span
     }
 
-    /// Says whether the topic is there. If not, it can be made.
+    /// Returns `true` if the topic exists, and `false` if it is missing but can be created.
     ///
     /// # Errors
-    /// [`RequestError`] in the words of ksqlDB if it is another one, or nothing says how to make it.
-    pub(super) fn is_there(&self, admin: &BlockingAdmin, statement: &str) -> Result<bool, RequestError> {
+    /// ksqlDB's error if the topic has other partition or replica counts, or is missing and `PARTITIONS` is
+    /// not given.
+    pub(super) fn check_exists(&self, admin: &BlockingAdmin, statement: &str) -> Result<bool, RequestError> {
         let refused = |message: String| RequestError::Statement { message, text: statement.to_owned() };
         match find(admin, &self.name)? {
             Some(found) => self.check(&found).map(|()| true).map_err(|error| refused(error.message)),
@@ -91,12 +92,12 @@ impl NeededTopic {
         }
     }
 
-    /// Makes the topic, unless it is there.
+    /// Creates the topic if it is missing.
     ///
     /// # Errors
-    /// As [`is_there`](Self::is_there), or if the cluster does not make it.
-    pub(crate) fn provide(&self, admin: &BlockingAdmin, statement: &str) -> Result<(), RequestError> {
-        if self.is_there(admin, statement)? {
+    /// As [`check_exists`](Self::check_exists), or if the creation fails.
+    pub(crate) fn create_if_missing(&self, admin: &BlockingAdmin, statement: &str) -> Result<(), RequestError> {
+        if self.check_exists(admin, statement)? {
             return Ok(());
         }
         let like = self.like.as_ref().map(|like| find(admin, like)).transpose()?.flatten();
@@ -133,7 +134,7 @@ impl NeededTopic {
     }
 }
 
-/// Makes a topic, unless another server is faster.
+/// Creates a topic. It is not an error if another server has just created it.
 pub(crate) fn create(admin: &BlockingAdmin, new: NewTopic) -> Result<(), AdminError> {
     for (_, created) in admin.create_topics(vec![new])? {
         match created {
@@ -144,19 +145,18 @@ pub(crate) fn create(admin: &BlockingAdmin, new: NewTopic) -> Result<(), AdminEr
     Ok(())
 }
 
-/// Returns what is said behind the name of a topic that there is not: the nearest that is.
+/// Returns a "Did you mean" suffix with the closest existing topic name, or an empty string.
 pub(crate) fn suggestion(admin: &BlockingAdmin, name: &str) -> String {
     let topics = admin.list_topics().unwrap_or_default();
     let meant = nearest(name, &topics, |topic| &*topic.name);
     meant.map(|meant| format!(" Did you mean '{}'?", meant.name)).unwrap_or_default()
 }
 
-/// Returns how many partitions a topic has.
 pub(crate) fn partitions(topic: &TopicMetadata) -> i32 {
     i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX)
 }
 
-/// Returns how many copies the partitions of a topic have.
+/// Returns the replication factor of a topic.
 pub(crate) fn replicas(topic: &TopicMetadata) -> i16 {
     topic
         .partitions
@@ -164,7 +164,7 @@ pub(crate) fn replicas(topic: &TopicMetadata) -> i16 {
         .map_or(0, |partition| i16::try_from(partition.replicas.len()).unwrap_or(i16::MAX))
 }
 
-/// Finds a topic.
+/// Returns the metadata of a topic, or `None` if it does not exist.
 pub(crate) fn find(admin: &BlockingAdmin, name: &str) -> Result<Option<TopicMetadata>, AdminError> {
     match admin.describe_topics(&[name])?.pop() {
         Some((_, Ok(topic))) => Ok(Some(topic)),

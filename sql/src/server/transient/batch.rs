@@ -1,10 +1,10 @@
-//! Queries that are more than ksqlDB's pull queries are answered by full SQL. It reads streams and tables by the ways that pull queries
-//! have.
+//! Hands queries that exceed ksqlDB's pull queries to the batch engine, which reads streams and tables
+//! through pull queries.
 //!
 //! ```text
-//! ORDER BY, WITH, a subquery and the like; JOIN, GROUP BY, HAVING or an aggregate without EMIT  ->  full SQL, with its errors
-//! other standard syntax that ksqlDB's grammar lacks, such as `a::INT`                            ->  full SQL, with both errors
-//! anything else, including slips such as `==`                                                    ->  ksqlDB's queries, with their errors
+//! ORDER BY, WITH, subqueries; JOIN, GROUP BY, HAVING or aggregates without EMIT  ->  batch query, batch errors
+//! other standard syntax that ksqlDB's grammar lacks, such as `a::INT`            ->  batch query, both errors
+//! anything else, including typos such as `==`                                    ->  ksqlDB query, ksqlDB errors
 //! ```
 
 use std::fmt;
@@ -15,11 +15,11 @@ use tidemill_client::{Consumer, OffsetSpec, Properties};
 use tokio::sync::mpsc;
 
 use super::open_queries::OpenQueries;
-use super::open_queries::{AnswerEnd, Answered, OpenQuery, ROWS};
+use super::open_queries::{ResponseEnd, QueryOutput, OpenQuery, ROWS};
 use crate::analyzer::{TransientQuery, has_aggregate, has_table_function, transient_query};
 use crate::ast::{Query, SelectItem, Statement};
-use crate::batch::History;
-use crate::batch::{Dialect, Offsets, Ranges, SourceReader, StandardQuery, Unread};
+use crate::batch::BatchEngine;
+use crate::batch::{Dialect, Offsets, Ranges, SourceReader, StandardQuery, ParseError};
 use crate::engine::{AnswerRow, LoweringError, QueryError, Session, TopicScan};
 use crate::parser::substitute;
 use crate::server::commands::runner::CommandRunner;
@@ -29,7 +29,7 @@ use crate::server::persistent::running_query::ends;
 use crate::server::pull::table_rows::PullQueries;
 use crate::server::request::{Request, RequestError};
 
-/// Says whether a query has a clause of standard SQL that pull queries have not.
+/// Returns whether a query without `EMIT` uses a clause or function that pull queries do not support.
 pub(super) fn is_beyond_pull(query: &Query) -> bool {
     let is_beyond = |item: &SelectItem| match item {
         SelectItem::Expression { expression, .. } => {
@@ -48,32 +48,32 @@ pub(crate) struct BatchQueries {
     pub(crate) persistent: Arc<PersistentQueries>,
     pub(crate) open_queries: Arc<OpenQueries>,
     pub(crate) pull: Arc<PullQueries>,
-    pub(crate) engine: Arc<History>,
+    pub(crate) engine: Arc<BatchEngine>,
 }
 
 impl BatchQueries {
-    /// Answers a query that was refused as one of ksqlDB.
+    /// Retries as a batch query a query that failed as a ksqlDB query with the error `refused`.
     ///
     /// # Errors
-    /// Why it was refused, and why full SQL does not answer it either if it is standard SQL.
-    pub(crate) fn in_full_sql(
+    /// The original error, the batch engine's error, or both; see the table in the module documentation.
+    pub(crate) fn run_as_batch(
         self: &Arc<Self>,
         session: Arc<Session>,
         request: &Request,
         refused: RequestError,
         is_beyond_pull: bool,
-    ) -> Result<Answered, RequestError> {
+    ) -> Result<QueryOutput, RequestError> {
         let text = substitute(&request.text, session.variables());
-        let (Ok(text), true) = (text, self.context.config.answers_full_sql) else { return Err(refused) };
+        let (Ok(text), true) = (text, self.context.config.batch_enabled) else { return Err(refused) };
         let dialect = Dialect::of(&text);
         let answered = match (dialect != Dialect::Ksql).then(|| StandardQuery::read(&text)) {
             None => return Err(refused),
-            Some(Err(Unread::Syntax(_))) if dialect == Dialect::Unknown => return Err(refused),
-            Some(Err(unread)) => Err(unread.to_string()),
+            Some(Err(ParseError::Syntax(_))) if dialect == Dialect::Unknown => return Err(refused),
+            Some(Err(error)) => Err(error.to_string()),
             Some(Ok(query)) => {
                 let sources = query.sources.iter().map(String::as_str);
                 self.context.access.authorize_topics(&request.caller, Operation::Read, sources, &session)?;
-                self.ask(query, session, request).map_err(|error| error.to_string())
+                self.execute(query, session, request).map_err(|error| error.to_string())
             }
         };
         answered.map_err(|reason| match refused {
@@ -81,34 +81,35 @@ impl BatchQueries {
                 RequestError::Statement { message: reason, text }
             }
             RequestError::Statement { message, text } => {
-                RequestError::Statement { message: format!("{message}\nIn full SQL: {reason}"), text }
+                RequestError::Statement { message: format!("{message}\nAs a batch query: {reason}"), text }
             }
             refused => refused,
         })
     }
 
-    fn ask(
+    fn execute(
         self: &Arc<Self>,
         query: StandardQuery,
         session: Arc<Session>,
         request: &Request,
-    ) -> Result<Answered, QueryError> {
+    ) -> Result<QueryOutput, QueryError> {
         let (catalog, open) = (session.catalog().clone(), OpenQuery::of(request));
-        // Its variables have their values already. Rows of other servers are read here, whatever becomes of them, and some of them when
-        // the answer has begun.
+        // Variables have already been substituted. Rows of other servers are decoded here, so they are
+        // requested as JSON whatever the client accepts. Some are read after the response has started, so the
+        // disconnect token is removed.
         let request =
-            Request { variables: Properties::new(), in_messages: false, asking: None, ..request.clone() };
+            Request { variables: Properties::new(), is_protobuf: false, client_token: None, ..request.clone() };
         let tally = Arc::clone(&request.tally);
         let reader: Arc<dyn SourceReader> = Arc::new(Reader { queries: Arc::clone(self), session, request });
-        let answer = self.engine.ask(query, &catalog, &reader, &tally)?;
+        let answer = self.engine.execute(query, &catalog, &reader, &tally)?;
         let id = format!("query_{}", rand::random::<u64>());
-        let mut answer = self.open_queries.answer_of(id, answer.columns, answer.rows, open);
-        answer.end = AnswerEnd::Silent;
-        Ok(Answered::Rows(Box::new(answer)))
+        let mut answer = self.open_queries.register(id, answer.columns, answer.rows, open);
+        answer.end = ResponseEnd::LastRow;
+        Ok(QueryOutput::Rows(Box::new(answer)))
     }
 }
 
-/// Reads for one query.
+/// Reads the sources of one batch query.
 struct Reader {
     queries: Arc<BatchQueries>,
     session: Arc<Session>,
@@ -147,7 +148,7 @@ impl SourceReader for Reader {
             return Ok(rows);
         }
         let planned = self.planned(query)?;
-        let problems = self.queries.persistent.problems_of("full SQL", &planned.plan, &self.request);
+        let problems = self.queries.persistent.problems_of("batch query", &planned.plan, &self.request);
         let scan = TopicScan::of(&problems, &planned)?;
         let scan = scan.ok_or(LoweringError::InvalidPlan("a batch query scans streams without state"))?;
         let consumer =

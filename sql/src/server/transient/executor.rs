@@ -1,4 +1,4 @@
-//! Queries that answer whoever asks: with what there is now, or with all that comes.
+//! Routes a client's query to the pull, push or batch path, or to `PRINT`.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::batch::BatchQueries;
 use super::batch::is_beyond_pull;
 use super::lookups::{MAX_TEXT_BYTES, is_lookup};
 use super::open_queries::OpenQueries;
-use super::open_queries::{Answer, AnswerEnd, Answered, OpenQuery};
+use super::open_queries::{RowStream, ResponseEnd, QueryOutput, OpenQuery};
 use super::print::print_topic;
 use super::push::PushQueries;
 use crate::analyzer::{TransientQuery, admit_query, transient_query};
@@ -35,8 +35,9 @@ pub(crate) struct QueryExecutor {
 }
 
 impl QueryExecutor {
-    /// Answers a query for one key of a table; nothing if it is another query, or there is no answer at the moment.
-    pub(crate) fn look_up(&self, request: &mut Request) -> Option<Result<Answered, RequestError>> {
+    /// Runs a single-key lookup without blocking. Returns `None` if the request is another kind of query or
+    /// cannot be served immediately.
+    pub(crate) fn look_up(&self, request: &mut Request) -> Option<Result<QueryOutput, RequestError>> {
         let is_short = request.text.len() <= MAX_TEXT_BYTES && request.variables.is_empty();
         if !is_short || request.after.is_some() {
             return None;
@@ -56,34 +57,34 @@ impl QueryExecutor {
         request.must_not_wait = true;
         let answer = self.answer(query, parsed, (&session, &text), request);
         request.must_not_wait = false;
-        Some(Ok(Answered::Rows(Box::new(answer.ok()?))))
+        Some(Ok(QueryOutput::Rows(Box::new(answer.ok()?))))
     }
 
-    /// Begins to answer a query.
+    /// Starts a query.
     ///
     /// # Errors
-    /// [`RequestError`] if the request is no query, or one that cannot be answered.
-    pub(crate) fn query(&self, request: &Request) -> Result<Answered, RequestError> {
+    /// [`RequestError`] if the request is not exactly one query, or the query cannot start.
+    pub(crate) fn query(&self, request: &Request) -> Result<QueryOutput, RequestError> {
         if let Some(after) = request.after {
             self.commands.wait_for(after)?;
         }
-        let change_overs = self.commands.change_overs();
+        let cutovers = self.commands.cutovers();
         let answered = self.query_now(request);
-        if self.commands.change_overs() == change_overs {
+        if self.commands.cutovers() == cutovers {
             return answered;
         }
-        // It may read what was there before: that ends, or nothing more comes there.
+        // A rebuild cut over meanwhile, so the query may be reading the old table or topic. Start it again.
         drop(answered);
         self.query_now(request)
     }
 
-    fn query_now(&self, request: &Request) -> Result<Answered, RequestError> {
+    fn query_now(&self, request: &Request) -> Result<QueryOutput, RequestError> {
         let session = self.commands.session(request);
         let (text, statements) = match session.parsed(&request.text) {
             Ok(parsed) => parsed,
             Err(error) => {
                 let refused = RequestError::statement(error, &request.text);
-                return self.batch.in_full_sql(session, request, refused, false);
+                return self.batch.run_as_batch(session, request, refused, false);
             }
         };
         let [parsed] = &statements[..] else {
@@ -100,9 +101,9 @@ impl QueryExecutor {
                 )?;
                 match self.answer(query, parsed, (&session, &text), request) {
                     Err(refused) if is_beyond_pull(query) => {
-                        self.batch.in_full_sql(session, request, refused, true)
+                        self.batch.run_as_batch(session, request, refused, true)
                     }
-                    answered => answered.map(|answer| Answered::Rows(Box::new(answer))),
+                    answered => answered.map(|answer| QueryOutput::Rows(Box::new(answer))),
                 }
             }
             Statement::Print(print) => {
@@ -112,27 +113,27 @@ impl QueryExecutor {
                     Resource::Topic(&print.topic),
                 )?;
                 let printed = print_topic(&self.context, print, &parsed.text, session.properties())
-                    .map(Answered::Lines);
+                    .map(QueryOutput::Lines);
                 printed.map_err(|error| error.at(parsed.subject, &text, &parsed.text))
             }
             _ => Err(RequestError::Endpoint {
-                message: "Only queries are answered here: other statements go to /ksql.".to_owned(),
+                message: "this endpoint accepts only SELECT and PRINT; send other statements to /ksql".to_owned(),
                 text: parsed.text.to_string(),
             }),
         }
     }
 
-    /// Begins to answer a query that was read of a text.
+    /// Starts a parsed pull or push query. `text` is the whole request, for error positions.
     ///
     /// # Errors
-    /// [`RequestError`] if it cannot be answered.
+    /// [`RequestError`] if the query is invalid or cannot start.
     pub(crate) fn answer(
         &self,
         query: &Query,
         parsed: &ParsedStatement,
         (session, text): (&Session, &str),
         request: &Request,
-    ) -> Result<Answer, RequestError> {
+    ) -> Result<RowStream, RequestError> {
         let refused = |error: &AnalysisError| {
             RequestError::statement(SqlError::in_text(error, text, &parsed.text), &parsed.text)
         };
@@ -144,7 +145,7 @@ impl QueryExecutor {
                 .map_err(|error| refused(&error))?;
         }
         let planned = transient_query(query, session.catalog()).map_err(|error| {
-            // What is wrong with a condition is followed by the condition.
+            // As in ksqlDB, an error in `WHERE` is followed by the condition.
             let condition =
                 query.filter.as_ref().filter(|_| error.message.starts_with("Error in WHERE expression"));
             match condition {
@@ -156,7 +157,7 @@ impl QueryExecutor {
             }
         })?;
         let planned = Arc::new(planned);
-        let place = query.emit.is_some().then(|| self.open_queries.reserve_push_slot()).transpose()?;
+        let slot = query.emit.is_some().then(|| self.open_queries.reserve_push_slot()).transpose()?;
         let failed = |error: QueryError| refused(&AnalysisError::new(error.to_string()));
         match source {
             Some(source) if query.emit.is_none() && source.kind == SourceKind::Table => {
@@ -165,25 +166,25 @@ impl QueryExecutor {
             _ => {
                 let asked = (&*parsed.text, request);
                 let answer = self.push.read(&planned, query.emit.is_none(), properties, asked);
-                answer.map(|answer| answer.holding(place)).map_err(failed)
+                answer.map(|answer| answer.holding(slot)).map_err(failed)
             }
         }
     }
 
-    /// Answers with the rows that a table has now.
+    /// Starts a pull query over a table.
     fn pull(
         &self,
         query: &Arc<TransientQuery>,
         source: &Source,
         asked: (&Properties, &Request),
-    ) -> Result<Answer, QueryError> {
+    ) -> Result<RowStream, QueryError> {
         let rows = self.pull.table_rows(query, source, asked)?;
         let id = format!("query_{}", rand::random::<u64>());
         let open = OpenQuery::of(asked.1);
-        let mut answer = self.open_queries.answer_of(id, query.columns.clone(), rows, open);
+        let mut answer = self.open_queries.register(id, query.columns.clone(), rows, open);
         answer.limit = query.limit;
         answer.shows_keys = true;
-        answer.end = AnswerEnd::Silent;
+        answer.end = ResponseEnd::LastRow;
         Ok(answer)
     }
 }

@@ -1,8 +1,11 @@
-//! Queries for one key of a table. The thread that has read such a request answers it: to hand it to another and back takes longer than to
-//! find the row. Since it serves everybody, it must neither wait nor work for long; all other queries have threads of their own.
+//! Recognizes single-key lookups, which run on the runtime thread that read the request.
+//!
+//! Handing a lookup to another thread and back would take longer than finding the row. The runtime thread
+//! serves all connections, so a lookup must not block or compute for long; all other queries run on the
+//! blocking pool.
 //!
 //! ```text
-//! SELECT *, or columns, FROM a table WHERE its key = a constant;     if its row is here, or all of the table
+//! SELECT * or columns FROM table WHERE key = constant;     if the row, or the whole table, is on this server
 //! ```
 
 use super::batch::is_beyond_pull;
@@ -10,10 +13,10 @@ use crate::ast::{ComparisonOperator, ExpressionKind, Query, SelectItem, SourceKi
 use crate::catalog::Source;
 use crate::schema::SqlType;
 
-/// Who writes more has it read by another thread.
+/// Longer requests are parsed on the blocking pool.
 pub(super) const MAX_TEXT_BYTES: usize = 4 << 10;
 
-/// Says whether a query asks for the row of one key, as it is.
+/// Returns whether a query selects plain columns of a table's row by its whole key.
 pub(super) fn is_lookup(query: &Query, source: &Source) -> bool {
     let is_plain = |item: &SelectItem| match item {
         SelectItem::All { .. } => true,
@@ -27,7 +30,7 @@ pub(super) fn is_lookup(query: &Query, source: &Source) -> bool {
     };
     let mut keys = source.schema.key();
     let (Some(key), None) = (keys.next(), keys.next()) else { return false };
-    // Others may have no form as a key, and then all rows are compared.
+    // Other constants may not convert to the key type, which would require a table scan.
     let is_constant = matches!(
         (&key.kind, &right.kind),
         (SqlType::Integer | SqlType::Bigint, ExpressionKind::Integer(_))
@@ -62,7 +65,7 @@ mod tests {
             .unwrap();
         let is_one = |text: &str| {
             let (_, statements) = session.parsed(text).unwrap();
-            let Statement::Query(query) = &statements[0].statement else { panic!("it is a query") };
+            let Statement::Query(query) = &statements[0].statement else { panic!("expected a query") };
             is_lookup(query, session.catalog().source(&query.from.name).unwrap())
         };
         for query in [

@@ -1,7 +1,7 @@
 //! Transient queries, which stream their rows to a client.
 //!
-//! `executor` routes a request to a pull query, a `push` query, a `batch` query or `print`. `lookups` recognises key
-//! lookups, which take a fast path. `open_queries` tracks the queries in progress, and `error` defines their failures.
+//! `executor` routes a request to a pull query, a `push` query, a `batch` query or `print`. `lookups`
+//! recognizes key lookups, which take a fast path. `open_queries` tracks the queries in progress.
 
 pub(super) mod batch;
 pub(super) mod executor;

@@ -5,8 +5,8 @@ use crate::catalog::Source;
 use crate::engine::{AnswerRow, Tally};
 use crate::server::access::Caller;
 use crate::server::context::ServerContext;
-use crate::server::describe::diagnostics::Watch;
-use crate::server::persistent::running_query::forget;
+use crate::server::describe::diagnostics::PushDiagnostics;
+use crate::server::persistent::running_query::clean_up;
 use crate::server::request::{Request, RequestError};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
@@ -18,81 +18,81 @@ use tidemill_client::BlockingAdmin;
 use tidemill_streams::{Application, StreamsConfig};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 
-/// How many rows wait for whoever asked.
+/// The number of rows buffered for a client.
 pub(crate) const ROWS: usize = 1_000;
-/// How long a query may take to end.
+/// How long a query's topology may take to close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How an answer ends.
+/// How a response ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum AnswerEnd {
-    /// With its last row.
-    Silent,
-    /// With a message that says why.
-    Spoken,
+pub(crate) enum ResponseEnd {
+    /// With its last row, as a pull query does.
+    LastRow,
+    /// With a `finalMessage`, as a push query does.
+    FinalMessage,
 }
 
-/// The rows of a query.
-pub(crate) struct Answer {
+/// The schema and row stream of a running transient query.
+pub(crate) struct RowStream {
     pub(crate) id: String,
     pub(crate) columns: Vec<SelectedColumn>,
-    /// Whether the schema says which columns are of the key.
+    /// Whether the schema marks the key columns.
     pub(crate) shows_keys: bool,
-    /// Whether a row takes the place of the one before with its key.
+    /// Whether a row replaces the previous row with the same key.
     pub(crate) is_table: bool,
     pub(crate) limit: Option<u32>,
-    pub(crate) end: AnswerEnd,
+    pub(crate) end: ResponseEnd,
     pub(crate) rows: mpsc::Receiver<AnswerRow>,
     pub(crate) tally: Arc<Tally>,
-    /// Notified when somebody else ends the query.
+    /// Notified when `/close-query`, a cutover or shutdown closes the query.
     pub(crate) closed: Arc<Notify>,
-    /// Dropped, it ends the query.
+    /// Closes the query when dropped.
     _guard: Guard,
-    /// Of a query that goes on.
-    _place: Option<OwnedSemaphorePermit>,
+    /// The `ksql.max.push.queries` slot of a push query.
+    _slot: Option<OwnedSemaphorePermit>,
 }
 
-impl Answer {
-    /// Keeps a push query slot until the answer is dropped.
+impl RowStream {
+    /// Keeps a push query slot until the row stream is dropped.
     pub(super) fn holding(self, slot: Option<OwnedSemaphorePermit>) -> Self {
-        Self { _place: slot, ..self }
+        Self { _slot: slot, ..self }
     }
 }
 
-/// What comes of a request that is answered bit by bit.
-pub(crate) enum Answered {
-    Rows(Box<Answer>),
-    /// Of `PRINT`.
+/// The streamed result of a query request.
+pub(crate) enum QueryOutput {
+    Rows(Box<RowStream>),
+    /// The lines of `PRINT`.
     Lines(mpsc::Receiver<String>),
 }
 
-/// A query that answers somebody.
+/// A transient query in progress.
 #[derive(Default)]
 pub(crate) struct OpenQuery {
-    /// Who has asked it.
+    /// The caller that started the query.
     caller: Caller,
     tally: Arc<Tally>,
-    /// Empty if it is not worth a line among the queries that run.
+    /// The SQL text, or empty if `SHOW QUERIES` does not list the query.
     pub(crate) text: String,
     closed: Arc<Notify>,
-    /// Of those that need more than single rows.
+    /// The temporary topology of a stateful push query.
     pub(crate) application: Option<(Application, StreamsConfig)>,
-    /// Of those that go on.
-    pub(crate) watch: Option<Watch>,
+    /// The diagnostics of a push query.
+    pub(crate) watch: Option<PushDiagnostics>,
 }
 
 impl OpenQuery {
-    /// Makes one that ends by itself.
+    /// Creates the entry of a query without a topology or diagnostics.
     pub(crate) fn of(request: &Request) -> Self {
         Self { caller: request.caller.clone(), tally: Arc::clone(&request.tally), ..Self::default() }
     }
 
-    /// Ends it, and deletes what it has left on the cluster.
+    /// Closes the query and deletes its state, internal topics and group.
     pub(crate) fn close(&self, admin: &BlockingAdmin) {
         self.closed.notify_one();
         if let Some((application, config)) = &self.application {
             application.close(CLOSE_TIMEOUT);
-            forget(admin, config);
+            clean_up(admin, config);
         }
     }
 }
@@ -107,15 +107,15 @@ impl Drop for Guard {
         // Locked first, so that a stopping server finds the query either open or closing.
         let mut closing = self.queries.closing.lock();
         let query = self.queries.open.lock().remove(&self.id);
-        // Without a topology, a query ends when nobody takes its rows.
+        // A query without a topology stops when its row receiver is dropped.
         let Some(query) = query.filter(|query| query.application.is_some()) else { return };
         let queries = Arc::clone(&self.queries);
-        // To end a topology takes time that whoever drops this has not.
-        let ending = std::thread::Builder::new().name("end of a query".to_owned());
+        // Closing a topology blocks, and this may run on a runtime thread.
+        let ending = std::thread::Builder::new().name("close query".to_owned());
         closing.retain(|thread| !thread.is_finished());
         match ending.spawn(move || query.close(&queries.context.admin)) {
             Ok(thread) => closing.push(thread),
-            Err(error) => tracing::warn!(%error, "a query is not ended"),
+            Err(error) => tracing::warn!(%error, "cannot spawn a thread to close a push query"),
         }
     }
 }
@@ -136,33 +136,34 @@ impl OpenQueries {
         Self { context, open: Mutex::default(), closing: Mutex::default(), push_slots }
     }
 
-    pub(crate) fn answer_of(
+    pub(crate) fn register(
         self: &Arc<Self>,
         id: String,
         columns: Vec<SelectedColumn>,
         rows: mpsc::Receiver<AnswerRow>,
         open: OpenQuery,
-    ) -> Answer {
+    ) -> RowStream {
         let (closed, tally) = (Arc::clone(&open.closed), Arc::clone(&open.tally));
         self.open.lock().insert(id.clone(), Arc::new(open));
-        Answer {
+        RowStream {
             columns,
             shows_keys: false,
             is_table: false,
             limit: None,
-            end: AnswerEnd::Spoken,
+            end: ResponseEnd::FinalMessage,
             rows,
             tally,
             closed,
             _guard: Guard { queries: Arc::clone(self), id: id.clone() },
-            _place: None,
+            _slot: None,
             id,
         }
     }
 
-    /// Ends the queries that go on with a topic that its stream or table has left after a rebuild: nothing comes there any more.
+    /// Closes the push queries whose source has moved to a new topic after a rebuild. The old topic gets no
+    /// more records.
     pub(crate) fn end_outdated(&self, has_moved: impl Fn(&Source) -> bool) {
-        let is_outdated = |watch: &Watch| {
+        let is_outdated = |watch: &PushDiagnostics| {
             let sources = watch.query.plan.sources();
             sources.into_iter().any(|source| has_moved(source))
         };
@@ -171,10 +172,10 @@ impl OpenQueries {
         outdated.for_each(|query| query.closed.notify_one());
     }
 
-    /// Ends a query that answers somebody; says whether there is such a one.
+    /// Closes a transient query, and returns whether it existed.
     ///
     /// # Errors
-    /// [`RequestError::Forbidden`] if somebody else has asked it, and the caller may not alter the server.
+    /// [`RequestError::Forbidden`] if another caller started the query and this one may not alter the server.
     pub(crate) fn close_query(&self, caller: &Caller, id: &str) -> Result<bool, RequestError> {
         let query = self.open.lock().get(id).cloned();
         let Some(query) = query else { return Ok(false) };

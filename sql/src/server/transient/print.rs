@@ -1,4 +1,4 @@
-//! `PRINT`: the records of a topic as they lie there, in whatever format they seem to have.
+//! `PRINT`: streams the raw records of a topic, guessing the formats of keys and values.
 //!
 //! ```text
 //! Key format: KAFKA_STRING
@@ -20,19 +20,19 @@ use crate::server::persistent::running_query::ends;
 use crate::server::request::RequestError;
 use crate::server::statements::topics::{find, suggestion};
 
-/// How long a poll waits for records; who has enough is noticed at once.
+/// The poll timeout. A client's disconnect interrupts the poll.
 const POLL: Duration = Duration::from_secs(30);
-/// How many lines wait for whoever asked.
+/// The number of lines buffered for the client.
 const LINES: usize = 1_000;
 const UNKNOWN: &str = "UNRECOGNIZED_BYTES";
-/// No window begins or ends later. The last letters of a text are a greater number.
+/// The upper bound of plausible window times. The last eight bytes of a string decode to a larger number.
 const MAX_TIME_MS: i64 = 1 << 56;
 
 static TIME: LazyLock<DateFormat> = LazyLock::new(|| {
-    DateFormat::new("yyyy/MM/dd HH:mm:ss.SSS", Dialect::DateTimeFormatter).expect("this pattern is good")
+    DateFormat::new("yyyy/MM/dd HH:mm:ss.SSS", Dialect::DateTimeFormatter).expect("the pattern is valid")
 });
 
-/// Returns the format that bytes seem to have, and their text.
+/// Guesses the format of a key or value, and returns its name and the decoded text.
 fn guess(bytes: Option<&[u8]>) -> (&'static str, String) {
     let Some(bytes) = bytes else { return ("KAFKA_STRING", "<null>".to_owned()) };
     let text = std::str::from_utf8(bytes)
@@ -54,14 +54,15 @@ fn guess(bytes: Option<&[u8]>) -> (&'static str, String) {
     }
 }
 
-/// Takes the start or the end of a window off the end of a key; nothing if there is none.
+/// Splits a window start or end off the end of a key, or returns `None` if it has none.
 fn bound(key: &[u8]) -> Option<(&[u8], i64)> {
     let (rest, bound) = key.split_last_chunk::<8>()?;
     let time_ms = i64::from_be_bytes(*bound);
     (!rest.is_empty() && (0..MAX_TIME_MS).contains(&time_ms)).then_some((rest, time_ms))
 }
 
-/// Does for a key what [`guess`] does; it may be that of a window: `[a@1600000000000/-]`, or `[a@start/end]` of a session.
+/// Like [`guess`], but also recognizes windowed keys: `[a@1600000000000/-]`, or `[a@start/end]` for a
+/// session.
 fn guess_key(bytes: Option<&[u8]>) -> (String, String) {
     let (format, text) = guess(bytes);
     let window = bytes.filter(|_| format == UNKNOWN).and_then(bound);
@@ -70,7 +71,7 @@ fn guess_key(bytes: Option<&[u8]>) -> (String, String) {
         let (format, text) = guess(Some(session.map_or(rest, |(key, _)| key)));
         (format != UNKNOWN).then(|| match session {
             Some((_, end)) => (format!("SESSION({format})"), format!("[{text}@{start}/{end}]")),
-            // They look alike, and do not say when they end.
+            // Hopping and tumbling keys have the same layout, without an end time.
             None => (format!("HOPPING({format}) or TUMBLING({format})"), format!("[{text}@{start}/-]")),
         })
     });
@@ -98,7 +99,7 @@ async fn print_records(consumer: Consumer, print: PrintTopic, lines: mpsc::Sende
         let polled = match polled {
             Ok(polled) => polled,
             Err(error) => {
-                tracing::warn!(%error, topic = %print.topic, "a topic cannot be printed");
+                tracing::warn!(%error, topic = %print.topic, "cannot read the topic of a PRINT statement");
                 return;
             }
         };
@@ -129,7 +130,7 @@ async fn print_records(consumer: Consumer, print: PrintTopic, lines: mpsc::Sende
     }
 }
 
-/// Begins to print a topic.
+/// Starts printing a topic, and returns the receiver of its lines.
 pub(crate) fn print_topic(
     context: &ServerContext,
     print: &PrintTopic,
@@ -161,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn bytes_are_printed_as_what_they_seem_to_be() {
+    fn formats_are_guessed_from_the_bytes() {
         for (bytes, expected) in [
             (&b"{\"a\":1}"[..], ("JSON", "{\"a\":1}")),
             (b"{a", ("KAFKA_STRING", "{a")),
@@ -175,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_of_windows_are_printed_with_their_times() {
+    fn windowed_keys_are_printed_with_their_bounds() {
         const START: i64 = 1_600_000_000_000;
         let key = |key: &[u8], bounds: &[i64]| -> Vec<u8> {
             key.iter().copied().chain(bounds.iter().flat_map(|bound| bound.to_be_bytes())).collect()

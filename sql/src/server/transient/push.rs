@@ -3,14 +3,14 @@
 //! A stateless query consumes the source topic directly. A stateful one runs a temporary topology.
 
 use super::open_queries::OpenQueries;
-use super::open_queries::{Answer, OpenQuery, ROWS};
+use super::open_queries::{RowStream, OpenQuery, ROWS};
 use crate::analyzer::TransientQuery;
 use crate::ast::SourceKind;
 use crate::engine::{AnswerRow, QueryError, TopicScan, push_topology};
 use crate::plan::Node;
 use crate::server::context::ServerContext;
-use crate::server::describe::diagnostics::Watch;
-use crate::server::persistent::query_errors::is_lasting;
+use crate::server::describe::diagnostics::PushDiagnostics;
+use crate::server::persistent::query_errors::is_permanent;
 use crate::server::persistent::registry::PersistentQueries;
 use crate::server::persistent::running_query::{
     application_id, ends, keyed_topics, skip_to_end, skipped_topics, streams_config,
@@ -30,18 +30,18 @@ pub(crate) struct PushQueries {
 }
 
 impl PushQueries {
-    /// Answers with what topics have now, or with what comes.
+    /// Starts a query over topics. With `ends_now` it is a pull query that stops at the current end offsets.
     pub(crate) fn read(
         &self,
         query: &Arc<TransientQuery>,
         ends_now: bool,
         properties: &Properties,
         (text, request): (&str, &Request),
-    ) -> Result<Answer, QueryError> {
+    ) -> Result<RowStream, QueryError> {
         let topics = query.plan.topics();
         let skipped = skipped_topics(&query.plan, properties);
         let at_end = !skipped.is_empty() && !ends_now;
-        // A table of change events needs a store for the columns that an update leaves out.
+        // A table of change events needs a store for the columns that an update omits.
         let first = query.plan.sources()[0];
         let needs_store = first.has_change_events() && first.kind == SourceKind::Table && !ends_now;
         let number = rand::random::<u64>();
@@ -81,18 +81,18 @@ impl PushQueries {
                 Some((Application::start(&topology, &config)?, config))
             }
         };
-        let watch = (!ends_now).then(|| Watch { query: Arc::clone(query), at_end, scanned, problems });
+        let watch = (!ends_now).then(|| PushDiagnostics { query: Arc::clone(query), at_end, scanned, problems });
         let mut open = OpenQuery::of(request);
         open.text = text.to_owned();
         open.application = application;
         open.watch = watch;
-        let mut answer = self.open_queries.answer_of(id, query.columns.clone(), receiver, open);
+        let mut answer = self.open_queries.register(id, query.columns.clone(), receiver, open);
         answer.limit = query.limit;
         answer.is_table = query.is_table();
         Ok(answer)
     }
 
-    /// Returns how the topology of a push query runs. A lasting error ends the answer.
+    /// Returns the Streams configuration of a push query. A permanent error ends the response.
     fn push_config(
         &self,
         id: &str,
@@ -115,7 +115,7 @@ impl PushQueries {
         let rows = rows.clone();
         config.thread_failures = ThreadFailureHandler::new(move |error| {
             tracing::warn!(%error, "a push query failed");
-            if !is_lasting(error) {
+            if !is_permanent(error) {
                 return ThreadFailureResponse::ReplaceThread;
             }
             let (rows, failure) = (rows.clone(), AnswerRow::failed(&error.to_string()));
@@ -127,7 +127,7 @@ impl PushQueries {
     }
 }
 
-/// Has a consumer begin with the first records, or with what comes next.
+/// Assigns the partitions to a consumer, and seeks to their beginning or, with `at_end`, to `ends`.
 pub(crate) fn begin(
     consumer: &Consumer,
     ends: &BTreeMap<TopicPartition, i64>,

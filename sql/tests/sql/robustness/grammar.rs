@@ -1,10 +1,10 @@
-//! Makes statements that nobody wrote: expressions of three types that are in each other, in the clauses of queries.
+//! Generates random queries with nested DOUBLE, STRING and BOOLEAN expressions.
 
 use tidemill_environment::{Random, SeededRandom};
 
 use super::mutation::one_of;
 
-/// How many expressions may be around one.
+/// The maximum nesting depth of an expression.
 const MAX_DEPTH: u64 = 6;
 
 const WINDOWS: [&str; 4] = [
@@ -20,7 +20,7 @@ const JOINS: [&str; 4] = [
     "FULL OUTER JOIN scans s WITHIN (1 HOUR, 2 HOURS) GRACE PERIOD 1 DAY ON p.id = s.parcel",
 ];
 
-/// Returns a statement.
+/// Returns a random statement.
 pub(super) fn statement(random: &mut SeededRandom) -> String {
     let [number, other] = [number(0, random), number(0, random)];
     let (text, condition) = (text(0, random), condition(0, random));

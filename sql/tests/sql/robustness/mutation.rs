@@ -1,9 +1,9 @@
-//! Changes statements as slips, broken clients and attackers do: tokens and characters deleted, doubled and swapped, pieces of other
-//! statements, odd words, and much nesting.
+//! Mutates statements: it deletes, duplicates and swaps tokens and characters, and inserts tokens of other
+//! statements, unusual tokens and deep nesting.
 
 use tidemill_environment::{Random, SeededRandom};
 
-/// What can be in itself: how it begins, a column and a constant that may be in it, how it ends.
+/// Nestable constructs: the prefix, a column and a constant that fit inside, and the suffix.
 pub(super) const NESTINGS: [(&str, [&str; 2], &str); 16] = [
     ("(", ["pieces", "1"], ")"),
     ("ARRAY[", ["pieces", "1"], "]"),
@@ -23,7 +23,7 @@ pub(super) const NESTINGS: [(&str, [&str; 2], &str); 16] = [
     ("", ["fragile", "TRUE"], " AND TRUE"),
 ];
 
-/// What nobody writes by chance, or at the ends of what numbers can be.
+/// Unusual tokens and numeric boundary values.
 const ODD: [&str; 24] = [
     "2147483648",
     "-9223372036854775808",
@@ -53,7 +53,7 @@ const ODD: [&str; 24] = [
 
 const MAX_NESTING: u64 = 450;
 
-/// Returns one of the statements with a few changes.
+/// Returns one of the statements with a few mutations.
 pub(super) fn changed(statements: &[&str], random: &mut SeededRandom) -> String {
     let mut text = one_of(statements, random).to_owned();
     for _ in 0..=random.below(4) {
@@ -73,7 +73,7 @@ pub(super) fn one_of<'a>(texts: &[&'a str], random: &mut SeededRandom) -> &'a st
     texts[index(texts.len(), random)]
 }
 
-/// Splits a text into words, texts in quotes, and single characters.
+/// Splits SQL into words, quoted strings and single characters.
 fn tokens(text: &str) -> Vec<&str> {
     let is_of_word = |character: char| character.is_alphanumeric() || character == '_';
     let (mut tokens, mut rest) = (Vec::new(), text);

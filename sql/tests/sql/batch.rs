@@ -1,10 +1,10 @@
-//! Full SQL over tables and topics. What queries answer is in `tests/history`:
+//! Tests batch queries over tables and topics. The files in `tests/batch` hold the cases:
 //!
 //! ```text
 //! statement            query                         error
 //! CREATE STREAM ..;    SELECT ..;                    SELECT ..;
 //!                      ----                          ----
-//!                      a row of the answer, as JSON  a part of the message
+//!                      a result row, as JSON         a part of the message
 //! ```
 
 use std::path::Path;
@@ -30,16 +30,16 @@ fn run(server: &Server, case: &str) {
             let message = serde_json::from_str::<Json>(&body).unwrap()["message"].to_string();
             assert_eq!(status, 400, "{body}");
             for part in expected {
-                assert!(message.contains(part), "{text} answers {message}");
+                assert!(message.contains(part), "{text} returned {message}");
             }
         }
-        other => panic!("{other} is no kind of case"),
+        other => panic!("unknown kind of case: {other}"),
     }
 }
 
 #[test]
-fn full_sql_answers_what_the_files_say() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/history");
+fn batch_queries_return_the_results_in_the_case_files() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/batch");
     for file in std::fs::read_dir(folder).unwrap() {
         let cluster = Cluster::start();
         let server = cluster.server("a");
@@ -49,7 +49,7 @@ fn full_sql_answers_what_the_files_say() {
 }
 
 #[test]
-fn full_sql_sees_the_rows_of_all_servers() {
+fn batch_queries_see_the_rows_of_all_servers() {
     let cluster = Cluster::start();
     let (one, other) = (cluster.server("one"), cluster.server("other"));
     one.execute(
@@ -98,7 +98,7 @@ fn a_query_that_needs_too_much_memory_is_refused_and_others_are_not() {
 }
 
 #[test]
-fn full_sql_can_be_switched_off() {
+fn batch_queries_can_be_disabled() {
     let cluster = Cluster::start();
     let server = cluster.server_with("a", &[("tidemill.history.enabled", "false")]);
     server.execute(&format!("{NUMBERS} {TABLE}"));
@@ -108,14 +108,14 @@ fn full_sql_can_be_switched_off() {
         ("SELECT ID FROM S GROUP BY ID;", "Pull queries don't support GROUP BY clauses"),
     ] {
         let (status, body) = server.post("/query", &json!({ "ksql": query }));
-        assert!(status == 400 && body.contains(expected) && !body.contains("full SQL"), "{body}");
+        assert!(status == 400 && body.contains(expected) && !body.contains("As a batch query"), "{body}");
     }
 }
 
 #[test]
-fn a_query_that_takes_too_long_is_ended() {
+fn a_query_that_exceeds_the_timeout_is_cancelled() {
     let cluster = Cluster::start();
-    // Whatever has to be waited for takes longer.
+    // Any query that has to wait exceeds a timeout of zero.
     let server = cluster.server_with("a", &[("tidemill.history.timeout.ms", "0")]);
     server.execute(&TABLE.replace("V INT", "V STRING"));
     let insert = |id: i32| format!("INSERT INTO T VALUES ({id}, RPAD('x', 900000, 'x'));");
@@ -128,7 +128,7 @@ fn a_query_that_takes_too_long_is_ended() {
 }
 
 #[test]
-fn a_plain_table_is_not_read_where_tables_may_not_be_scanned() {
+fn a_plain_table_is_not_queryable_if_table_scans_are_disabled() {
     let cluster = Cluster::start();
     let server = cluster.server("a");
     server.execute(TABLE);

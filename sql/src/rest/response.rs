@@ -1,4 +1,4 @@
-//! How requests are answered: with ksqlDB's media type if it was asked for, and with its errors.
+//! Builds HTTP responses: content negotiation, ksqlDB's error bodies and codes, and `Warning` headers.
 
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
@@ -9,25 +9,25 @@ use crate::server::RequestError;
 pub(super) const KSQL_JSON: &str = "application/vnd.ksql.v1+json";
 pub(super) const JSON: &str = "application/json";
 
-/// An answer, or an error that becomes one.
-pub(super) type Answer = Result<Response, RequestError>;
+/// The result of a handler. An error is converted to ksqlDB's error response.
+pub(super) type HandlerResult = Result<Response, RequestError>;
 
-/// Returns the media types that whoever asks takes.
+/// Returns the `Accept` header.
 pub(super) fn accepted(headers: &HeaderMap) -> &str {
     headers.get(header::ACCEPT).and_then(|accepted| accepted.to_str().ok()).unwrap_or_default()
 }
 
-/// Returns the media type of an answer.
+/// Returns the media type of a JSON response.
 pub(super) fn media_type(headers: &HeaderMap) -> &'static str {
     if accepted(headers).contains(KSQL_JSON) { KSQL_JSON } else { JSON }
 }
 
-/// Answers 200 with JSON.
-pub(super) fn ok(headers: &HeaderMap, body: &Json) -> Answer {
+/// Returns a 200 response with a JSON body.
+pub(super) fn ok(headers: &HeaderMap, body: &Json) -> HandlerResult {
     Ok(([(header::CONTENT_TYPE, media_type(headers))], body.to_string()).into_response())
 }
 
-/// Returns the status and the number that ksqlDB has for an error.
+/// Returns the HTTP status and ksqlDB's `error_code` for an error.
 pub(super) fn codes(error: &RequestError) -> (StatusCode, u32) {
     match error {
         RequestError::BadRequest(_) => (StatusCode::BAD_REQUEST, 40_000),
@@ -67,7 +67,7 @@ impl IntoResponse for RequestError {
     }
 }
 
-/// Does what blocks where it may.
+/// Runs `work` on the blocking thread pool.
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, RequestError> + Send + 'static,
 ) -> Result<T, RequestError> {
@@ -75,7 +75,7 @@ pub(super) async fn blocking<T: Send + 'static>(
     done.unwrap_or_else(|error| Err(RequestError::Failed(error.to_string())))
 }
 
-/// Answers for a path that is not there.
+/// Handles unknown paths.
 pub(super) async fn not_found(uri: Uri) -> RequestError {
     RequestError::NotFound(format!("Path not found: {}", uri.path()))
 }

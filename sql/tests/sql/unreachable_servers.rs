@@ -1,5 +1,5 @@
-//! What servers answer while another one of their service does not. That one goes on with its part of the queries, but says that it is
-//! reached where nobody listens.
+//! Tests pull queries while a server of the service is unreachable. That server keeps running its tasks, but
+//! advertises an address on which nothing listens.
 
 use serde_json::{Value as Json, json};
 
@@ -8,7 +8,7 @@ use crate::cluster::{Cluster, Server, eventually};
 const NOWHERE: (&str, &str) = ("ksql.advertised.listener", "http://127.0.0.1:1");
 const KEYS: usize = 20;
 
-/// Returns the rows that a query answers with, in the order of their texts, or why it does not.
+/// Returns the rows of a query, sorted by their JSON text, or its error response.
 fn answer(server: &Server, query: &str, properties: &Json) -> Result<Vec<Json>, String> {
     let (status, body) = server.post("/query", &json!({ "ksql": query, "streamsProperties": properties }));
     if status != 200 {
@@ -20,13 +20,14 @@ fn answer(server: &Server, query: &str, properties: &Json) -> Result<Vec<Json>, 
     Ok(rows)
 }
 
-/// Returns the rows of a table that a server has itself.
+/// Returns the rows of a table's local partitions.
 fn own_rows(server: &Server, table: &str) -> Vec<Json> {
     let alone = json!({ "ksql.query.pull.skip.forwarding": table });
     answer(server, &format!("SELECT * FROM {table};"), &alone).unwrap_or_default()
 }
 
-/// Makes two tables of which each server has a part. In `TOTALS`, keys are where clients have put them, in `AMOUNTS` where the query has.
+/// Creates two tables with partitions on every server. The keys of `TOTALS` are partitioned by the producer,
+/// and those of `AMOUNTS` by the query.
 fn share_tables(servers: &[&Server]) {
     let partitions = servers.len();
     let orders = (0..KEYS).map(|number| format!("INSERT INTO ORDERS VALUES ('order-{number}', {number});"));
@@ -38,7 +39,7 @@ fn share_tables(servers: &[&Server]) {
     ));
     servers[0].execute(&orders.collect::<String>());
     for table in ["TOTALS", "AMOUNTS"] {
-        eventually("each server has a part", || {
+        eventually("each server holds a partition", || {
             let parts: Vec<usize> = servers.iter().map(|server| own_rows(server, table).len()).collect();
             parts.iter().sum::<usize>() == KEYS && !parts.contains(&0)
         });
@@ -46,7 +47,7 @@ fn share_tables(servers: &[&Server]) {
 }
 
 #[test]
-fn a_server_answers_for_its_keys_while_another_one_does_not() {
+fn a_server_serves_its_own_keys_while_another_is_unreachable() {
     let cluster = Cluster::start();
     let (one, gone) = (cluster.server("one"), cluster.server_with("gone", &[NOWHERE]));
     share_tables(&[&one, &gone]);
@@ -56,7 +57,7 @@ fn a_server_answers_for_its_keys_while_another_one_does_not() {
         let row = json!([format!("order-{number}"), number]);
         for (condition, expected) in [("", vec![row.clone()]), (" AND TOTAL < 0", vec![])] {
             let query = format!("SELECT * FROM TOTALS WHERE ID = 'order-{number}'{condition};");
-            // It reaches the other one, which does not reach it.
+            // The unreachable server can still forward to the other one.
             assert_eq!(answer(&gone, &query, &none), Ok(expected.clone()), "{query}");
             let answered = answer(&one, &query, &none);
             if own.contains(&row) {
@@ -74,7 +75,7 @@ fn a_server_answers_for_its_keys_while_another_one_does_not() {
 }
 
 #[test]
-fn standby_replicas_answer_for_a_server_that_does_not_if_they_may() {
+fn standby_replicas_serve_an_unreachable_servers_partitions_if_enabled() {
     let cluster = Cluster::start();
     let replicas = ("ksql.streams.num.standby.replicas", "1");
     let (one, other) = (cluster.server_with("one", &[replicas]), cluster.server_with("other", &[replicas]));
@@ -86,7 +87,7 @@ fn standby_replicas_answer_for_a_server_that_does_not_if_they_may() {
     let may_if_newer = json!({
         "ksql.query.pull.enable.standby.reads": true, "ksql.query.pull.max.allowed.offset.lag": -1,
     });
-    // One of them follows what is gone, the other one asks for it.
+    // One server has the standby replica of the unreachable partition, and the other forwards to it.
     for server in [&one, &other] {
         let query = "SELECT * FROM TOTALS;";
         eventually("replicas have all rows", || answer(server, query, &may).as_ref() == Ok(&all));
