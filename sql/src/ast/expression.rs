@@ -1,18 +1,18 @@
-//! Expressions.
+//! Syntax tree of SQL expressions.
 
 use std::sync::Arc;
 
 use crate::schema::SqlType;
 use crate::value::Decimal;
 
-/// A part of the text of a statement, in bytes.
+/// A byte range in the SQL text.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Span {
     pub(crate) start: usize,
     pub(crate) end: usize,
 }
 
-/// An expression and where it was written. Two are equal if they say the same, wherever they stand.
+/// An expression and its source span. Equality ignores the span.
 #[derive(Debug, Clone)]
 pub(crate) struct Expression {
     pub(crate) kind: ExpressionKind,
@@ -35,12 +35,12 @@ impl PartialEq for Expression {
 pub(crate) enum ExpressionKind {
     Null,
     Boolean(bool),
-    /// A whole number that fits into 32 bits.
+    /// An integer literal that fits in 32 bits.
     Integer(i32),
     Bigint(i64),
-    /// Written with an exponent.
+    /// A literal with an exponent.
     Double(f64),
-    /// Written with a point.
+    /// A literal with a decimal point.
     Decimal(Decimal),
     String(Arc<str>),
     /// `SECONDS` and the like, as an argument of a function.
@@ -50,7 +50,7 @@ pub(crate) enum ExpressionKind {
         source: Option<Arc<str>>,
         name: Arc<str>,
     },
-    /// The parameter of a lambda, in its body.
+    /// A reference to a lambda parameter in the lambda's body.
     LambdaParameter(Arc<str>),
     Arithmetic {
         operator: ArithmeticOperator,
@@ -92,7 +92,7 @@ pub(crate) enum ExpressionKind {
         pattern: Box<Expression>,
         escape: Option<char>,
     },
-    /// With an operand, each condition is a value that it is compared with.
+    /// With an operand (simple `CASE`), each condition is a value to compare with the operand.
     Case {
         operand: Option<Box<Expression>>,
         whens: Vec<WhenClause>,

@@ -1,6 +1,8 @@
-//! What was written: statements, queries and expressions, as the parser reads them and before anybody looks at the catalog.
+//! The SQL syntax tree, as parsed and before names are resolved against the catalog. Unquoted identifiers are
+//! already in upper case.
 //!
-//! Unquoted names are already in upper case.
+//! `statement`, `query` and `expression` define the nodes, `text` and `query_text` print them as SQL,
+//! `rewrite` traverses expressions, and `names` handles reserved words and quoting.
 
 mod expression;
 mod names;

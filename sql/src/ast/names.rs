@@ -1,8 +1,8 @@
-//! Names, and the words that are none.
+//! Reserved words, identifier quoting and "Did you mean" suggestions.
 
 use tidemill_text::nearest;
 
-/// Words of the grammar that are a name only in quotes, sorted.
+/// Keywords that must be quoted to serve as identifiers. Sorted for binary search.
 const RESERVED: [&str; 88] = [
     "ADVANCE",
     "ALL",
@@ -94,12 +94,12 @@ const RESERVED: [&str; 88] = [
     "YEARS",
 ];
 
-/// Says whether a word, in any case, is a name only in quotes.
+/// Returns whether `word` is reserved, ignoring case.
 pub(crate) fn is_reserved(word: &str) -> bool {
     RESERVED.binary_search(&word.to_ascii_uppercase().as_str()).is_ok()
 }
 
-/// Returns a name as it must be written to be read as the same name.
+/// Quotes an identifier if it would not otherwise parse as the same name.
 pub(super) fn quoted_if_needed(name: &str) -> String {
     let is_plain = name.starts_with(|first: char| first.is_ascii_uppercase() || first == '_')
         && name.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_' || c == '@')
@@ -107,13 +107,14 @@ pub(super) fn quoted_if_needed(name: &str) -> String {
     if is_plain { name.to_owned() } else { crate::schema::quoted(name) }
 }
 
-/// Returns what is said behind a name that is not known: the nearest of those that are, with the quotes that it needs.
+/// Returns an error suffix that suggests the closest known identifier, quoted if necessary. Empty if none is
+/// close.
 pub(crate) fn name_suggestion<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let meant = nearest(name, known, |known| known).map(quoted_if_needed);
     meant.map(|meant| format!(" Did you mean {meant}?")).unwrap_or_default()
 }
 
-/// Returns what is said behind a word of the grammar that is not known: the nearest of those that are.
+/// Returns an error suffix that suggests the closest known keyword. Empty if none is close.
 pub(crate) fn word_suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let meant = nearest(word, known, |known| known);
     meant.map(|meant| format!(" Did you mean {meant}?")).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Queries.
+//! Syntax tree of `SELECT` queries: projections, joins, windows and `EMIT`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,26 +11,26 @@ pub(crate) struct Query {
     pub(crate) from: AliasedSource,
     pub(crate) joins: Vec<JoinedSource>,
     pub(crate) window: Option<WindowClause>,
-    /// Where `WINDOW` stands, or would.
+    /// Position of `WINDOW`, or where it would be if absent.
     pub(crate) window_span: Span,
     pub(crate) filter: Option<Expression>,
     pub(crate) group_by: Vec<Expression>,
     pub(crate) partition_by: Vec<Expression>,
     pub(crate) having: Option<Expression>,
-    /// Nothing for a query that ends, unless it writes a stream or table.
+    /// `None` without an `EMIT` clause: a pull or batch query, unless it writes to a stream or table.
     pub(crate) emit: Option<Emit>,
-    /// Where `EMIT` stands, or would.
+    /// Position of `EMIT`, or where it would be if absent.
     pub(crate) emit_span: Span,
     pub(crate) limit: Option<u32>,
 }
 
 impl Query {
-    /// Returns the streams and tables that it names.
+    /// Returns the streams and tables in `FROM` and `JOIN`.
     pub(crate) fn sources(&self) -> impl Iterator<Item = &AliasedSource> {
         std::iter::once(&self.from).chain(self.joins.iter().map(|joined| &joined.source))
     }
 
-    /// Returns where it says what it selects.
+    /// Returns the span of the first select item.
     pub(crate) fn selection_span(&self) -> Span {
         self.select.first().map(SelectItem::span).unwrap_or_default()
     }
@@ -52,7 +52,7 @@ pub(crate) enum SelectItem {
 }
 
 impl SelectItem {
-    /// Returns where it stands.
+    /// Returns the item's span.
     pub(crate) fn span(&self) -> Span {
         match self {
             Self::All { span, .. } => *span,

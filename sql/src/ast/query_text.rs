@@ -1,4 +1,4 @@
-//! The text of queries and of statements that make streams and tables, as ksqlDB describes them.
+//! Prints queries and `CREATE STREAM` and `CREATE TABLE` statements in ksqlDB's format.
 
 use std::fmt;
 use std::time::Duration;
@@ -128,7 +128,7 @@ impl fmt::Display for CreateSourceAs {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let head = head(self.or_replace, "", self.kind, self.if_not_exists);
         write!(formatter, "{head}{}{} AS {}", name(&self.name), with(&self.properties), self.query)?;
-        // It is what such a query does, also when nobody says so.
+        // A persistent query emits changes by default.
         if self.query.emit.is_none() { write!(formatter, "\nEMIT CHANGES") } else { Ok(()) }
     }
 }

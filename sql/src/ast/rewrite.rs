@@ -1,9 +1,9 @@
-//! Going through expressions.
+//! Traverses and rewrites expression trees.
 
 use super::expression::{Expression, ExpressionKind, WhenClause};
 
 impl Expression {
-    /// Returns the expressions that it is made of.
+    /// Returns the direct subexpressions.
     pub(crate) fn parts(&self) -> Vec<&Self> {
         match &self.kind {
             ExpressionKind::Arithmetic { left, right, .. }
@@ -60,11 +60,11 @@ impl Expression {
         }
     }
 
-    /// Returns the expression with others in the places of its parts, and of itself, for which `replace` has some. What was
-    /// replaced is not looked into.
+    /// Returns a copy in which each node, the root included, is substituted if `replace` returns `Some` for
+    /// it. Replaced nodes are not descended into.
     ///
     /// # Errors
-    /// The first that `replace` returns.
+    /// Returns the first error from `replace`.
     pub(crate) fn rewritten<E>(
         &self,
         replace: &mut impl FnMut(&Self) -> Result<Option<Self>, E>,
@@ -82,10 +82,10 @@ impl Expression {
         Ok(())
     }
 
-    /// Calls `visit` with the expression and all in it, the outer before the inner, until it returns an error.
+    /// Calls `visit` on every node in pre-order.
     ///
     /// # Errors
-    /// The first that `visit` returns.
+    /// Stops at the first error from `visit` and returns it.
     pub(crate) fn visit<E>(&self, visit: &mut impl FnMut(&Self) -> Result<(), E>) -> Result<(), E> {
         visit(self)?;
         self.parts().into_iter().try_for_each(|part| part.visit(visit))

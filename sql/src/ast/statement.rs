@@ -1,4 +1,4 @@
-//! Statements.
+//! Syntax tree of SQL statements.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,8 +7,8 @@ use super::expression::{Expression, Span};
 use super::query::Query;
 use crate::schema::SqlType;
 
-/// `WITH (..)`: names with their literals, in order. Names are in upper case, except for those of connectors. The place of a literal
-/// begins with its name.
+/// The names and literals of a `WITH (..)` clause, in order. Names are in upper case, except for connector
+/// properties. A literal's span starts at its property name.
 pub(crate) type Properties = Vec<(Arc<str>, Expression)>;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -34,7 +34,7 @@ pub(crate) enum Statement {
         kind: SourceKind,
         name: Arc<str>,
         span: Span,
-        /// Their names, types, and where they stand.
+        /// Name, type and span of each added column.
         columns: Vec<(Arc<str>, SqlType, Span)>,
     },
     Show {
@@ -54,7 +54,7 @@ pub(crate) enum Statement {
     DescribeConnector(Arc<str>),
     Explain(Box<Statement>),
     ExplainQuery(Arc<str>),
-    /// Of one query, or of all.
+    /// The query ID, or `None` for `TERMINATE ALL`.
     Terminate(Option<Arc<str>>),
     Pause(Pause),
     Print(PrintTopic),
@@ -105,11 +105,11 @@ pub(crate) enum SourceKind {
 pub(crate) struct CreateSource {
     pub(crate) kind: SourceKind,
     pub(crate) name: Arc<str>,
-    /// Where the name stands.
+    /// Span of the name.
     pub(crate) span: Span,
     pub(crate) or_replace: bool,
     pub(crate) if_not_exists: bool,
-    /// `CREATE SOURCE ..`: nobody writes it.
+    /// Set by `CREATE SOURCE ..`.
     pub(crate) is_read_only: bool,
     pub(crate) columns: Vec<ColumnDefinition>,
     pub(crate) properties: Properties,
@@ -135,7 +135,7 @@ pub(crate) enum ColumnConstraint {
 pub(crate) struct CreateSourceAs {
     pub(crate) kind: SourceKind,
     pub(crate) name: Arc<str>,
-    /// Where the name stands.
+    /// Span of the name.
     pub(crate) span: Span,
     pub(crate) or_replace: bool,
     pub(crate) if_not_exists: bool,
@@ -146,16 +146,16 @@ pub(crate) struct CreateSourceAs {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct InsertValues {
     pub(crate) target: Arc<str>,
-    /// With their places; all of the schema if there are none.
+    /// Column names and their spans. Empty means all columns of the schema.
     pub(crate) columns: Vec<(Arc<str>, Span)>,
     pub(crate) values: Vec<Expression>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Pause {
-    /// One query, or all.
+    /// The query ID, or `None` for `ALL`.
     pub(crate) query: Option<Arc<str>>,
-    /// `RESUME` in place of `PAUSE`.
+    /// True for `RESUME`, false for `PAUSE`.
     pub(crate) resumes: bool,
 }
 
@@ -163,18 +163,18 @@ pub(crate) struct Pause {
 pub(crate) struct PrintTopic {
     pub(crate) topic: Arc<str>,
     pub(crate) from_beginning: bool,
-    /// Each so many records one.
+    /// Prints every n-th record.
     pub(crate) interval: u32,
     pub(crate) limit: Option<u32>,
 }
 
-/// What `SHOW` and `LIST` list.
+/// The kind of object that `SHOW` or `LIST` lists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shown {
     Streams,
     Tables,
     Topics,
-    /// Internal ones included.
+    /// Includes internal topics.
     AllTopics,
     Queries,
     Functions,

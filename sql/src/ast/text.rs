@@ -1,4 +1,4 @@
-//! The text of expressions, as ksqlDB prints them in messages.
+//! Prints expressions as ksqlDB does, for error messages and as parseable SQL.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use super::expression::{
 };
 use super::names::quoted_if_needed;
 
-/// For messages: no name has quotes.
+/// For error messages: identifiers are not quoted.
 impl fmt::Display for Expression {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.text(str::to_owned))
@@ -16,7 +16,7 @@ impl fmt::Display for Expression {
 }
 
 impl Expression {
-    /// Returns the text that is read as the same expression.
+    /// Returns SQL that parses to the same expression.
     pub(crate) fn sql(&self) -> String {
         self.text(quoted_if_needed)
     }

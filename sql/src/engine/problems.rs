@@ -273,7 +273,7 @@ impl Problems {
         (row, known): (&[Value], &[OnceCell<Value>]),
         expression: &Compiled,
     ) -> Value {
-        let outcome = expression.evaluate_knowing((row, known), &|error| self.failed_function(row, error));
+        let outcome = expression.evaluate_cached((row, known), &|error| self.failed_function(row, error));
         self.or_null(what, row, outcome)
     }
 

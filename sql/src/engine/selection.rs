@@ -8,7 +8,7 @@ use super::key::KeySerde;
 use super::lowering::{Flow, Lowering};
 use super::problems::Problems;
 use crate::ast::{Expression, SourceKind};
-use crate::expressions::{Compiled, RepeatedCalls, Scope, compile, nothing_known};
+use crate::expressions::{Compiled, RepeatedCalls, Scope, compile, empty_call_cache};
 use crate::plan::{Node, Step};
 use crate::schema::Column;
 use crate::value::{Row, Value};
@@ -43,7 +43,7 @@ impl Selection {
 
     /// Projects a row. Returns `None` if the filter rejects it.
     fn of(&self, row: &Row) -> Option<Row> {
-        let known = nothing_known(self.repeated);
+        let known = empty_call_cache(self.repeated);
         if let Some((condition, problems)) = &self.condition
             && problems.value_knowing("a row was skipped", (row, &known), condition) != Value::Boolean(true)
         {

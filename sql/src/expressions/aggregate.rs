@@ -1,4 +1,4 @@
-//! Calls of aggregate functions: which overload they mean, and what they are calculated from.
+//! Resolves aggregate function calls to overloads and compiles their arguments.
 
 use std::collections::BTreeMap;
 
@@ -12,25 +12,25 @@ use crate::functions::{self, Argument, EvaluationError, ResolveError};
 use crate::schema::{Column, SqlType};
 use crate::value::Value;
 
-/// What is known of a call before the first row.
+/// Planning-time properties of an aggregate call.
 pub(crate) struct AggregateType {
     pub(crate) name: &'static str,
     pub(crate) result: SqlType,
-    /// Whether rows can be taken back, as tables need it.
+    /// Whether the function supports retraction, which table aggregations require.
     pub(crate) can_undo: bool,
 }
 
-/// An aggregate function with the columns that it takes.
+/// An aggregate function with its compiled arguments.
 pub(crate) struct BoundAggregate {
     pub(crate) function: Box<dyn Aggregate>,
     columns: Vec<Compiled>,
 }
 
 impl BoundAggregate {
-    /// Returns the values of its columns in a row, and tells `failures` of each function in them that fails.
+    /// Evaluates the arguments for `row` and reports failed function calls to `failures`.
     ///
     /// # Errors
-    /// What went wrong with one of them.
+    /// Returns the first evaluation error.
     pub(crate) fn arguments(
         &self,
         row: &[Value],
@@ -48,7 +48,7 @@ struct Resolved {
 
 fn resolved(call: &Expression, columns: &[Column]) -> Result<Resolved, AnalysisError> {
     let ExpressionKind::Call { function, arguments } = &call.kind else {
-        return Err(AnalysisError::at(call.span, "this is no aggregate function"));
+        return Err(AnalysisError::at(call.span, "expected an aggregate function call"));
     };
     let Some(found) = aggregates::find(function) else {
         return Err(AnalysisError::at(call.span, unknown_function(function)));
@@ -64,35 +64,35 @@ fn resolved(call: &Expression, columns: &[Column]) -> Result<Resolved, AnalysisE
     Ok(Resolved { name: found.name, overload, arguments })
 }
 
-/// Says that no function has this name, and which may be meant.
+/// Returns the error message for an unknown function, with a suggestion.
 pub(crate) fn unknown_function(name: &str) -> String {
     let known = functions::all().map(|(_, function)| function.name);
     let known = known.chain(aggregates::ALL.iter().map(|function| function.name));
     ResolveError::unknown(name, known).to_string()
 }
 
-/// Returns how many of the arguments of a call are constants.
+/// Returns the number of trailing arguments that must be constants.
 ///
 /// # Errors
-/// [`AnalysisError`] if the call means no function.
+/// Returns [`AnalysisError`] if the call does not resolve.
 pub(crate) fn aggregate_constants(call: &Expression, columns: &[Column]) -> Result<usize, AnalysisError> {
     Ok(resolved(call, columns)?.overload.constants)
 }
 
-/// Returns what is known of a call.
+/// Returns the name, result type and retraction support of a call.
 ///
 /// # Errors
-/// [`AnalysisError`] if the call means no function.
+/// Returns [`AnalysisError`] if the call does not resolve.
 pub(crate) fn aggregate_type(call: &Expression, columns: &[Column]) -> Result<AggregateType, AnalysisError> {
     let name = resolved(call, columns)?.name;
     let function = bind_aggregate(call, columns, &BTreeMap::new())?.function;
     Ok(AggregateType { name, result: function.result_type(), can_undo: function.undo().is_some() })
 }
 
-/// Makes a call ready for rows with these columns.
+/// Compiles an aggregate call for rows with these columns.
 ///
 /// # Errors
-/// [`AnalysisError`] if the call means no function, or its constants are none.
+/// Returns [`AnalysisError`] if the call does not resolve or a constant parameter is not a valid literal.
 pub(crate) fn bind_aggregate(
     call: &Expression,
     columns: &[Column],
@@ -101,7 +101,7 @@ pub(crate) fn bind_aggregate(
     let Resolved { name, overload, mut arguments } = resolved(call, columns)?;
     let constants = arguments.split_off(arguments.len().saturating_sub(overload.constants));
     let ExpressionKind::Call { arguments: written, .. } = &call.kind else {
-        return Err(AnalysisError::at(call.span, "this is no aggregate function"));
+        return Err(AnalysisError::at(call.span, "expected an aggregate function call"));
     };
     let mut values = Vec::with_capacity(constants.len());
     for (index, (constant, expression)) in constants.into_iter().zip(&written[arguments.len()..]).enumerate()

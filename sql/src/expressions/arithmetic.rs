@@ -1,5 +1,6 @@
-//! `+ - * / %` and signs. Whole numbers wrap, decimals must have an exact result, and a null has none: in the body of a lambda it is
-//! an error, as in ksqlDB, which leaves the function without a value.
+//! Compiles `+ - * / %` and unary signs. Integers wrap on overflow, and decimal results must fit their type
+//! exactly. A NULL operand yields NULL, except in a lambda body: there it is an error, as in ksqlDB, and the
+//! enclosing function returns NULL.
 
 use super::decimal_type::{digits, result};
 use super::scope::{AnalysisError, Compiled, Frame};
@@ -12,7 +13,7 @@ fn failed(message: &str) -> EvaluationError {
     EvaluationError(message.to_owned())
 }
 
-/// Compiles an operator; the error is only what is wrong with the types.
+/// Compiles a binary operator. The caller adds the expression text to type errors.
 pub(super) fn binary(
     operator: ArithmeticOperator,
     (left, right): (Compiled, Compiled),
@@ -48,11 +49,11 @@ pub(super) fn binary(
         if !left.is_null() && !right.is_null() {
             return calculate(&left, &right);
         }
-        if is_in_lambda { Err(failed("a null in the arithmetic of a lambda")) } else { Ok(Value::Null) }
+        if is_in_lambda { Err(failed("NULL operand in arithmetic inside a lambda")) } else { Ok(Value::Null) }
     }))
 }
 
-/// Joins two texts; a null has no letters.
+/// Concatenates two strings; NULL if either is NULL.
 pub(super) fn concatenation(left: Compiled, right: Compiled) -> Compiled {
     Compiled::new(SqlType::String, move |frame: &Frame<'_>| {
         match (&*left.look(frame)?, &*right.look(frame)?) {
@@ -68,19 +69,19 @@ fn calculation(operator: ArithmeticOperator, kind: &SqlType) -> Calculation {
     match *kind {
         SqlType::Integer => Box::new(move |left, right| {
             let whole = whole(operator, left, right)?;
-            // Both are 32 bits: what is beyond wraps, as in Java.
+            // Both operands are 32-bit; overflow wraps, as in Java.
             Ok(Value::Integer(whole as i32))
         }),
         SqlType::Bigint => Box::new(move |left, right| Ok(Value::Bigint(whole(operator, left, right)?))),
         SqlType::Decimal { precision, scale } => Box::new(move |left, right| {
             let (left, right) =
-                left.as_decimal().zip(right.as_decimal()).ok_or_else(|| failed("no decimal"))?;
+                left.as_decimal().zip(right.as_decimal()).ok_or_else(|| failed("expected decimals"))?;
             let exact = decimal(operator, left, right, scale)
                 .and_then(|value| value.fit(precision, scale, Rounding::Unnecessary));
             exact.map(Value::Decimal).map_err(|error| EvaluationError(error.to_string()))
         }),
         _ => Box::new(move |left, right| {
-            let (left, right) = left.as_double().zip(right.as_double()).ok_or_else(|| failed("no number"))?;
+            let (left, right) = left.as_double().zip(right.as_double()).ok_or_else(|| failed("expected numbers"))?;
             Ok(Value::Double(match operator {
                 ArithmeticOperator::Add => left + right,
                 ArithmeticOperator::Subtract => left - right,
@@ -93,7 +94,7 @@ fn calculation(operator: ArithmeticOperator, kind: &SqlType) -> Calculation {
 }
 
 fn whole(operator: ArithmeticOperator, left: &Value, right: &Value) -> Result<i64, EvaluationError> {
-    let (left, right) = left.as_bigint().zip(right.as_bigint()).ok_or_else(|| failed("no whole number"))?;
+    let (left, right) = left.as_bigint().zip(right.as_bigint()).ok_or_else(|| failed("expected integers"))?;
     Ok(match operator {
         ArithmeticOperator::Add => left.wrapping_add(right),
         ArithmeticOperator::Subtract => left.wrapping_sub(right),

@@ -1,4 +1,4 @@
-//! Calls of functions.
+//! Compiles scalar function calls, including lambda arguments.
 
 use std::cell::RefCell;
 use std::slice;
@@ -14,8 +14,8 @@ use crate::functions::{self, Argument, Body, CallTypes, Function, Lambda, Outcom
 use crate::schema::SqlType;
 use crate::value::Value;
 
-/// Compiles a call: finds the overload that the types of the arguments mean. Each argument is compiled once, so that calls in calls
-/// take no longer than others.
+/// Compiles a call and resolves its overload from the argument types. Each argument is compiled once, so
+/// compile time stays linear for nested calls.
 pub(super) fn call(
     name: &str,
     arguments: &[Expression],
@@ -33,7 +33,7 @@ pub(super) fn call(
             values.into_iter().map(|value| value.map(|value| converted(value, &common)).transpose());
         values = widened.collect::<Result<_, _>>()?;
     }
-    // What lambdas take is only known once the other arguments are: resolving asks for the types of their bodies.
+    // Lambda parameter types depend on the other arguments, so resolution compiles the bodies on demand.
     let bodies: Vec<RefCell<Option<Compiled>>> = arguments.iter().map(|_| RefCell::default()).collect();
     let (overload, types) = resolve_call(function, arguments, &values, (scope, &bodies))?;
     let lambdas = bodies.into_iter().filter_map(RefCell::into_inner).collect();
@@ -43,7 +43,7 @@ pub(super) fn call(
     Ok(evaluated(overload, types, values, lambdas))
 }
 
-/// Compiles an argument; a lambda has no value.
+/// Compiles an argument; returns `None` for a lambda.
 fn value(argument: &Expression, scope: &Scope<'_>) -> Result<Option<Compiled>, AnalysisError> {
     match &argument.kind {
         ExpressionKind::Lambda { .. } => Ok(None),
@@ -76,7 +76,7 @@ fn resolve_call(
     resolve(function, &known).map_err(|error| AnalysisError::new(error.to_string()))
 }
 
-/// Returns what finds the type of a lambda's result, and keeps the body that it has compiled for that.
+/// Returns a callback that infers a lambda's result type and stores the compiled body in `found`.
 fn lambda_type<'a>(
     argument: &'a Expression,
     scope: &'a Scope<'_>,
@@ -90,11 +90,11 @@ fn lambda_type<'a>(
         let compiled = compile(body, &inner)?;
         let kind = compiled.kind.clone();
         found.replace(Some(compiled));
-        kind.ok_or_else(|| AnalysisError::new("the result of a lambda needs a type: cast its NULL to one"))
+        kind.ok_or_else(|| AnalysisError::new("cannot infer the result type of a lambda; use CAST(NULL AS type)"))
     }
 }
 
-/// Casts an argument to what the overload takes.
+/// Casts an argument to the parameter type.
 pub(super) fn converted(argument: Compiled, kind: &SqlType) -> Result<Compiled, AnalysisError> {
     let Some(own) = argument.kind.as_ref().filter(|own| *own != kind) else { return Ok(argument) };
     let cast = caster(own, kind)?;
@@ -112,13 +112,13 @@ fn or_null(frame: &Frame<'_>, outcome: Outcome) -> Outcome {
     }
 }
 
-/// Calls a function that is null if an argument is.
+/// Calls a strict function: the result is NULL if any argument is NULL.
 fn strictly(frame: &Frame<'_>, values: &[Value], body: impl FnOnce(&[Value]) -> Outcome) -> Outcome {
     if values.iter().any(Value::is_null) { Ok(Value::Null) } else { or_null(frame, body(values)) }
 }
 
-/// Calls `body` with the values of arguments. A single one is not copied, and up to three need no memory of their own: hardly a function
-/// takes more.
+/// Calls `body` with the evaluated arguments. A single argument is borrowed, and up to three stay on the
+/// stack, which covers nearly all functions.
 fn called(arguments: &[Compiled], frame: &Frame<'_>, body: impl FnOnce(&[Value]) -> Outcome) -> Outcome {
     let value = |argument: &Compiled| (argument.evaluate)(frame);
     match arguments {

@@ -1,4 +1,4 @@
-//! `CASE`: the first branch whose condition holds is evaluated, and no other.
+//! Compiles `CASE`. Only the first branch whose condition is true is evaluated.
 
 use super::call::converted;
 use super::decimal_type::common_decimal;
@@ -6,7 +6,7 @@ use super::scope::{AnalysisError, Compiled, Frame};
 use crate::schema::SqlType;
 use crate::value::Value;
 
-/// A branch with the texts of its condition and of itself.
+/// A `WHEN` branch, with source text for error messages.
 pub(super) struct Branch {
     pub(super) condition: Compiled,
     pub(super) condition_text: String,
@@ -14,7 +14,7 @@ pub(super) struct Branch {
     pub(super) text: String,
 }
 
-/// Compiles branches and what stands for none of them.
+/// Compiles the `WHEN` branches and the `ELSE` default.
 pub(super) fn case(branches: Vec<Branch>, default: Option<Compiled>) -> Result<Compiled, AnalysisError> {
     let (branches, default) = with_common_decimal(branches, default)?;
     let mut then: Option<SqlType> = None;

@@ -1,4 +1,4 @@
-//! `CAST`: from one type to another, parts of containers included.
+//! Compiles `CAST`, including element-wise casts of arrays, maps and structs.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::functions::{EvaluationError, Outcome};
 use crate::schema::{SqlType, StructField};
 use crate::value::{Decimal, DecimalError, Rounding, Value, parse_time_text, simple_text, time_text};
 
-/// Casts the values of one type.
+/// Converts values from one fixed type to another.
 pub(crate) type Caster = Arc<dyn Fn(Value) -> Outcome + Send + Sync>;
 
 /// Compiles `CAST(operand AS target)`.
@@ -20,10 +20,10 @@ pub(super) fn cast(operand: Compiled, target: &SqlType) -> Result<Compiled, Anal
     Ok(Compiled::new(target.clone(), move |frame: &Frame<'_>| cast((operand.evaluate)(frame)?)))
 }
 
-/// Returns what casts values from one type to another.
+/// Returns the conversion from one type to another.
 ///
 /// # Errors
-/// What is to be said if that is not possible, whatever the value.
+/// Returns [`AnalysisError`] if the cast is not supported.
 pub(crate) fn caster(from: &SqlType, to: &SqlType) -> Result<Caster, AnalysisError> {
     if from == to {
         return Ok(Arc::new(Ok));
@@ -100,7 +100,7 @@ fn days(ms: i64) -> i32 {
 }
 
 fn ms_of_day(ms: i64) -> i32 {
-    // Less than a day.
+    // The remainder is less than a day, so it fits.
     ms.rem_euclid(MS_PER_DAY) as i32
 }
 
@@ -108,26 +108,26 @@ fn moment(value: &Value, part: fn(i64) -> Value) -> Outcome {
     Ok(if let Value::Timestamp(ms) = value { part(*ms) } else { Value::Null })
 }
 
-/// Reads a text without the blanks around it.
+/// Parses a string after trimming whitespace.
 fn text(value: &Value, read: impl Fn(&str) -> Option<Value>) -> Outcome {
     let Value::String(text) = value else { return Ok(Value::Null) };
     read(text.trim()).ok_or_else(|| EvaluationError(format!("For input string: \"{text}\"")))
 }
 
-/// Says whether a text is a beginning of `true` or `yes`, in any case.
+/// Returns whether `text` is a prefix of `true` or `yes`, ignoring case.
 fn is_true(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     !text.is_empty() && ["true", "yes"].iter().any(|word| word.starts_with(&text))
 }
 
-/// Reads a number with a fraction; Rust's short forms of infinity and NaN are no numbers here.
+/// Parses a double. Accepts Java's `NaN` and `Infinity`, but not Rust's spellings such as `inf`.
 fn double(text: &str) -> Option<Value> {
     let is_word = text.trim_start_matches(['+', '-']).starts_with(|first: char| first.is_ascii_alphabetic());
     let is_known = matches!(text.trim_start_matches(['+', '-']), "NaN" | "Infinity");
     if is_word && !is_known { None } else { text.parse().ok().map(Value::Double) }
 }
 
-/// Numbers wrap when they are cut to fewer bits, except doubles, which go to the nearest.
+/// Narrowing wraps, except for doubles, which saturate.
 fn to_integer(value: &Value) -> i32 {
     match value {
         Value::Double(value) => *value as i32,
@@ -150,7 +150,7 @@ fn decimal(precision: u32, scale: u32) -> Caster {
         let read = match &value {
             Value::Null => return Ok(Value::Null),
             Value::String(text) => text.trim().parse::<Decimal>(),
-            // As many digits as the type has, of the exact value of the double.
+            // Round the double's exact value to `precision` significant digits.
             Value::Double(value) => {
                 let digits = usize::try_from(precision.saturating_sub(1)).unwrap_or_default();
                 format!("{value:.digits$e}").parse::<Decimal>()
@@ -189,7 +189,7 @@ fn map(key: Caster, value: Caster) -> Caster {
     })
 }
 
-/// Fields keep their names; those that are new are null.
+/// Matches fields by name; fields missing from the source become NULL.
 fn structure(from: &[StructField], to: &[StructField]) -> Result<Caster, AnalysisError> {
     let field = |field: &StructField| {
         let position = from.iter().position(|known| known.name == field.name);

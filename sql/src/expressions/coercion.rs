@@ -1,5 +1,5 @@
-//! The type that fits several expressions: the elements of an array, the list of an `IN`. Literals follow the others, and numbers
-//! become the widest.
+//! Finds the common type of several expressions, such as array elements or an `IN` list. Literals are coerced
+//! to the type of the other expressions, and numbers widen.
 
 use super::cast::caster;
 use super::decimal_type::{decimal_of, digits, widened};
@@ -13,7 +13,7 @@ pub(super) struct Item {
     pub(super) text: String,
 }
 
-/// Brings expressions to one type; there is none if all are `NULL`.
+/// Coerces expressions to their common type, which is `None` if all are `NULL`.
 pub(super) fn coerce(items: Vec<Item>) -> Result<(Option<SqlType>, Vec<Compiled>), AnalysisError> {
     let mut common: Option<SqlType> = None;
     for item in &items {
@@ -50,7 +50,7 @@ fn mismatch(target: &SqlType, source: &SqlType, text: &str) -> AnalysisError {
     ))
 }
 
-/// Returns the type that fits `target`, which was found so far, and one more expression.
+/// Returns the common type of `target`, the type so far, and one more expression.
 fn common_type(target: &SqlType, source: &SqlType, item: &Item) -> Result<SqlType, AnalysisError> {
     if let Some(Value::String(text)) = &item.compiled.constant {
         let invalid = || {
@@ -69,13 +69,13 @@ fn common_type(target: &SqlType, source: &SqlType, item: &Item) -> Result<SqlTyp
     common_of(target, source, is_literal).ok_or_else(|| mismatch(target, source, &item.text))
 }
 
-/// Says whether a literal means true or false: any beginning of `true`, `yes`, `false` and `no`.
+/// Returns whether a literal is a prefix of `true`, `yes`, `false` or `no`.
 fn is_boolean(text: &str) -> bool {
     let text = text.trim().to_ascii_lowercase();
     !text.is_empty() && ["true", "yes", "false", "no"].iter().any(|word| word.starts_with(&text))
 }
 
-/// Returns the type of the number that a text means.
+/// Returns the numeric type that a string literal parses as.
 fn number_type(text: &str) -> Option<SqlType> {
     let text = text.trim();
     if text.parse::<i32>().is_ok() {
@@ -102,12 +102,12 @@ fn common_of(left: &SqlType, right: &SqlType, is_literal: bool) -> Option<SqlTyp
     match (left, right) {
         _ if left == right => Some(left.clone()),
         _ if left.is_number() && right.is_number() => common_number(left, right),
-        // A literal becomes a text beside texts.
+        // A literal that follows strings is coerced to a string.
         (
             SqlType::String,
             SqlType::Boolean | SqlType::Integer | SqlType::Bigint | SqlType::Double | SqlType::Decimal { .. },
         ) if is_literal => Some(SqlType::String),
-        // Within a literal, a text may stand for a number.
+        // Within a literal, a string may be coerced to a number.
         (left, SqlType::String) if is_literal && left.is_number() => Some(left.clone()),
         (SqlType::Array(left), SqlType::Array(right)) => {
             Some(SqlType::Array(Box::new(common_of(left, right, is_literal)?)))

@@ -1,4 +1,5 @@
-//! Comparisons. They have two outcomes: what is compared with a null is false, except by `IS DISTINCT FROM`.
+//! Compiles comparisons. They use two-valued logic: a comparison with NULL is false, except for `IS [NOT]
+//! DISTINCT FROM`.
 
 use std::cmp::Ordering;
 
@@ -9,7 +10,7 @@ use crate::functions::Outcome;
 use crate::schema::SqlType;
 use crate::value::Value;
 
-/// Returns how ksqlDB names an operator in its errors.
+/// Returns the operator's name in ksqlDB's error messages.
 fn name(operator: ComparisonOperator) -> &'static str {
     match operator {
         ComparisonOperator::Equal => "EQUAL",
@@ -75,7 +76,8 @@ pub(super) fn comparison(
     }))
 }
 
-/// Makes a moment of a text or a date that is compared with one. A constant is converted once.
+/// Casts a string to the temporal type it is compared with, or a date to a timestamp. Constants are cast at
+/// compile time.
 fn converted(side: Compiled, other: &SqlType) -> Result<Compiled, AnalysisError> {
     let kind = side.kind.clone().unwrap_or(SqlType::String);
     let is_converted =
@@ -113,11 +115,11 @@ fn holds(operator: ComparisonOperator, left: &Value, right: &Value) -> bool {
     }
 }
 
-/// Says whether two values are equal: numbers as such, whatever their types, containers by their parts.
+/// Compares for equality: numbers by value across types, containers element by element.
 pub(super) fn equal(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Null, Value::Null) => true,
-        // Those of other lengths are not looked at.
+        // Faster than ordering: strings of different lengths are not scanned.
         (Value::String(left), Value::String(right)) => left == right,
         (Value::Array(_), Value::Array(_)) | (Value::Struct(_), Value::Struct(_)) => {
             let (left, right) = (left.elements(), right.elements());

@@ -1,4 +1,4 @@
-//! Goes through an expression, innermost first.
+//! Type-checks an expression tree bottom-up and compiles it into closures.
 
 use std::sync::Arc;
 
@@ -11,10 +11,10 @@ use crate::ast::{ComparisonOperator, Expression, ExpressionKind, LogicalOperator
 use crate::schema::SqlType;
 use crate::value::Value;
 
-/// Checks the types of an expression and makes it ready for rows.
+/// Type-checks and compiles an expression.
 ///
 /// # Errors
-/// [`AnalysisError`] in the words of ksqlDB.
+/// Returns [`AnalysisError`] with ksqlDB's message text.
 pub(crate) fn compile(expression: &Expression, scope: &Scope<'_>) -> Result<Compiled, AnalysisError> {
     let compiled = kind(expression, scope).map_err(|error| error.or_at(expression.span))?;
     let allocates = match expression.kind {
@@ -30,7 +30,7 @@ pub(crate) fn compile(expression: &Expression, scope: &Scope<'_>) -> Result<Comp
     Ok(if allocates { compiled.limited() } else { compiled })
 }
 
-/// Compiles an expression that needs its text for errors.
+/// Compiles an expression and keeps its text for error messages.
 pub(super) fn item(expression: &Expression, scope: &Scope<'_>) -> Result<Item, AnalysisError> {
     Ok(Item { compiled: compile(expression, scope)?, text: expression.to_string() })
 }
@@ -133,7 +133,7 @@ fn parameter(name: &str, scope: &Scope<'_>) -> Option<Compiled> {
     }))
 }
 
-/// `AND` and `OR` look at their right side only if the left one does not decide. A null decides nothing.
+/// Compiles short-circuiting `AND` and `OR`. A NULL left operand yields NULL.
 fn logical(operator: LogicalOperator, left: Compiled, right: Compiled) -> Compiled {
     let decides = operator == LogicalOperator::Or;
     Compiled::new(SqlType::Boolean, move |frame: &Frame<'_>| match (left.evaluate)(frame)? {
@@ -179,7 +179,7 @@ fn between(
     })
 }
 
-/// Compiles the branches of a `CASE`; `condition` compiles what stands behind their `WHEN`.
+/// Compiles the branches of a `CASE`, using `condition` for each `WHEN` expression.
 fn branches(
     (whens, default): (&[WhenClause], Option<&Expression>),
     scope: &Scope<'_>,

@@ -1,4 +1,4 @@
-//! Arrays, maps and structs: how they are made, and how their parts are reached.
+//! Compiles array, map and struct constructors, subscripts and field access.
 
 use std::sync::Arc;
 
@@ -9,11 +9,10 @@ use crate::ast::name_suggestion;
 use crate::schema::{SqlType, StructField};
 use crate::value::Value;
 
-/// Compiles `ARRAY[..]`; elements get the type that fits all.
+/// Compiles `ARRAY[..]`, coercing the elements to their common type.
 pub(super) fn array(items: Vec<Item>) -> Result<Compiled, AnalysisError> {
     if items.is_empty() {
-        let message = "Array constructor cannot be empty. Please supply at least one element \
-                       (see https://github.com/confluentinc/ksql/issues/4239).";
+        let message = "Array constructor cannot be empty. Please supply at least one element.";
         return Err(AnalysisError::new(message));
     }
     let (element, items) = coerce(items)?;
@@ -29,16 +28,15 @@ pub(super) fn array(items: Vec<Item>) -> Result<Compiled, AnalysisError> {
 
 fn all_null(container: &str, parts: &str, part: &str) -> String {
     format!(
-        "Cannot construct {container} with all NULL {parts} (see https://github.com/confluentinc/ksql/issues/4239). As a \
-         workaround, you may cast a {part} to the desired type."
+        "Cannot construct {container} with all NULL {parts}. As a workaround, you may cast a {part} to the \
+         desired type."
     )
 }
 
 /// Compiles `MAP(key := value, ..)`.
 pub(super) fn map(keys: Vec<Item>, values: Vec<Item>) -> Result<Compiled, AnalysisError> {
     if keys.is_empty() {
-        let message = "Map constructor cannot be empty. Please supply at least one key value pair \
-                       (see https://github.com/confluentinc/ksql/issues/4239).";
+        let message = "Map constructor cannot be empty. Please supply at least one key value pair.";
         return Err(AnalysisError::new(message));
     }
     let (key, keys) = coerce(keys)?;
@@ -65,7 +63,7 @@ pub(super) fn structure(fields: Vec<(Arc<str>, Compiled)>) -> Result<Compiled, A
     let mut kinds = Vec::with_capacity(fields.len());
     for (name, value) in &fields {
         let kind = value.kind.clone().ok_or_else(|| {
-            AnalysisError::new(format!("The type of field {name} is not known: cast its NULL to one"))
+            AnalysisError::new(format!("cannot infer the type of field {name}; use CAST(NULL AS type)"))
         })?;
         if kinds.iter().any(|field: &StructField| field.name == *name) {
             return Err(AnalysisError::new(format!("Duplicate field names found in STRUCT: '{name}'")));
@@ -103,7 +101,7 @@ pub(super) fn dereference(
     }))
 }
 
-/// Compiles `base[index]`: arrays are counted from 1, or from the end with a negative index.
+/// Compiles `base[index]`. Array indexes are 1-based; negative ones count from the end.
 pub(super) fn subscript(
     base: Compiled,
     index: Compiled,
@@ -169,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn an_element_is_the_same_whether_the_whole_array_is_made_or_not() {
+    fn subscript_fast_path_matches_the_full_array() {
         for index in ["-3", "-1", "0", "1", "2", "3"] {
             let found = value(&format!("SPLIT('a/b', '/')[{index}]"));
             assert_eq!(found, value(&format!("ARRAY['a', 'b'][{index}]")), "{index}");

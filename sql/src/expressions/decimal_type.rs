@@ -1,11 +1,11 @@
-//! How many digits the results of decimal arithmetic have: the rules of SQL Server, which ksqlDB follows.
+//! Precision and scale of decimal results, by the SQL Server rules that ksqlDB follows.
 
 use super::scope::Compiled;
 use crate::ast::ArithmeticOperator;
 use crate::schema::SqlType;
 use crate::value::{Decimal, Value};
 
-/// Returns the type that a number is calculated with beside a decimal, as precision and scale.
+/// Returns the precision and scale of a numeric type in decimal arithmetic.
 pub(super) fn digits(kind: &SqlType) -> Option<(u32, u32)> {
     match kind {
         SqlType::Decimal { precision, scale } => Some((*precision, *scale)),
@@ -15,14 +15,14 @@ pub(super) fn digits(kind: &SqlType) -> Option<(u32, u32)> {
     }
 }
 
-/// Returns the type of a decimal as it is written.
+/// Returns the type of a decimal literal.
 pub(crate) fn decimal_of(value: Decimal) -> SqlType {
     let is_fraction = value.precision() <= value.scale();
     let precision = if is_fraction { value.scale() + 1 } else { value.precision() };
     SqlType::Decimal { precision, scale: value.scale() }
 }
 
-/// Returns the type that has place for the digits of both.
+/// Returns the smallest decimal type that holds both types.
 pub(crate) fn widened(left: (u32, u32), right: (u32, u32)) -> SqlType {
     let scale = left.1.max(right.1);
     SqlType::Decimal { precision: (left.0 - left.1).max(right.0 - right.1) + scale, scale }
@@ -43,7 +43,7 @@ pub(super) fn common_decimal<'a>(values: impl Iterator<Item = &'a Compiled>) -> 
     common.filter(|_| has_decimal).map(|(precision, scale)| SqlType::Decimal { precision, scale })
 }
 
-/// Returns the type of a result.
+/// Returns the result type of a decimal operation.
 pub(super) fn result(operator: ArithmeticOperator, left: (u32, u32), right: (u32, u32)) -> SqlType {
     let ((left_precision, left_scale), (right_precision, right_scale)) = (left, right);
     let wholes = (left_precision - left_scale, right_precision - right_scale);
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn results_have_place_for_all_digits() {
+    fn result_types_hold_all_digits() {
         let kind = |operator| result(operator, (4, 2), (3, 1)).to_string();
         assert_eq!(kind(ArithmeticOperator::Add), "DECIMAL(5, 2)");
         assert_eq!(kind(ArithmeticOperator::Multiply), "DECIMAL(8, 3)");

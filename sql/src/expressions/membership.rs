@@ -1,4 +1,4 @@
-//! `IN` and `LIKE`.
+//! Compiles the `IN` and `LIKE` predicates.
 
 use super::coercion::{Item, coerce};
 use super::comparison::equal;
@@ -7,7 +7,7 @@ use crate::functions::EvaluationError;
 use crate::schema::SqlType;
 use crate::value::Value;
 
-/// Compiles `operand IN (list)`; nulls are in no list.
+/// Compiles `operand IN (list)`. NULL never matches.
 pub(super) fn in_list(operand: Item, list: Vec<Item>) -> Result<Compiled, AnalysisError> {
     let list = list.into_iter().filter(|item| item.compiled.kind.is_some());
     let (_, mut items) = coerce(std::iter::once(operand).chain(list).collect()).map_err(|error| {
@@ -86,7 +86,7 @@ fn matches(parts: &[Part], text: &[char]) -> bool {
                 (part, position) = (part + 1, position + 1);
             }
             _ => match &mut retry {
-                // The last % takes one character more.
+                // Backtrack: the last % consumes one more character.
                 Some((rest, from)) => {
                     *from += 1;
                     (part, position) = (*rest + 1, *from);

@@ -1,11 +1,15 @@
-//! Expressions over the columns of a row: their types are checked once, then they are evaluated for each row.
+//! Compiles SQL expressions: types are checked once, and the resulting closure is evaluated for each row.
 //!
 //! ```text
 //! ast::Expression --compile(scope)--> Compiled { its type, a closure over the row }
 //! ```
 //!
-//! `compile` goes through the kinds of expressions; each other file has one family, `operand` is what several share, and `repeated` has
-//! equal calls evaluated once. Nulls and errors are those of ksqlDB: what compares with a null is false, what fails makes its column null.
+//! `compile` dispatches on the expression kind to `arithmetic`, `call`, `case`, `cast`, `comparison`,
+//! `containers` and `membership`; `aggregate` binds aggregate calls. `scope` defines the shared types,
+//! `coercion` and `decimal_type` the typing rules, and `operand` and `repeated` avoid duplicate evaluation.
+//!
+//! NULL and error handling follow ksqlDB: a comparison with NULL is false, and a failed expression makes its
+//! column NULL.
 
 mod aggregate;
 mod arithmetic;
@@ -27,5 +31,5 @@ pub(crate) use aggregate::{
 };
 pub(crate) use cast::caster;
 pub(crate) use compile::compile;
-pub(crate) use repeated::{RepeatedCalls, nothing_known};
+pub(crate) use repeated::{RepeatedCalls, empty_call_cache};
 pub(crate) use scope::{AnalysisError, Compiled, Scope};

@@ -1,15 +1,16 @@
-//! An operand that is compared with several things, as in `x BETWEEN a AND b` and `CASE x WHEN a .. WHEN b ..`: however much is in
-//! it, it is compiled and evaluated once.
+//! Compiles and evaluates an operand only once when it is compared several times, as in `x BETWEEN a AND b`
+//! and `CASE x WHEN a .. WHEN b ..`.
 
 use super::compile::compile;
 use super::scope::{AnalysisError, Compiled, Frame, Scope};
 use crate::ast::Expression;
 use crate::value::Value;
 
-/// Returns the operand, each time that it is compared.
+/// Returns a reference to the operand for one comparison.
 pub(super) type Operand<'a> = &'a dyn Fn() -> Result<Compiled, AnalysisError>;
 
-/// Compiles what `compare` makes of an operand, in the scope that it is given.
+/// Compiles the comparisons that `compare` builds from the operand. `compare` must use the scope passed to
+/// it.
 pub(super) fn compared(
     operand: &Expression,
     scope: &Scope<'_>,
@@ -17,11 +18,11 @@ pub(super) fn compared(
 ) -> Result<Compiled, AnalysisError> {
     let compiled = compile(operand, scope)?;
     if operand.parts().is_empty() || compiled.path.is_some() {
-        // Columns, their fields and literals are as cheap as what would stand for them.
+        // Columns, fields and literals are no more expensive than a parameter lookup.
         return compare(&|| compile(operand, scope), scope);
     }
     let (kind, position) = (compiled.kind.clone(), scope.parameters.len());
-    // Its value is the parameter of a lambda that nobody wrote: no other has an empty name.
+    // Bind the value to a synthetic lambda parameter. Its empty name cannot collide with a real one.
     let mut inner = scope.clone();
     inner.parameters.push(("".into(), kind.clone()));
     let value = || {

@@ -1,5 +1,5 @@
-//! Calls that stand in several places of the expressions of a step. For each row, the first place that needs one evaluates it, and the
-//! others look at its value: what no place needs is not evaluated, as if there were one place.
+//! Common subexpression elimination for function calls within one plan step. A repeated call is evaluated
+//! lazily at its first use in a row, and later uses read the cached result.
 
 use std::cell::{Cell, OnceCell};
 
@@ -10,18 +10,18 @@ use crate::ast::{Expression, ExpressionKind};
 use crate::functions::EvaluationError;
 use crate::value::Value;
 
-/// The values of such calls for one row, as far as something has needed them.
-pub(crate) type Known = SmallVec<[OnceCell<Value>; 4]>;
+/// The cached results of repeated calls for one row.
+pub(crate) type CallCache = SmallVec<[OnceCell<Value>; 4]>;
 
-/// Only so many different calls are compared with each other: a statement may have thousands.
-const MOST: usize = 100;
+/// Maximum number of distinct calls tracked. The search is quadratic, and a statement may have thousands.
+const MAX_TRACKED_CALLS: usize = 100;
 
-/// Such calls; their positions are those among what is known of a row.
+/// The calls that occur more than once. A call's index is its slot in the per-row cache.
 #[derive(Debug)]
 pub(crate) struct RepeatedCalls<'a>(Vec<&'a Expression>);
 
 impl<'a> RepeatedCalls<'a> {
-    /// Finds the calls that stand in several places of expressions over the same rows.
+    /// Finds the calls that occur more than once in expressions over the same rows.
     pub(crate) fn of(expressions: impl IntoIterator<Item = &'a Expression>) -> Self {
         let mut calls = Vec::new();
         for expression in expressions {
@@ -30,7 +30,7 @@ impl<'a> RepeatedCalls<'a> {
         Self(calls.into_iter().filter(|(_, is_repeated)| *is_repeated).map(|(call, _)| call).collect())
     }
 
-    /// Returns how many there are.
+    /// Returns the number of repeated calls.
     pub(crate) fn count(&self) -> usize {
         self.0.len()
     }
@@ -40,32 +40,33 @@ impl<'a> RepeatedCalls<'a> {
     }
 }
 
-/// Collects the calls in an expression and whether there are others like them. Says whether its value depends on the row alone.
+/// Collects the calls in an expression and marks repeated ones. Returns whether the expression is
+/// deterministic.
 fn collect<'a>(expression: &'a Expression, calls: &mut Vec<(&'a Expression, bool)>) -> bool {
-    let mut is_of_row = true;
+    let mut is_deterministic = true;
     for part in expression.parts() {
-        is_of_row &= collect(part, calls);
+        is_deterministic &= collect(part, calls);
     }
-    let ExpressionKind::Call { arguments, .. } = &expression.kind else { return is_of_row };
-    // The clock and random numbers need no arguments.
-    if arguments.is_empty() || !is_of_row {
+    let ExpressionKind::Call { arguments, .. } = &expression.kind else { return is_deterministic };
+    // Calls without arguments, such as the clock and random numbers, are treated as non-deterministic.
+    if arguments.is_empty() || !is_deterministic {
         return false;
     }
     if let Some((_, is_repeated)) = calls.iter_mut().find(|(call, _)| *call == expression) {
         *is_repeated = true;
-    } else if calls.len() < MOST {
+    } else if calls.len() < MAX_TRACKED_CALLS {
         calls.push((expression, false));
     }
     true
 }
 
-/// Begins a row, of which nothing is known.
-pub(crate) fn nothing_known(repeated: usize) -> Known {
+/// Returns an empty cache for a new row.
+pub(crate) fn empty_call_cache(repeated: usize) -> CallCache {
     smallvec![OnceCell::new(); repeated]
 }
 
 impl Compiled {
-    /// Makes a call one that stands in several places.
+    /// Caches this call's result in the given slot.
     pub(super) fn repeated(self, place: usize) -> Self {
         let evaluate = self.evaluate;
         let value = move |frame: &Frame<'_>| {
@@ -79,7 +80,7 @@ impl Compiled {
                 (frame.failures)(error);
             };
             let value = evaluate(&Frame { failures: &failures, ..*frame })?;
-            // Where a function fails, each place says so.
+            // Failures are not cached, so that every occurrence reports its own.
             Ok(if has_failed.get() { value } else { known.get_or_init(|| value).clone() })
         };
         Self { place: Some(place), evaluate: Box::new(value), ..self }
@@ -94,8 +95,8 @@ mod tests {
     use crate::parser::parse;
     use crate::schema::{Column, SqlType};
 
-    /// Evaluates expressions as if it were on one row, although each is given another text as A, which shows whose value is used.
-    /// Returns the values and how many functions have failed.
+    /// Evaluates expressions with one shared cache but a different value of A for each, which reveals cache
+    /// hits. Returns the results and the number of failed calls.
     fn evaluated(expressions: &[(&str, &str)]) -> (Vec<Value>, usize) {
         let texts: Vec<&str> = expressions.iter().map(|(expression, _)| *expression).collect();
         let statement = parse(&format!("SELECT {} FROM S;", texts.join(", ")), &|_| None).unwrap().remove(0);
@@ -108,18 +109,18 @@ mod tests {
         let columns = [Column::value("A", SqlType::String)];
         let repeated = RepeatedCalls::of(&parsed);
         let scope = Scope::new(&columns).with_repeated(&repeated);
-        let (known, failed) = (nothing_known(repeated.count()), Cell::new(0));
+        let (known, failed) = (empty_call_cache(repeated.count()), Cell::new(0));
         let value = |(expression, (_, text)): (&Expression, &(&str, &str))| {
             let row = [Value::text(*text)];
             let compiled = compile(expression, &scope).unwrap();
-            compiled.evaluate_knowing((&row, &known), &|_| failed.set(failed.get() + 1)).unwrap()
+            compiled.evaluate_cached((&row, &known), &|_| failed.set(failed.get() + 1)).unwrap()
         };
         let values = parsed.iter().zip(expressions).map(value).collect();
         (values, failed.get())
     }
 
     #[test]
-    fn the_first_place_that_needs_a_call_evaluates_it_for_all() {
+    fn a_repeated_call_is_evaluated_once_at_first_use() {
         let expressions = [
             ("CASE WHEN A = 'a' THEN LCASE(A) END", "A"),
             ("CASE WHEN LCASE(A) = 'b' THEN 1 END", "B"),
@@ -129,19 +130,19 @@ mod tests {
     }
 
     #[test]
-    fn each_place_says_that_a_function_fails() {
+    fn each_occurrence_reports_its_failure() {
         let call = ("PARSE_DATE(A, 'yyyy-MM-dd')", "soon");
         assert_eq!(evaluated(&[call, call]), (vec![Value::Null, Value::Null], 2));
     }
 
     #[test]
-    fn numbers_with_other_digits_make_other_calls() {
+    fn literals_with_different_scales_are_different_calls() {
         let calls = [("CONCAT(CAST(1.0 AS STRING), A)", ""), ("CONCAT(CAST(1.00 AS STRING), A)", "")];
         assert_eq!(evaluated(&calls), (vec![Value::text("1.0"), Value::text("1.00")], 0));
     }
 
     #[test]
-    fn what_has_another_value_each_time_is_evaluated_each_time() {
+    fn nondeterministic_and_lambda_calls_are_not_cached() {
         let (values, _) = evaluated(&[("CONCAT(UUID(), A)", ""), ("CONCAT(UUID(), A)", "")]);
         assert_ne!(values[0], values[1]);
         let call = "TRANSFORM(ARRAY['B', 'C'], x => LCASE(x))";

@@ -1,4 +1,5 @@
-//! What expressions are compiled in, and what they become.
+//! Core types of expression compilation: name scope, evaluation frame, compiled expression and analysis
+//! error.
 
 use std::borrow::Cow;
 use std::cell::{Cell, OnceCell};
@@ -11,44 +12,44 @@ use crate::functions::{EvaluationError, Outcome};
 use crate::schema::{Column, SqlType};
 use crate::value::{MAX_ROW_BYTES, Value};
 
-/// Why a statement is refused.
+/// The reason a statement is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub(crate) struct AnalysisError {
     pub(crate) message: String,
-    /// Where, in the text of the statement.
+    /// Position in the statement's text.
     pub(crate) span: Option<Span>,
 }
 
 impl AnalysisError {
-    /// Says what is wrong with a statement as a whole.
+    /// Creates an error about the whole statement.
     pub(crate) fn new(message: impl Into<String>) -> Self {
         Self { message: message.into(), span: None }
     }
 
-    /// Says what is wrong with a part of a statement.
+    /// Creates an error about a span of the statement.
     pub(crate) fn at(span: Span, message: impl Into<String>) -> Self {
         Self::new(message).or_at(span)
     }
 
-    /// Names the part of the statement, unless a smaller one is named already. What nobody has written stands nowhere.
+    /// Sets the span unless one is already set. The default span of generated expressions is ignored.
     pub(crate) fn or_at(self, span: Span) -> Self {
         Self { span: self.span.or(Some(span).filter(|span| *span != Span::default())), ..self }
     }
 }
 
-/// What names mean: columns of the row, and the parameters of the lambdas around an expression.
+/// The names visible to an expression: row columns and the parameters of enclosing lambdas.
 #[derive(Debug, Clone)]
 pub(crate) struct Scope<'a> {
     pub(super) columns: &'a [Column],
-    /// Where each of them is: rows may have thousands.
+    /// Index of each column by name; rows may have thousands of columns.
     pub(super) positions: Arc<HashMap<&'a str, usize>>,
     pub(super) parameters: Vec<(Arc<str>, Option<SqlType>)>,
     repeated: Option<&'a RepeatedCalls<'a>>,
 }
 
 impl<'a> Scope<'a> {
-    /// Begins with the columns of a row.
+    /// Creates a scope with the columns of a row.
     pub(crate) fn new(columns: &'a [Column]) -> Self {
         let mut positions = HashMap::with_capacity(columns.len());
         for (position, column) in columns.iter().enumerate() {
@@ -57,34 +58,35 @@ impl<'a> Scope<'a> {
         Self { columns, positions: Arc::new(positions), parameters: Vec::new(), repeated: None }
     }
 
-    /// Has these calls evaluated once for each row, if whoever evaluates says what is known of it.
+    /// Evaluates these calls once per row, provided that the caller passes a cache at evaluation time.
     pub(crate) fn with_repeated(self, calls: &'a RepeatedCalls<'a>) -> Self {
         Self { repeated: Some(calls), ..self }
     }
 
-    /// Returns the place of a call among those known of a row. In a lambda, the same call has many values.
+    /// Returns the cache slot of a repeated call. Calls in lambdas are not cached, since their result varies
+    /// within a row.
     pub(super) fn place(&self, call: &Expression) -> Option<usize> {
         self.repeated.filter(|_| !self.is_in_lambda())?.place(call)
     }
 
-    /// Says whether an expression belongs to the body of a lambda.
+    /// Returns whether the scope is inside a lambda body.
     pub(super) fn is_in_lambda(&self) -> bool {
-        // Parameters that nobody wrote have no name: see `operand`.
+        // Synthetic parameters have an empty name: see `operand`.
         self.parameters.iter().any(|(name, _)| !name.is_empty())
     }
 }
 
-/// What an expression is evaluated on.
+/// The evaluation context of an expression.
 #[derive(Clone, Copy)]
 pub(crate) struct Frame<'a> {
     pub(crate) row: &'a [Value],
-    /// Of the lambdas around the expression, the outermost first.
+    /// Arguments of the enclosing lambdas, outermost first.
     pub(crate) parameters: &'a [Value],
-    /// Is told why a function has no value; what the function is an argument of goes on with a null.
+    /// Receives function errors. The failed call yields NULL and evaluation continues.
     pub(crate) failures: &'a dyn Fn(&EvaluationError),
-    /// The values of calls that stand in several places: see `repeated`.
+    /// Cached results of repeated calls: see `repeated`.
     pub(super) known: &'a [OnceCell<Value>],
-    /// The bytes of the intermediate values that are alive.
+    /// Bytes held by live intermediate values.
     pub(super) held_bytes: &'a Cell<usize>,
 }
 
@@ -99,20 +101,20 @@ impl Frame<'_> {
 
 pub(crate) type Evaluate = Box<dyn Fn(&Frame<'_>) -> Outcome + Send + Sync>;
 
-/// Finds an element of an array, by its position or null, without making the others.
+/// Computes one array element by zero-based index without building the array; NULL if out of range.
 pub(super) type FindElement = Box<dyn Fn(&Frame<'_>, usize) -> Outcome + Send + Sync>;
 
-/// An expression that can be evaluated.
+/// A type-checked, executable expression.
 pub(crate) struct Compiled {
-    /// Nothing is the type of `NULL`.
+    /// `None` for an untyped `NULL`.
     pub(crate) kind: Option<SqlType>,
     /// The value, if it is the same for all rows.
     pub(crate) constant: Option<Value>,
-    /// Where the value is in a row, if it is a column or a field of one: their positions, the outermost first.
+    /// For a column or nested field: the column index, followed by the field indexes.
     pub(super) path: Option<Vec<usize>>,
-    /// Where its value is among those known of a row, if it is a call that stands in several places.
+    /// For a repeated call: its slot in the per-row cache.
     pub(super) place: Option<usize>,
-    /// For whoever needs a single element of it, if that is less work.
+    /// Fast path for a constant subscript into the resulting array.
     pub(super) element: Option<FindElement>,
     pub(super) evaluate: Evaluate,
 }
@@ -132,7 +134,7 @@ impl Compiled {
         }
     }
 
-    /// Makes a column, or a field of one.
+    /// Creates a reference to a column or nested field.
     pub(super) fn part(kind: SqlType, path: Vec<usize>) -> Self {
         let places = path.clone();
         let value = move |frame: &Frame<'_>| Ok(find(frame.row, &places).cloned().unwrap_or(Value::Null));
@@ -144,12 +146,12 @@ impl Compiled {
         Self { constant: Some(constant), ..Self::new(kind, move |_| Ok(value.clone())) }
     }
 
-    /// Says whether it is a column or a field of one, which allocates nothing.
+    /// Returns whether this is a column or field reference, which allocates nothing.
     pub(crate) fn is_column(&self) -> bool {
         self.path.is_some()
     }
 
-    /// Counts its result against the memory limit of the row.
+    /// Counts the result against the per-row memory limit.
     pub(super) fn limited(self) -> Self {
         if self.constant.is_some() {
             return self;
@@ -159,13 +161,13 @@ impl Compiled {
         Self { evaluate: Box::new(evaluate), ..self }
     }
 
-    /// Evaluates it now, if what it is made of is the same for all rows.
+    /// Applies constant folding if all operands are constants.
     pub(super) fn folded(self, are_constant: bool) -> Self {
         let value = are_constant.then(|| self.evaluate(&[]).ok()).flatten();
         Self { constant: value, ..self }
     }
 
-    /// Evaluates it for somebody who only looks at the value: a constant, a part of the row, and what is known are not copied.
+    /// Evaluates the expression, borrowing constants, columns and cached results instead of cloning them.
     pub(super) fn look<'a>(&'a self, frame: &Frame<'a>) -> Result<Cow<'a, Value>, EvaluationError> {
         let found = match (&self.constant, &self.path, self.place) {
             (Some(constant), ..) => Some(constant),
@@ -175,27 +177,27 @@ impl Compiled {
         found.map_or_else(|| (self.evaluate)(frame).map(Cow::Owned), |value| Ok(Cow::Borrowed(value)))
     }
 
-    /// Evaluates it on a row.
+    /// Evaluates the expression for a row.
     ///
     /// # Errors
-    /// What went wrong with the values, for the processing log.
+    /// Returns the evaluation error, for the processing log.
     pub(crate) fn evaluate(&self, row: &[Value]) -> Outcome {
         self.evaluate_watched(row, &|_| ())
     }
 
-    /// Does the same, and tells `failures` of each function in it that fails: it is null there.
+    /// Evaluates the expression and reports each failed function call, which yields NULL, to `failures`.
     ///
     /// # Errors
     /// As [`evaluate`](Self::evaluate).
     pub(crate) fn evaluate_watched(&self, row: &[Value], failures: &dyn Fn(&EvaluationError)) -> Outcome {
-        self.evaluate_knowing((row, &[]), failures)
+        self.evaluate_cached((row, &[]), failures)
     }
 
-    /// Does the same with what is known of the row from other expressions, and adds to it.
+    /// Like `evaluate_watched`, but reads and fills the row's cache of repeated calls.
     ///
     /// # Errors
     /// As [`evaluate`](Self::evaluate).
-    pub(crate) fn evaluate_knowing(
+    pub(crate) fn evaluate_cached(
         &self,
         (row, known): (&[Value], &[OnceCell<Value>]),
         failures: &dyn Fn(&EvaluationError),
@@ -203,13 +205,13 @@ impl Compiled {
         (self.evaluate)(&Frame { row, parameters: &[], failures, known, held_bytes: &Cell::new(0) })
     }
 
-    /// Returns its type as a text, `null` if it has none.
+    /// Returns the type's name, or `null` if untyped.
     pub(super) fn kind_text(&self) -> String {
         self.kind.as_ref().map_or_else(|| "null".to_owned(), ToString::to_string)
     }
 }
 
-/// Follows positions into a row; a null has no fields.
+/// Follows a column and field path into a row. Returns `None` if a struct on the path is NULL.
 fn find<'a>(row: &'a [Value], path: &[usize]) -> Option<&'a Value> {
     let (column, fields) = path.split_first()?;
     fields.iter().try_fold(row.get(*column)?, |value, field| match value {

@@ -1,14 +1,14 @@
-//! Finds formats, and makes what reads and writes rows, with ksqlDB's words for what cannot be.
+//! Looks up formats and creates their row codecs, rejecting unsupported schemas with ksqlDB's messages.
 
 use super::{ALL, Format, FormatOptions, RowFormat, SchemaError};
 use crate::ast::word_suggestion;
 use crate::catalog::{FormatInfo, Wrapping};
 use crate::schema::{Column, Namespace, Schema, SqlType, quoted};
 
-/// Finds a format by its name, in any case.
+/// Finds a format by name, ignoring case.
 ///
 /// # Errors
-/// A message if there is none.
+/// Returns [`SchemaError`] if the format is unknown.
 pub(crate) fn find(name: &str) -> Result<&'static Format, SchemaError> {
     let found = ALL.into_iter().find(|format| format.name.eq_ignore_ascii_case(name));
     found.ok_or_else(|| {
@@ -18,10 +18,10 @@ pub(crate) fn find(name: &str) -> Result<&'static Format, SchemaError> {
     })
 }
 
-/// Makes what reads and writes these columns, which are all of a key or all of a value, as a source has them.
+/// Creates the codec for all key columns or all value columns of a source.
 ///
 /// # Errors
-/// A message if the format does not support them.
+/// Returns [`SchemaError`] if the format is unknown or does not support the columns.
 pub(crate) fn rows(
     columns: &[Column],
     info: &FormatInfo,
@@ -32,10 +32,10 @@ pub(crate) fn rows(
     create(find(&info.name)?, columns, &options)
 }
 
-/// Makes what reads and writes columns.
+/// Validates the options and columns, and creates the codec.
 ///
 /// # Errors
-/// A message if the format does not support them.
+/// Returns [`SchemaError`] if the format does not support them.
 pub(super) fn create(
     format: &Format,
     columns: &[Column],
@@ -55,7 +55,7 @@ pub(super) fn create(
     }
     (format.make)(columns, options).map_err(|reason| {
         let target = if is_key { "Key" } else { "Value" };
-        // The others have no choice.
+        // Report the feature only for formats in which unwrapping is optional.
         let is_chosen = options.is_unwrapped && format.features.wraps_single;
         let features = if is_chosen { "UNWRAP_SINGLES" } else { "" };
         SchemaError::UnsupportedSchema {
@@ -68,7 +68,7 @@ pub(super) fn create(
     })
 }
 
-/// Returns columns as a list in brackets.
+/// Formats columns as a bracketed list.
 pub(super) fn listed(columns: &[Column]) -> String {
     format!("[{}]", Schema { columns: columns.to_vec() })
 }
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_format_cannot_do_has_the_words_of_ksqldb() {
+    fn unsupported_schema_errors_match_ksqldb() {
         let map = SqlType::Map(Box::new(SqlType::Integer), Box::new(SqlType::Double));
         let array = SqlType::Array(Box::new(SqlType::Double));
         let texts = [
@@ -129,7 +129,7 @@ mod tests {
             ),
             (
                 find("jsn").err().unwrap().to_string(),
-                "Unknown format: JSN. Did you mean JSON? There are DEBEZIUM_JSON, DELIMITED, JSON, KAFKA, NONE, PROTOBUF_NOSR.",
+                "Unknown format: JSN. Did you mean JSON? Supported formats: DEBEZIUM_JSON, DELIMITED, JSON, KAFKA, NONE, PROTOBUF_NOSR.",
             ),
         ];
         for (problem, expected) in texts {

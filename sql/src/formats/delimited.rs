@@ -1,4 +1,4 @@
-//! DELIMITED: texts with a character between them, in quotes where they need them, as Commons CSV 1.4 reads and writes them.
+//! The `DELIMITED` format: CSV with a configurable delimiter, quoted and parsed as in Commons CSV 1.4.
 
 use std::borrow::Cow;
 
@@ -11,7 +11,7 @@ use crate::value::{Value, simple_text};
 
 pub(super) const FORMAT: Format = Format {
     name: "DELIMITED",
-    description: "the columns as texts with a comma between them; no `ARRAY`, `MAP` or `STRUCT`",
+    description: "delimiter-separated values, with commas by default; no `ARRAY`, `MAP` or `STRUCT`",
     features: Features {
         for_keys: true,
         for_values: true,
@@ -43,10 +43,10 @@ fn check(kind: &SqlType) -> Result<(), SchemaError> {
     }
 }
 
-/// Reads the delimiter that a statement names.
+/// Parses the delimiter property: one character, `TAB` or `SPACE`.
 ///
 /// # Errors
-/// A message if it is none.
+/// Returns [`SchemaError`] for any other value.
 pub(crate) fn delimiter(text: &str) -> Result<char, SchemaError> {
     match (text, text.chars().next()) {
         ("TAB", _) => Ok('\t'),
@@ -92,7 +92,7 @@ impl RowFormat for DelimitedRows {
                 Value::Time(number) | Value::Date(number) => number.to_string(),
                 Value::Timestamp(number) => number.to_string(),
                 _ => simple_text(value)
-                    .ok_or_else(|| FormatError::Data(format!("{value:?} is no text with a delimiter")))?,
+                    .ok_or_else(|| FormatError::Data("DELIMITED cannot serialize nested values".to_owned()))?,
             };
             if needs_quotes(&text, self.delimiter, index == 0) {
                 output.extend(format!("\"{}\"", text.replace('"', "\"\"")).as_bytes());
@@ -104,7 +104,7 @@ impl RowFormat for DelimitedRows {
     }
 }
 
-/// Says whether Commons CSV puts a text in quotes. It is careful, above all with the first one of a line.
+/// Returns whether Commons CSV quotes a field. Its rules are conservative, especially for the first field.
 fn needs_quotes(text: &str, delimiter: char, is_first: bool) -> bool {
     let Some(first) = text.chars().next() else { return is_first };
     is_first && !first.is_ascii_alphanumeric()
@@ -113,7 +113,7 @@ fn needs_quotes(text: &str, delimiter: char, is_first: bool) -> bool {
         || text.contains([delimiter, '\n', '\r', '"'])
 }
 
-/// Splits the only line that is not empty.
+/// Splits the record's single non-empty line into fields.
 fn fields(text: &str, delimiter: char) -> Result<Vec<Cow<'_, str>>, FormatError> {
     let mut rest = text.trim_start_matches(['\r', '\n']);
     if rest.is_empty() {
@@ -144,7 +144,7 @@ fn fields(text: &str, delimiter: char) -> Result<Vec<Cow<'_, str>>, FormatError>
     }
 }
 
-/// Returns how long a text is until its closing quote.
+/// Returns the number of bytes before the closing quote.
 fn quoted_length(text: &str) -> Option<usize> {
     let mut position = 0;
     loop {
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_are_quoted_where_commons_csv_does_it() {
+    fn fields_are_quoted_as_in_commons_csv() {
         assert_eq!(
             texts(",", &["a b", "c,d", "e\"f", "#g", "-h", "", "i ", "é"]),
             "a b,\"c,d\",\"e\"\"f\",\"#g\",-h,,\"i \",é"
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn every_scalar_has_a_text() {
+    fn every_scalar_type_round_trips() {
         let kinds = [
             (SqlType::Boolean, Value::Boolean(true)),
             (SqlType::Integer, Value::Integer(-5)),
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_is_an_error() {
+    fn invalid_records_are_rejected() {
         let problem = |kind: SqlType, text: &str| {
             rows(&[kind], ",").read(Some(text.as_bytes())).unwrap_err().to_string()
         };

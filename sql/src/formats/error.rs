@@ -9,7 +9,7 @@ const NO_COLUMNS: &str = "The 'NONE' format can only be used when no columns are
 /// Why a format cannot be used with the given columns and options.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum SchemaError {
-    #[error("Unknown format: {name}.{meant} There are {known}.")]
+    #[error("Unknown format: {name}.{meant} Supported formats: {known}.")]
     UnknownFormat { name: String, meant: String, known: String },
     #[error("{format} does not support the following configs: [{properties}]")]
     UnsupportedProperties { format: &'static str, properties: String },
@@ -55,12 +55,9 @@ pub(crate) enum SchemaError {
     NoneColumns { columns: String },
     #[error("PROTOBUF format does not support ARRAY and MAP types outside of a message")]
     ProtobufUnwrapped,
-    #[error(
-        "PROTOBUF format only supports MAP types with STRING keys. \
-             See https://github.com/confluentinc/ksql/issues/6177."
-    )]
+    #[error("PROTOBUF format only supports MAP types with STRING keys.")]
     ProtobufMapKey,
-    #[error("PROTOBUF format only supports ARRAY and MAP types in a STRUCT, not in each other: {kind}")]
+    #[error("PROTOBUF format cannot nest ARRAY or MAP types directly; wrap the inner type in a STRUCT: {kind}")]
     ProtobufNesting { kind: SqlType },
 }
 
@@ -111,7 +108,7 @@ pub(crate) enum FormatError {
     MissingSchema,
     #[error(transparent)]
     Decimal(#[from] DecimalError),
-    #[error("a value is not of its column's type {kind}")]
+    #[error("a value does not match its column's type {kind}")]
     WrongValue { kind: SqlType },
     #[error("the number has more than 38 digits")]
     TooManyDigits,
@@ -140,10 +137,10 @@ pub(crate) enum FormatError {
              must round to an absolute value less than 10^{digits}. Got {number}"
     )]
     DecimalOverflow { number: String, precision: u32, scale: u32, digits: u32 },
-    /// A message of the JSON, Kafka or Protobuf codec.
+    /// An error message from one of the codecs.
     #[error("{0}")]
     Data(String),
-    #[error("{expected} columns were expected")]
+    #[error("expected {expected} columns")]
     ColumnCount { expected: usize },
 }
 

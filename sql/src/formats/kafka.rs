@@ -1,4 +1,4 @@
-//! KAFKA: one column as the serializers of Kafka's clients write it. Numbers are big-endian.
+//! The `KAFKA` format: one column, encoded as by Kafka's standard serializers. Numbers are big-endian.
 
 use super::creation::listed;
 use super::none::NoColumns;
@@ -49,7 +49,7 @@ impl RowFormat for KafkaRows {
             SqlType::Bytes => Some(Value::Bytes(bytes.into())),
             _ => Some(Value::text(String::from_utf8_lossy(bytes))),
         };
-        let error = || FormatError::Data(format!("{} bytes are no {}", bytes.len(), self.kind));
+        let error = || FormatError::Data(format!("cannot read {} bytes as {}", bytes.len(), self.kind));
         value.map(|value| Some(vec![value])).ok_or_else(error)
     }
 
@@ -61,7 +61,7 @@ impl RowFormat for KafkaRows {
             [Value::Double(value)] => output.extend(value.to_be_bytes()),
             [Value::String(value)] => output.extend(value.as_bytes()),
             [Value::Bytes(value)] => output.extend(&**value),
-            _ => return Err(FormatError::Data(format!("{values:?} are no {}", self.kind))),
+            _ => return Err(FormatError::Data(format!("expected a single {} value", self.kind))),
         }
         Ok(true)
     }
@@ -70,7 +70,7 @@ impl RowFormat for KafkaRows {
         match self.kind {
             SqlType::String | SqlType::Bytes => Some(ByteOrder::OfValues),
             SqlType::Integer | SqlType::Bigint => Some(ByteOrder::NegativesLast),
-            // The least of the negative numbers comes last.
+            // Negative doubles sort in reverse order.
             _ => None,
         }
     }
@@ -103,6 +103,6 @@ mod tests {
         }
         let format =
             create(&FORMAT, &[Column::key("K", SqlType::Integer)], &FormatOptions::default()).unwrap();
-        assert_eq!(format.read(Some(b"123")), Err(FormatError::Data("3 bytes are no INTEGER".into())));
+        assert_eq!(format.read(Some(b"123")), Err(FormatError::Data("cannot read 3 bytes as INTEGER".into())));
     }
 }

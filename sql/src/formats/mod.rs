@@ -1,6 +1,8 @@
-//! How the columns of a key or a value become the bytes of a record: a file for each format.
+//! Serialization formats for record keys and values: `debezium`, `delimited`, `json`, `kafka`, `none` and
+//! `protobuf`.
 //!
-//! `creation` checks what all formats have in common, `scalar` reads texts of values for those that have texts.
+//! `creation` looks up formats and runs the common checks, `scalar` parses scalar values for the text
+//! formats, and `error` defines the errors.
 
 mod creation;
 pub(crate) mod debezium;
@@ -23,68 +25,70 @@ pub(crate) use creation::{find, rows};
 pub(crate) use error::{FormatError, SchemaError};
 pub(crate) use protobuf::messages;
 
-/// All formats, by which statements name them.
+/// All formats that statements can name.
 pub(crate) const ALL: [&Format; 6] =
     [&debezium::FORMAT, &delimited::FORMAT, &json::FORMAT, &kafka::FORMAT, &none::FORMAT, &protobuf::FORMAT];
 
-/// What a format can do, which statements are checked against.
+/// A format's capabilities, used to validate statements.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Features {
     pub(crate) for_keys: bool,
     pub(crate) for_values: bool,
-    /// Keys of several columns.
+    /// Whether a key may have several columns.
     pub(crate) multiple_key_columns: bool,
-    /// A single column may be in an object of its own, or stand alone.
+    /// Whether a single column may be wrapped in an object; `unwraps_single` allows the bare value.
     pub(crate) wraps_single: bool,
     pub(crate) unwraps_single: bool,
 }
 
-/// How a format is to be used.
+/// Format options from a statement's `WITH` clause.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct FormatOptions {
-    /// By the names that ksqlDB has for them inside: `delimiter` for `KEY_DELIMITER` and `VALUE_DELIMITER`, `fullSchemaName`,
-    /// `nullableRepresentation`.
+    /// Keyed by ksqlDB's internal names: `delimiter` (for `KEY_DELIMITER` and `VALUE_DELIMITER`),
+    /// `fullSchemaName` and `nullableRepresentation`.
     pub(crate) properties: BTreeMap<String, String>,
-    /// Whether a single column stands alone, without an object around it.
+    /// Whether a single column is serialized without an enclosing object.
     pub(crate) is_unwrapped: bool,
 }
 
-/// Makes what reads and writes rows of these columns, or says why it cannot.
+/// Creates the codec for these columns, or rejects them.
 type MakeRowFormat = fn(&[Column], &FormatOptions) -> Result<Box<dyn RowFormat>, SchemaError>;
 
-/// A format.
+/// A serialization format.
 pub(crate) struct Format {
-    /// `JSON`
+    /// The name used in statements, such as `JSON`.
     pub(crate) name: &'static str,
-    /// What it makes of columns.
+    /// The description in the SQL reference.
     pub(crate) description: &'static str,
     pub(crate) features: Features,
-    /// Names of the properties that it has.
+    /// Names of the supported properties.
     pub(crate) properties: &'static [&'static str],
-    /// Says what is wrong with a type, if it cannot be written.
+    /// Rejects types that the format cannot serialize.
     pub(crate) check: fn(&SqlType) -> Result<(), SchemaError>,
-    /// Makes what reads and writes rows of these columns.
+    /// Creates the codec for a list of columns.
     pub(crate) make: MakeRowFormat,
 }
 
-/// How the bytes of a single column are ordered.
+/// How the byte order of a serialized column relates to the order of its values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ByteOrder {
-    /// As its values.
+    /// The same order.
     OfValues,
-    /// As its values are, but negative numbers come last.
+    /// The same order, except that negative numbers sort last.
     NegativesLast,
 }
 
-/// Reads and writes the columns of a key or a value.
+/// Serializes and deserializes the columns of a key or a value.
 pub(crate) trait RowFormat: Send + Sync {
-    /// Reads bytes, as many values as there are columns; nothing is a null, which is not a row of nulls.
+    /// Deserializes one value per column. `None` is a null key or tombstone, which differs from a row of
+    /// NULLs.
     ///
     /// # Errors
-    /// [`FormatError`] if they are nothing that fits.
+    /// Returns [`FormatError`] if the bytes are malformed or do not match the columns.
     fn read(&self, bytes: Option<&[u8]>) -> Result<Option<Vec<Value>>, FormatError>;
 
-    /// Reads bytes into the first places of a row, which are null; false if they are a null.
+    /// Deserializes into the leading slots of `places`, which must be NULL. Returns false for a null key or
+    /// tombstone.
     ///
     /// # Errors
     /// As [`read`](Self::read).
@@ -94,17 +98,17 @@ pub(crate) trait RowFormat: Send + Sync {
         Ok(true)
     }
 
-    /// Says that only these columns are needed: others may be null when they are read, if that takes less time. Whether they could be
-    /// read is checked all the same.
+    /// Hints that only these columns are needed. The codec may return NULL for the others, but still
+    /// validates them.
     fn need_only(&mut self, _needed: &Needed) {}
 
-    /// Appends the bytes of values; false if they are a null.
+    /// Appends the serialized values. Returns false if the key or value is to be null.
     ///
     /// # Errors
-    /// [`FormatError`] if a value has no bytes.
+    /// Returns [`FormatError`] if a value cannot be serialized.
     fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError>;
 
-    /// Says how the bytes are ordered; nothing if that tells nothing of the values.
+    /// Returns the sort order of the serialized bytes, or `None` if it is unrelated to the values.
     fn byte_order(&self) -> Option<ByteOrder> {
         None
     }

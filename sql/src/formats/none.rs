@@ -1,4 +1,4 @@
-//! NONE: no bytes for no columns.
+//! The `NONE` format, for sources without key columns.
 
 use super::creation::listed;
 use super::{Features, Format, FormatError, RowFormat, SchemaError};
@@ -6,7 +6,7 @@ use crate::value::Value;
 
 pub(super) const FORMAT: Format = Format {
     name: "NONE",
-    description: "no columns, whatever is there",
+    description: "no columns; the record's key is ignored",
     features: Features {
         for_keys: true,
         for_values: false,
@@ -25,7 +25,7 @@ pub(super) const FORMAT: Format = Format {
     },
 };
 
-/// Nothing is read, whatever the bytes are, and nothing is written.
+/// Ignores the bytes on read and writes null.
 pub(super) struct NoColumns;
 
 impl RowFormat for NoColumns {

@@ -1,4 +1,5 @@
-//! Values from their texts, as formats write them: times are numbers, bytes are base64.
+//! Parses scalar SQL values for the text formats. Times are numbers or ISO 8601 strings, and bytes are
+//! base64.
 
 use base64::Engine;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
@@ -10,13 +11,13 @@ use crate::value::{Decimal, DecimalError, Rounding, Value};
 
 const DAY_MS: i64 = 86_400_000;
 
-/// Reads with padding and without it.
+/// Padding is optional when decoding.
 pub(super) const BASE64: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
-/// Reads the text of a scalar value. Spaces around it count only in a `STRING`.
+/// Parses a scalar. Surrounding whitespace is trimmed, except for `STRING`.
 pub(super) fn from_text(kind: &SqlType, text: &str) -> Result<Value, FormatError> {
     let text = if *kind == SqlType::String { text } else { text.trim() };
     let value = match kind {
@@ -65,7 +66,7 @@ fn from_iso_text(kind: &SqlType, text: &str) -> Option<Value> {
     }
 }
 
-/// Makes a value of a whole number.
+/// Converts an integer to an integer or temporal type, checking its range.
 pub(super) fn from_bigint(kind: &SqlType, number: i64) -> Result<Value, FormatError> {
     let narrow = || i32::try_from(number).map_err(|_| FormatError::OutOfRange { number, kind: kind.clone() });
     Ok(match kind {
@@ -84,7 +85,8 @@ pub(super) fn from_bigint(kind: &SqlType, number: i64) -> Result<Value, FormatEr
     })
 }
 
-/// Reads a decimal that fits as it is. Only the error of binary floating point is rounded away, as in 0.30000000000000004.
+/// Parses a decimal that must fit without rounding. Only binary floating-point noise is rounded away, as in
+/// 0.30000000000000004.
 pub(super) fn decimal(text: &str, precision: u32, scale: u32) -> Result<Value, FormatError> {
     let number =
         text.parse::<Decimal>().map_err(|_| FormatError::InvalidDecimal { text: text.to_owned() })?;

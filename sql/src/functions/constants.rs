@@ -1,14 +1,15 @@
-//! Recognises constant arguments with which a function fails for every row: patterns, time zones, encodings and JSON paths.
+//! Validates constant arguments at planning time: patterns, time zones, byte orders, encodings and JSON
+//! paths. An invalid one would fail on every row.
 
 use tidemill_date_format::Dialect;
 
 use super::signature::EvaluationError;
 use super::{conversion, date_time, json, regex, string};
 
-/// Checks the text that a call of `function` has as its argument at `position`.
+/// Validates a string constant passed to `function` at `position`.
 ///
 /// # Errors
-/// The error that every row would have.
+/// Returns the error that evaluation would raise for every row.
 pub(crate) fn check_constant(function: &str, position: usize, text: &str) -> Result<(), EvaluationError> {
     let is_of = |family: &[super::Function]| family.iter().any(|known| known.name == function);
     let parameters = super::find(function)

@@ -1,10 +1,11 @@
-//! The error of a row that needs too much memory. Unlike other errors of functions, it fails the query.
+//! Enforces the per-row memory limit in functions. Unlike other function errors, exceeding it fails the
+//! query.
 
 use super::signature::EvaluationError;
 use crate::value::{MAX_ROW_BYTES, Value};
 
 const TOO_LARGE: &str =
-    "the values computed for one row need more than 32 MiB; generate shorter arrays or texts";
+    "the values computed for one row need more than 32 MiB; generate shorter arrays or strings";
 
 impl EvaluationError {
     pub(crate) fn too_large() -> Self {
@@ -16,12 +17,12 @@ impl EvaluationError {
     }
 }
 
-/// Fails before a result of `count` parts of `part_bytes` each is allocated that no row may hold.
+/// Checks, before allocation, that `count` parts of `part_bytes` each fit the per-row limit.
 pub(crate) fn check_size(count: usize, part_bytes: usize) -> Result<(), EvaluationError> {
     if count.saturating_mul(part_bytes) > MAX_ROW_BYTES { Err(EvaluationError::too_large()) } else { Ok(()) }
 }
 
-/// Collects the elements of an array whose length is not known beforehand.
+/// Collects an array of unknown length within the per-row limit.
 pub(super) fn limited_array(elements: impl Iterator<Item = Value>) -> Result<Value, EvaluationError> {
     let elements: Vec<Value> = elements.take(MAX_ROW_BYTES / size_of::<Value>() + 1).collect();
     check_size(elements.len(), size_of::<Value>())?;

@@ -1,6 +1,8 @@
-//! The functions that expressions may call: a folder for each family, a file for each function or a few that belong together.
+//! Built-in scalar and table functions, with one folder per category.
 //!
-//! `signature` says what a function takes and returns, `resolve` finds the overload for arguments, and the families are listed here.
+//! `signature`, `overload` and `parameter_kind` describe functions, and `resolve` selects an overload.
+//! `constants` validates constant arguments, `argument_cache` caches compiled ones, `limit` enforces the
+//! per-row memory limit, and `testing` is the test harness.
 
 mod array;
 mod conditional;
@@ -16,7 +18,7 @@ mod other;
 mod overload;
 mod parameter_kind;
 mod regex;
-mod remembered;
+mod argument_cache;
 mod resolve;
 mod signature;
 mod string;
@@ -32,7 +34,7 @@ pub(crate) use signature::{
     Body, CallTypes, EvaluationError, Function, Lambda, Outcome, Overload, Parameter, ParameterKind, Returned,
 };
 
-/// The categories that `SHOW FUNCTIONS` names, with their functions.
+/// The categories that `SHOW FUNCTIONS` lists, with their functions.
 const FAMILIES: &[(&str, &[Function])] = &[
     ("ARRAY", array::FUNCTIONS),
     ("CONDITIONAL", conditional::FUNCTIONS),
@@ -54,12 +56,12 @@ pub(crate) fn all() -> impl Iterator<Item = (&'static str, &'static Function)> {
     FAMILIES.iter().flat_map(|(category, functions)| functions.iter().map(|function| (*category, function)))
 }
 
-/// Finds a function by its name, in whatever case.
+/// Finds a function by name, ignoring case.
 pub(crate) fn find(name: &str) -> Option<&'static Function> {
     all().map(|(_, function)| function).find(|function| function.name.eq_ignore_ascii_case(name))
 }
 
-/// Finds a table function by its name, in whatever case.
+/// Finds a table function by name, ignoring case.
 pub(crate) fn find_table(name: &str) -> Option<&'static Function> {
     table::FUNCTIONS.iter().find(|function| function.name.eq_ignore_ascii_case(name))
 }

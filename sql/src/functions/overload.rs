@@ -1,4 +1,4 @@
-//! Short forms for the tables of functions, and what their bodies share.
+//! Constructors for declaring overloads and parameters, and error helpers for function bodies.
 
 use super::signature::{
     Body, CallTypes, EvaluationError, Made, Outcome, Overload, Parameter, ParameterKind, Returned,
@@ -8,7 +8,7 @@ use crate::schema::SqlType;
 use crate::value::{DecimalError, Value};
 
 impl Overload {
-    /// Makes an overload whose result is null if an argument is.
+    /// Creates an overload that returns NULL if any argument is NULL.
     pub(super) const fn strict(
         parameters: &'static [Parameter],
         returned: ParameterKind,
@@ -17,7 +17,7 @@ impl Overload {
         Self::new(parameters, Returned::Kind(returned), Body::Strict(body))
     }
 
-    /// Makes an overload that takes nulls as they come.
+    /// Creates an overload whose body handles NULL arguments itself.
     pub(super) const fn plain(
         parameters: &'static [Parameter],
         returned: ParameterKind,
@@ -26,7 +26,7 @@ impl Overload {
         Self::new(parameters, Returned::Kind(returned), Body::Plain(body))
     }
 
-    /// Makes an overload that is made for each call in a query.
+    /// Creates an overload whose body is instantiated once per call site.
     pub(super) const fn made(
         parameters: &'static [Parameter],
         returned: ParameterKind,
@@ -39,7 +39,7 @@ impl Overload {
         Self { parameters, is_variadic: false, returned, description: "", body }
     }
 
-    /// Lets the last parameter be repeated, or left out.
+    /// Lets the last parameter occur zero or more times.
     pub(super) const fn variadic(mut self) -> Self {
         self.is_variadic = true;
         self
@@ -66,21 +66,22 @@ pub(super) const fn bytes(name: &'static str) -> Parameter {
     Parameter { name, kind: ParameterKind::Bytes }
 }
 
-/// Makes a parameter of any type, the same for all parameters of this form.
+/// Creates a parameter of the generic type `T`.
 pub(super) const fn generic(name: &'static str) -> Parameter {
     Parameter { name, kind: ParameterKind::Generic('T') }
 }
 
-/// `Returned::Of` of functions that return what they are given.
+/// A `Returned::Of` rule: the result has the type of the first argument.
 pub(super) fn type_of_first(arguments: &[SqlType]) -> Result<SqlType, AnalysisError> {
-    arguments.first().cloned().ok_or_else(|| AnalysisError::new("An argument is missing"))
+    arguments.first().cloned().ok_or_else(|| AnalysisError::new("expected at least one argument"))
 }
 
 pub(super) fn failure(reason: impl Into<String>) -> Outcome {
     Err(EvaluationError(reason.into()))
 }
 
-/// The outcome for arguments of other types than the parameters have, which is a mistake of the caller.
+/// Returns the error for arguments that do not match the resolved parameter types, which is a bug in the
+/// caller.
 pub(super) fn mismatch(values: &[Value]) -> Outcome {
     failure(format!("Unexpected arguments: {values:?}"))
 }

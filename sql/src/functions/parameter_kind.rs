@@ -1,4 +1,4 @@
-//! Which types the parameters of functions take.
+//! Matches argument types against parameter types, with implicit casts and generic type variables.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,11 +6,11 @@ use std::fmt;
 use super::signature::ParameterKind;
 use crate::schema::SqlType;
 
-/// The types that the letters of generic parameters stand for.
+/// The types bound to generic type variables, such as `T`.
 pub(super) type Bindings = BTreeMap<char, SqlType>;
 
 impl ParameterKind {
-    /// Says whether a type is of this kind, and remembers what letters stand for.
+    /// Returns whether `argument` matches, and binds type variables.
     pub(super) fn matches(self, argument: &SqlType, casts: bool, bindings: &mut Bindings) -> bool {
         match (self, argument) {
             (Self::Any, _) => true,
@@ -51,7 +51,7 @@ impl ParameterKind {
         }
     }
 
-    /// Returns the type that it stands for; nothing if that depends on more than letters.
+    /// Returns the concrete type under `bindings`, or `None` if they do not determine one.
     pub(crate) fn type_with(self, bindings: &Bindings) -> Option<SqlType> {
         Some(match self {
             Self::Boolean => SqlType::Boolean,
@@ -72,7 +72,7 @@ impl ParameterKind {
         })
     }
 
-    /// Returns the type that an argument which fits is to be cast to.
+    /// Returns the type to which a matching argument is cast.
     pub(super) fn cast_of(self, argument: &SqlType) -> SqlType {
         match (self, argument) {
             (Self::Decimal, SqlType::Integer) => SqlType::Decimal { precision: 10, scale: 0 },
@@ -87,7 +87,7 @@ impl ParameterKind {
     }
 }
 
-/// The names that ksqlDB's messages use.
+/// Prints the type names that ksqlDB's messages use.
 impl fmt::Display for ParameterKind {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

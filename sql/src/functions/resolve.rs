@@ -1,5 +1,5 @@
-//! Finds the overload that a call means, as ksqlDB does: exact types first, then numbers that widen and texts that mean dates,
-//! times or bytes. Of several that fit, the one that says the most about its arguments wins.
+//! Resolves overloads as ksqlDB does: first by exact types, then with implicit casts (numeric widening, and
+//! strings to dates, times or bytes). Among several matches, the most specific signature wins.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -11,7 +11,7 @@ use super::signature::{CallTypes, Function, Overload, Parameter, ParameterKind, 
 use crate::expressions::AnalysisError;
 use crate::schema::SqlType;
 
-/// What is known about an argument before the call is resolved.
+/// An argument's type before overload resolution.
 pub(crate) enum Argument<'a> {
     /// The literal `NULL`, which has no type.
     Null,
@@ -19,12 +19,12 @@ pub(crate) enum Argument<'a> {
     IntervalUnit,
     Lambda {
         parameters: usize,
-        /// Returns the type of the body for the types of the parameters.
+        /// Infers the body's type from the parameter types.
         result: &'a dyn Fn(&[SqlType]) -> Result<SqlType, AnalysisError>,
     },
 }
 
-/// Why a call means no function. The texts are those of ksqlDB.
+/// Why a call does not resolve. The messages reproduce ksqlDB's.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ResolveError {
     #[error("Can't find any functions with the name '{name}'{hint}")]
@@ -39,7 +39,7 @@ pub(crate) enum ResolveError {
         .0.function, .0.arguments, .0.alternatives
     )]
     Ambiguous(Call),
-    /// The overload is found, but its types do not add up.
+    /// An overload matches, but type inference failed.
     #[error(transparent)]
     Types(AnalysisError),
 }
@@ -47,7 +47,7 @@ pub(crate) enum ResolveError {
 const CAST: &str = "Use CAST() to explicitly cast your parameters to one of the supported function calls.";
 const DESCRIBE: &str = "For detailed information on a function run: DESCRIBE FUNCTION <Function-Name>;";
 
-/// A call that was refused, as errors print it.
+/// A rejected call, formatted for error messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Call {
     function: String,
@@ -56,25 +56,25 @@ pub(crate) struct Call {
 }
 
 impl ResolveError {
-    /// Says that none of the known functions has this name, and which may be meant.
+    /// Creates the error for an unknown function, suggesting the closest known name.
     pub(crate) fn unknown(name: &str, known: impl IntoIterator<Item = &'static str>) -> Self {
         let hint = nearest(name, known, |known| known).map(|meant| format!(". Did you mean {meant}?"));
         Self::Unknown { name: name.to_owned(), hint: hint.unwrap_or_default() }
     }
 }
 
-/// What is compared with the arguments of a call.
+/// The parameter list that a call's arguments are matched against.
 #[derive(Clone, Copy)]
 pub(crate) struct Signature {
     pub(crate) parameters: &'static [Parameter],
-    /// Which parameter may be repeated, or left out.
+    /// Index of the parameter that may occur zero or more times.
     pub(crate) variadic: Option<usize>,
 }
 
-/// Finds the overload of a function for arguments: numbers, texts and the like are then to be cast to the types it returns.
+/// Selects the overload for `arguments`. The caller must cast the arguments to the returned types.
 ///
 /// # Errors
-/// [`ResolveError`] if none fits, or several fit equally well.
+/// Returns [`ResolveError`] if no overload matches or the call is ambiguous.
 pub(crate) fn resolve(
     function: &'static Function,
     arguments: &[Argument<'_>],
@@ -87,10 +87,10 @@ pub(crate) fn resolve(
     Ok((overload, types))
 }
 
-/// Returns the position of the signature that fits arguments best.
+/// Returns the index of the best matching signature.
 ///
 /// # Errors
-/// [`ResolveError`] if none fits, or several fit equally well.
+/// Returns [`ResolveError`] if no signature matches or the call is ambiguous.
 pub(crate) fn choose(
     name: &str,
     signatures: &[Signature],
@@ -108,7 +108,7 @@ pub(crate) fn choose(
         let Some(precision) = fitting().map(|(_, signature)| signature.precision()).max() else { continue };
         let mut best = fitting().filter(|(_, signature)| signature.precision() == precision);
         if let Some((index, first)) = best.next() {
-            // Without arguments that tell them apart, the first is as good as the others.
+            // Signatures that expand to the same parameter types are interchangeable; take the first.
             let kinds = first.kinds(arguments.len());
             let is_ambiguous = best.any(|(_, other)| other.kinds(arguments.len()) != kinds);
             return if is_ambiguous { Err(ResolveError::Ambiguous(call())) } else { Ok(index) };
@@ -118,7 +118,7 @@ pub(crate) fn choose(
 }
 
 impl Overload {
-    /// Returns what is compared with the arguments of a call.
+    /// Returns the overload's signature.
     pub(crate) fn signature(&self) -> Signature {
         Signature {
             parameters: self.parameters,
@@ -128,7 +128,7 @@ impl Overload {
 }
 
 impl Signature {
-    /// Returns the kinds that so many arguments have to be of.
+    /// Expands the parameter types for this number of arguments; `None` if the arity does not match.
     fn kinds(&self, arguments: usize) -> Option<Vec<ParameterKind>> {
         let single = self.parameters.len() - usize::from(self.variadic.is_some());
         let repeated = arguments.checked_sub(single)?;
@@ -147,7 +147,7 @@ impl Signature {
         })
     }
 
-    /// How much it says about its arguments: ksqlDB's order of preference.
+    /// Ranks the signature by specificity, in ksqlDB's order of preference.
     fn precision(&self) -> impl Ord + use<> {
         let any_variadic =
             self.variadic.is_some_and(|index| self.parameters[index].kind == ParameterKind::Any);
@@ -156,7 +156,7 @@ impl Signature {
         (self.variadic.is_none(), self.parameters.len(), vague, !any_variadic, self.variadic)
     }
 
-    /// `round(DOUBLE value, INT decimalPlaces)`
+    /// Formats the signature, such as `round(DOUBLE value, INT decimalPlaces)`.
     pub(crate) fn text(&self, name: &str) -> String {
         let dots = |index: usize| if self.variadic == Some(index) { "..." } else { "" };
         let parameters = self.parameters.iter().enumerate();
@@ -193,7 +193,7 @@ fn call_types(overload: &Overload, arguments: &[Argument<'_>]) -> Result<CallTyp
             Argument::Lambda { result, .. } => Some(lambda_type(*kind, *result, &mut bindings)?),
         });
     }
-    // A null takes its type from the parameter, or else from another argument: which one hardly matters.
+    // A NULL takes the parameter's type, or else that of any other argument.
     let known = types.iter().flatten().next().cloned().unwrap_or(SqlType::String);
     let null_type = |kind: &ParameterKind| kind.type_with(&bindings).unwrap_or_else(|| known.clone());
     let arguments: Vec<SqlType> =
@@ -207,7 +207,7 @@ fn call_types(overload: &Overload, arguments: &[Argument<'_>]) -> Result<CallTyp
     Ok(CallTypes { arguments, returned })
 }
 
-/// Returns the type of a lambda's result, which may give a letter its meaning.
+/// Infers a lambda's result type, which may bind a type variable.
 fn lambda_type(
     kind: ParameterKind,
     result: &dyn Fn(&[SqlType]) -> Result<SqlType, AnalysisError>,
@@ -262,7 +262,7 @@ mod tests {
         Parameter { name: "x", kind }
     }
 
-    /// Each overload returns a type of its own, which tells it.
+    /// Each overload has a distinct return type, which identifies it.
     static CHOICE: Function = Function {
         name: "CHOICE",
         description: "",

@@ -1,10 +1,11 @@
-//! What functions look like.
+//! Types that declare a built-in function: overloads, parameters, result types and bodies.
 
 use crate::expressions::AnalysisError;
 use crate::schema::SqlType;
 use crate::value::Value;
 
-/// Why a value has no result: the column becomes null, or the row is dropped, and the processing log says so.
+/// An evaluation failure. The column becomes NULL or the row is dropped, and the processing log records the
+/// error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub(crate) struct EvaluationError(pub(crate) String);
@@ -14,20 +15,20 @@ pub(crate) type Outcome = Result<Value, EvaluationError>;
 /// The body of `(x, y) => ..`, called with the values of its parameters.
 pub(crate) type Lambda<'a> = &'a dyn Fn(&[Value]) -> Outcome;
 
-/// A function: its name in upper case, what it is for, and its overloads.
+/// A function: its upper-case name, user documentation and overloads.
 pub(crate) struct Function {
     pub(crate) name: &'static str,
     pub(crate) description: &'static str,
     pub(crate) overloads: &'static [Overload],
 }
 
-/// One way to call a function.
+/// One signature of a function, with its implementation.
 pub(crate) struct Overload {
     pub(crate) parameters: &'static [Parameter],
-    /// Whether the last parameter may be repeated, or left out.
+    /// Whether the last parameter may occur zero or more times.
     pub(crate) is_variadic: bool,
     pub(crate) returned: Returned,
-    /// What differs from the description of the function, if anything does.
+    /// Overrides the function's description, unless empty.
     pub(crate) description: &'static str,
     pub(crate) body: Body,
 }
@@ -37,25 +38,25 @@ pub(crate) struct Parameter {
     pub(crate) kind: ParameterKind,
 }
 
-/// The types that a parameter takes.
+/// The types that a parameter accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ParameterKind {
     Boolean,
     Integer,
     Bigint,
     Double,
-    /// Of any precision and scale.
+    /// Any precision and scale.
     Decimal,
     String,
     Bytes,
     Time,
     Date,
     Timestamp,
-    /// `SECONDS` and the like; a text to the body.
+    /// A unit such as `SECONDS`, passed to the body as a string.
     IntervalUnit,
-    /// Whatever it is.
+    /// Any type.
     Any,
-    /// Whatever it is, but the same for all parameters of this letter.
+    /// A type variable: any type, but the same one wherever this letter occurs.
     Generic(char),
     Array(&'static ParameterKind),
     Map(&'static ParameterKind, &'static ParameterKind),
@@ -65,34 +66,34 @@ pub(crate) enum ParameterKind {
 
 /// The type of a result.
 pub(crate) enum Returned {
-    /// Made of the letters of the parameters.
+    /// A fixed type, which may use the parameters' type variables.
     Kind(ParameterKind),
     /// Depends on the arguments, for example on the scale of a decimal.
     Of(fn(&[SqlType]) -> Result<SqlType, AnalysisError>),
 }
 
-/// What a call is resolved to, known before the first row.
+/// The argument and result types of a resolved call.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct CallTypes {
-    /// Of lambdas, the types of their results.
+    /// For a lambda, the type of its result.
     pub(crate) arguments: Vec<SqlType>,
     pub(crate) returned: SqlType,
 }
 
 pub(crate) type Made = Box<dyn Fn(&[Value]) -> Outcome + Send + Sync>;
 
-/// How a function is calculated. Arguments have the types of the parameters: whoever calls has cast them.
+/// A function's implementation. The caller has already cast the arguments to the parameter types.
 pub(crate) enum Body {
-    /// Its arguments are never null: with a null among them, the result is null.
+    /// Never receives NULL: a NULL argument makes the result NULL.
     Strict(fn(&[Value]) -> Outcome),
-    /// The same for an array that is made of two arguments. The second one only looks at them, and finds a single element, by its
-    /// position or null, without making the others.
+    /// A strict function of two arguments that returns an array. The second callback borrows the arguments
+    /// and computes one element by index, or NULL, without building the array.
     Elements(fn(&[Value]) -> Outcome, fn([&Value; 2], usize) -> Outcome),
-    /// Takes nulls as they come.
+    /// Handles NULL arguments itself.
     Plain(fn(&[Value]) -> Outcome),
-    /// Made once for a call in a query: it knows the types, and may remember what it compiled, such as a pattern. Takes nulls as
-    /// they come.
+    /// Instantiated once per call site, with the resolved types. May cache compiled arguments such as
+    /// patterns. Handles NULL arguments itself.
     Made(fn(&CallTypes) -> Made),
-    /// Takes lambdas, which are not among the values.
+    /// Receives its lambda arguments separately from the values.
     HigherOrder(fn(&[Value], &[Lambda<'_>]) -> Outcome),
 }

@@ -1,6 +1,7 @@
-//! Calls functions as they are written in SQL, for their tests: `("LPAD('7', 3, '0')", "'007'")`.
+//! Test harness that evaluates function calls in SQL-like syntax: `("LPAD('7', 3, '0')", "'007'")`.
 //!
-//! Literals say their types: `1` is an INTEGER, `1L` a BIGINT, `1.0` a DECIMAL, `1E0` a DOUBLE, `X'00'` are BYTES.
+//! A literal's form gives its type: `1` is INTEGER, `1L` BIGINT, `1.0` DECIMAL, `1E0` DOUBLE and `X'00'`
+//! BYTES.
 
 use std::sync::Arc;
 
@@ -15,17 +16,17 @@ pub(super) fn check(cases: &[(&str, &str)]) {
     }
 }
 
-/// Returns the result of a call as a literal, or what is wrong with it.
+/// Returns the result of a call as a literal, or its error message.
 pub(super) fn evaluate(call: &str) -> String {
     let mut reader = Reader { rest: call };
     match reader.expression() {
         Ok((_, value)) if reader.rest.is_empty() => literal(&value),
-        Ok(_) => panic!("{call} does not end before {:?}", reader.rest),
+        Ok(_) => panic!("unexpected {:?} at the end of {call}", reader.rest),
         Err(EvaluationError(error)) => format!("error: {error}"),
     }
 }
 
-/// Reads a call of any function: its name and its arguments.
+/// Parses a call into its function name and arguments.
 pub(crate) fn arguments(call: &str) -> (&str, Vec<Typed>) {
     let (name, arguments) = call.split_once('(').expect("arguments are in brackets");
     let (types, values) = Reader { rest: arguments }.list(")").expect("arguments have values");
@@ -89,14 +90,14 @@ impl<'a> Reader<'a> {
                 let (types, values) = self.list(")")?;
                 call(word, types, values)
             }
-            _ => panic!("{word} before {:?} is no expression", self.rest),
+            _ => panic!("invalid expression {word} before {:?}", self.rest),
         }
     }
 
     fn quoted(&mut self) -> String {
         let mut text = String::new();
         loop {
-            let (part, rest) = self.rest.split_once('\'').expect("a text ends");
+            let (part, rest) = self.rest.split_once('\'').expect("the string is terminated");
             text.push_str(part);
             self.rest = rest;
             match rest.strip_prefix('\'') {
@@ -122,7 +123,7 @@ impl<'a> Reader<'a> {
             let (_, name) = self.expression()?;
             assert!(self.take(":="));
             let (kind, value) = self.expression()?;
-            let Value::String(text) = &name else { panic!("{name:?} is no text") };
+            let Value::String(text) = &name else { panic!("{name:?} is not a string") };
             fields.push(StructField { name: Arc::clone(text), kind: kind.unwrap_or(SqlType::String) });
             entries.push((name, value));
             self.take(",");
@@ -157,7 +158,7 @@ impl<'a> Reader<'a> {
                 assert!(self.take(")"));
                 SqlType::Decimal { precision, scale }
             }
-            other => panic!("{other} is no type"),
+            other => panic!("unknown type {other}"),
         }
     }
 }
@@ -180,9 +181,10 @@ fn number(text: &str) -> Typed {
     }
 }
 
-/// Calls a function as an expression of a query does: resolved, its arguments cast, nulls kept from strict bodies.
+/// Calls a function as a query does: resolves it, casts the arguments and short-circuits strict bodies on
+/// NULL.
 fn call(name: &str, types: Vec<Option<SqlType>>, values: Vec<Value>) -> Result<Typed, EvaluationError> {
-    let function = find(name).unwrap_or_else(|| panic!("there is no {name}"));
+    let function = find(name).unwrap_or_else(|| panic!("unknown function {name}"));
     let arguments: Vec<Argument<'_>> =
         types.into_iter().map(|kind| kind.map_or(Argument::Null, Argument::Type)).collect();
     let (overload, types) = resolve(function, &arguments)

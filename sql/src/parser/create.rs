@@ -1,4 +1,4 @@
-//! Reads statements that make and change streams and tables.
+//! Parses `CREATE`, `INSERT` and `ALTER` statements.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::ast::{
 use crate::schema::{SqlType, StructField};
 
 impl Parser<'_> {
-    /// Reads what follows CREATE.
+    /// Parses the rest of a `CREATE` statement.
     pub(super) fn create(&mut self) -> Parsed<Statement> {
         if self.take("TYPE") {
             return self.create_type();
@@ -153,7 +153,8 @@ impl Parser<'_> {
         }
     }
 
-    /// Reads what follows WITH. Names in quotes keep their case: those of connectors need it.
+    /// Parses the property list after `WITH`. Quoted names keep their case, which connector properties
+    /// require.
     pub(super) fn properties(&mut self) -> Parsed<Properties> {
         self.expect("(")?;
         let properties = self.list(|parser| {
@@ -180,10 +181,10 @@ impl Parser<'_> {
     }
 
     fn literal_error(&self) -> ParseError {
-        self.unexpected(&["a text", "a number", "TRUE", "FALSE", "NULL"])
+        self.unexpected(&["a string", "a number", "TRUE", "FALSE", "NULL"])
     }
 
-    /// Reads what follows INSERT INTO.
+    /// Parses the rest of an `INSERT INTO` statement.
     pub(super) fn insert(&mut self) -> Parsed<Statement> {
         let target_span = self.token().span;
         let target = self.source_name()?;
@@ -209,14 +210,14 @@ impl Parser<'_> {
         Ok(Statement::InsertValues(InsertValues { target, columns, values }))
     }
 
-    /// Reads what follows ALTER, except for `ALTER SYSTEM`.
+    /// Parses the rest of an `ALTER STREAM` or `ALTER TABLE` statement.
     pub(super) fn alter(&mut self) -> Parsed<Statement> {
         let kind = self.source_kind()?;
         let span = self.token().span;
         let name = self.source_name()?;
         let columns = self.list(|parser| {
             parser.expect("ADD")?;
-            // A column may have this name.
+            // `COLUMN` is an optional keyword, but also a valid column name.
             if parser.is("COLUMN") && parser.is_name_after(1) && !ends_option(parser) {
                 parser.advance();
             }
@@ -227,7 +228,7 @@ impl Parser<'_> {
     }
 }
 
-/// Says whether the word after the next one is the last of an option.
+/// Returns whether the token after the next one is the last of an `ADD` clause.
 fn ends_option(parser: &Parser<'_>) -> bool {
     parser.is_after(2, ",") || parser.is_after(2, ";")
 }

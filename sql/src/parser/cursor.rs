@@ -1,4 +1,4 @@
-//! The place of the parser in the tokens, and what it reads everywhere: words, names, texts and numbers.
+//! The parser's token cursor, with primitives for keywords, identifiers, strings, numbers and errors.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -11,7 +11,7 @@ use crate::schema::SqlType;
 
 pub(super) type Parsed<T> = Result<T, ParseError>;
 
-/// Finds the type that `CREATE TYPE` has given a name.
+/// Looks up a type registered with `CREATE TYPE`.
 pub(super) type TypeLookup<'a> = &'a dyn Fn(&str) -> Option<SqlType>;
 
 pub(super) struct Parser<'a> {
@@ -19,17 +19,17 @@ pub(super) struct Parser<'a> {
     tokens: Vec<Token>,
     position: usize,
     pub(super) types: TypeLookup<'a>,
-    /// What earlier statements of the text create and drop, which nobody has executed yet.
+    /// Types created or dropped (`None`) by earlier statements of the same input, which have not run yet.
     pub(super) changed_types: HashMap<Arc<str>, Option<SqlType>>,
-    /// Of the lambdas around the place.
+    /// Parameters of the enclosing lambdas.
     pub(super) lambda_parameters: Vec<Arc<str>>,
-    /// Names and aliases behind FROM and JOIN.
+    /// Names and aliases in `FROM` and `JOIN`.
     pub(super) sources: Vec<Arc<str>>,
-    /// What stands before the point of a column.
+    /// Qualifiers of column references, such as `a` in `a.b`.
     pub(super) qualifiers: Vec<(Arc<str>, Span)>,
-    /// The first name or text of the statement.
+    /// Span of the statement's first identifier or string.
     pub(super) subject: Option<Span>,
-    /// How many expressions are around the place, and how many levels the last one has.
+    /// `depth` counts the enclosing expressions; `height` is the tree height of the last parsed one.
     pub(super) depth: u32,
     pub(super) height: u32,
 }
@@ -60,7 +60,8 @@ impl<'a> Parser<'a> {
         self.token_after(0)
     }
 
-    /// Goes on, and returns the text that was next: a name, a text or the like. Words of the grammar are taken.
+    /// Consumes the next token, such as an identifier or string, and returns its text. For keywords, use
+    /// `take`.
     pub(super) fn advance(&mut self) -> &'a str {
         let token = self.token();
         self.subject = self.subject.or(Some(token.span));
@@ -72,13 +73,13 @@ impl<'a> Parser<'a> {
         &self.text[token.span.start..token.span.end]
     }
 
-    /// Returns the place from `start` to behind the last token.
+    /// Returns the span from `start` to the end of the last consumed token.
     pub(super) fn span_from(&self, start: usize) -> Span {
         let last = self.position.saturating_sub(1).min(self.tokens.len() - 1);
         Span { start, end: self.tokens[last].span.end }
     }
 
-    /// Says whether the token `offset` after the next one is this word, in any case, or symbol.
+    /// Returns whether the token `offset` after the next one is this keyword or symbol, ignoring case.
     pub(super) fn is_after(&self, offset: usize, text: &str) -> bool {
         let token = self.token_after(offset);
         matches!(token.kind, TokenKind::Word | TokenKind::Symbol)
@@ -89,7 +90,7 @@ impl<'a> Parser<'a> {
         self.is_after(0, text)
     }
 
-    /// Goes on if these words are next, all of them.
+    /// Consumes `words` if all of them come next.
     pub(super) fn take_all(&mut self, words: &[&str]) -> bool {
         let are_next = words.iter().enumerate().all(|(offset, word)| self.is_after(offset, word));
         self.position += if are_next { words.len() } else { 0 };
@@ -108,7 +109,7 @@ impl<'a> Parser<'a> {
         Err(self.syntax_error(message, &[&format!("'{text}'")]))
     }
 
-    /// Reads one or more of something with commas between them.
+    /// Parses one or more comma-separated items.
     pub(super) fn list<T>(&mut self, mut item: impl FnMut(&mut Self) -> Parsed<T>) -> Parsed<Vec<T>> {
         let mut items = vec![item(self)?];
         while self.take(",") {
@@ -117,7 +118,7 @@ impl<'a> Parser<'a> {
         Ok(items)
     }
 
-    /// Reads a list in brackets, which may be empty.
+    /// Parses a possibly empty list and its closing bracket, `end`.
     pub(super) fn list_until<T>(
         &mut self,
         end: &str,
@@ -142,7 +143,7 @@ impl<'a> Parser<'a> {
         ParseError::syntax(self.text, self.token().span, message, hint)
     }
 
-    /// The next token is none of these. More than three are named behind the caret only.
+    /// Builds an "Expecting" error. More than three alternatives appear only in the hint after the caret.
     pub(super) fn expected(&self, expected: &[&str]) -> ParseError {
         let message = match expected {
             [only] => format!("Expecting {only}"),
@@ -152,7 +153,7 @@ impl<'a> Parser<'a> {
         self.syntax_error(message, expected)
     }
 
-    /// Nothing of what may come here begins with the next token.
+    /// Builds a "Syntax error at or near" error for a token that starts none of the alternatives.
     pub(super) fn unexpected(&self, expected: &[&str]) -> ParseError {
         let (line, column) = line_and_column(self.text, self.token().span.start);
         let message = format!("Syntax error at or near '{}' at line {line}:{column}", self.next_text());
@@ -163,7 +164,7 @@ impl<'a> Parser<'a> {
         ParseError::invalid(self.text, span, message)
     }
 
-    /// Returns the line and column of a place, as messages begin with them.
+    /// Formats the line and column of a span for an error message.
     pub(super) fn location(&self, span: Span) -> String {
         let (line, column) = line_and_column(self.text, span.start);
         format!("Line: {line}, Col: {column}")
@@ -178,7 +179,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Reads a name: without quotes in upper case, otherwise as it is.
+    /// Parses an identifier. Unquoted ones are converted to upper case.
     pub(super) fn name(&mut self) -> Parsed<Arc<str>> {
         let token = self.token();
         let text = self.text_of(token);
@@ -192,7 +193,7 @@ impl<'a> Parser<'a> {
             return if is_trimmed {
                 Ok(name.into())
             } else {
-                Err(self.invalid(token.span, "name is not trimmed"))
+                Err(self.invalid(token.span, "a quoted name must not be empty, or begin or end with whitespace"))
             };
         }
         Err(match token.kind {
@@ -215,7 +216,7 @@ impl<'a> Parser<'a> {
         self.invalid(token.span, message)
     }
 
-    /// Reads the name of a stream or table, which is also part of the names of topics.
+    /// Parses a stream or table name. Its characters are restricted because it becomes part of topic names.
     pub(super) fn source_name(&mut self) -> Parsed<Arc<str>> {
         let span = self.token().span;
         let name = self.name()?;
@@ -238,7 +239,7 @@ impl<'a> Parser<'a> {
         Ok(unquoted(self.text_of(token)).into())
     }
 
-    /// Reads a name, which keeps its case here, or a text.
+    /// Parses a string, or an identifier without changing its case.
     pub(super) fn resource_name(&mut self) -> Parsed<Arc<str>> {
         let token = self.token();
         match token.kind {
@@ -248,7 +249,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Reads a number with its sign, if one is next.
+    /// Parses an optionally negative number, if one comes next.
     pub(super) fn number(&mut self) -> Parsed<Option<Expression>> {
         let is_negative = self.is("-");
         let token = self.token_after(usize::from(is_negative));
@@ -268,7 +269,7 @@ impl<'a> Parser<'a> {
         Ok(Some(Expression { kind: kind.ok_or_else(error)?, span }))
     }
 
-    /// Reads a whole number that is not negative, as part of `clause`.
+    /// Parses a non-negative integer. `clause` is used in the error message.
     pub(super) fn count(&mut self, clause: &str) -> Parsed<u32> {
         let span = self.token().span;
         let number = self.number()?.ok_or_else(|| self.expected(&["a number"]))?;
@@ -279,7 +280,7 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// Returns what is between quotes, where a quote is written twice.
+/// Strips the surrounding quotes and unescapes doubled ones.
 pub(super) fn unquoted(text: &str) -> String {
     let (quote, inside) = (&text[..1], &text[1..text.len() - 1]);
     inside.replace(&quote.repeat(2), quote)

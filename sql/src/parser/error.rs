@@ -1,10 +1,10 @@
-//! What is wrong with a text, and where.
+//! Parse errors with line, column and a caret under the offending token.
 
 use std::fmt;
 
 use crate::ast::Span;
 
-/// A text is no statement. It prints the words of ksqlDB, the line, and a caret under the place:
+/// A parse error. Displays as ksqlDB's message, followed by the source line and a caret:
 ///
 /// ```text
 /// line 1:7: Syntax Error
@@ -16,16 +16,16 @@ use crate::ast::Span;
 pub(crate) struct ParseError {
     pub(crate) message: String,
     pub(crate) span: Span,
-    /// The line that the span begins in.
+    /// The source line in which the span starts.
     line: String,
-    /// How many characters of the line are before the span.
+    /// Number of characters in the line before the span.
     column: usize,
-    /// Stands behind the caret.
+    /// Printed after the caret.
     hint: String,
 }
 
 impl ParseError {
-    /// A statement that has the right form, but says what cannot be.
+    /// Creates an error for a statement that is syntactically correct but invalid.
     pub(super) fn invalid(text: &str, span: Span, message: impl fmt::Display) -> Self {
         let (_, column) = line_and_column(text, span.start);
         let before = text.get(..span.start).unwrap_or(text);
@@ -35,7 +35,7 @@ impl ParseError {
         Self { message, span, line, column: column - 1, hint: String::new() }
     }
 
-    /// A text that does not have the form of a statement; the hint says which form it should have.
+    /// Creates a syntax error. `hint` lists the expected tokens.
     pub(super) fn syntax(text: &str, span: Span, message: impl fmt::Display, hint: String) -> Self {
         let (line, column) = line_and_column(text, span.start);
         let message = format!("line {line}:{column}: Syntax Error\n{message}");
@@ -55,7 +55,7 @@ impl fmt::Display for ParseError {
 
 impl std::error::Error for ParseError {}
 
-/// Returns the line and the character in it, both from 1, of a byte of a text.
+/// Converts a byte offset to a line and character column, both 1-based.
 pub(crate) fn line_and_column(text: &str, position: usize) -> (usize, usize) {
     let before = text.get(..position).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();

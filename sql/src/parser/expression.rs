@@ -1,15 +1,15 @@
-//! Reads expressions: operators by their strength.
+//! Parses operator expressions by precedence climbing.
 
 use super::cursor::{Parsed, Parser};
 use super::error::ParseError;
 use crate::ast::{ArithmeticOperator, ComparisonOperator, Expression, ExpressionKind, LogicalOperator, Span};
 
-/// Expressions in expressions. Everything that follows them calls itself for each level.
+/// Maximum height of an expression tree. Later passes recurse once per level.
 const MAX_DEPTH: u32 = 400;
-/// Of these, the ones in brackets: calls in calls take more of the stack than `a + b + c`.
+/// Maximum parser recursion. Lower than `MAX_DEPTH`, because nested calls use more stack than `a + b + c`.
 const MAX_NESTING: u32 = 200;
 
-// Strengths of operators: `a OR b AND NOT c = d || e + f * -g`.
+// Operator precedence, lowest first: `a OR b AND NOT c = d || e + f * -g`.
 const OR: u8 = 1;
 const AND: u8 = 2;
 const NOT: u8 = 3;
@@ -19,7 +19,7 @@ const SUM: u8 = 6;
 const PRODUCT: u8 = 7;
 const SIGN: u8 = 8;
 
-/// An operator between two operands that only differ in their place.
+/// A binary infix operator.
 #[derive(Clone, Copy)]
 enum Operator {
     Logical(LogicalOperator),
@@ -51,12 +51,12 @@ impl Parser<'_> {
         self.operators(OR)
     }
 
-    /// Reads an expression in which AND, OR, NOT and comparisons are in brackets only.
+    /// Parses an expression that allows `AND`, `OR`, `NOT` and comparisons only inside parentheses.
     pub(super) fn value_expression(&mut self) -> Parsed<Expression> {
         self.operators(CONCAT)
     }
 
-    /// Reads operands and the operators between them that are at least so strong.
+    /// Parses operands joined by operators of at least `minimum` precedence.
     fn operators(&mut self, minimum: u8) -> Parsed<Expression> {
         let before = std::mem::take(&mut self.height);
         self.depth += 1;
@@ -77,7 +77,7 @@ impl Parser<'_> {
                 maximum = if strength == PREDICATE { AND } else { strength };
             } else if (minimum..=maximum).contains(&PREDICATE) && self.is_predicate() {
                 left = self.predicate(left, start)?;
-                // `a IS NULL = b` says nothing.
+                // Predicates are non-associative: `a IS NULL = b` is an error.
                 maximum = AND;
             } else {
                 break;
@@ -90,7 +90,7 @@ impl Parser<'_> {
         Ok(left)
     }
 
-    /// Notes a level around what was read.
+    /// Adds one level to the height of the current expression and checks the limit.
     pub(super) fn grow(&mut self) -> Parsed<()> {
         self.height += 1;
         if self.height > MAX_DEPTH { Err(self.too_large()) } else { Ok(()) }
@@ -102,7 +102,7 @@ impl Parser<'_> {
         self.invalid(self.token().span, message)
     }
 
-    /// Reads what an operator may follow, and returns the strongest one that may.
+    /// Parses an operand with its prefix operators. Also returns the highest precedence allowed after it.
     fn operand(&mut self, minimum: u8) -> Parsed<(Expression, u8)> {
         let start = self.token().span.start;
         if minimum <= NOT && self.take("NOT") {
@@ -129,7 +129,7 @@ impl Parser<'_> {
         self.is("IS") || ["BETWEEN", "IN", "LIKE"].iter().any(|word| self.is_after(offset, word))
     }
 
-    /// Reads what follows an operand in words, such as `IS NULL`.
+    /// Parses a keyword predicate after its operand: `IS`, `BETWEEN`, `IN` or `LIKE`.
     fn predicate(&mut self, operand: Expression, start: usize) -> Parsed<Expression> {
         let operand = Box::new(operand);
         if self.take("IS") {

@@ -1,26 +1,26 @@
-//! Splits text into tokens. Case, reserved words and the meaning of quotes are the parser's matter.
+//! Splits SQL text into tokens. Case folding, reserved words and unquoting are left to the parser.
 
 use crate::ast::Span;
 
-/// What a token is. Spaces and comments are none.
+/// The kind of a token. Whitespace and comments produce no tokens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TokenKind {
-    /// A name without quotes, or a word of the grammar.
+    /// An unquoted identifier or a keyword.
     Word,
     /// A name in backquotes or double quotes.
     QuotedName,
-    /// A text in single quotes.
+    /// A string literal in single quotes.
     String,
     Integer,
-    /// With a point.
+    /// A number with a decimal point.
     Decimal,
-    /// With an exponent.
+    /// A number with an exponent.
     Double,
     /// `${name}`
     Variable,
-    /// Anything else: an operator, a bracket, or what no statement has.
+    /// An operator, a bracket or any other character.
     Symbol,
-    /// Behind the last token.
+    /// End of input.
     End,
 }
 
@@ -37,7 +37,7 @@ const LONG_SYMBOLS: [&str; 8] = ["<>", "!=", "<=", ">=", "||", ":=", "->", "=>"]
 pub(super) fn tokens(text: &str) -> Vec<Token> {
     let mut tokens = Vec::new();
     let mut start = 0;
-    // Looked for once: otherwise each comment without an end would be searched to the end of the text.
+    // Computed once; otherwise every unterminated comment would scan to the end of the input.
     let last_comment_end = text.rfind("*/");
     while let Some(rest) = text.get(start..).filter(|rest| !rest.is_empty()) {
         let (kind, length) = scan(rest, last_comment_end.is_some_and(|end| end >= start + 2));
@@ -49,8 +49,8 @@ pub(super) fn tokens(text: &str) -> Vec<Token> {
     tokens
 }
 
-/// Returns what a text that is not empty begins with, nothing for spaces and comments, and its length. `ends_comment` says whether
-/// a comment that begins here has an end.
+/// Returns the kind and length of the first token of non-empty `text`; the kind is `None` for whitespace and
+/// comments. `ends_comment` is true if a block comment starting here is terminated.
 fn scan(text: &str, ends_comment: bool) -> (Option<TokenKind>, usize) {
     let first = text.as_bytes()[0];
     let comment = match text.get(..2) {
@@ -65,7 +65,7 @@ fn scan(text: &str, ends_comment: bool) -> (Option<TokenKind>, usize) {
         b' ' | b'\t' | b'\r' | b'\n' => (None, 1),
         b'\'' | b'"' | b'`' => {
             let kind = if first == b'\'' { TokenKind::String } else { TokenKind::QuotedName };
-            // Without its end, the quote is a symbol, which nothing expects.
+            // An unterminated quote becomes a symbol, which the parser rejects.
             quoted_length(text, first).map_or((Some(TokenKind::Symbol), 1), |length| (Some(kind), length))
         }
         b'$' => variable_length(text)
@@ -85,7 +85,7 @@ fn word_length(text: &str) -> usize {
     count(text, |byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'@')
 }
 
-/// A quote inside is written twice.
+/// Returns the length of a quoted token, in which a doubled quote is an escape.
 fn quoted_length(text: &str, quote: u8) -> Option<usize> {
     let bytes = text.as_bytes();
     let mut end = 1;
@@ -104,7 +104,7 @@ fn variable_length(text: &str) -> Option<usize> {
     (length > 0 && name[length..].starts_with('}')).then_some(length + 3)
 }
 
-/// The longest of what may begin with a digit or a point; names may begin with a digit, too.
+/// Scans the longest token that starts with a digit or a point. Identifiers may also start with a digit.
 fn number(text: &str) -> (Option<TokenKind>, usize) {
     let digits = |text: &str| count(text, |byte| byte.is_ascii_digit());
     let whole = digits(text);
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_token_counts() {
+    fn the_longest_token_wins() {
         use TokenKind::{Decimal, Double, Integer, Symbol, Word};
         let text = "1 1. .5 1e5 1.5E-3 1e 1e5x 2nd a.b 1->2<=3";
         let expected = [
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn quotes_comments_and_variables_are_whole() {
+    fn quotes_comments_and_variables_are_single_tokens() {
         use TokenKind::{QuotedName, String, Symbol, Variable, Word};
         let text = "'it''s' -- no 'text'\n`a``b` /* \" */ \"c\" ${x} é 'open";
         let expected = [

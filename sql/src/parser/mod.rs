@@ -1,8 +1,9 @@
-//! Reads statements: text becomes the tree of `ast`. By hand, so that errors name the place and what should be there.
+//! A recursive-descent parser from SQL text to `ast`. It uses no parser generator, so that errors can give
+//! the position and the expected tokens.
 //!
-//! In reading order: `lexer` splits the text, `cursor` walks over the tokens, `expression` and `primary` read what has a value,
-//! `sql_type` types, `query` what follows SELECT, `create` what makes and changes sources, `statement` everything else.
-//! `variables` replaces `${name}` beforehand.
+//! `variables` substitutes `${name}` before parsing, `lexer` produces tokens, `cursor` steps through them and
+//! `error` reports failures. The grammar is in `expression` and `primary` (expressions), `sql_type` (types),
+//! `query` (`SELECT`), `create` (`CREATE`, `INSERT`, `ALTER`) and `statement` (the remaining statements).
 
 mod create;
 mod cursor;

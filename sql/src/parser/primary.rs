@@ -1,4 +1,5 @@
-//! Reads what stands between operators: literals, columns, calls, and their parts in brackets.
+//! Parses primary expressions: literals, column references, calls, `CASE`, `CAST`, constructors and
+//! subscripts.
 
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ impl Parser<'_> {
         Ok(Expression { kind, span: self.span_from(token.span.start) })
     }
 
-    /// Reads `[index]` and `->field` behind an expression, as often as they come.
+    /// Parses any number of `[index]` and `->field` suffixes.
     pub(super) fn parts_of(&mut self, mut base: Expression) -> Parsed<Expression> {
         let start = base.span.start;
         loop {
@@ -103,7 +104,7 @@ impl Parser<'_> {
         })
     }
 
-    /// Reads a column or a call.
+    /// Parses a column reference or a function call.
     fn named(&mut self) -> Parsed<ExpressionKind> {
         let span = self.token().span;
         let name = self.name()?;
@@ -127,7 +128,7 @@ impl Parser<'_> {
     fn argument(&mut self) -> Parsed<Expression> {
         let token = self.token();
         let word = self.text_of(token);
-        // Units that are not reserved, such as `DAY`, are names of columns.
+        // Non-reserved units, such as `DAY`, parse as column names.
         let unit = interval_unit(word).filter(|_| token.kind == TokenKind::Word && is_reserved(word));
         if let Some(unit) = unit {
             self.advance();
@@ -136,7 +137,7 @@ impl Parser<'_> {
         if self.is_lambda() { self.lambda() } else { self.expression() }
     }
 
-    /// Says whether `name =>` or `(name, ..) =>` is next.
+    /// Returns whether `name =>` or `(name, ..) =>` comes next.
     fn is_lambda(&self) -> bool {
         let mut offset = 1;
         if self.is("(") {
@@ -160,7 +161,7 @@ impl Parser<'_> {
     }
 }
 
-/// Returns the unit of a word, such as `DAY` and `DAYS`.
+/// Parses an interval unit in singular or plural, such as `DAY` or `DAYS`.
 pub(crate) fn interval_unit(word: &str) -> Option<IntervalUnit> {
     let word = word.to_ascii_uppercase();
     match word.strip_suffix('S').unwrap_or(&word) {

@@ -1,4 +1,4 @@
-//! Reads queries.
+//! Parses `SELECT` queries with their join, window, grouping and `EMIT` clauses.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -70,7 +70,7 @@ impl Parser<'_> {
     fn aliased_source(&mut self) -> Parsed<AliasedSource> {
         let start = self.token().span.start;
         let name = self.source_name()?;
-        // These are names, too, but here they begin what follows.
+        // `EMIT` and `PARTITION` are valid aliases, except where they start a clause.
         let begins_clause = self.is("EMIT") && (self.is_after(1, "CHANGES") || self.is_after(1, "FINAL"))
             || self.is("PARTITION") && self.is_after(1, "BY");
         let has_alias = self.take("AS") || self.is_name_after(0) && !begins_clause;
@@ -122,7 +122,7 @@ impl Parser<'_> {
 
     fn window(&mut self) -> Parsed<WindowClause> {
         const KINDS: [&str; 3] = ["TUMBLING", "HOPPING", "SESSION"];
-        // A window may have a name, which nothing refers to.
+        // The optional window name is ignored.
         if KINDS.iter().any(|kind| self.is_after(1, kind)) {
             self.name()?;
         }
@@ -150,7 +150,7 @@ impl Parser<'_> {
         Ok(WindowClause { kind, retention, grace })
     }
 
-    /// Reads `10 SECONDS`.
+    /// Parses a duration such as `10 SECONDS`.
     pub(super) fn duration(&mut self) -> Parsed<Duration> {
         let token = self.token();
         if token.kind != TokenKind::Integer {
@@ -170,7 +170,7 @@ impl Parser<'_> {
             IntervalUnit::Hours => 3_600_000,
             IntervalUnit::Days => 86_400_000,
         };
-        // Times are signed numbers of milliseconds.
+        // The duration must fit in an `i64` of milliseconds, like timestamps.
         let duration_ms =
             self.text_of(token).parse::<i64>().ok().and_then(|count| count.checked_mul(unit_ms));
         let duration_ms = duration_ms.and_then(|duration| u64::try_from(duration).ok());
@@ -180,7 +180,7 @@ impl Parser<'_> {
         })
     }
 
-    /// Reads what follows GROUP BY or PARTITION BY: a list, which may be in brackets as a whole.
+    /// Parses the optionally parenthesised list after `GROUP BY` or `PARTITION BY`.
     fn grouping(&mut self) -> Parsed<Vec<Expression>> {
         if self.is("(") && self.ends_clause() {
             self.advance();
@@ -189,7 +189,7 @@ impl Parser<'_> {
         self.list(Self::value_expression)
     }
 
-    /// Says whether the clause ends with the bracket that is next: `(a, b)`, not `(a + b) * c`.
+    /// Returns whether the next parenthesis encloses the whole clause: `(a, b)`, but not `(a + b) * c`.
     fn ends_clause(&self) -> bool {
         let mut depth = 0_usize;
         for offset in 0.. {

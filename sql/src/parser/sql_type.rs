@@ -1,31 +1,31 @@
-//! Reads types.
+//! Parses SQL types and lists them for the SQL reference.
 
 use super::cursor::{Parsed, Parser};
 use super::lexer::TokenKind;
 use crate::ast::word_suggestion;
 use crate::schema::{SqlType, StructField};
 
-/// Types in types. A nested type is a nested value, which everything that reads values follows.
+/// Maximum nesting depth of a type. Code that reads values recurses once per level.
 const MAX_DEPTH: u32 = 64;
 
-/// Types of one word: all their names, and what their values are.
+/// Primitive types: their names, type and description for the SQL reference.
 pub(crate) const PLAIN_TYPES: [(&[&str], SqlType, &str); 9] = [
     (&["BOOLEAN"], SqlType::Boolean, "`TRUE` or `FALSE`"),
-    (&["INTEGER", "INT"], SqlType::Integer, "a whole number of 32 bits"),
-    (&["BIGINT"], SqlType::Bigint, "a whole number of 64 bits"),
-    (&["DOUBLE"], SqlType::Double, "a floating-point number of 64 bits"),
-    (&["STRING", "VARCHAR"], SqlType::String, "a text of any length: `'it''s'`"),
-    (&["BYTES"], SqlType::Bytes, "bytes: `TO_BYTES('00ff', 'hex')`"),
-    (&["DATE"], SqlType::Date, "a day: `'2026-01-31'`"),
-    (&["TIME"], SqlType::Time, "a time of day, to the millisecond: `'12:34:56.789'`"),
-    (&["TIMESTAMP"], SqlType::Timestamp, "a moment, to the millisecond: `'2026-01-31T12:34:56.789'` in UTC"),
+    (&["INTEGER", "INT"], SqlType::Integer, "a 32-bit signed integer"),
+    (&["BIGINT"], SqlType::Bigint, "a 64-bit signed integer"),
+    (&["DOUBLE"], SqlType::Double, "a 64-bit floating-point number"),
+    (&["STRING", "VARCHAR"], SqlType::String, "a string of any length: `'it''s'`"),
+    (&["BYTES"], SqlType::Bytes, "a byte array: `TO_BYTES('00ff', 'hex')`"),
+    (&["DATE"], SqlType::Date, "a calendar date: `'2026-01-31'`"),
+    (&["TIME"], SqlType::Time, "a time of day in milliseconds: `'12:34:56.789'`"),
+    (&["TIMESTAMP"], SqlType::Timestamp, "a point in time in milliseconds: `'2026-01-31T12:34:56.789'` in UTC"),
 ];
-/// Types with parts: their names, what follows those, and what their values are.
+/// Parameterised types: their name, parameter syntax and description for the SQL reference.
 pub(crate) const COMPOSED_TYPES: [(&str, &str, &str); 4] = [
-    ("DECIMAL", "(precision, scale)", "a number with so many digits, `scale` of them behind the point"),
-    ("ARRAY", "<type>", "values in their order: `ARRAY[5, 6]`; `a[1]` is the first"),
-    ("MAP", "<type, type>", "values by their keys: `MAP('x' := 5)`; `m['x']` is one"),
-    ("STRUCT", "<name type, ...>", "fields: `STRUCT(x := 5, y := 'six')`; `s->x` is one"),
+    ("DECIMAL", "(precision, scale)", "an exact number of `precision` digits, `scale` of them after the point"),
+    ("ARRAY", "<type>", "an ordered list: `ARRAY[5, 6]`; `a[1]` is the first element"),
+    ("MAP", "<type, type>", "key-value pairs: `MAP('x' := 5)`; `m['x']` looks up a key"),
+    ("STRUCT", "<name type, ...>", "named fields: `STRUCT(x := 5, y := 'six')`; `s->x` selects a field"),
 ];
 
 impl Parser<'_> {
@@ -58,7 +58,7 @@ impl Parser<'_> {
         } else {
             self.named_type()?
         };
-        // `INT ARRAY` is another way to write it.
+        // `INT ARRAY` is a synonym for `ARRAY<INT>`.
         for level in depth.. {
             if !self.take("ARRAY") {
                 break;
@@ -116,7 +116,7 @@ impl Parser<'_> {
             let meant = word_suggestion(&name, plain.chain(COMPOSED_TYPES.map(|(name, ..)| name)));
             self.invalid(span, format_args!("Cannot resolve unknown type: {name}.{meant}"))
         })?;
-        // `VARCHAR(255)` has no limit either.
+        // The length in `VARCHAR(255)` is ignored.
         if self.take("(") {
             self.list(|parser| {
                 if parser.token().kind == TokenKind::Integer || parser.is("STRING") {

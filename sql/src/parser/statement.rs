@@ -1,4 +1,5 @@
-//! Reads statements.
+//! Parser entry points, and the statements other than `SELECT`, `CREATE`, `INSERT` and `ALTER
+//! STREAM`/`TABLE`.
 
 use std::sync::Arc;
 
@@ -10,10 +11,10 @@ use crate::ast::{
     Statement, word_suggestion,
 };
 
-/// Enough for any statement that somebody wrote; the tree is many times as large as its text.
+/// Maximum input size. It bounds memory, since the syntax tree is many times larger than the text.
 const MAX_TEXT_BYTES: usize = 1 << 20;
 
-/// What statements begin with.
+/// The keywords that start a statement.
 const COMMANDS: [&str; 18] = [
     "SELECT",
     "CREATE",
@@ -35,22 +36,23 @@ const COMMANDS: [&str; 18] = [
     "ALTER",
 ];
 
-/// A statement and how it was written, its semicolon included.
+/// A statement and its source text, including the semicolon.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct ParsedStatement {
     pub(crate) statement: Statement,
     pub(crate) text: Arc<str>,
-    /// Where its first name stands, in the text of all statements: what it is about, unless it is a query.
+    /// Span of the first identifier within the whole input. Except in queries, it names the statement's
+    /// target.
     pub(crate) subject: Span,
 }
 
-/// Reads all statements of a text. `types` finds what `CREATE TYPE` has given a name.
+/// Parses all statements in `text`. `types` looks up types registered with `CREATE TYPE`.
 ///
 /// # Errors
-/// [`ParseError`] for the first place that makes no sense.
+/// Returns the first [`ParseError`].
 pub(crate) fn parse(text: &str, types: TypeLookup<'_>) -> Result<Vec<ParsedStatement>, ParseError> {
     if text.len() > MAX_TEXT_BYTES {
-        let message = format_args!("the text is longer than {MAX_TEXT_BYTES} bytes");
+        let message = format_args!("the SQL text is longer than the limit of {MAX_TEXT_BYTES} bytes");
         return Err(ParseError::invalid("", Span::default(), message));
     }
     let mut parser = Parser::new(text, types);
@@ -66,7 +68,7 @@ pub(crate) fn parse(text: &str, types: TypeLookup<'_>) -> Result<Vec<ParsedState
     Ok(statements)
 }
 
-/// Reads a text that is one expression.
+/// Parses `text` as a single expression.
 ///
 /// # Errors
 /// As [`parse`].
@@ -80,7 +82,7 @@ pub(crate) fn parse_expression(text: &str) -> Result<Expression, ParseError> {
 }
 
 impl Parser<'_> {
-    /// Reads the semicolon, and checks what only the whole statement tells.
+    /// Consumes the semicolon and checks that every column qualifier names a source of the statement.
     fn end(&mut self) -> Parsed<()> {
         if !self.take(";") {
             return Err(match self.token().kind {
@@ -137,14 +139,14 @@ impl Parser<'_> {
         }
     }
 
-    /// Reads `'name' = 'value'`.
+    /// Parses `'name' = 'value'`.
     fn setting(&mut self) -> Parsed<(Arc<str>, Arc<str>)> {
         let name = self.string()?;
         self.expect("=")?;
         Ok((name, self.string()?))
     }
 
-    /// Variables keep their case, and reserved words are names of them, too.
+    /// Parses a variable name, which is case-sensitive and may be a reserved word.
     fn variable_name(&mut self) -> Parsed<Arc<str>> {
         if self.token().kind != TokenKind::Word {
             return Err(self.expected(&["IDENTIFIER"]));
@@ -152,7 +154,7 @@ impl Parser<'_> {
         Ok(self.advance().into())
     }
 
-    /// Reads the name of a query, or `ALL`.
+    /// Parses a query ID, or `ALL` as `None`.
     fn query_id(&mut self) -> Parsed<Option<Arc<str>>> {
         if self.take("ALL") { Ok(None) } else { self.name().map(Some) }
     }

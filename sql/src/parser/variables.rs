@@ -1,4 +1,4 @@
-//! Replaces `${name}` by what `DEFINE` has given the name.
+//! Substitutes `${name}` variables set with `DEFINE`.
 
 use std::collections::HashMap;
 
@@ -6,10 +6,11 @@ use super::cursor::unquoted;
 use super::error::{ParseError, line_and_column};
 use super::lexer::{Token, TokenKind, tokens};
 
-/// Returns a text with the values of its variables, also of those that it defines itself. Unknown ones stay.
+/// Substitutes `variables`, and those defined earlier in `text`. Unknown variables are left unchanged.
 ///
 /// # Errors
-/// [`ParseError`] if a value outside of quotes is more than a name, a number or a text: it could be another statement.
+/// Returns [`ParseError`] if a value used outside quotes is not a single identifier, number or string. This
+/// prevents SQL injection.
 pub(crate) fn substitute(text: &str, variables: &HashMap<String, String>) -> Result<String, ParseError> {
     if !text.contains("${") {
         return Ok(text.to_owned());
@@ -46,7 +47,7 @@ pub(crate) fn substitute(text: &str, variables: &HashMap<String, String>) -> Res
     Ok(result)
 }
 
-/// Says whether a value is one token, or a number with its sign.
+/// Returns whether `value` is a single token or a negative number.
 fn is_single(value: &str) -> bool {
     let is_number = |kind| matches!(kind, TokenKind::Integer | TokenKind::Decimal | TokenKind::Double);
     let unsigned =

@@ -1,4 +1,4 @@
-//! Decimal numbers: 38 digits, of which up to 38 are behind the point.
+//! Fixed-point decimals with a precision and scale of up to 38 digits.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -7,18 +7,19 @@ use std::str::FromStr;
 
 const MAX_SCALE: u32 = 38;
 
-/// A whole number divided by a power of ten. `1.0` and `1.00` are equal, and print as they are.
+/// An integer divided by a power of ten. `1.0` and `1.00` are equal, but each prints with its own scale.
 ///
-/// In halves and with a sign of its own, the number makes no [`Value`](super::Value) larger than texts do.
+/// The magnitude is stored as two `u64` and a separate sign, so that [`Value`](super::Value) is no larger
+/// than its string variant requires.
 #[derive(Clone, Copy)]
 pub(crate) struct Decimal {
-    /// Of the whole number without its sign, the upper one first.
+    /// The unscaled magnitude, high word first.
     halves: [u64; 2],
     is_negative: bool,
     scale: u32,
 }
 
-/// A number has more digits than there is place for, or a division has no result.
+/// A decimal operation overflowed, divided by zero or was inexact.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum DecimalError {
     #[error("Numeric overflow")]
@@ -29,12 +30,12 @@ pub(crate) enum DecimalError {
     Inexact,
 }
 
-/// What becomes of digits that do not fit.
+/// Rounding modes, named as in Java's `RoundingMode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rounding {
-    /// Half and more goes away from zero.
+    /// Rounds ties away from zero.
     HalfUp,
-    /// They are an error.
+    /// Fails if the result would be inexact.
     Unnecessary,
     Down,
     Floor,
@@ -46,7 +47,7 @@ fn power_of_ten(exponent: u32) -> Option<i128> {
 }
 
 impl Decimal {
-    /// Makes `unscaled / 10^scale`.
+    /// Creates `unscaled / 10^scale`.
     pub(crate) fn new(unscaled: i128, scale: u32) -> Self {
         let number = unscaled.unsigned_abs();
         Self { halves: [(number >> 64) as u64, number as u64], is_negative: unscaled < 0, scale }
@@ -62,17 +63,17 @@ impl Decimal {
         (upper << 64) | lower
     }
 
-    /// Returns how many digits are behind the point.
+    /// Returns the number of digits after the decimal point.
     pub(crate) fn scale(self) -> u32 {
         self.scale
     }
 
-    /// Returns how many digits it has; 1 for zero.
+    /// Returns the number of significant digits; 1 for zero.
     pub(crate) fn precision(self) -> u32 {
         self.unsigned().checked_ilog10().map_or(1, |digits| digits + 1)
     }
 
-    /// Returns the number with another count of digits behind the point.
+    /// Rescales the number.
     pub(crate) fn with_scale(self, scale: u32, rounding: Rounding) -> Result<Self, DecimalError> {
         let difference = scale.abs_diff(self.scale);
         if scale >= self.scale {
@@ -88,7 +89,7 @@ impl Decimal {
         Ok(Self::new(unscaled, scale))
     }
 
-    /// Returns the number as a column of this type has it.
+    /// Converts the number to `DECIMAL(precision, scale)`.
     pub(crate) fn fit(self, precision: u32, scale: u32, rounding: Rounding) -> Result<Self, DecimalError> {
         let fitted = self.with_scale(scale, rounding)?;
         if fitted.precision() > precision && fitted.unscaled() != 0 {
@@ -119,7 +120,7 @@ impl Decimal {
         if scale <= MAX_SCALE { Ok(Self::new(unscaled, scale)) } else { Err(DecimalError::Overflow) }
     }
 
-    /// Divides, with `scale` digits behind the point; halves go away from zero.
+    /// Divides to the given scale, rounding ties away from zero.
     pub(crate) fn checked_div(self, other: Self, scale: u32) -> Result<Self, DecimalError> {
         if other.unscaled() == 0 {
             return Err(DecimalError::DivisionByZero);
@@ -148,7 +149,7 @@ impl Decimal {
     }
 
     pub(crate) fn to_f64(self) -> f64 {
-        // The text means the nearest double; a division would round twice.
+        // Parsing yields the nearest double; a division would round twice.
         self.to_string().parse().unwrap_or(f64::NAN)
     }
 }
@@ -181,7 +182,7 @@ impl Ord for Decimal {
     fn cmp(&self, other: &Self) -> Ordering {
         match self.aligned(*other) {
             Ok((left, right, _)) => left.cmp(&right),
-            // One of them has so many digits before the point that the other is small beside it.
+            // Rescaling overflowed, so the magnitudes differ enough to compare as doubles.
             Err(_) => self.to_f64().total_cmp(&other.to_f64()),
         }
     }
@@ -231,7 +232,7 @@ impl fmt::Debug for Decimal {
     }
 }
 
-/// Reads `-12.50` and `1.5E3`.
+/// Parses forms such as `-12.50` and `1.5E3`.
 impl FromStr for Decimal {
     type Err = DecimalError;
 
@@ -271,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_keep_their_digits() {
+    fn parsing_preserves_digits() {
         let least = i128::MIN.to_string();
         for text in ["0", "-0.05", "1.50", "12345678901234567890123456789012345678", least.as_str()] {
             assert_eq!(decimal(text).to_string(), text);
@@ -282,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn arithmetic_is_exact_or_says_so() {
+    fn arithmetic_is_exact_or_fails() {
         assert_eq!(decimal("1.5").checked_add(decimal("0.25")).unwrap().to_string(), "1.75");
         assert_eq!(decimal("-1.5").checked_mul(decimal("0.5")).unwrap().to_string(), "-0.75");
         assert_eq!(decimal("2").checked_div(decimal("3"), 3).unwrap().to_string(), "0.667");
@@ -295,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_no_larger_than_a_text_needs() {
+    fn decimals_do_not_enlarge_the_value_enum() {
         assert_eq!(size_of::<crate::value::Value>(), size_of::<&str>() + size_of::<usize>());
     }
 

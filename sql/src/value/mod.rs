@@ -1,4 +1,5 @@
-//! The values of columns.
+//! Runtime SQL values and rows. `decimal` implements `DECIMAL`, `size` the per-row memory limit, and `text`
+//! and `time_text` convert to and from strings.
 
 mod decimal;
 mod size;
@@ -15,10 +16,10 @@ pub(crate) use size::MAX_ROW_BYTES;
 pub(crate) use text::simple_text;
 pub(crate) use time_text::{parse_time_text, time_text};
 
-/// Estimated bytes that memory for values takes beside them: the counts of who shares it, or what it is larger than asked for.
+/// Estimated overhead per allocation, in bytes: reference counts or allocator padding.
 const ALLOCATION_BYTES: usize = 16;
 
-/// A value. Its type is known from its column; containers are shared, so that a copy costs nothing.
+/// A SQL value. Its full type comes from its column. Containers are reference-counted, so clones are cheap.
 #[derive(Debug, Clone)]
 pub(crate) enum Value {
     Null,
@@ -29,7 +30,7 @@ pub(crate) enum Value {
     Decimal(Decimal),
     String(Arc<str>),
     Bytes(Arc<[u8]>),
-    /// Milliseconds of the day.
+    /// Milliseconds since midnight.
     Time(i32),
     /// Days since 1970-01-01.
     Date(i32),
@@ -45,19 +46,19 @@ pub(crate) enum Value {
 /// The values of a record's columns, in the order of a schema.
 pub(crate) type Row = Arc<[Value]>;
 
-/// Makes a row of nulls, or a list, to put values into their places.
+/// Creates a row or list of NULLs, to be filled in by index.
 pub(crate) fn nulls<R: FromIterator<Value>>(count: usize) -> R {
-    // To copy a null would take as long as to copy any value.
+    // Constructing a NULL is cheaper than cloning one.
     (0..count).map(|_| Value::Null).collect()
 }
 
-/// Estimates how many bytes of memory a row, or a list, of values takes with all that is in them, as if nobody shared it.
+/// Estimates the deep size of a row or list in bytes, ignoring sharing.
 pub(crate) fn memory_bytes(values: &[Value]) -> usize {
     ALLOCATION_BYTES + size_of_val(values) + values.iter().map(Value::owned_bytes).sum::<usize>()
 }
 
 impl Value {
-    /// Estimates how many bytes of memory it takes beside its own place.
+    /// Estimates the heap memory that the value owns, in bytes.
     fn owned_bytes(&self) -> usize {
         const LIST_BYTES: usize = ALLOCATION_BYTES + size_of::<Vec<Value>>();
         match self {
@@ -75,27 +76,27 @@ impl Value {
         }
     }
 
-    /// Makes a text.
+    /// Creates a string.
     pub(crate) fn text(text: impl Into<Arc<str>>) -> Self {
         Self::String(text.into())
     }
 
-    /// Makes an array.
+    /// Creates an array.
     pub(crate) fn array(elements: Vec<Self>) -> Self {
         Self::Array(Arc::new(elements))
     }
 
-    /// Makes a struct of its fields.
+    /// Creates a struct.
     pub(crate) fn structure(fields: Vec<Self>) -> Self {
         Self::Struct(fields.into())
     }
 
-    /// Makes a map of entries with different keys.
+    /// Creates a map. The keys must be distinct.
     pub(crate) fn map(entries: Vec<(Self, Self)>) -> Self {
         Self::Map(Arc::new(entries))
     }
 
-    /// Makes a map of entries whose keys are texts; the last one of a key counts.
+    /// Creates a map with string keys. For duplicate keys, the last entry wins.
     pub(crate) fn map_by_text(entries: Vec<(Self, Self)>) -> Self {
         let mut positions = HashMap::with_capacity(entries.len());
         let mut unique: Vec<(Self, Self)> = Vec::with_capacity(entries.len());
@@ -112,7 +113,7 @@ impl Value {
         Self::map(unique)
     }
 
-    /// Returns the elements of an array or the fields of a struct; anything else has none.
+    /// Returns the elements of an array or the fields of a struct; empty for other values.
     pub(crate) fn elements(&self) -> &[Self] {
         match self {
             Self::Array(elements) => elements,
@@ -121,10 +122,10 @@ impl Value {
         }
     }
 
-    /// Returns the elements of an array, to change them; they are copied only if somebody else has them too.
+    /// Returns the elements of an array for mutation, cloning them if they are shared.
     ///
     /// # Panics
-    /// If it is no array.
+    /// Panics if the value is not an array.
     pub(crate) fn elements_mut(&mut self) -> &mut Vec<Self> {
         match self {
             Self::Array(elements) => Arc::make_mut(elements),
@@ -132,10 +133,10 @@ impl Value {
         }
     }
 
-    /// Returns the fields of a struct, to change them; they are copied only if somebody else has them too.
+    /// Returns the fields of a struct for mutation, cloning them if they are shared.
     ///
     /// # Panics
-    /// If it is no struct.
+    /// Panics if the value is not a struct.
     pub(crate) fn fields_mut(&mut self) -> &mut [Self] {
         match self {
             Self::Struct(fields) => Arc::make_mut(fields),
@@ -143,12 +144,13 @@ impl Value {
         }
     }
 
-    /// Says whether it is null.
+    /// Returns whether the value is NULL.
     pub(crate) fn is_null(&self) -> bool {
         matches!(self, Self::Null)
     }
 
-    /// Compares two values of the same type, numbers of any; nothing if they have no order, such as nulls and maps.
+    /// Compares two values of the same type, or any two numbers. Returns `None` for unordered values such as
+    /// NULLs and maps.
     pub(crate) fn compare(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {
             (Self::Boolean(left), Self::Boolean(right)) => Some(left.cmp(right)),
@@ -173,7 +175,7 @@ impl Value {
         }
     }
 
-    /// Returns a whole number as such.
+    /// Returns an `INTEGER` or `BIGINT` as `i64`.
     pub(crate) fn as_bigint(&self) -> Option<i64> {
         match self {
             Self::Integer(value) => Some(i64::from(*value)),
@@ -182,7 +184,7 @@ impl Value {
         }
     }
 
-    /// Returns a whole or decimal number.
+    /// Returns an integer or decimal as a decimal.
     pub(crate) fn as_decimal(&self) -> Option<Decimal> {
         match self {
             Self::Decimal(value) => Some(*value),
@@ -200,7 +202,7 @@ impl Value {
     }
 }
 
-/// Two values are equal if their types are and their contents, whatever the order of a map. Two nulls are equal.
+/// Values are equal if they have the same type and contents, ignoring map order. Two NULLs are equal.
 impl PartialEq for Value {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {

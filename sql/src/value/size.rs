@@ -2,12 +2,12 @@
 
 use super::Value;
 
-/// The most bytes of intermediate and final values that one row may hold at once.
+/// Maximum total size of one row's live intermediate and final values, in bytes.
 pub(crate) const MAX_ROW_BYTES: usize = 32 << 20;
 
 impl Value {
-    /// Returns the bytes that the value takes beside its own place, counting shared parts each time, as a serialised copy would. Stops
-    /// counting above `limit`.
+    /// Returns the size of the value's contents in bytes. Shared parts count once per reference, as in a
+    /// serialised copy. Stops counting above `limit`.
     pub(crate) fn size_up_to(&self, limit: usize) -> usize {
         match self {
             Self::String(text) => text.len(),

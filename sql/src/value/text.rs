@@ -1,10 +1,10 @@
-//! Values as texts, as `CAST(x AS STRING)` makes them.
+//! Formats scalar values as `CAST(x AS STRING)` does.
 
 use tidemill_text::NumberText;
 
 use super::Value;
 
-/// Prints a number, a truth value or a text; anything else has a text of its own, which depends on its type.
+/// Formats a number, boolean or string. Returns `None` for other values.
 pub(crate) fn simple_text(value: &Value) -> Option<String> {
     match value {
         Value::Boolean(value) => Some(value.to_string()),

@@ -1,6 +1,6 @@
-//! Timestamps, dates and times as texts: what `CAST` makes of them, and what they are compared with.
+//! Converts timestamps, dates and times to and from strings, for `CAST` and comparisons.
 //!
-//! Texts may leave out what follows: `2020-05` is the first of May, `2020-05-26T23` eleven in the evening.
+//! Trailing fields may be omitted: `2020-05` is 1 May, and `2020-05-26T23` is 23:00.
 
 use std::sync::LazyLock;
 
@@ -18,19 +18,20 @@ static TIME_FORMAT: LazyLock<DateFormat> =
     LazyLock::new(|| compiled("HH:mm[:ss[.SSSSSSSSS][.SSSSSS][.SSS][.SS][.S]]"));
 
 fn compiled(pattern: &str) -> DateFormat {
-    DateFormat::new(pattern, Dialect::DateTimeFormatter).expect("these patterns are good")
+    DateFormat::new(pattern, Dialect::DateTimeFormatter).expect("built-in patterns are valid")
 }
 
-/// A text that is no timestamp, date or time.
+/// A string is not a valid timestamp, date or time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("Failed to parse {kind} '{text}'. It has to be like '{example}', or like the beginning of that")]
+#[error("Failed to parse {kind} '{text}'. Expected a value like '{example}'; trailing fields are optional")]
 pub(crate) struct TimeTextError {
     kind: &'static str,
     text: String,
     example: &'static str,
 }
 
-/// The first millisecond of the year 1, and that of the last day of 9999, which the pattern library cannot print.
+/// From the start of year 1 to the start of the last day of 9999. The pattern library cannot format
+/// timestamps outside this range.
 const USUAL_MS: std::ops::Range<i64> = -62_135_596_800_000..253_402_128_000_000;
 
 fn distant_timestamp(milliseconds: i64) -> String {
@@ -39,7 +40,7 @@ fn distant_timestamp(milliseconds: i64) -> String {
     format!("{}T{}.{:03}", moment.iso_text(false), &time.time_text()[..8], milliseconds.rem_euclid(1_000))
 }
 
-/// Prints a timestamp, a date or a time, of which seconds that are zero and milliseconds are left out; nothing for other values.
+/// Formats a timestamp, date or time; `None` for other values. Times omit milliseconds, and seconds if zero.
 pub(crate) fn time_text(value: &Value) -> Option<String> {
     match value {
         Value::Timestamp(milliseconds) if !USUAL_MS.contains(milliseconds) => {
@@ -56,10 +57,10 @@ pub(crate) fn time_text(value: &Value) -> Option<String> {
     }
 }
 
-/// Reads a text as a value of type TIMESTAMP, DATE or TIME.
+/// Parses a string as a `TIMESTAMP`, `DATE` or `TIME`.
 ///
 /// # Errors
-/// [`TimeTextError`] if it is none.
+/// Returns [`TimeTextError`] if the string is invalid.
 pub(crate) fn parse_time_text(text: &str, kind: &SqlType) -> Result<Value, TimeTextError> {
     let (value, kind, example) = match kind {
         SqlType::Date => {
@@ -106,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_have_the_texts_of_ksqldb() {
+    fn values_format_as_in_ksqldb() {
         let cases = [
             (Value::Timestamp(1_577_934_245_678), "2020-01-02T03:04:05.678"),
             (Value::Timestamp(-1), "1969-12-31T23:59:59.999"),
@@ -121,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_may_leave_out_what_follows() {
+    fn trailing_fields_are_optional() {
         let cases = [
             ("2020-01-02T03:04:05.678", Value::Timestamp(1_577_934_245_678)),
             ("2020-01-02T03:04:05.678Z", Value::Timestamp(1_577_934_245_678)),
@@ -149,14 +150,15 @@ mod tests {
     }
 
     #[test]
-    fn a_text_that_is_no_time_says_how_one_looks() {
+    fn parse_errors_show_an_example() {
         for text in
             ["", "yesterday", "2020-13", "2020-01-02T25", "2020-01-02T03+99", "2020-01-02 25:04", "2020T€"]
         {
             assert!(parse_time_text(text, &SqlType::Timestamp).is_err(), "{text}");
         }
         let error = parse_time_text("1 o'clock", &SqlType::Time).unwrap_err().to_string();
-        let expected = "Failed to parse time '1 o'clock'. It has to be like '23:59:58.123', or like the beginning of that";
+        let expected =
+            "Failed to parse time '1 o'clock'. Expected a value like '23:59:58.123'; trailing fields are optional";
         assert_eq!(error, expected);
     }
 }

@@ -16,12 +16,13 @@ const TYPES: [(&str, LogicalType, SqlType); 3] = [
     ("TIMESTAMPTZ", LogicalType::ZonedTimestamp, SqlType::Timestamp),
 ];
 
-/// Says whether a column of this SQL type can have the logical type.
+/// Returns whether a column of this SQL type can have the logical type.
 pub(crate) fn fits(logical: LogicalType, kind: &SqlType) -> bool {
     TYPES.iter().any(|(_, known, base)| *known == logical && base == kind)
 }
 
-/// Writes the list. A name that the list cannot hold is left out, and its column stays plain.
+/// Formats the `COLUMN_TYPES` list. Names that it cannot represent are omitted, so their columns get no
+/// logical type.
 pub(crate) fn write_column_types(types: &ColumnTypes) -> String {
     let entries = types.iter().filter(|(name, _)| !name.contains([',', '`', '\'', '$'])).filter_map(
         |(name, logical)| {
@@ -31,10 +32,10 @@ pub(crate) fn write_column_types(types: &ColumnTypes) -> String {
     entries.collect::<Vec<_>>().join(", ")
 }
 
-/// Reads the list.
+/// Parses the `COLUMN_TYPES` list.
 ///
 /// # Errors
-/// A message that names the malformed entry.
+/// Returns an error that names the malformed entry.
 pub(crate) fn read_column_types(text: &str) -> Result<ColumnTypes, SchemaError> {
     let entry = |entry: &str| {
         let (name, word) = entry.rsplit_once(' ')?;

@@ -1,11 +1,13 @@
-//! DEBEZIUM_JSON: keys and change events as Kafka Connect's `JsonConverter` writes them, with or without the schema wrapper.
+//! The `DEBEZIUM_JSON` format: keys and change events as Kafka Connect's `JsonConverter` writes them, with or
+//! without the schema wrapper.
 //!
 //! ```text
 //! key     {"schema": {..}, "payload": {"id": 1}}
 //! value   {"schema": {..}, "payload": {"op": "u", "before": null, "after": {"id": 1, ..}, "source": {..}}}
 //! ```
 //!
-//! `schema` maps Connect schemas to SQL types and back, `read` and `write` convert values.
+//! `schema` maps Connect schemas to SQL types and back, `read` and `write` convert values, and `column_types`
+//! handles the `COLUMN_TYPES` property.
 
 mod column_types;
 mod read;
@@ -70,11 +72,11 @@ type Object<'a> = BTreeMap<String, &'a RawValue>;
 struct ChangeEvents {
     columns: Vec<Column>,
     is_key: bool,
-    /// The text of every written record up to its row.
+    /// The constant JSON prefix that precedes the row in every written record.
     head: String,
     /// The columns that are written as ISO 8601 with a zone.
     zoned: Vec<bool>,
-    /// The text of the last schema that was read, and its meaning. Consecutive records nearly always share it.
+    /// The last schema read, as text and parsed. Consecutive records nearly always share it.
     last_schema: Mutex<Option<(Box<str>, Arc<ConnectSchema>)>>,
 }
 

@@ -16,18 +16,19 @@ use crate::schema::{Column, SqlType};
 use crate::value::{Decimal, Rounding, Value};
 
 const DAY_MS: i64 = 86_400_000;
-/// No form of the placeholder is longer, in JSON.
+/// Upper bound on the JSON length of the unavailable-value placeholder in any encoding.
 const MAX_PLACEHOLDER_BYTES: usize = 1_400;
 
-/// Marks a TOAST value that the change did not carry. It is recognised by its address, whatever the column's type.
+/// Marks an unchanged TOASTed value that the change event omits. It is recognised by pointer identity,
+/// whatever the column's type.
 static UNAVAILABLE: LazyLock<Arc<str>> = LazyLock::new(|| Placeholder::DEFAULT.into());
 
-/// Says whether a value of a row marks a column that the change left as it was.
+/// Returns whether `value` is the marker for an unchanged TOASTed column.
 pub(crate) fn is_unavailable(value: &Value) -> bool {
     matches!(value, Value::String(text) if Arc::ptr_eq(text, &UNAVAILABLE))
 }
 
-/// Reads the columns of a key, all of which it must have.
+/// Reads a key. Its fields must match the declared key columns exactly.
 pub(super) fn key(
     columns: &[Column],
     fields: &Object<'_>,
@@ -51,7 +52,7 @@ pub(super) fn key(
     Ok(key)
 }
 
-/// Says whether the SQL type would round the value of a key column.
+/// Returns whether the SQL type would round the value of a key column.
 pub(super) fn loses_precision(json: &RawValue, schema: Option<&ConnectSchema>, kind: &SqlType) -> bool {
     let kept = match kind {
         SqlType::Timestamp | SqlType::Time => 3,
@@ -63,7 +64,7 @@ pub(super) fn loses_precision(json: &RawValue, schema: Option<&ConnectSchema>, k
     fraction.bytes().take_while(u8::is_ascii_digit).skip(kept).any(|digit| digit != b'0')
 }
 
-/// Reads the row after a change; nothing after a delete. An unwrapped event is its own row.
+/// Reads the row after a change; `None` for a delete. An event without an envelope is the row itself.
 pub(super) fn change(
     columns: &[Column],
     event: &Object<'_>,
@@ -97,7 +98,7 @@ fn row(
     columns.iter().map(read).collect()
 }
 
-/// Finds the field of a column: that of the same name, or else one that is the name in upper case.
+/// Finds a column's field by exact name, or else by upper-casing the field names.
 fn find<'a>(fields: &'a Object<'a>, name: &str) -> Option<(&'a String, &'a RawValue)> {
     let found = fields.get_key_value(name).or_else(|| fields.get_key_value(&name.to_ascii_lowercase()));
     found
@@ -169,7 +170,7 @@ pub(super) fn value(
     })
 }
 
-/// Returns nothing if the value is not of the type.
+/// Converts a scalar; `None` if the value does not have the type.
 fn scalar(
     json: &RawValue,
     schema: Option<&ConnectSchema>,
@@ -223,7 +224,8 @@ fn decimal_digits(json: &RawValue, string: Option<&str>, schema: Option<&Connect
     Some(decimal_text(&BASE64.decode(encoded).ok()?, scale))
 }
 
-/// Without a schema, a string is base64 with the declared scale, or the text of `decimal.handling.mode=string`.
+/// Without a schema, a string is either base64 at the declared scale or plain digits
+/// (`decimal.handling.mode=string`).
 fn schemaless_decimal(text: &str, scale: u32) -> Result<String, FormatError> {
     let is_number = text.bytes().all(|byte| byte.is_ascii_digit());
     match BASE64.decode(text).ok().filter(|_| text.len().is_multiple_of(4)) {
@@ -233,7 +235,7 @@ fn schemaless_decimal(text: &str, scale: u32) -> Result<String, FormatError> {
     }
 }
 
-/// Without a schema, the size of a number tells its unit, except in a narrow range.
+/// Infers the time unit from a number's magnitude when there is no schema. Fails in the ambiguous range.
 fn assumed_type(number: i64, kind: &SqlType) -> Result<LogicalType, FormatError> {
     /// The year 2286 in milliseconds, or April 1970 in microseconds.
     const MAX_MILLIS: u64 = 10_000_000_000_000;

@@ -1,4 +1,4 @@
-//! Connect schemas in JSON, and the SQL types that they stand for.
+//! Maps Kafka Connect JSON schemas to SQL types and back, and infers a source's columns from a record.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use crate::catalog::is_system;
 use crate::formats::FormatError;
 use crate::schema::{Column, SqlType, StructField};
 
-/// The most digits of a decimal value.
+/// Maximum precision of a SQL decimal.
 const MAX_DIGITS: u32 = 38;
 /// The type of a `numeric` that declares neither precision nor scale.
 const UNBOUNDED_DECIMAL: SqlType = SqlType::Decimal { precision: MAX_DIGITS, scale: 10 };
@@ -24,7 +24,7 @@ pub(super) struct ConnectSchema {
     #[serde(rename = "type")]
     pub(super) kind: String,
     name: Option<String>,
-    /// Its name in the enclosing struct.
+    /// The field name in the enclosing struct.
     field: String,
     parameters: BTreeMap<String, String>,
     fields: Vec<Self>,
@@ -87,7 +87,7 @@ impl ConnectSchema {
         }
     }
 
-    /// A decimal with more digits than SQL's values can hold is read as text.
+    /// A decimal whose precision exceeds the SQL maximum is read as a string.
     fn decimal_type(&self) -> SqlType {
         let precision =
             self.parameters.get("connect.decimal.precision").and_then(|digits| digits.parse().ok());
@@ -101,7 +101,8 @@ impl ConnectSchema {
     }
 }
 
-/// A name that Postgres takes without quotes needs none in SQL either, which folds to upper case. `rowtime` and the like do.
+/// Upper-cases names that need no quotes in Postgres, so that they need none in SQL either. Names of system
+/// columns, such as `rowtime`, keep their case.
 fn sql_name(name: &str) -> String {
     let folded = name.to_ascii_uppercase();
     if name.chars().any(char::is_uppercase) || is_system(&folded) { name.to_owned() } else { folded }
@@ -116,10 +117,10 @@ pub(super) fn field_name(name: &str) -> String {
     }
 }
 
-/// Returns the columns that the schemas of a record describe, those of the key first, and their logical types.
+/// Infers the columns, key columns first, and their logical types from a record's schemas.
 ///
 /// # Errors
-/// A message if the record is malformed or carries no schema.
+/// Returns [`FormatError`] if the record is malformed or carries no schema.
 pub(crate) fn infer_columns(
     key: Option<&[u8]>,
     value: &[u8],

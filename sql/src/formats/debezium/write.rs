@@ -10,7 +10,8 @@ use crate::formats::FormatError;
 use crate::schema::{Column, SqlType};
 use crate::value::{Rounding, Value};
 
-/// Returns the text of a key or value up to its row. Every row is an upsert; a deleted row is a tombstone.
+/// Returns the JSON prefix that precedes the row in a key or value. Every row is an upsert; a deleted row is
+/// a tombstone.
 pub(super) fn head(columns: &[Column], types: &ColumnTypes, is_key: bool) -> String {
     let mut row = of_fields(columns.iter().map(|column| (&*column.name, &column.kind)));
     for (position, column) in columns.iter().enumerate() {

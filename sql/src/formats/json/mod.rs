@@ -1,6 +1,7 @@
-//! JSON: an object with a field for each column, or the value of a single column alone.
+//! The `JSON` format: an object with a field for each column, or the unwrapped value of a single column.
 //!
-//! `reader` pulls tokens out of the text, `node` makes values of them, `writer` writes values.
+//! `reader` tokenizes the text, `node` decodes typed values, `writer` encodes them, and `problem` is the
+//! error type.
 
 mod node;
 mod problem;

@@ -1,4 +1,5 @@
-//! Types, made ready to read values of them.
+//! Decodes JSON into SQL values with a tree of decoders built from the column types. Field names match
+//! exactly or by their upper-case form.
 
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
@@ -11,42 +12,42 @@ use crate::formats::scalar::{decimal, from_bigint, from_text};
 use crate::schema::{Needed, SqlType};
 use crate::value::{Decimal, DecimalError, Rounding, Row, Value, nulls};
 
-/// Fields that are looked at before the next name is read: objects leave some out.
+/// Number of cached spellings tried before a name is parsed. More than one, because objects may omit fields.
 const EXPECTED_FIELDS: usize = 4;
 
 pub(super) enum Node {
     Scalar(SqlType),
     Array(Box<Node>),
-    /// Keys are texts.
+    /// Keys are strings.
     Map(Box<Node>),
     Struct(Fields),
 }
 
 pub(super) struct Fields {
     pub(super) fields: Vec<Field>,
-    /// Whether a name in JSON may have to match in its case: there are fields that are not in upper case.
+    /// Whether any field name is not in upper case and therefore needs a case-sensitive match.
     has_exact: bool,
 }
 
 pub(super) struct Field {
     pub(super) name: Arc<str>,
-    /// The name in JSON, with a colon.
+    /// The quoted name and colon, for writing.
     pub(super) label: Vec<u8>,
-    /// Whether names in other cases mean this field, too.
+    /// Whether the field also matches names in other cases.
     is_upper_case: bool,
-    /// How its name was spelled first, with quotes and a colon, and what that means: most objects spell it alike.
-    spelling: OnceLock<(Box<str>, Meant)>,
-    /// Whether somebody looks at its value.
+    /// The first spelling seen, with quotes and colon, and the fields it matches. Most records repeat it.
+    spelling: OnceLock<(Box<str>, FieldMatch)>,
+    /// Whether the query uses the value.
     is_needed: bool,
     pub(super) node: Node,
 }
 
-/// The positions of the fields that a name in JSON means.
+/// Indexes of the fields that a JSON name matches.
 #[derive(Clone, Copy)]
-struct Meant {
-    /// Of the one that is spelled like it.
+struct FieldMatch {
+    /// The field with exactly this name.
     exact: Option<usize>,
-    /// Of another one that it is in upper case.
+    /// A different field that has the upper-case form of the name.
     other: Option<usize>,
 }
 
@@ -112,7 +113,7 @@ impl Node {
         }
     }
 
-    /// Finds what [`read`](Self::read) would not accept, and makes no value.
+    /// Validates a value as [`read`](Self::read) does, without building it.
     fn check(&self, reader: &mut Reader<'_>) -> Result<(), Problem> {
         match (self, reader.peek()) {
             (Self::Scalar(SqlType::String), _) => reader.skip(),
@@ -125,7 +126,7 @@ impl Node {
         }
     }
 
-    /// Has only these fields read, if it is a struct.
+    /// Restricts decoding of a struct to the needed fields.
     fn need_only(&mut self, needed: &Needed) {
         if let Self::Struct(fields) = self {
             fields.need_only(needed);
@@ -142,7 +143,7 @@ impl Node {
     }
 }
 
-/// Reads an array; a problem says in which element it is.
+/// Reads an array and adds the element index to the path of any error.
 fn elements(
     reader: &mut Reader<'_>,
     mut element: impl FnMut(&mut Reader<'_>) -> Result<(), Problem>,
@@ -155,7 +156,7 @@ fn elements(
     })
 }
 
-/// Reads the values of a map; a problem says which key has it.
+/// Reads a map and adds the key to the path of any error.
 fn values(
     reader: &mut Reader<'_>,
     mut value: impl FnMut(&mut Reader<'_>, &str) -> Result<(), Problem>,
@@ -200,7 +201,7 @@ fn whole_part(text: &str) -> Result<i64, Problem> {
     whole.map_err(|error: DecimalError| Problem::new(format!("{error}: {text}")))
 }
 
-/// Reads any value as a text: objects stay JSON.
+/// Reads any value as a string. Objects remain JSON.
 fn text<'a>(reader: &mut Reader<'a>) -> Result<Cow<'a, str>, Problem> {
     match reader.peek() {
         Some(b'"') => reader.string(),
@@ -263,7 +264,7 @@ pub(super) fn quoted(text: &str) -> String {
 }
 
 impl Field {
-    /// Reads its value, which is null if nobody needs it.
+    /// Reads the field's value. An unneeded field is only validated and yields NULL.
     pub(super) fn read(&self, reader: &mut Reader<'_>) -> Result<Value, Problem> {
         if self.is_needed { self.node.read(reader) } else { self.node.check(reader).map(|()| Value::Null) }
     }
@@ -283,7 +284,7 @@ impl Fields {
         Self { has_exact: fields.iter().any(|field| !field.is_upper_case), fields }
     }
 
-    /// Has only these fields read: others are null from now on.
+    /// Restricts decoding to the needed fields; the others become NULL.
     pub(super) fn need_only(&mut self, needed: &Needed) {
         for field in &mut self.fields {
             match needed.of(&field.name) {
@@ -293,7 +294,7 @@ impl Fields {
         }
     }
 
-    /// Reads an object into places of nulls, one for each field. Those that it does not have stay null.
+    /// Reads an object into `places`, which holds one NULL per field. Missing fields stay NULL.
     pub(super) fn read(&self, reader: &mut Reader<'_>, places: &mut [Value]) -> Result<(), Problem> {
         self.each(reader, |field, index, reader| {
             places[index] = field.read(reader)?;
@@ -301,9 +302,10 @@ impl Fields {
         })
     }
 
-    /// Goes through an object: `read` reads the value of each field, whose position it is given.
+    /// Iterates over an object and calls `read` with each matching field and its index.
     ///
-    /// A name means the field that is spelled like it, and also the one that it is in upper case, unless the object has that one too.
+    /// A name matches the field with the same spelling. It also matches the field with its upper-case form,
+    /// unless the object has an exact match for that field.
     fn each(
         &self,
         reader: &mut Reader<'_>,
@@ -313,7 +315,7 @@ impl Fields {
         let mut are_exact: SmallVec<[u64; 1]> = SmallVec::from_elem(0, self.fields.len().div_ceil(64));
         let mut next = 0;
         reader.object(|reader| {
-            let Meant { exact, other } = self.meant(reader, next)?;
+            let FieldMatch { exact, other } = self.meant(reader, next)?;
             let other = other.filter(|index| are_exact[index / 64] & (1 << (index % 64)) == 0);
             let mut read = |index, reader: &mut Reader<'_>| {
                 let field = &self.fields[index];
@@ -336,8 +338,9 @@ impl Fields {
         })
     }
 
-    /// Reads a name and says what it means. Objects mostly have the order of the fields, of which `next` comes next.
-    fn meant(&self, reader: &mut Reader<'_>, next: usize) -> Result<Meant, Problem> {
+    /// Reads a name and returns the fields it matches. Objects usually follow the column order, so the search
+    /// starts at `next`.
+    fn meant(&self, reader: &mut Reader<'_>, next: usize) -> Result<FieldMatch, Problem> {
         reader.peek();
         for field in self.fields[next..].iter().take(EXPECTED_FIELDS) {
             if let Some((spelling, meant)) = field.spelling.get()
@@ -354,9 +357,9 @@ impl Fields {
             _ if self.has_exact => self.fields.iter().position(|field| *field.name == *name),
             _ => None,
         };
-        let meant = Meant { exact, other: upper_case.filter(|_| upper_case != exact) };
+        let meant = FieldMatch { exact, other: upper_case.filter(|_| upper_case != exact) };
         let spelling = reader.since(start);
-        // With escapes and spaces it is longer: there may be any number of them.
+        // Cache only spellings without escapes or whitespace, whose length would be unbounded.
         if let Some(index) = exact.or(upper_case)
             && spelling.len() == name.len() + 3
         {
@@ -365,7 +368,7 @@ impl Fields {
         Ok(meant)
     }
 
-    /// Finds the field that a name is in upper case. Objects mostly have the order of the fields: `next` is looked at first.
+    /// Finds the field with the upper-case form of `name`, trying `next` first.
     fn in_upper_case(&self, name: &str, next: usize) -> Option<usize> {
         let is_meant = |field: &Field| {
             field.is_upper_case

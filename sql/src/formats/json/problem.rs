@@ -1,8 +1,8 @@
-//! Why JSON is no row, and in which part of it.
+//! A JSON decoding error with the path to the offending value.
 
 use crate::formats::FormatError;
 
-/// Gets its path from the inside to the outside. Every value that is read makes room for one: it is a pointer.
+/// The path is built from the inside out. Boxed, so that the `Result` of every read stays small.
 #[derive(Debug)]
 pub(super) struct Problem(Box<Texts>);
 
@@ -17,7 +17,7 @@ impl Problem {
         Self(Box::new(Texts { message: message.into(), path: String::new() }))
     }
 
-    /// Notes what the problem is in.
+    /// Prepends a path segment.
     pub(super) fn within(mut self, part: &str) -> Self {
         self.0.path.insert_str(0, part);
         self

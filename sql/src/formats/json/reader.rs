@@ -1,4 +1,5 @@
-//! Pulls tokens out of JSON text: nothing is copied or kept that nobody asks for, and long numbers stay as they were written.
+//! A pull parser for JSON. It borrows from the input, skips unneeded values and keeps the digits of long
+//! numbers.
 
 use std::borrow::Cow;
 
@@ -6,9 +7,9 @@ use tidemill_text::plain_json_length;
 
 use super::problem::Problem;
 
-/// Containers in containers.
+/// Maximum nesting depth of arrays and objects.
 const MAX_DEPTH: u32 = 500;
-/// So many digits are a number of 64 bits, whatever they are.
+/// Any number with this many digits fits in an `i64`.
 const SHORT_DIGITS: usize = 18;
 
 pub(super) struct Reader<'a> {
@@ -22,7 +23,7 @@ impl<'a> Reader<'a> {
         Self { text, position: 0, depth: 0 }
     }
 
-    /// Returns the first byte of what is next.
+    /// Skips whitespace and returns the next byte.
     pub(super) fn peek(&mut self) -> Option<u8> {
         loop {
             match self.text.as_bytes().get(self.position).copied() {
@@ -36,12 +37,12 @@ impl<'a> Reader<'a> {
         self.position
     }
 
-    /// Goes back to where a value began, to read it again.
+    /// Rewinds to the start of a value to read it again.
     pub(super) fn return_to(&mut self, position: usize) {
         self.position = position;
     }
 
-    /// Returns what was read since a position.
+    /// Returns the text consumed since `position`.
     pub(super) fn since(&self, position: usize) -> &'a str {
         &self.text[position..self.position]
     }
@@ -96,7 +97,7 @@ impl<'a> Reader<'a> {
         }
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return Err(Problem::new(format!("more than {MAX_DEPTH} containers in each other")));
+            return Err(Problem::new(format!("JSON is nested more than {MAX_DEPTH} levels deep")));
         }
         item(self)?;
         while self.take(b',') {
@@ -106,7 +107,7 @@ impl<'a> Reader<'a> {
         self.expect(end)
     }
 
-    /// Reads a text, which has to be next.
+    /// Reads a string, which must start at the current position.
     pub(super) fn string(&mut self) -> Result<Cow<'a, str>, Problem> {
         let text = self.text;
         let rest = text[self.position..].strip_prefix('"').ok_or_else(|| self.unexpected())?;
@@ -150,7 +151,7 @@ impl<'a> Reader<'a> {
                     } else {
                         None
                     };
-                // Half of a pair is no character.
+                // An unpaired surrogate becomes U+FFFD.
                 let mut characters = char::decode_utf16(std::iter::once(first).chain(second));
                 characters.next().and_then(Result::ok).unwrap_or(char::REPLACEMENT_CHARACTER)
             }
@@ -169,7 +170,7 @@ impl<'a> Reader<'a> {
         unit.ok_or_else(|| self.unexpected())
     }
 
-    /// Reads a number if it is short, whole and above zero, as most are; any other is left to [`number`](Self::number).
+    /// Fast path for short positive integers. Other numbers are left to [`number`](Self::number).
     pub(super) fn short_whole(&mut self) -> Option<i64> {
         let rest = &self.text.as_bytes()[self.position..];
         let (mut number, mut count) = (0, 0);
@@ -217,26 +218,26 @@ impl<'a> Reader<'a> {
         is_next
     }
 
-    /// Goes past a text if it stands here, letter for letter.
+    /// Consumes `text` if it comes next, byte for byte.
     pub(super) fn take_text(&mut self, text: &str) -> bool {
         let is_next = self.text.as_bytes()[self.position..].starts_with(text.as_bytes());
         self.position += if is_next { text.len() } else { 0 };
         is_next
     }
 
-    /// Goes on if this word is next, such as `null`.
+    /// Consumes a required keyword, such as `null`.
     pub(super) fn word(&mut self, word: &str) -> Result<(), Problem> {
         if self.take_text(word) { Ok(()) } else { Err(self.unexpected()) }
     }
 
-    /// Reads a truth value.
+    /// Reads a boolean.
     pub(super) fn boolean(&mut self) -> Result<bool, Problem> {
         let value = self.text[self.position..].starts_with('t');
         self.word(if value { "true" } else { "false" })?;
         Ok(value)
     }
 
-    /// Reads any value and forgets it.
+    /// Validates and skips any value.
     pub(super) fn skip(&mut self) -> Result<(), Problem> {
         match self.peek() {
             Some(b'{') => self.object(|reader| {
@@ -267,7 +268,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(4000))]
 
         #[test]
-        fn what_is_json_is_what_serde_json_takes(parts in prop::collection::vec(prop::sample::select(PARTS), 0..12)) {
+        fn accepts_the_same_input_as_serde_json(parts in prop::collection::vec(prop::sample::select(PARTS), 0..12)) {
             let text = parts.concat();
             let mut reader = Reader::new(&text);
             let is_json = reader.skip().is_ok() && reader.peek().is_none();
@@ -275,7 +276,7 @@ mod tests {
         }
 
         #[test]
-        fn texts_are_read_as_they_were_written(text in any::<String>()) {
+        fn strings_round_trip(text in any::<String>()) {
             let json = serde_json::to_string(&text).unwrap();
             prop_assert_eq!(Reader::new(&json).string().unwrap(), text);
         }

@@ -1,4 +1,4 @@
-//! Rows of JSON are read and written as ksqlDB does it.
+//! Tests that the `JSON` format reads and writes rows as ksqlDB does.
 
 use proptest::prelude::*;
 
@@ -46,7 +46,7 @@ fn fields_are_found_by_their_exact_name_first() {
 }
 
 #[test]
-fn numbers_and_texts_become_what_the_column_is() {
+fn numbers_and_strings_are_coerced_to_the_column_type() {
     let money = SqlType::Decimal { precision: 30, scale: 2 };
     let values = [
         (SqlType::Integer, "1.9", Value::Integer(1)),
@@ -80,7 +80,7 @@ fn numbers_and_texts_become_what_the_column_is() {
 }
 
 #[test]
-fn what_does_not_fit_is_an_error_with_its_path() {
+fn type_errors_include_the_path() {
     let field = |name: &str, kind| StructField { name: name.into(), kind };
     let nested = SqlType::Struct(vec![field("A", SqlType::Array(Box::new(SqlType::Boolean)))]);
     let problems = [
@@ -144,7 +144,7 @@ fn rows_are_written_and_read_again() {
 }
 
 #[test]
-fn a_single_column_may_stand_alone() {
+fn a_single_column_can_be_unwrapped() {
     let (format, mut output) = (rows(&[("V", SqlType::String)], true), Vec::new());
     assert!(format.write(&[Value::text("a")], &mut output).unwrap());
     assert_eq!(output, b"\"a\"");
@@ -153,7 +153,7 @@ fn a_single_column_may_stand_alone() {
     assert_eq!(format.read(Some(b"null")).unwrap(), Some(vec![Value::Null]));
 }
 
-/// Parts of objects for columns of all kinds, and some that fit none.
+/// JSON fragments for columns of every type, some of them invalid.
 const VALUES: &[&str] = &[
     "null",
     "1",
@@ -172,14 +172,14 @@ const VALUES: &[&str] = &[
     "{\"X\": {}, \"x\": 1}",
 ];
 
-/// Names in JSON, which mean one field, two, or none.
+/// JSON names that match one field, two or none.
 const NAMES: &[&str] = &["a", "A", r"\u0061", "b", "B", "é", "É", "x"];
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(4000))]
 
     #[test]
-    fn what_nobody_needs_is_checked_all_the_same(
+    fn unneeded_fields_are_still_validated(
         fields in prop::collection::vec((prop::char::range('a', 'f'), prop::sample::select(VALUES)), 0..5)
     ) {
         let field = |name: &str, kind| StructField { name: name.into(), kind };
@@ -199,7 +199,7 @@ proptest! {
     }
 
     #[test]
-    fn names_mean_the_same_however_objects_before_spelled_them(
+    fn cached_spellings_do_not_affect_field_matching(
         objects in prop::collection::vec(prop::collection::vec(prop::sample::select(NAMES), 0..6), 1..6)
     ) {
         let columns = ["A", "b", "B", "É", "C"].map(|name| (name, SqlType::Integer));
@@ -215,7 +215,7 @@ proptest! {
 }
 
 #[test]
-fn what_is_needed_of_a_struct_is_read_and_the_rest_is_null() {
+fn unneeded_struct_fields_are_null() {
     let field = |name: &str| StructField { name: name.into(), kind: SqlType::String };
     let columns = [("A", SqlType::Struct(vec![field("X"), field("Y")])), ("B", SqlType::String)];
     let mut needed = Needed::default();

@@ -1,4 +1,4 @@
-//! Writes values as JSON.
+//! Serializes SQL values as JSON.
 
 use std::io::Write;
 
@@ -48,13 +48,13 @@ pub(super) fn write(node: &Node, value: &Value, output: &mut Vec<u8>) -> Result<
             match key {
                 Value::String(key) => text(key, output)?,
                 Value::Null => scalar("null", output)?,
-                _ => return Err(FormatError::Data(format!("{key:?} is no name of a field"))),
+                _ => return Err(FormatError::Data("JSON map keys must be strings".to_owned())),
             }
             output.push(b':');
             write(node, value, output)
         }),
         (Node::Struct(fields), Value::Struct(values)) => write_fields(fields, values, output),
-        _ => Err(FormatError::Data(format!("{value:?} is not of the type of its column"))),
+        _ => Err(FormatError::Data(format!("value {value:?} does not match its column's type"))),
     }
 }
 

@@ -1,4 +1,5 @@
-//! The text that declares a message, as Confluent's converter writes it: whoever gets rows as messages reads them with it.
+//! Generates the `.proto` schema for a list of columns, as Confluent's converter does. Clients use it to
+//! decode rows.
 //!
 //! ```text
 //! syntax = "proto3";
@@ -18,12 +19,12 @@ use std::collections::BTreeSet;
 
 use crate::schema::{Column, SqlType};
 
-/// What is known while messages are declared.
+/// State of schema generation.
 #[derive(Default)]
 struct Declarations {
-    /// How many there are: their names are numbered.
+    /// Number of messages so far, used to number their names.
     count: usize,
-    /// The files that declare the messages of others.
+    /// The `.proto` files to import.
     imports: BTreeSet<&'static str>,
 }
 
@@ -49,7 +50,7 @@ impl Declarations {
         format!("ConnectDefault{}{end}", self.count)
     }
 
-    /// Declares a message, with those of its fields inside.
+    /// Declares a message with its nested messages.
     fn message(&mut self, name: &str, fields: &[(&str, &SqlType)]) -> String {
         let (mut own, mut inner) = (String::new(), String::new());
         for (number, (field, kind)) in (1..).zip(fields) {
@@ -60,7 +61,7 @@ impl Declarations {
         format!("message {name} {{\n{}{gap}{}}}\n", indented(&own), indented(&inner))
     }
 
-    /// Returns the type of a field; `inner` gets the message that it needs.
+    /// Returns a field's Protobuf type and appends any nested message to `inner`.
     fn kind(&mut self, kind: &SqlType, inner: &mut String) -> String {
         let (file, name) = match kind {
             SqlType::Boolean => ("", "bool"),
@@ -93,7 +94,7 @@ impl Declarations {
     }
 }
 
-/// Returns what follows the number of a field: how many digits a decimal has.
+/// Returns the field options: the precision and scale of a decimal.
 fn options(kind: &SqlType) -> String {
     let SqlType::Decimal { precision, scale } = kind else { return String::new() };
     let parameter = |key: &str, value: &u32| format!("{{\n  value: \"{value}\",\n  key: \"{key}\"\n}}");
@@ -164,7 +165,7 @@ ____
   }
 }
 "#;
-        // Lines between messages are as deep as what they stand in.
+        // Blank lines between nested messages are indented too.
         let expected = expected.replace("____", "    ").replace("__", "  ");
         assert_eq!(declaration(&columns), expected);
     }

@@ -1,4 +1,4 @@
-//! Types that are messages of their own: structs, and those that Google and Confluent have defined one for.
+//! Encodes the SQL types that map to Protobuf messages: structs and the standard Google and Confluent types.
 //!
 //! ```text
 //! google.protobuf.Int32Value ..   value
@@ -30,7 +30,7 @@ pub(super) struct Message {
 }
 
 impl Message {
-    /// Makes the message of a type; that of a scalar is its wrapper.
+    /// Creates the message codec for a type. A scalar uses its wrapper message.
     pub(super) fn new(kind: &SqlType, nulls: Nulls) -> Self {
         let scalars =
             |kinds: &[SqlType]| kinds.iter().map(|kind| Node::new(kind, Nulls::Default)).collect::<Vec<_>>();
@@ -47,9 +47,9 @@ impl Message {
         Self { kind: kind.clone(), fields }
     }
 
-    /// Reads a value from its message, which may be in several parts.
+    /// Reads a value, merging all occurrences of its message.
     pub(super) fn read(&self, parts: &[Part<'_>]) -> Result<Value, FormatError> {
-        assembled(&self.kind, self.read_fields(parts)?)
+        from_fields(&self.kind, self.read_fields(parts)?)
     }
 
     /// Reads a value for each field.
@@ -60,7 +60,7 @@ impl Message {
 
     /// Appends the message of a value, without its length.
     pub(super) fn write(&self, value: &Value, output: &mut Vec<u8>) -> Result<(), FormatError> {
-        self.write_fields(&taken_apart(value)?, output)
+        self.write_fields(&to_fields(value)?, output)
     }
 
     /// Appends a field for each value.
@@ -71,8 +71,8 @@ impl Message {
     }
 }
 
-/// Makes a value of the fields of its message.
-fn assembled(kind: &SqlType, mut fields: Vec<Value>) -> Result<Value, FormatError> {
+/// Builds a SQL value from the fields of its message.
+fn from_fields(kind: &SqlType, mut fields: Vec<Value>) -> Result<Value, FormatError> {
     let field = |index: usize| fields.get(index).and_then(Value::as_bigint).unwrap_or_default();
     let milliseconds =
         |seconds: i64, nanos: i64| seconds.checked_mul(1_000)?.checked_add(nanos / NANOSECONDS);
@@ -91,15 +91,15 @@ fn assembled(kind: &SqlType, mut fields: Vec<Value>) -> Result<Value, FormatErro
     from_bigint(kind, number.ok_or_else(|| FormatError::InvalidMessage { kind: kind.clone() })?)
 }
 
-/// Returns the values of the fields of a value's message.
-fn taken_apart(value: &Value) -> Result<Cow<'_, [Value]>, FormatError> {
+/// Splits a SQL value into the fields of its message.
+fn to_fields(value: &Value) -> Result<Cow<'_, [Value]>, FormatError> {
     let numbers = |numbers: &[i64]| Cow::Owned(numbers.iter().copied().map(Value::Bigint).collect());
     Ok(match value {
         Value::Struct(fields) => Cow::Borrowed(&**fields),
         Value::Timestamp(ms) => numbers(&[ms.div_euclid(1_000), ms.rem_euclid(1_000) * NANOSECONDS]),
         Value::Time(ms) => {
             let ms = i64::from(*ms);
-            // The end of the day is its beginning.
+            // 24:00:00 wraps to midnight.
             numbers(&[ms / 3_600_000 % 24, ms / 60_000 % 60, ms / 1_000 % 60, ms % 1_000 * NANOSECONDS])
         }
         Value::Date(days) => {
@@ -117,13 +117,13 @@ fn taken_apart(value: &Value) -> Result<Cow<'_, [Value]>, FormatError> {
     })
 }
 
-/// Counts the days since 1970-01-01; nothing if there is no such date.
+/// Returns the days since 1970-01-01, or `None` for an invalid date.
 fn days(year: i64, month: i64, day: i64) -> Option<i64> {
     let date = Date::new(year.try_into().ok()?, month.try_into().ok()?, day.try_into().ok()?).ok()?;
     Some(date.duration_since(EPOCH).as_hours() / 24)
 }
 
-/// Reads a whole number in two's complement; nothing if it has more than 16 bytes.
+/// Decodes a two's complement integer; `None` if it is longer than 16 bytes.
 fn whole(bytes: &[u8]) -> Option<i128> {
     let is_negative = bytes.first().is_some_and(|byte| *byte >= 0x80);
     let mut all = [if is_negative { 0xFF } else { 0 }; size_of::<i128>()];
@@ -132,7 +132,7 @@ fn whole(bytes: &[u8]) -> Option<i128> {
     Some(i128::from_be_bytes(all))
 }
 
-/// Writes a whole number in two's complement, without the bytes at its front that only repeat its sign.
+/// Encodes a two's complement integer without redundant sign bytes.
 fn shortest(number: i128) -> Vec<u8> {
     let (bytes, sign) = (number.to_be_bytes(), if number < 0 { 0xFF } else { 0 });
     let repeats = |pair: &&[u8]| pair[0] == sign && (pair[1] ^ sign) < 0x80;

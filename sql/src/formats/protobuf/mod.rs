@@ -1,5 +1,5 @@
-//! PROTOBUF_NOSR: a message of proto3 without a schema registry. Its schema follows from the columns, as Confluent's converter
-//! (`ProtobufData`) derives it.
+//! The `PROTOBUF_NOSR` format: proto3 messages without a schema registry. The schema is derived from the
+//! columns as in Confluent's converter (`ProtobufData`).
 //!
 //! ```text
 //! columns, fields of a STRUCT    numbered from 1 in their order
@@ -10,10 +10,11 @@
 //! DATE, TIME, TIMESTAMP          google.type.Date, google.type.TimeOfDay, google.protobuf.Timestamp
 //! ```
 //!
-//! A column that stands alone is its message, or is in a wrapper such as `google.protobuf.Int32Value`.
+//! An unwrapped column is serialized as its own message type, or in a wrapper such as
+//! `google.protobuf.Int32Value`.
 //!
-//! `wire` reads and writes fields without knowing their types, `scalar` the simple ones; `node` is a field, `message` a message.
-//! `declaration` tells others what is in one.
+//! `wire` implements the wire format, `scalar` the scalar types, `node` fields and `message` messages.
+//! `declaration` generates the `.proto` schema.
 
 mod declaration;
 mod message;
@@ -31,7 +32,7 @@ use wire::Part;
 
 pub(super) const FORMAT: Format = Format {
     name: "PROTOBUF_NOSR",
-    description: "a message of proto3 with a field for each column, numbered in their order",
+    description: "a proto3 message with one field per column, numbered in column order",
     features: Features {
         for_keys: true,
         for_values: true,
@@ -65,10 +66,10 @@ pub(super) const FORMAT: Format = Format {
     },
 };
 
-/// Makes what writes rows of these columns as messages, and the text that declares them.
+/// Returns the `.proto` schema and the codec for rows with these columns.
 ///
 /// # Errors
-/// A message if Protobuf lacks one of their types.
+/// Returns [`SchemaError`] if Protobuf cannot represent a column's type.
 pub(crate) fn messages(columns: &[Column]) -> Result<(String, Box<dyn RowFormat>), SchemaError> {
     let rows = (FORMAT.make)(columns, &super::FormatOptions::default())?;
     Ok((declaration::declaration(columns), rows))
@@ -78,7 +79,7 @@ fn check(kind: &SqlType) -> Result<(), SchemaError> {
     match kind {
         SqlType::Map(key, _) if **key != SqlType::String => Err(SchemaError::ProtobufMapKey),
         SqlType::Map(_, inside) | SqlType::Array(inside) => match &**inside {
-            // Nothing is repeated twice.
+            // Protobuf has no repeated field of repeated fields.
             SqlType::Map(..) | SqlType::Array(_) => Err(SchemaError::ProtobufNesting { kind: kind.clone() }),
             inside => check(inside),
         },

@@ -1,4 +1,4 @@
-//! The fields of messages, made of the types of columns.
+//! Encodes and decodes one Protobuf field according to its SQL type, including repeated fields and maps.
 
 use std::slice;
 
@@ -9,31 +9,31 @@ use crate::formats::FormatError;
 use crate::schema::SqlType;
 use crate::value::Value;
 
-/// How a null differs from 0, false and an empty text.
+/// How NULL is distinguished from 0, false and the empty string.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Nulls {
-    /// It does not: it is read as one of them.
+    /// Not distinguished: NULL reads back as the default value.
     Default,
     /// Fields are `optional`.
     Optional,
-    /// Fields are messages, such as `google.protobuf.Int32Value`.
+    /// Fields are wrapper messages, such as `google.protobuf.Int32Value`.
     Wrapper,
 }
 
 pub(super) enum Node {
-    /// `is_explicit` fields are written even if they have their default, and a null is read where there is none.
+    /// With `is_explicit` (explicit presence), default values are written, and an absent field reads as NULL.
     Scalar {
         kind: SqlType,
         is_explicit: bool,
     },
     Message(Message),
     Array(Box<Node>),
-    /// The key and the value of its entries.
+    /// The key and value fields of the entries.
     Map(Box<[Node; 2]>),
 }
 
 impl Node {
-    /// Makes the field of a type.
+    /// Creates the field codec for a type.
     pub(super) fn new(kind: &SqlType, nulls: Nulls) -> Self {
         Self::with_presence(kind, nulls, nulls == Nulls::Optional)
     }
@@ -41,7 +41,7 @@ impl Node {
     fn with_presence(kind: &SqlType, nulls: Nulls, is_explicit: bool) -> Self {
         match kind {
             SqlType::Array(element) => Self::Array(Box::new(Self::with_presence(element, nulls, true))),
-            // What is in entries is never `optional`.
+            // Fields of map entries are never `optional`.
             SqlType::Map(key, value) => {
                 Self::Map(Box::new([key, value].map(|kind| Self::with_presence(kind, nulls, false))))
             }
@@ -55,7 +55,7 @@ impl Node {
         }
     }
 
-    /// Reads a field from all that a message has of it: the last one counts, and messages are merged.
+    /// Reads a field from all its occurrences: the last scalar wins, and messages are merged.
     pub(super) fn read(&self, parts: &[Part<'_>]) -> Result<Value, FormatError> {
         match self {
             Self::Scalar { kind, is_explicit } => {
@@ -84,7 +84,7 @@ impl Node {
                 wire::tag(number, scalar::wire_type(kind), output);
                 let value_start = output.len();
                 scalar::write(value, output)?;
-                // Defaults, and only they, are nothing but zeros: an empty text is its length.
+                // Only default values encode as all zeros; an empty string is a zero length.
                 if !is_explicit && output[value_start..].iter().all(|byte| *byte == 0) {
                     output.truncate(start);
                 }
@@ -98,12 +98,12 @@ impl Node {
                     nodes[1].write(2, value, output)
                 })
             }),
-            _ => Err(FormatError::Data(format!("{value:?} is not of the type of its column"))),
+            _ => Err(FormatError::Data(format!("value {value:?} does not match its column's type"))),
         }
     }
 }
 
-/// Reads an entry of a map. What it lacks is not null, but the default of its type, even if that is a message.
+/// Reads a map entry. A missing key or value has its type's default rather than NULL, even for messages.
 fn entry(nodes: &[Node; 2], part: Part<'_>) -> Result<(Value, Value), FormatError> {
     let fields = wire::fields(&[part], nodes.len())?;
     let read = |index: usize| match &*fields[index] {
@@ -113,7 +113,7 @@ fn entry(nodes: &[Node; 2], part: Part<'_>) -> Result<(Value, Value), FormatErro
     Ok((read(0)?, read(1)?))
 }
 
-/// Reads the elements of an array. Numbers may be packed or not, whatever a writer prefers.
+/// Reads a repeated field. Numbers may be packed or unpacked.
 fn elements(element: &Node, parts: &[Part<'_>]) -> Result<Vec<Value>, FormatError> {
     let mut values = Vec::with_capacity(parts.len());
     for part in parts {
@@ -137,7 +137,7 @@ fn write_elements(
     output: &mut Vec<u8>,
 ) -> Result<(), FormatError> {
     if values.iter().any(Value::is_null) {
-        return Err(FormatError::Data("a repeated field of Protobuf has no place for a null".to_owned()));
+        return Err(FormatError::Data("a Protobuf repeated field cannot contain NULL".to_owned()));
     }
     match element {
         Node::Scalar { kind, .. } if scalar::wire_type(kind) != wire::BYTES && !values.is_empty() => {

@@ -1,4 +1,4 @@
-//! Truth values, numbers, texts and bytes, which fields have without a message around them.
+//! Encodes and decodes Protobuf scalars: booleans, numbers, strings and bytes.
 
 use super::wire::{self, Part};
 use crate::formats::FormatError;
@@ -13,7 +13,7 @@ pub(super) fn wire_type(kind: &SqlType) -> u64 {
     }
 }
 
-/// Returns what a field means that is not there.
+/// Returns the proto3 default value of an absent field.
 pub(super) fn default(kind: &SqlType) -> Value {
     match kind {
         SqlType::Boolean => Value::Boolean(false),
@@ -25,7 +25,7 @@ pub(super) fn default(kind: &SqlType) -> Value {
     }
 }
 
-/// Reads a value; nothing if it is written as another type is: such a field counts as unknown.
+/// Reads a value. Returns `None` if the wire type differs, since such a field counts as unknown.
 pub(super) fn read(kind: &SqlType, part: Part<'_>) -> Result<Option<Value>, FormatError> {
     Ok(Some(match (kind, part) {
         (SqlType::Boolean, Part::Varint(number)) => Value::Boolean(number != 0),
@@ -41,7 +41,7 @@ pub(super) fn read(kind: &SqlType, part: Part<'_>) -> Result<Option<Value>, Form
     }))
 }
 
-/// Appends a value, without the number of its field.
+/// Appends a value without its tag.
 pub(super) fn write(value: &Value, output: &mut Vec<u8>) -> Result<(), FormatError> {
     let mut sized = |bytes: &[u8]| {
         wire::varint(bytes.len() as u64, output);
@@ -54,7 +54,7 @@ pub(super) fn write(value: &Value, output: &mut Vec<u8>) -> Result<(), FormatErr
         Value::Integer(value) => wire::varint(i64::from(*value) as u64, output),
         Value::Bigint(value) => wire::varint(*value as u64, output),
         Value::Double(value) => output.extend(value.to_le_bytes()),
-        _ => return Err(FormatError::Data(format!("{value:?} is not of the type of its column"))),
+        _ => return Err(FormatError::Data(format!("value {value:?} does not match its column's type"))),
     }
     Ok(())
 }

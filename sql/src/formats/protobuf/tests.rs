@@ -1,4 +1,4 @@
-//! Rows have the bytes that the documents of Protocol Buffers say: they are written down here, not made by our writer.
+//! Tests the `PROTOBUF_NOSR` format against literal bytes that follow the Protocol Buffers specification.
 
 use proptest::prelude::*;
 
@@ -95,7 +95,7 @@ fn times_and_decimals_are_messages_of_google_and_confluent() {
 }
 
 #[test]
-fn a_null_is_a_default_unless_the_statement_says_how_it_differs() {
+fn null_encoding_follows_the_nullable_representation() {
     let kinds =
         [SqlType::Integer, SqlType::String, SqlType::Timestamp, array(SqlType::Double), map(SqlType::Date)];
     let zeros = [Value::Integer(0), Value::text(""), NULL, NULL, NULL];
@@ -118,7 +118,7 @@ fn a_null_is_a_default_unless_the_statement_says_how_it_differs() {
 }
 
 #[test]
-fn a_single_column_may_stand_alone() {
+fn a_single_column_can_be_unwrapped() {
     let point = Value::structure(vec![Value::Integer(150)]);
     let values: [(SqlType, Value, &[u8]); 4] = [
         (SqlType::Integer, Value::Integer(5), b"\x08\x05"),
@@ -136,14 +136,14 @@ fn a_single_column_may_stand_alone() {
 }
 
 #[test]
-fn what_other_writers_do_is_understood() {
+fn non_canonical_encodings_are_accepted() {
     let integer = SqlType::Integer;
-    // The second field before the first; the last one of a field counts; fields 3 to 6 are of another schema.
+    // Fields out of order, a repeated scalar whose last value wins, and unknown fields 3 to 6.
     let bytes = b"\x10\x02\x08\x01\x08\x07\x18\x01\x21\0\0\0\0\0\0\0\0\x2a\x01a\x35\0\0\0\0";
     assert_eq!(read(&[integer.clone(), integer.clone()], bytes), [Value::Integer(7), Value::Integer(2)]);
-    // A field that is written as another type is.
+    // A field with the wrong wire type.
     assert_eq!(read(std::slice::from_ref(&integer), b"\x0a\x01a"), [Value::Integer(0)]);
-    // Numbers that are not packed, or only some of them.
+    // Mixed packed and unpacked numbers.
     let numbers = vec![Value::Integer(1), Value::Integer(2), Value::Integer(3)];
     assert_eq!(read(&[array(integer.clone())], b"\x08\x01\x0a\x02\x02\x03"), [Value::array(numbers)]);
     // A message in two parts.
@@ -156,31 +156,31 @@ fn what_other_writers_do_is_understood() {
 }
 
 #[test]
-fn what_has_no_place_in_protobuf_is_refused() {
+fn unrepresentable_types_and_values_are_rejected() {
     let problem = |kind: SqlType| created(&[kind], "", false).err().unwrap_or_default();
     let by_number = SqlType::Map(Box::new(SqlType::Integer), Box::new(SqlType::Integer));
     assert!(problem(by_number).contains("PROTOBUF format only supports MAP types with STRING keys."));
-    assert!(problem(array(array(SqlType::Integer))).contains("not in each other: ARRAY<ARRAY<INTEGER>>"));
+    assert!(problem(array(array(SqlType::Integer))).contains("in a STRUCT: ARRAY<ARRAY<INTEGER>>"));
     let format = rows(&[array(SqlType::String)], "");
     assert!(format.write(&[Value::array(vec![NULL])], &mut Vec::new()).is_err());
 }
 
 #[test]
-fn damaged_bytes_are_an_error() {
+fn corrupt_bytes_are_rejected() {
     let kinds =
         [SqlType::String, SqlType::Date, SqlType::Decimal { precision: 2, scale: 1 }, SqlType::Timestamp];
     let format = rows(&kinds, "");
     let damaged: [&[u8]; 10] = [
         b"\x0a",                                             // no length
         b"\x0a\x02a",                                        // too short
-        b"\x0a\xff\xff\xff\xff\xff\xff\xff\xff\x7fa",        // longer than anything
-        b"\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", // a number without an end
-        b"\0\x01",                                           // no field has the number 0
+        b"\x0a\xff\xff\xff\xff\xff\xff\xff\xff\x7fa",        // oversized length
+        b"\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", // overlong varint
+        b"\0\x01",                                           // field number 0
         b"\x0b\x0c",                                         // a group
-        b"\x0a\x01\xff",                                     // no UTF-8
-        b"\x12\x07\x08\xe4\x0f\x10\x02\x18\x1e",             // half of a date
+        b"\x0a\x01\xff",                                     // invalid UTF-8
+        b"\x12\x07\x08\xe4\x0f\x10\x02\x18\x1e",             // 30 February
         b"\x1a\x07\x0a\x01\x7f\x10\x03\x18\x01",             // 12.7 has three digits
-        b"\x22\x0a\x08\xff\xff\xff\xff\xff\xff\xff\xff\x7f", // more seconds than there are milliseconds
+        b"\x22\x0a\x08\xff\xff\xff\xff\xff\xff\xff\xff\x7f", // overflows as milliseconds
     ];
     for bytes in damaged {
         assert!(format.read(Some(bytes)).is_err(), "{bytes:x?}");

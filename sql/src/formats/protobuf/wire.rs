@@ -4,7 +4,7 @@
 //! number * 8 + wire type (a varint) | a varint (0), 8 bytes (1), a length and as many bytes (2), or 4 bytes (5)
 //! ```
 //!
-//! Groups (3 and 4), which proto3 does not have, are refused.
+//! Groups (wire types 3 and 4), which proto3 does not have, are rejected.
 
 use smallvec::SmallVec;
 
@@ -15,32 +15,32 @@ pub(super) const FIXED64: u64 = 1;
 pub(super) const BYTES: u64 = 2;
 const FIXED32: u64 = 5;
 
-/// What a message has of a field at one place.
+/// One occurrence of a field in a message.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Part<'a> {
     Varint(u64),
     Fixed64(u64),
-    /// A text, bytes, a message, or numbers one after the other.
+    /// Length-delimited: a string, bytes, a message or packed numbers.
     Bytes(&'a [u8]),
-    /// No type of ours is written so.
+    /// No SQL type uses this wire type.
     Fixed32,
 }
 
-/// All that a message has of a field.
+/// All occurrences of a field in a message.
 pub(super) type Parts<'a> = SmallVec<[Part<'a>; 1]>;
 
-fn damaged() -> FormatError {
-    FormatError::Data("the bytes are no Protobuf message".to_owned())
+fn malformed() -> FormatError {
+    FormatError::Data("malformed Protobuf message".to_owned())
 }
 
-/// Collects what is said of the first `count` fields; others are skipped. Several messages are merged, as if they were one.
+/// Collects the occurrences of the first `count` fields and skips the others. Several messages are merged.
 pub(super) fn fields<'a>(messages: &[Part<'a>], count: usize) -> Result<Vec<Parts<'a>>, FormatError> {
     let mut fields = vec![Parts::new(); count];
     for message in messages {
         let Part::Bytes(bytes) = *message else { continue };
         let mut reader = Reader(bytes);
         while !reader.0.is_empty() {
-            let (index, part) = reader.field().ok_or_else(damaged)?;
+            let (index, part) = reader.field().ok_or_else(malformed)?;
             if let Some(parts) = fields.get_mut(index) {
                 parts.push(part);
             }
@@ -49,16 +49,16 @@ pub(super) fn fields<'a>(messages: &[Part<'a>], count: usize) -> Result<Vec<Part
     Ok(fields)
 }
 
-/// Splits numbers that stand one after the other.
+/// Splits a packed repeated field.
 pub(super) fn packed(bytes: &[u8], wire_type: u64) -> Result<Vec<Part<'_>>, FormatError> {
     let (mut reader, mut numbers) = (Reader(bytes), Vec::new());
     while !reader.0.is_empty() {
-        numbers.push(reader.part(wire_type).ok_or_else(damaged)?);
+        numbers.push(reader.part(wire_type).ok_or_else(malformed)?);
     }
     Ok(numbers)
 }
 
-/// Reads from the front of bytes; nothing if they end too early or make no sense.
+/// A cursor over bytes. Its methods return `None` for truncated or malformed input.
 struct Reader<'a>(&'a [u8]);
 
 impl<'a> Reader<'a> {
@@ -80,7 +80,7 @@ impl<'a> Reader<'a> {
         None
     }
 
-    /// Returns the index of a field, which is its number less one, and what follows.
+    /// Reads a field and returns its index (the field number minus one) and payload.
     fn field(&mut self) -> Option<(usize, Part<'a>)> {
         let tag = self.varint()?;
         let index = usize::try_from(tag >> 3).ok()?.checked_sub(1)?;
@@ -101,7 +101,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Appends a number: seven bits in each byte, the low ones first.
+/// Appends a varint: seven bits per byte, least significant first.
 pub(super) fn varint(mut value: u64, output: &mut Vec<u8>) {
     while value >= 0x80 {
         output.push(value as u8 | 0x80);
@@ -110,12 +110,12 @@ pub(super) fn varint(mut value: u64, output: &mut Vec<u8>) {
     output.push(value as u8);
 }
 
-/// Appends what a field begins with.
+/// Appends a field's tag.
 pub(super) fn tag(number: u64, wire_type: u64, output: &mut Vec<u8>) {
     varint((number << 3) | wire_type, output);
 }
 
-/// Appends a field that has a length, with the bytes that `write` appends.
+/// Appends a length-delimited field whose payload `write` appends.
 pub(super) fn sized(
     number: u64,
     output: &mut Vec<u8>,
@@ -126,7 +126,7 @@ pub(super) fn sized(
     write(output)?;
     let end = output.len();
     varint((end - start) as u64, output);
-    // The length, known only now, belongs before the bytes.
+    // Move the length, which is known only now, in front of the payload.
     let length_bytes = output.len() - end;
     output[start..].rotate_right(length_bytes);
     Ok(())

@@ -1,4 +1,4 @@
-//! Functions that ask about the elements of an array.
+//! `ARRAY_CONTAINS`, `ARRAY_LENGTH`, `ARRAY_MAX` and `ARRAY_MIN`: functions that inspect an array.
 
 use std::cmp::Ordering;
 
@@ -11,7 +11,7 @@ const PARAMETER: Parameter = Parameter { name: "array", kind: ARRAY };
 
 pub(super) const ARRAY_CONTAINS: Function = Function {
     name: "ARRAY_CONTAINS",
-    description: "Says whether an array has an element; false if there is no array",
+    description: "Returns whether an array contains a value. Returns false if the array is NULL.",
     overloads: &[Overload::plain(&[PARAMETER, generic("value")], ParameterKind::Boolean, |arguments| {
         Ok(Value::Boolean(arguments[0].elements().contains(&arguments[1])))
     })],
@@ -19,7 +19,7 @@ pub(super) const ARRAY_CONTAINS: Function = Function {
 
 pub(super) const ARRAY_LENGTH: Function = Function {
     name: "ARRAY_LENGTH",
-    description: "Returns how many elements an array has",
+    description: "Returns the number of elements in an array.",
     overloads: &[Overload::strict(&[PARAMETER], ParameterKind::Integer, |arguments| {
         Ok(Value::Integer(i32::try_from(arguments[0].elements().len()).unwrap_or(i32::MAX)))
     })],
@@ -27,7 +27,7 @@ pub(super) const ARRAY_LENGTH: Function = Function {
 
 pub(super) const ARRAY_MAX: Function = Function {
     name: "ARRAY_MAX",
-    description: "Returns the greatest element of an array; nulls do not count",
+    description: "Returns the largest element of an array, ignoring NULLs.",
     overloads: &[Overload::strict(&[PARAMETER], ParameterKind::Generic('T'), |arguments| {
         extreme(&arguments[0], Ordering::Greater)
     })],
@@ -35,7 +35,7 @@ pub(super) const ARRAY_MAX: Function = Function {
 
 pub(super) const ARRAY_MIN: Function = Function {
     name: "ARRAY_MIN",
-    description: "Returns the smallest element of an array; nulls do not count",
+    description: "Returns the smallest element of an array, ignoring NULLs.",
     overloads: &[Overload::strict(&[PARAMETER], ParameterKind::Generic('T'), |arguments| {
         extreme(&arguments[0], Ordering::Less)
     })],

@@ -1,4 +1,4 @@
-//! `GENERATE_SERIES`
+//! `GENERATE_SERIES`: builds an array from an integer range.
 
 use crate::functions::check_size;
 use crate::functions::overload::{bigint, failure, integer};
@@ -10,7 +10,8 @@ const BIGINTS: ParameterKind = ParameterKind::Array(&ParameterKind::Bigint);
 
 pub(super) const GENERATE_SERIES: Function = Function {
     name: "GENERATE_SERIES",
-    description: "Returns an array of the numbers from one to another, both included, with a step of 1, -1 or any other",
+    description: "Returns an array of the integers from start to end, inclusive. The default step is 1, or \
+                  -1 if end is less than start.",
     overloads: &[
         Overload::strict(&[integer("start"), integer("end")], INTEGERS, series),
         Overload::strict(&[integer("start"), integer("end"), integer("step")], INTEGERS, series),

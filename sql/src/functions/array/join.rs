@@ -1,4 +1,4 @@
-//! `ARRAY_JOIN`
+//! `ARRAY_JOIN`: joins the elements of an array into a string.
 
 use super::ARRAY;
 use crate::functions::check_size;
@@ -11,7 +11,7 @@ const PARAMETER: Parameter = Parameter { name: "array", kind: ARRAY };
 pub(super) const ARRAY_JOIN: Function =
     Function {
         name: "ARRAY_JOIN",
-        description: "Makes one text of the elements of an array, with a comma or another text between them",
+        description: "Joins the elements of an array into a string. The default delimiter is a comma.",
         overloads: &[
             Overload::strict(&[PARAMETER], ParameterKind::String, |arguments| join(&arguments[0], ",")),
             Overload::plain(&[PARAMETER, string("delimiter")], ParameterKind::String, |arguments| {
@@ -31,7 +31,7 @@ fn join(array: &Value, delimiter: &str) -> Outcome {
         match simple_text(element) {
             Some(text) => texts.push(text),
             None if element.is_null() => texts.push("null".to_owned()),
-            None => return failure("ARRAY_JOIN takes only arrays of numbers, texts and truth values"),
+            None => return failure("ARRAY_JOIN accepts only arrays of numbers, strings or booleans"),
         }
     }
     Ok(Value::text(texts.join(delimiter)))

@@ -1,4 +1,4 @@
-//! Functions of arrays.
+//! Array functions, in `element`, `generate_series`, `join`, `set`, `slice` and `sort`.
 
 mod element;
 mod generate_series;

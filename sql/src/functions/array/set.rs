@@ -1,4 +1,4 @@
-//! Functions that put arrays together or leave elements out. Elements keep their order; null is an element like any other.
+//! Concatenation and set operations on arrays. Order is preserved, and NULL is an ordinary element.
 
 use super::ARRAY;
 use crate::functions::overload::generic;
@@ -10,7 +10,7 @@ const RIGHT: Parameter = Parameter { name: "right", kind: ARRAY };
 
 pub(super) const ARRAY_CONCAT: Function = Function {
     name: "ARRAY_CONCAT",
-    description: "Returns the elements of the first array, then those of the second; null only if both arrays are",
+    description: "Concatenates two arrays. Returns NULL only if both are NULL.",
     overloads: &[Overload::plain(&[LEFT, RIGHT], ARRAY, |arguments| {
         Ok(match arguments {
             [Value::Null, other] | [other, Value::Null] => other.clone(),
@@ -21,7 +21,7 @@ pub(super) const ARRAY_CONCAT: Function = Function {
 
 pub(super) const ARRAY_UNION: Function = Function {
     name: "ARRAY_UNION",
-    description: "Returns the different elements of both arrays",
+    description: "Returns the distinct elements that are in either array.",
     overloads: &[Overload::strict(&[LEFT, RIGHT], ARRAY, |arguments| {
         Ok(distinct(arguments.iter().flat_map(Value::elements)))
     })],
@@ -29,7 +29,7 @@ pub(super) const ARRAY_UNION: Function = Function {
 
 pub(super) const ARRAY_EXCEPT: Function = Function {
     name: "ARRAY_EXCEPT",
-    description: "Returns the different elements of the first array that are not in the second",
+    description: "Returns the distinct elements of the first array that are not in the second.",
     overloads: &[Overload::strict(&[LEFT, RIGHT], ARRAY, |arguments| {
         let right = arguments[1].elements();
         Ok(distinct(arguments[0].elements().iter().filter(|element| !right.contains(element))))
@@ -38,7 +38,7 @@ pub(super) const ARRAY_EXCEPT: Function = Function {
 
 pub(super) const ARRAY_INTERSECT: Function = Function {
     name: "ARRAY_INTERSECT",
-    description: "Returns the different elements of the first array that are also in the second",
+    description: "Returns the distinct elements that are in both arrays, in the order of the first.",
     overloads: &[Overload::strict(&[LEFT, RIGHT], ARRAY, |arguments| {
         let right = arguments[1].elements();
         Ok(distinct(arguments[0].elements().iter().filter(|element| right.contains(element))))
@@ -47,7 +47,7 @@ pub(super) const ARRAY_INTERSECT: Function = Function {
 
 pub(super) const ARRAY_DISTINCT: Function = Function {
     name: "ARRAY_DISTINCT",
-    description: "Returns the different elements of an array",
+    description: "Removes duplicates from an array, keeping the first occurrence of each element.",
     overloads: &[Overload::strict(&[Parameter { name: "array", kind: ARRAY }], ARRAY, |arguments| {
         Ok(distinct(arguments[0].elements().iter()))
     })],
@@ -55,7 +55,7 @@ pub(super) const ARRAY_DISTINCT: Function = Function {
 
 pub(super) const ARRAY_REMOVE: Function = Function {
     name: "ARRAY_REMOVE",
-    description: "Returns an array without the elements that are equal to a value",
+    description: "Removes all occurrences of a value from an array.",
     overloads: &[Overload::plain(
         &[Parameter { name: "array", kind: ARRAY }, generic("victim")],
         ARRAY,

@@ -1,4 +1,4 @@
-//! `SLICE`
+//! `SLICE`: extracts a range of an array.
 
 use super::ARRAY;
 use crate::functions::overload::integer;
@@ -7,8 +7,8 @@ use crate::value::Value;
 
 pub(super) const SLICE: Function = Function {
     name: "SLICE",
-    description: "Returns the elements from one position to another, the first being 1 and both included; \
-                  null as a position means the beginning or the end. Null if there are no such positions",
+    description: "Returns the elements between two 1-based positions, inclusive. A NULL position means the \
+                  start or end of the array. Returns NULL if a position is out of range.",
     overloads: &[Overload::plain(
         &[Parameter { name: "array", kind: ARRAY }, integer("from"), integer("to")],
         ARRAY,

@@ -1,4 +1,4 @@
-//! `ARRAY_SORT`
+//! `ARRAY_SORT`: sorts an array with NULLs last.
 
 use std::cmp::Ordering;
 
@@ -11,7 +11,8 @@ const PARAMETER: Parameter = Parameter { name: "array", kind: ARRAY };
 
 pub(super) const ARRAY_SORT: Function = Function {
     name: "ARRAY_SORT",
-    description: "Sorts an array, ascending ('ASC') or descending ('DESC'); nulls are always last",
+    description: "Sorts an array in ascending ('ASC', the default) or descending ('DESC') order. NULLs \
+                  always sort last.",
     overloads: &[
         Overload::strict(&[PARAMETER], ARRAY, |arguments| sort(&arguments[0], false)),
         Overload::strict(&[PARAMETER, string("direction")], ARRAY, |arguments| {

@@ -1,4 +1,4 @@
-//! What functions of arrays return.
+//! Tests of the array functions.
 
 use crate::functions::testing::check;
 
@@ -19,7 +19,7 @@ fn functions_of_arrays_return_what_ksqldb_returns() {
         ("ARRAY_JOIN(ARRAY['a', 'b'], NULL)", "'ab'"),
         (
             "ARRAY_JOIN(ARRAY[ARRAY[1]])",
-            "error: ARRAY_JOIN takes only arrays of numbers, texts and truth values",
+            "error: ARRAY_JOIN accepts only arrays of numbers, strings or booleans",
         ),
         ("ARRAY_LENGTH(ARRAY[1, NULL])", "2"),
         ("ARRAY_MAX(ARRAY[NULL, 1.5E0, 2E0])", "2E0"),

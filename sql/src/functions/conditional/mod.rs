@@ -1,4 +1,4 @@
-//! Functions that choose among their arguments.
+//! The conditional functions `COALESCE`, `IFNULL` and `NULLIF`.
 
 use super::overload::{generic, mismatch};
 use super::signature::{Function, Outcome, Overload, ParameterKind};
@@ -9,22 +9,22 @@ const T: ParameterKind = ParameterKind::Generic('T');
 pub(super) const FUNCTIONS: &[Function] = &[
     Function {
         name: "COALESCE",
-        description: "Returns the first argument that is not null.",
-        overloads: &[Overload::plain(&[generic("first"), generic("others")], T, first_known).variadic()],
+        description: "Returns the first argument that is not NULL.",
+        overloads: &[Overload::plain(&[generic("first"), generic("others")], T, first_non_null).variadic()],
     },
     Function {
         name: "IFNULL",
-        description: "Returns an expression, or an alternative if it is null.",
-        overloads: &[Overload::plain(&[generic("expression"), generic("altValue")], T, first_known)],
+        description: "Returns expression, or altValue if expression is NULL.",
+        overloads: &[Overload::plain(&[generic("expression"), generic("altValue")], T, first_non_null)],
     },
     Function {
         name: "NULLIF",
-        description: "Returns an expression, or null if it equals the other.",
+        description: "Returns NULL if expr1 equals expr2, and expr1 otherwise.",
         overloads: &[Overload::plain(&[generic("expr1"), generic("expr2")], T, null_if)],
     },
 ];
 
-fn first_known(values: &[Value]) -> Outcome {
+fn first_non_null(values: &[Value]) -> Outcome {
     Ok(values.iter().find(|value| !value.is_null()).cloned().unwrap_or(Value::Null))
 }
 

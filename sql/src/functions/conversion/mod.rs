@@ -1,4 +1,4 @@
-//! Functions that read numbers from bytes.
+//! Functions that decode numbers from bytes, such as `INT_FROM_BYTES`.
 
 use super::overload::{bytes, failure, mismatch, string};
 use super::signature::{EvaluationError, Function, Outcome, Overload, Parameter, ParameterKind};
@@ -10,21 +10,24 @@ const BYTES_AND_ORDER: &[Parameter] = &[bytes("value"), string("byteOrder")];
 pub(super) const FUNCTIONS: &[Function] = &[
     Function {
         name: "BIGINT_FROM_BYTES",
-        description: "Reads a BIGINT from 8 bytes. The byte order is BIG_ENDIAN, unless it is said to be LITTLE_ENDIAN.",
+        description: "Decodes a BIGINT from 8 bytes. The byte order is BIG_ENDIAN (the default) or \
+                      LITTLE_ENDIAN.",
         overloads: &of(ParameterKind::Bigint, |values| {
             read(values, |bytes| Value::Bigint(i64::from_be_bytes(bytes)))
         }),
     },
     Function {
         name: "DOUBLE_FROM_BYTES",
-        description: "Reads a DOUBLE from 8 bytes. The byte order is BIG_ENDIAN, unless it is said to be LITTLE_ENDIAN.",
+        description: "Decodes a DOUBLE from 8 bytes. The byte order is BIG_ENDIAN (the default) or \
+                      LITTLE_ENDIAN.",
         overloads: &of(ParameterKind::Double, |values| {
             read(values, |bytes| Value::Double(f64::from_be_bytes(bytes)))
         }),
     },
     Function {
         name: "INT_FROM_BYTES",
-        description: "Reads an INT from 4 bytes. The byte order is BIG_ENDIAN, unless it is said to be LITTLE_ENDIAN.",
+        description: "Decodes an INT from 4 bytes. The byte order is BIG_ENDIAN (the default) or \
+                      LITTLE_ENDIAN.",
         overloads: &of(ParameterKind::Integer, |values| {
             read(values, |bytes| Value::Integer(i32::from_be_bytes(bytes)))
         }),

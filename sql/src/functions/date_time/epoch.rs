@@ -1,4 +1,4 @@
-//! Functions between dates or timestamps and the numbers that stand for them.
+//! Converts dates and timestamps to and from days or milliseconds since the Unix epoch.
 
 use tidemill_environment::{Clock, SystemClock};
 
@@ -11,7 +11,7 @@ const DAY_MS: i64 = 86_400_000;
 
 pub(super) const FROM_DAYS: Function = Function {
     name: "FROM_DAYS",
-    description: "Returns the date that is so many days after 1970-01-01",
+    description: "Converts a number of days since 1970-01-01 to a DATE.",
     overloads: &[Overload::strict(&[integer("days")], ParameterKind::Date, |arguments| match arguments {
         [Value::Integer(days)] => Ok(Value::Date(*days)),
         _ => mismatch(arguments),
@@ -20,7 +20,7 @@ pub(super) const FROM_DAYS: Function = Function {
 
 pub(super) const FROM_UNIXTIME: Function = Function {
     name: "FROM_UNIXTIME",
-    description: "Returns the timestamp that is so many milliseconds after the Unix epoch",
+    description: "Converts milliseconds since the Unix epoch to a TIMESTAMP.",
     overloads: &[Overload::strict(&[bigint("milliseconds")], ParameterKind::Timestamp, |arguments| {
         match arguments {
             [Value::Bigint(milliseconds)] => Ok(Value::Timestamp(*milliseconds)),
@@ -31,7 +31,8 @@ pub(super) const FROM_UNIXTIME: Function = Function {
 
 pub(super) const UNIX_DATE: Function = Function {
     name: "UNIX_DATE",
-    description: "Returns the days from 1970-01-01 to a date, or to today",
+    description: "Converts a DATE to days since 1970-01-01. Without an argument, uses the current date in \
+                  UTC.",
     overloads: &[
         Overload::plain(&[], ParameterKind::Integer, |_| {
             Ok(Value::Integer(i32::try_from(now_ms().div_euclid(DAY_MS)).unwrap_or(i32::MAX)))
@@ -45,7 +46,8 @@ pub(super) const UNIX_DATE: Function = Function {
 
 pub(super) const UNIX_TIMESTAMP: Function = Function {
     name: "UNIX_TIMESTAMP",
-    description: "Returns the milliseconds from the Unix epoch to a timestamp, or to now",
+    description: "Converts a TIMESTAMP to milliseconds since the Unix epoch. Without an argument, uses the \
+                  current time.",
     overloads: &[
         Overload::plain(&[], ParameterKind::Bigint, |_| Ok(Value::Bigint(now_ms()))),
         Overload::strict(&[TIMESTAMP], ParameterKind::Bigint, |arguments| match arguments {

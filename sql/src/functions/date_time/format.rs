@@ -1,4 +1,4 @@
-//! Functions that write dates, times and timestamps.
+//! Functions that format dates, times and timestamps as strings.
 
 use tidemill_date_format::{DateFormat, TimeZone};
 
@@ -12,25 +12,25 @@ const DAY_MS: i64 = 86_400_000;
 
 pub(super) const DATETOSTRING: Function = Function {
     name: "DATETOSTRING",
-    description: "Writes a date, given in days since 1970-01-01, by a pattern",
+    description: "Formats a number of days since 1970-01-01 with a Java DateTimeFormatter pattern.",
     overloads: &[Overload::made(&[integer("days"), PATTERN], ParameterKind::String, |_| with_pattern(date))],
 };
 
 pub(super) const FORMAT_DATE: Function = Function {
     name: "FORMAT_DATE",
-    description: "Writes a date by a pattern",
+    description: "Formats a DATE with a Java DateTimeFormatter pattern.",
     overloads: &[Overload::made(&[DATE, PATTERN], ParameterKind::String, |_| with_pattern(date))],
 };
 
 pub(super) const FORMAT_TIME: Function = Function {
     name: "FORMAT_TIME",
-    description: "Writes a time by a pattern",
+    description: "Formats a TIME with a Java DateTimeFormatter pattern.",
     overloads: &[Overload::made(&[TIME, PATTERN], ParameterKind::String, |_| with_pattern(time))],
 };
 
 pub(super) const FORMAT_TIMESTAMP: Function = Function {
     name: "FORMAT_TIMESTAMP",
-    description: "Writes a timestamp by a pattern, as it is in UTC or another time zone",
+    description: "Formats a TIMESTAMP with a Java DateTimeFormatter pattern. The default time zone is UTC.",
     overloads: &[
         Overload::made(&[TIMESTAMP, PATTERN], ParameterKind::String, |_| with_pattern(timestamp)),
         Overload::made(&[TIMESTAMP, PATTERN, ZONE], ParameterKind::String, |_| with_pattern(timestamp)),
@@ -39,7 +39,8 @@ pub(super) const FORMAT_TIMESTAMP: Function = Function {
 
 pub(super) const TIMESTAMPTOSTRING: Function = Function {
     name: "TIMESTAMPTOSTRING",
-    description: "Writes a timestamp, given in milliseconds since the Unix epoch, by a pattern, as it is in UTC or another time zone",
+    description: "Formats milliseconds since the Unix epoch with a Java DateTimeFormatter pattern. The \
+                  default time zone is UTC.",
     overloads: &[
         Overload::made(&[bigint("milliseconds"), PATTERN], ParameterKind::String, |_| {
             with_pattern(timestamp)

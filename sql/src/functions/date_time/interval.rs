@@ -1,4 +1,4 @@
-//! Functions that add intervals: `DATEADD(DAYS, 3, date)`.
+//! Functions that add or subtract intervals, such as `DATEADD(DAYS, 3, date)`.
 
 use super::{DATE, TIME, TIMESTAMP};
 use crate::functions::overload::{failure, integer, mismatch};
@@ -11,7 +11,7 @@ const DAY_MS: i64 = 86_400_000;
 
 pub(super) const DATEADD: Function = Function {
     name: "DATEADD",
-    description: "Adds an interval to a date",
+    description: "Adds an interval to a date.",
     overloads: &[Overload::strict(&[UNIT, INTERVAL, DATE], ParameterKind::Date, |arguments| {
         add(arguments, 1)
     })],
@@ -19,7 +19,7 @@ pub(super) const DATEADD: Function = Function {
 
 pub(super) const DATESUB: Function = Function {
     name: "DATESUB",
-    description: "Takes an interval from a date",
+    description: "Subtracts an interval from a date.",
     overloads: &[Overload::strict(&[UNIT, INTERVAL, DATE], ParameterKind::Date, |arguments| {
         add(arguments, -1)
     })],
@@ -27,7 +27,7 @@ pub(super) const DATESUB: Function = Function {
 
 pub(super) const TIMEADD: Function = Function {
     name: "TIMEADD",
-    description: "Adds an interval to a time, which begins again at midnight",
+    description: "Adds an interval to a time, wrapping around at midnight.",
     overloads: &[Overload::strict(&[UNIT, INTERVAL, TIME], ParameterKind::Time, |arguments| {
         add(arguments, 1)
     })],
@@ -35,7 +35,7 @@ pub(super) const TIMEADD: Function = Function {
 
 pub(super) const TIMESUB: Function = Function {
     name: "TIMESUB",
-    description: "Takes an interval from a time, which goes on before midnight",
+    description: "Subtracts an interval from a time, wrapping around at midnight.",
     overloads: &[Overload::strict(&[UNIT, INTERVAL, TIME], ParameterKind::Time, |arguments| {
         add(arguments, -1)
     })],
@@ -43,7 +43,7 @@ pub(super) const TIMESUB: Function = Function {
 
 pub(super) const TIMESTAMPADD: Function = Function {
     name: "TIMESTAMPADD",
-    description: "Adds an interval to a timestamp",
+    description: "Adds an interval to a timestamp.",
     overloads: &[Overload::strict(&[UNIT, INTERVAL, TIMESTAMP], ParameterKind::Timestamp, |arguments| {
         add(arguments, 1)
     })],
@@ -51,7 +51,7 @@ pub(super) const TIMESTAMPADD: Function = Function {
 
 pub(super) const TIMESTAMPSUB: Function = Function {
     name: "TIMESTAMPSUB",
-    description: "Takes an interval from a timestamp",
+    description: "Subtracts an interval from a timestamp.",
     overloads: &[Overload::strict(&[UNIT, INTERVAL, TIMESTAMP], ParameterKind::Timestamp, |arguments| {
         add(arguments, -1)
     })],
@@ -67,11 +67,11 @@ fn add(arguments: &[Value], sign: i64) -> Outcome {
         "MINUTE" => 60_000,
         "SECOND" => 1_000,
         "MILLISECOND" => 1,
-        _ => return failure(format!("{unit} is no unit of intervals")),
+        _ => return failure(format!("{unit} is not a valid interval unit")),
     };
     let change = sign * i64::from(*interval) * unit_ms;
     Ok(match value {
-        // A part of a day does not count, on both sides of 1970.
+        // Partial days are truncated towards the epoch, also before 1970.
         Value::Date(days) => Value::Date(((i64::from(*days) * DAY_MS + change) / DAY_MS) as i32),
         Value::Time(time) => Value::Time((i64::from(*time) + change).rem_euclid(DAY_MS) as i32),
         Value::Timestamp(time) => Value::Timestamp(time.saturating_add(change)),

@@ -1,5 +1,5 @@
-//! Functions of dates, times and timestamps. Patterns are those of Java's `DateTimeFormatter`, in English; without a time zone, times
-//! are in UTC.
+//! Date and time functions, in `convert_tz`, `epoch`, `format`, `interval` and `parse`; `pattern` has shared
+//! code. Patterns follow Java's `DateTimeFormatter` with an English locale. The default time zone is UTC.
 
 mod convert_tz;
 mod epoch;

@@ -1,4 +1,4 @@
-//! Functions that read dates, times and timestamps.
+//! Functions that parse dates, times and timestamps from strings.
 
 use tidemill_date_format::{DateFormat, Fields, TimeZone};
 
@@ -12,7 +12,7 @@ const DAY_MS: i64 = 86_400_000;
 
 pub(super) const PARSE_DATE: Function = Function {
     name: "PARSE_DATE",
-    description: "Reads a date by a pattern, which is one of Java's SimpleDateFormat",
+    description: "Parses a string as a DATE with a Java SimpleDateFormat pattern.",
     overloads: &[Overload::made(&[TEXT, PATTERN], ParameterKind::Date, |_| {
         with_simple_pattern(|text, format, zone| {
             let milliseconds = read(text, format)?.milliseconds(zone)?;
@@ -24,7 +24,7 @@ pub(super) const PARSE_DATE: Function = Function {
 
 pub(super) const PARSE_TIME: Function = Function {
     name: "PARSE_TIME",
-    description: "Reads a time by a pattern",
+    description: "Parses a string as a TIME with a Java DateTimeFormatter pattern.",
     overloads: &[Overload::made(&[TEXT, PATTERN], ParameterKind::Time, |_| {
         with_pattern(|text, format, _| {
             let time = read(text, format)?.milliseconds_of_day().filter(|_| !format.uses_any(DATE_LETTERS));
@@ -35,7 +35,8 @@ pub(super) const PARSE_TIME: Function = Function {
 
 pub(super) const PARSE_TIMESTAMP: Function = Function {
     name: "PARSE_TIMESTAMP",
-    description: "Reads a timestamp by a pattern, in UTC or another time zone if the text names none",
+    description: "Parses a string as a TIMESTAMP with a Java DateTimeFormatter pattern. If the string has no \
+                  time zone, timeZone applies (UTC by default).",
     overloads: &[
         Overload::made(&[TEXT, PATTERN], ParameterKind::Timestamp, |_| with_pattern(timestamp)),
         Overload::made(&[TEXT, PATTERN, ZONE], ParameterKind::Timestamp, |_| with_pattern(timestamp)),
@@ -44,7 +45,7 @@ pub(super) const PARSE_TIMESTAMP: Function = Function {
 
 pub(super) const STRINGTODATE: Function = Function {
     name: "STRINGTODATE",
-    description: "Reads a date by a pattern, and returns the days since 1970-01-01",
+    description: "Parses a date with a Java DateTimeFormatter pattern and returns the days since 1970-01-01.",
     overloads: &[Overload::made(&[TEXT, PATTERN], ParameterKind::Integer, |_| {
         with_pattern(|text, format, _| read(text, format)?.days().map(Value::Integer))
     })],
@@ -52,8 +53,8 @@ pub(super) const STRINGTODATE: Function = Function {
 
 pub(super) const STRINGTOTIMESTAMP: Function = Function {
     name: "STRINGTOTIMESTAMP",
-    description: "Reads a timestamp by a pattern, in UTC or another time zone if the text names none, and returns the milliseconds \
-                  since the Unix epoch",
+    description: "Parses a timestamp with a Java DateTimeFormatter pattern and returns the milliseconds \
+                  since the Unix epoch. If the string has no time zone, timeZone applies (UTC by default).",
     overloads: &[
         Overload::made(&[TEXT, PATTERN], ParameterKind::Bigint, |_| with_pattern(milliseconds)),
         Overload::made(&[TEXT, PATTERN, ZONE], ParameterKind::Bigint, |_| with_pattern(milliseconds)),

@@ -1,27 +1,27 @@
-//! What functions with a pattern share: it is compiled once for a call in a query, as long as it is the same.
+//! Compiles date patterns and resolves time zones, caching both per call site.
 
 use std::sync::Arc;
 
 use tidemill_date_format::{DateFormat, Dialect, TimeZone, zone};
 
 use crate::functions::overload::string;
-use crate::functions::remembered::Remembered;
+use crate::functions::argument_cache::ArgumentCache;
 use crate::functions::signature::{EvaluationError, Made, Parameter};
 use crate::value::{Value, simple_text, time_text};
 
 pub(super) const PATTERN: Parameter = string("pattern");
 pub(super) const ZONE: Parameter = string("timeZone");
-/// Letters of patterns that dates have no values for, and those that times have none for.
+/// Pattern letters that are invalid for a date. `DATE_LETTERS` are invalid for a time.
 pub(super) const TIME_LETTERS: &str = "HkKhamsSzVZXx";
 pub(super) const DATE_LETTERS: &str = "yuMLdDEzVZXx";
 
-/// Makes the body of a function whose arguments are a value, a pattern and perhaps a time zone. `call` returns nothing if the value
-/// does not go with the pattern.
+/// Builds the body of a function that takes a value, a pattern and an optional time zone. `call` returns
+/// `None` if the value does not match the pattern.
 pub(super) fn with_pattern(call: fn(&Value, &DateFormat, &TimeZone) -> Option<Value>) -> Made {
     with_dialect(|pattern| compile(pattern, Dialect::DateTimeFormatter), call)
 }
 
-/// Does the same for patterns of `SimpleDateFormat`.
+/// Like `with_pattern`, for `SimpleDateFormat` patterns.
 pub(super) fn with_simple_pattern(call: fn(&Value, &DateFormat, &TimeZone) -> Option<Value>) -> Made {
     with_dialect(|pattern| compile(pattern, Dialect::SimpleDateFormat), call)
 }
@@ -30,7 +30,7 @@ pub(in crate::functions) fn compile(pattern: &str, dialect: Dialect) -> Result<D
     DateFormat::new(pattern, dialect).map_err(|error| EvaluationError(error.to_string()))
 }
 
-/// Finds a time zone.
+/// Looks up a time zone by name or offset.
 pub(in crate::functions) fn find_zone(name: &str) -> Result<TimeZone, EvaluationError> {
     zone(name).map_err(|error| EvaluationError(format!("Invalid time zone: {error}")))
 }
@@ -39,7 +39,7 @@ fn with_dialect(
     compile: fn(&str) -> Result<DateFormat, EvaluationError>,
     call: fn(&Value, &DateFormat, &TimeZone) -> Option<Value>,
 ) -> Made {
-    let (patterns, zones) = (Remembered::new(compile), Remembered::new(find_zone));
+    let (patterns, zones) = (ArgumentCache::new(compile), ArgumentCache::new(find_zone));
     let utc = Arc::from("UTC");
     Box::new(move |arguments| {
         let (value, pattern, zone) = match arguments {
@@ -50,7 +50,7 @@ fn with_dialect(
         };
         let error = || {
             let text = simple_text(value).or_else(|| time_text(value)).unwrap_or_default();
-            EvaluationError(format!("'{text}' does not go with the pattern '{pattern}'"))
+            EvaluationError(format!("'{text}' does not match the pattern '{pattern}'"))
         };
         patterns
             .with(pattern, |pattern| zones.with(zone, |zone| call(value, pattern, zone).ok_or_else(error)))

@@ -1,4 +1,4 @@
-//! `JSON_CONCAT` and `TO_JSON_STRING`.
+//! `JSON_CONCAT` and `TO_JSON_STRING`: functions that build JSON strings.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -48,7 +48,7 @@ pub(super) fn to_json(types: &CallTypes) -> Made {
     })
 }
 
-/// Returns a value as JSON; names are sorted.
+/// Serializes a value as JSON with sorted object keys.
 fn json(value: &Value, kind: &SqlType) -> Result<String, EvaluationError> {
     Ok(match (value, kind) {
         (Value::Null, _) => "null".to_owned(),
@@ -73,7 +73,7 @@ fn json(value: &Value, kind: &SqlType) -> Result<String, EvaluationError> {
         _ => match (simple_text(value), time_text(value)) {
             (Some(text), _) => text,
             (None, Some(text)) => quoted(&text),
-            (None, None) => return Err(EvaluationError(format!("{value:?} is no {kind}"))),
+            (None, None) => return Err(EvaluationError(format!("cannot convert a {kind} value to JSON"))),
         },
     })
 }

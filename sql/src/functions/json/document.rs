@@ -1,4 +1,4 @@
-//! JSON that is read one level at a time, so that what nobody asks for is skipped, and numbers keep their digits.
+//! Parses JSON lazily, one level at a time, so that unused parts are skipped and numbers keep their digits.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -9,12 +9,12 @@ use serde_json::value::RawValue;
 use super::super::signature::EvaluationError;
 use crate::value::Decimal;
 
-/// A value in a text. What follows the first value of a text does not matter, as in ksqlDB.
+/// The source text of a JSON value. As in ksqlDB, input after the first value is ignored.
 #[derive(Clone, Copy)]
 pub(super) struct Json<'a>(&'a str);
 
 impl<'a> Json<'a> {
-    /// Reads a text; nothing if it is empty.
+    /// Reads the first JSON value; `None` if the input is empty.
     pub(super) fn read(text: &'a str) -> Result<Option<Self>, EvaluationError> {
         let first = serde_json::Deserializer::from_str(text).into_iter::<&RawValue>().next().transpose();
         let error = |_| EvaluationError(format!("Invalid JSON format:{text}"));
@@ -46,7 +46,7 @@ impl<'a> Json<'a> {
         Some(fields?.ok()?.0)
     }
 
-    /// Says whether it is a certain text.
+    /// Returns whether this is a JSON string equal to `text`.
     pub(super) fn is_text(self, text: &str) -> bool {
         let quoted = self.0.strip_prefix('"').and_then(|quoted| quoted.strip_suffix('"'));
         quoted.is_some_and(|quoted| if quoted.contains('\\') { self.text() == text } else { quoted == text })
@@ -57,12 +57,12 @@ impl<'a> Json<'a> {
         self.0
     }
 
-    /// Returns a text as such, and anything else as JSON.
+    /// Returns a string's content, or compact JSON for other values.
     pub(super) fn text(self) -> String {
         serde_json::from_str(self.0).unwrap_or_else(|_| self.compact())
     }
 
-    /// Returns the JSON without white space, with all digits of its numbers in place of exponents.
+    /// Returns the JSON without whitespace and with exponents expanded to plain notation.
     pub(super) fn compact(self) -> String {
         let mut result = String::with_capacity(self.0.len());
         let mut rest = self.0;
@@ -87,7 +87,7 @@ impl<'a> Json<'a> {
     }
 }
 
-/// Returns the length of the string that a valid text begins with, quotes included.
+/// Returns the length of the string literal at the start of valid JSON, including the quotes.
 fn string_length(text: &str) -> usize {
     let mut is_escaped = false;
     let end = text.bytes().skip(1).position(|byte| {
@@ -107,7 +107,7 @@ fn plain_number(token: &str) -> String {
     token.parse::<Decimal>().map_or_else(|_| token.to_owned(), |number| number.to_string())
 }
 
-/// Keeps the last value of each name, where the name came first.
+/// Deduplicates fields, keeping each name's first position and last value.
 pub(super) fn unique<T>(fields: Vec<(String, T)>) -> Vec<(String, T)> {
     let mut positions: HashMap<String, usize> = HashMap::with_capacity(fields.len());
     let mut unique: Vec<(String, T)> = Vec::with_capacity(fields.len());
@@ -123,7 +123,7 @@ pub(super) fn unique<T>(fields: Vec<(String, T)>) -> Vec<(String, T)> {
     unique
 }
 
-/// The fields of an object in their order, names included as they were written.
+/// The fields of an object in order, with names still JSON-encoded.
 struct Fields<'a>(Vec<(Json<'a>, Json<'a>)>);
 
 impl<'de> Deserialize<'de> for Fields<'de> {

@@ -1,7 +1,7 @@
-//! `EXTRACTJSONFIELD`.
+//! `EXTRACTJSONFIELD`: parses a JSON path and follows it through a document.
 
 use super::super::overload::mismatch;
-use super::super::remembered::Remembered;
+use super::super::argument_cache::ArgumentCache;
 use super::super::signature::{EvaluationError, Made, Outcome};
 use super::document::Json;
 use crate::value::Value;
@@ -11,7 +11,7 @@ pub(in crate::functions) fn path(text: &str) -> Result<Vec<String>, EvaluationEr
 }
 
 pub(super) fn extract() -> Made {
-    let paths = Remembered::new(path);
+    let paths = ArgumentCache::new(path);
     Box::new(move |values| match values {
         [Value::Null, _] | [_, Value::Null] => Ok(Value::Null),
         [Value::String(text), Value::String(path)] => paths.with(path, |steps| follow(text, steps)),
@@ -31,7 +31,7 @@ fn follow(text: &str, steps: &[String]) -> Outcome {
     Ok(current.map_or(Value::Null, |json| Value::text(json.text())))
 }
 
-/// Reads a path: `$.name`, `$[0]` and `$["any name"]`.
+/// Parses a path made of `$.name`, `$[0]` and `$["any name"]` steps.
 fn steps(path: &str) -> Option<Vec<String>> {
     let mut rest = path.strip_prefix('$')?;
     let mut steps = Vec::new();
@@ -58,7 +58,7 @@ fn steps(path: &str) -> Option<Vec<String>> {
     Some(steps)
 }
 
-/// Reads up to `"]`, with backslashes before quotes and backslashes.
+/// Parses a step up to `"]`. A backslash escapes a quote or a backslash.
 fn quoted_step(text: &str) -> Option<(String, &str)> {
     let mut characters = text.chars();
     let mut step = String::new();

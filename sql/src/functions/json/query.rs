@@ -1,4 +1,4 @@
-//! Functions that look into JSON.
+//! Functions that validate JSON strings and inspect their arrays and objects.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(super) fn contains(values: &[Value]) -> Outcome {
     Ok(Value::Boolean(elements.into_iter().any(|element| is_value(element, searched))))
 }
 
-/// Says whether JSON is a value: numbers with and without a fraction differ.
+/// Returns whether the JSON equals `value`. Integers never equal floating-point numbers.
 fn is_value(json: Json<'_>, value: &Value) -> bool {
     let source = json.source();
     match value {
@@ -43,7 +43,10 @@ pub(super) fn length(values: &[Value]) -> Outcome {
 pub(super) fn items(values: &[Value]) -> Outcome {
     match read(values)?.and_then(Json::elements) {
         Some(elements) => Ok(texts(elements.into_iter().map(Json::compact))),
-        None => failure(format!("Invalid JSON format: no array: {values:?}")),
+        None => {
+            let input = values.first().and_then(crate::value::simple_text).unwrap_or_default();
+            failure(format!("Invalid JSON format: expected an array: {input}"))
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Calls of the functions of JSON.
+//! Tests of the JSON functions.
 
 use super::super::testing::check;
 
@@ -26,7 +26,7 @@ fn fields_are_extracted_by_their_paths() {
 }
 
 #[test]
-fn documents_tell_what_they_hold() {
+fn documents_are_inspected() {
     check(&[
         ("IS_JSON_STRING('[1, 2]')", "TRUE"),
         ("IS_JSON_STRING('abc')", "FALSE"),

@@ -1,4 +1,4 @@
-//! `FILTER`
+//! `FILTER`: keeps the array elements or map entries that satisfy a lambda.
 
 use std::slice;
 
@@ -10,7 +10,7 @@ use crate::value::Value;
 
 pub(super) const FILTER: Function = Function {
     name: "FILTER",
-    description: "Returns the elements of an array, or the entries of a map, for which a condition holds",
+    description: "Returns the array elements or map entries for which the lambda returns true.",
     overloads: &[
         Overload::new(
             &[

@@ -1,4 +1,4 @@
-//! Functions that call a lambda for each element of an array or each entry of a map.
+//! The higher-order functions `filter`, `reduce` and `transform`, which apply a lambda to an array or map.
 
 mod filter;
 mod reduce;

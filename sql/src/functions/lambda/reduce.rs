@@ -1,4 +1,4 @@
-//! `REDUCE`
+//! `REDUCE`: reduces an array or map to one value with a lambda.
 
 use super::{ARRAY, K, MAP, S, T, V};
 use crate::functions::signature::{Body, Function, Overload, Parameter, ParameterKind, Returned};
@@ -6,8 +6,8 @@ use crate::value::Value;
 
 pub(super) const REDUCE: Function = Function {
     name: "REDUCE",
-    description: "Makes one value of an array or a map: the lambda takes the value so far and the next element or entry, \
-                  and returns the new value",
+    description: "Reduces an array or map to one value, starting from an initial state. The lambda takes the \
+                  state and the next element or entry, and returns the new state.",
     overloads: &[
         Overload::new(
             &[

@@ -1,11 +1,11 @@
-//! What functions with lambdas return.
+//! Tests of the higher-order functions.
 
 use super::FUNCTIONS;
 use crate::functions::testing::{arguments, literal};
 use crate::functions::{Body, Lambda, Outcome};
 use crate::value::Value;
 
-/// Calls a function with the values of `call`, whose lambdas are Rust's.
+/// Evaluates `call` with Rust closures as its lambda arguments.
 fn evaluate(call: &str, lambdas: &[Lambda<'_>]) -> String {
     let (name, arguments) = arguments(call);
     let function = FUNCTIONS.iter().find(|function| function.name == name).unwrap();
@@ -14,7 +14,7 @@ fn evaluate(call: &str, lambdas: &[Lambda<'_>]) -> String {
     body(&values, lambdas).map_or_else(|error| error.to_string(), |value| literal(&value))
 }
 
-/// Adds up all whole numbers among the parameters, of which none may be null.
+/// Sums the integer arguments. Fails on NULL.
 fn sum(values: &[Value]) -> Outcome {
     if values.iter().any(Value::is_null) {
         return Err(crate::functions::EvaluationError("null".to_owned()));

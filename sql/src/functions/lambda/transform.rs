@@ -1,4 +1,4 @@
-//! `TRANSFORM`
+//! `TRANSFORM`: maps array elements or map entries with lambdas.
 
 use std::slice;
 
@@ -11,7 +11,8 @@ use crate::value::{Value, simple_text};
 
 pub(super) const TRANSFORM: Function = Function {
     name: "TRANSFORM",
-    description: "Calls a lambda for each element of an array; or two for each entry of a map, which return its new key and value",
+    description: "Applies a lambda to each element of an array. For a map, applies two lambdas to each \
+                  entry, which return its new key and value.",
     overloads: &[
         Overload::new(
             &[

@@ -1,4 +1,4 @@
-//! `AS_MAP` and `MAP_UNION`: functions that make a map.
+//! `AS_MAP` and `MAP_UNION`: functions that build a map.
 
 use super::{KEYS, MAP, VALUES};
 use crate::functions::signature::{Function, Overload, Parameter};
@@ -6,7 +6,8 @@ use crate::value::Value;
 
 pub(super) const AS_MAP: Function = Function {
     name: "AS_MAP",
-    description: "Makes a map of an array of keys and one of values; keys without a value have null",
+    description: "Builds a map from an array of keys and an array of values. Keys without a value map to \
+                  NULL.",
     overloads: &[Overload::strict(
         &[Parameter { name: "keys", kind: KEYS }, Parameter { name: "values", kind: VALUES }],
         MAP,
@@ -19,7 +20,8 @@ pub(super) const AS_MAP: Function = Function {
 
 pub(super) const MAP_UNION: Function = Function {
     name: "MAP_UNION",
-    description: "Returns the entries of both maps, those of the second if a key is in both; null only if both maps are",
+    description: "Merges two maps; for duplicate keys, the second map wins. Returns NULL only if both are \
+                  NULL.",
     overloads: &[Overload::plain(
         &[Parameter { name: "map1", kind: MAP }, Parameter { name: "map2", kind: MAP }],
         MAP,
@@ -33,7 +35,7 @@ pub(super) const MAP_UNION: Function = Function {
     )],
 };
 
-/// Makes a map; of several entries with the same key, the last one counts.
+/// Builds a map. For duplicate keys, the last entry wins.
 fn map(entries: impl Iterator<Item = (Value, Value)>) -> Value {
     let mut unique: Vec<(Value, Value)> = Vec::new();
     for (key, value) in entries {

@@ -1,4 +1,4 @@
-//! `ENTRIES`
+//! `ENTRIES`: converts a map to an array of key-value structs.
 
 use std::cmp::Ordering;
 
@@ -10,7 +10,8 @@ use crate::value::Value;
 
 pub(super) const ENTRIES: Function = Function {
     name: "ENTRIES",
-    description: "Returns an array of the entries of a map, structs of K and V; in the order of their keys if sorted is true",
+    description: "Returns the entries of a map as an array of structs with fields K and V, ordered by key if \
+                  sorted is true.",
     overloads: &[Overload::new(
         &[Parameter { name: "map", kind: MAP }, Parameter { name: "sorted", kind: ParameterKind::Boolean }],
         Returned::Of(returned),
@@ -20,7 +21,7 @@ pub(super) const ENTRIES: Function = Function {
 
 fn returned(arguments: &[SqlType]) -> Result<SqlType, AnalysisError> {
     let [SqlType::Map(key, value), ..] = arguments else {
-        return Err(AnalysisError::new("ENTRIES takes a map"));
+        return Err(AnalysisError::new("ENTRIES requires a map argument"));
     };
     let field = |name: &str, kind: &SqlType| StructField { name: name.into(), kind: kind.clone() };
     Ok(SqlType::Array(Box::new(SqlType::Struct(vec![field("K", key), field("V", value)]))))

@@ -1,4 +1,4 @@
-//! `MAP_KEYS` and `MAP_VALUES`
+//! `MAP_KEYS` and `MAP_VALUES`: return the keys or values of a map as an array.
 
 use super::{KEYS, MAP, VALUES};
 use crate::functions::signature::{Function, Outcome, Overload, Parameter};
@@ -8,7 +8,7 @@ const PARAMETER: Parameter = Parameter { name: "map", kind: MAP };
 
 pub(super) const MAP_KEYS: Function = Function {
     name: "MAP_KEYS",
-    description: "Returns an array of the keys of a map",
+    description: "Returns the keys of a map as an array.",
     overloads: &[Overload::strict(&[PARAMETER], KEYS, |arguments| {
         collect(&arguments[0], |(key, _)| key.clone())
     })],
@@ -16,7 +16,7 @@ pub(super) const MAP_KEYS: Function = Function {
 
 pub(super) const MAP_VALUES: Function = Function {
     name: "MAP_VALUES",
-    description: "Returns an array of the values of a map",
+    description: "Returns the values of a map as an array.",
     overloads: &[Overload::strict(&[PARAMETER], VALUES, |arguments| {
         collect(&arguments[0], |(_, value)| value.clone())
     })],

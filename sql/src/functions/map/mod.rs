@@ -1,4 +1,4 @@
-//! Functions of maps.
+//! Map functions, in `as_map`, `entries` and `keys_and_values`.
 
 mod as_map;
 mod entries;

@@ -1,4 +1,4 @@
-//! What functions of maps return.
+//! Tests of the map functions.
 
 use crate::functions::testing::check;
 

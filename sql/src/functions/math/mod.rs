@@ -1,4 +1,4 @@
-//! Functions of numbers: `real` calculates with doubles, `rounding` makes whole numbers, `order` compares.
+//! Mathematical functions: `real` has the floating-point ones, `rounding` rounds, and `order` compares.
 
 mod order;
 mod real;
@@ -14,33 +14,33 @@ use super::overload::{bigint, double, integer};
 use super::signature::{Function, Outcome, Overload, Parameter, ParameterKind};
 use crate::value::{Rounding, Value};
 
-/// The parameters of functions that take a number of any type, or rather a double.
+/// Parameter lists of unary functions that accept any numeric type and compute with doubles.
 const ONE: [&[Parameter]; 3] = [&[integer("value")], &[bigint("value")], &[double("value")]];
 
 pub(super) const FUNCTIONS: &[Function] = &[
     Function {
         name: "ABS",
-        description: "Returns a number without its sign.",
+        description: "Returns the absolute value of a number.",
         overloads: &rounding::same_type(rounding::abs),
     },
     Function {
         name: "ACOS",
-        description: "Returns the angle, in radians, that has a cosine.",
+        description: "Returns the arc cosine of a number, in radians.",
         overloads: &of_numbers(ONE, ParameterKind::Double, |values| real(values, f64::acos)),
     },
     Function {
         name: "ASIN",
-        description: "Returns the angle, in radians, that has a sine.",
+        description: "Returns the arc sine of a number, in radians.",
         overloads: &of_numbers(ONE, ParameterKind::Double, |values| real(values, f64::asin)),
     },
     Function {
         name: "ATAN",
-        description: "Returns the angle, in radians, that has a tangent.",
+        description: "Returns the arc tangent of a number, in radians.",
         overloads: &of_numbers(ONE, ParameterKind::Double, |values| real(values, f64::atan)),
     },
     Function {
         name: "ATAN2",
-        description: "Returns the angle, in radians, of the point (x, y) as seen from the origin.",
+        description: "Returns the angle between the positive x-axis and the point (x, y), in radians.",
         overloads: &of_numbers(
             [&[integer("y"), integer("x")], &[bigint("y"), bigint("x")], &[double("y"), double("x")]],
             ParameterKind::Double,
@@ -54,7 +54,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "CEIL",
-        description: "Returns the smallest whole number that is not below a number.",
+        description: "Returns the smallest integer greater than or equal to a number.",
         overloads: &rounding::same_type(|values| rounding::to_whole(values, f64::ceil, Rounding::Ceiling)),
     },
     Function {
@@ -84,17 +84,17 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "FLOOR",
-        description: "Returns the largest whole number that is not above a number.",
+        description: "Returns the largest integer less than or equal to a number.",
         overloads: &rounding::same_type(|values| rounding::to_whole(values, f64::floor, Rounding::Floor)),
     },
     Function {
         name: "GREATEST",
-        description: "Returns the highest of its arguments. Nulls do not count.",
+        description: "Returns the largest argument, ignoring NULLs.",
         overloads: &order::overloads(|values| order::extreme(values, Ordering::Greater)),
     },
     Function {
         name: "LEAST",
-        description: "Returns the lowest of its arguments. Nulls do not count.",
+        description: "Returns the smallest argument, ignoring NULLs.",
         overloads: &order::overloads(|values| order::extreme(values, Ordering::Less)),
     },
     Function {
@@ -104,7 +104,8 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "LOG",
-        description: "Returns the logarithm of a number: the natural one, unless a base comes first.",
+        description: "Returns the logarithm of a number to the given base, or the natural logarithm if no \
+                      base is given.",
         overloads: &real::LOGARITHMS,
     },
     Function {
@@ -116,7 +117,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "POWER",
-        description: "Returns a base to the power of an exponent.",
+        description: "Returns base raised to the power of exponent.",
         overloads: &of_numbers(
             [
                 &[integer("base"), integer("exponent")],
@@ -139,7 +140,8 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "ROUND",
-        description: "Rounds a number to so many digits behind the point, or before it if they are negative; to a whole number without them. Halves go up, also for negative numbers.",
+        description: "Rounds a number to decimalPlaces (0 by default; a negative value rounds to the left of \
+                      the decimal point). Ties round towards positive infinity.",
         overloads: &rounding::to_places(rounding::round),
     },
     Function {
@@ -174,7 +176,8 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "TRUNC",
-        description: "Cuts a number off after so many digits behind the point, or before it if they are negative; to a whole number without them.",
+        description: "Truncates a number to decimalPlaces (0 by default; a negative value truncates to the \
+                      left of the decimal point).",
         overloads: &rounding::to_places(rounding::truncate),
     },
 ];

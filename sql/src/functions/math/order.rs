@@ -1,4 +1,4 @@
-//! `GREATEST` and `LEAST`.
+//! `GREATEST` and `LEAST`: select the maximum or minimum argument.
 
 use std::cmp::Ordering;
 
@@ -47,7 +47,7 @@ fn widest(arguments: &[SqlType]) -> Result<SqlType, AnalysisError> {
     Ok(SqlType::Decimal { precision: whole + scale, scale })
 }
 
-/// Returns the argument that stands in this order to all others.
+/// Returns the greatest or least non-null argument, according to `order`.
 pub(super) fn extreme(values: &[Value], order: Ordering) -> Outcome {
     let mut extreme = &Value::Null;
     for value in values.iter().filter(|value| !value.is_null()) {

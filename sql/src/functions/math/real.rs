@@ -1,4 +1,4 @@
-//! Functions that calculate with doubles, whichever numbers they are given.
+//! Bodies of the functions that convert their numeric arguments to doubles, such as `LOG` and `SIN`.
 
 use super::super::overload::{bigint, double, integer, mismatch};
 use super::super::signature::{Outcome, Overload, ParameterKind};

@@ -1,4 +1,4 @@
-//! Functions that make numbers rounder, and keep their type where it has whole numbers.
+//! `ABS`, `CEIL`, `FLOOR`, `ROUND` and `TRUNC`, with their overloads and result types.
 
 use tidemill_text::NumberText;
 
@@ -20,7 +20,7 @@ const PLACES: Parameter = Parameter { name: "decimalPlaces", kind: ParameterKind
 const DOUBLE_AND_PLACES: &[Parameter] = &[value(ParameterKind::Double), PLACES];
 const DECIMAL_AND_PLACES: &[Parameter] = &[value(ParameterKind::Decimal), PLACES];
 
-/// The overloads of a function that returns the type that it is given.
+/// The overloads of a function whose result has the type of its argument.
 pub(super) const fn same_type(body: fn(&[Value]) -> Outcome) -> [Overload; 4] {
     [
         Overload::strict(INTEGER, ParameterKind::Integer, body),
@@ -30,7 +30,7 @@ pub(super) const fn same_type(body: fn(&[Value]) -> Outcome) -> [Overload; 4] {
     ]
 }
 
-/// The overloads of a function that rounds to places, or to a whole number.
+/// The overloads of a function that rounds to a number of decimal places or to an integer.
 pub(super) const fn to_places(body: fn(&[Value]) -> Outcome) -> [Overload; 6] {
     [
         Overload::strict(INTEGER, ParameterKind::Bigint, body),
@@ -75,7 +75,7 @@ pub(super) fn to_whole(values: &[Value], real: fn(f64) -> f64, rounding: Roundin
     }
 }
 
-/// Halves go up, also those of negative numbers.
+/// Rounds ties towards positive infinity, also for negative numbers.
 pub(super) fn round(values: &[Value]) -> Outcome {
     let real = |value: f64| if value - value.floor() >= 0.5 { value.floor() + 1.0 } else { value.floor() };
     cut(values, real, |value| value.checked_add(Decimal::new(5, 1))?.with_scale(0, Rounding::Floor))
@@ -85,7 +85,7 @@ pub(super) fn truncate(values: &[Value]) -> Outcome {
     cut(values, f64::trunc, |value| value.with_scale(0, Rounding::Down))
 }
 
-/// Makes a whole number of a decimal.
+/// Rounds a decimal to an integer.
 type ToWhole = fn(Decimal) -> Result<Decimal, DecimalError>;
 
 fn cut(values: &[Value], real: fn(f64) -> f64, to_whole: ToWhole) -> Outcome {
@@ -94,10 +94,10 @@ fn cut(values: &[Value], real: fn(f64) -> f64, to_whole: ToWhole) -> Outcome {
         [Value::Bigint(value)] => Value::Bigint(*value),
         [Value::Double(value)] => Value::Bigint(real(*value) as i64),
         [Value::Double(value), Value::Integer(places)] => {
-            // The digits that print are those that are cut: 1.005 has a half at its third place, the double behind it has not.
+            // Round the printed digits: 1.005 is a tie at the third place, but the nearest double is not.
             match NumberText(*value).to_string().parse() {
                 Ok(digits) => Value::Double(cut_decimal(digits, *places, to_whole)?.to_f64()),
-                // It has no digits behind the point, or nothing else.
+                // The magnitude is too large to have a fraction, or too small to differ from zero.
                 Err(DecimalError::Overflow) => Value::Double(if value.abs() < 1.0 { 0.0 } else { *value }),
                 Err(error) => return Err(error.into()),
             }
@@ -111,7 +111,7 @@ fn cut(values: &[Value], real: fn(f64) -> f64, to_whole: ToWhole) -> Outcome {
     })
 }
 
-/// Moves the point to where the number is cut, makes it whole, and moves the point back.
+/// Shifts the decimal point by `places`, rounds to an integer and shifts it back.
 fn cut_decimal(value: Decimal, places: i32, to_whole: ToWhole) -> Result<Decimal, DecimalError> {
     let Some(superfluous) = value.scale().checked_add_signed(places.saturating_neg()) else {
         return Ok(value);

@@ -1,4 +1,4 @@
-//! Calls of the functions of numbers.
+//! Tests of the mathematical functions.
 
 use super::super::testing::{check, evaluate};
 
@@ -32,7 +32,7 @@ fn functions_of_angles_and_powers_take_any_number() {
 }
 
 #[test]
-fn rounding_keeps_types_and_lets_halves_go_up() {
+fn rounding_keeps_types_and_rounds_ties_up() {
     check(&[
         ("ABS(-5)", "5"),
         ("ABS(-5L)", "5L"),
@@ -64,7 +64,7 @@ fn rounding_keeps_types_and_lets_halves_go_up() {
 }
 
 #[test]
-fn the_greatest_and_the_least_argument_are_found_beside_nulls() {
+fn greatest_and_least_ignore_nulls() {
     check(&[
         ("GREATEST(1, 3, 2)", "3"),
         ("LEAST('b', NULL, 'a')", "'a'"),

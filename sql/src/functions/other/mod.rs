@@ -1,4 +1,4 @@
-//! Functions of no other family.
+//! Uncategorised functions: `AS_VALUE` and `GEO_DISTANCE`.
 
 use super::overload::{double, failure, generic, mismatch, string};
 use super::signature::{EvaluationError, Function, Outcome, Overload, ParameterKind};
@@ -7,14 +7,15 @@ use crate::value::Value;
 pub(super) const FUNCTIONS: &[Function] = &[
     Function {
         name: "AS_VALUE",
-        description: "Copies a column of the key into the value. It has no effect anywhere but in a projection.",
+        description: "Copies a key column into the record's value. It has an effect only in a projection.",
         overloads: &[Overload::plain(&[generic("keyColumn")], ParameterKind::Generic('T'), |values| {
             values.first().cloned().map_or_else(|| mismatch(values), Ok)
         })],
     },
     Function {
         name: "GEO_DISTANCE",
-        description: "Returns the distance of two points on the surface of the earth, given as latitude and longitude in degrees: in kilometers, or in miles if the last argument is 'MI'.",
+        description: "Returns the great-circle distance between two points given as latitude and longitude \
+                      in degrees. The result is in kilometers, or in miles if units is 'MI'.",
         overloads: &[
             Overload::strict(
                 &[double("lat1"), double("lon1"), double("lat2"), double("lon2")],

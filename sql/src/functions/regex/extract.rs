@@ -1,4 +1,4 @@
-//! `REGEXP_EXTRACT` and `REGEXP_EXTRACT_ALL`.
+//! `REGEXP_EXTRACT` and `REGEXP_EXTRACT_ALL`: return matches or capture groups.
 
 use super::super::check_size;
 use super::super::overload::{failure, mismatch};

@@ -1,4 +1,4 @@
-//! Functions of regular expressions, which are written as in Java.
+//! Regular expression functions, in `extract`, `replace` and `split`. `pattern` compiles Java's syntax.
 
 mod extract;
 mod pattern;
@@ -10,7 +10,7 @@ mod tests;
 pub(super) use pattern::Pattern;
 
 use super::overload::{integer, mismatch, string};
-use super::remembered::Remembered;
+use super::argument_cache::ArgumentCache;
 use super::signature::{Function, Made, Outcome, Overload, ParameterKind};
 use crate::value::Value;
 
@@ -19,7 +19,8 @@ const STRINGS: ParameterKind = ParameterKind::Array(&ParameterKind::String);
 pub(super) const FUNCTIONS: &[Function] = &[
     Function {
         name: "REGEXP_EXTRACT",
-        description: "Returns the first match of a pattern, or what one of its groups matched.",
+        description: "Returns the first match of a regular expression, or the given capture group of that \
+                      match.",
         overloads: &[
             Overload::made(&[string("pattern"), string("input")], ParameterKind::String, |_| {
                 with_pattern(0, extract::first)
@@ -33,7 +34,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "REGEXP_EXTRACT_ALL",
-        description: "Returns all matches of a pattern, or what one of its groups matched in each.",
+        description: "Returns all matches of a regular expression, or the given capture group of each match.",
         overloads: &[
             Overload::made(&[string("pattern"), string("input")], STRINGS, |_| with_pattern(0, extract::all)),
             Overload::made(&[string("pattern"), string("input"), integer("group")], STRINGS, |_| {
@@ -43,7 +44,8 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "REGEXP_REPLACE",
-        description: "Replaces all matches of a pattern. In the replacement, $1 stands for what the first group matched.",
+        description: "Replaces all matches of a regular expression. In the replacement, $1 refers to the \
+                      first capture group.",
         overloads: &[Overload::made(
             &[string("str"), string("regexp"), string("newStr")],
             ParameterKind::String,
@@ -52,16 +54,17 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "REGEXP_SPLIT_TO_ARRAY",
-        description: "Splits a text at all matches of a pattern, or into single characters if that is empty.",
+        description: "Splits a string at each match of a regular expression. An empty pattern splits it into \
+                      characters.",
         overloads: &[Overload::made(&[string("string"), string("regexp")], STRINGS, |_| {
             with_pattern(1, split::split)
         })],
     },
 ];
 
-/// Makes a function that is null for nulls, and has its pattern at a position.
+/// Builds a NULL-propagating function body whose pattern is the argument at `position`.
 fn with_pattern(position: usize, calculate: fn(&Pattern, &[Value]) -> Outcome) -> Made {
-    let patterns = Remembered::new(Pattern::compile);
+    let patterns = ArgumentCache::new(Pattern::compile);
     Box::new(move |values| match values.get(position) {
         _ if values.iter().any(Value::is_null) => Ok(Value::Null),
         Some(Value::String(pattern)) => patterns.with(pattern, |pattern| calculate(pattern, values)),

@@ -1,4 +1,4 @@
-//! Java's patterns on libraries that write them slightly differently.
+//! Translates Java regular expressions for `regex_automata` and `fancy_regex`, and matches them as Java does.
 
 use std::iter;
 use std::ops::Range;
@@ -8,21 +8,21 @@ use smallvec::{SmallVec, smallvec};
 
 use super::super::signature::EvaluationError;
 
-/// A pattern.
+/// A compiled regular expression.
 pub(in crate::functions) enum Pattern {
-    /// One that takes time in proportion to the text, and no memory.
+    /// Matches in linear time without allocating.
     Plain(regex_automata::meta::Regex),
-    /// One that may have look-around, back references and possessive repetitions.
+    /// Backtracks; supports look-around, backreferences and possessive quantifiers.
     Fancy(fancy_regex::Regex),
 }
 
-/// What a match covers, and behind it what its groups do: positions in the text.
+/// Byte ranges of the whole match, followed by those of its capture groups.
 pub(super) type Covered = SmallVec<[Option<Range<usize>>; 3]>;
 
 impl Pattern {
     pub(in crate::functions) fn compile(pattern: &str) -> Result<Self, EvaluationError> {
         let translated = translate(pattern);
-        // The other library takes more than Java does: what can be read by both is compiled by one.
+        // `regex_automata` accepts syntax that Java rejects, so `fancy_regex` must parse the pattern too.
         if is_plain(&translated)
             && fancy_regex::Expr::parse_tree(&translated).is_ok()
             && let Ok(plain) = regex_automata::meta::Regex::new(&translated)
@@ -33,7 +33,7 @@ impl Pattern {
         fancy_regex::Regex::new(&translated).map(Self::Fancy).map_err(error)
     }
 
-    /// Returns how many groups it has, beside the whole.
+    /// Returns the number of capture groups, excluding the whole match.
     pub(super) fn groups(&self) -> usize {
         match self {
             Self::Plain(regex) => regex.captures_len() - 1,
@@ -41,7 +41,7 @@ impl Pattern {
         }
     }
 
-    /// Returns the number of the group that has a name.
+    /// Returns the index of a named group.
     pub(super) fn group(&self, name: &str) -> Option<usize> {
         match self {
             Self::Plain(_) => None,
@@ -49,8 +49,8 @@ impl Pattern {
         }
     }
 
-    /// Returns all matches, each with its first `groups`. Unlike those of the libraries, one of nothing may follow another at once: `a*`
-    /// matches `ab` three times.
+    /// Returns all matches, each with its first `groups` capture groups. Unlike in the libraries' iterators,
+    /// an empty match may directly follow another match: `a*` matches `ab` three times.
     pub(super) fn matches(
         &self,
         text: &str,
@@ -91,8 +91,8 @@ impl Pattern {
     }
 }
 
-/// Says whether a pattern surely means the same to the library that knows less: it has no groups with a question mark, no repetition
-/// behind another, and no escapes but those of single characters.
+/// Returns whether the pattern is certain to mean the same in `regex_automata`: it has no `(?` groups, no
+/// stacked quantifiers and only single-character escapes.
 fn is_plain(pattern: &str) -> bool {
     !pattern.as_bytes().array_windows().any(|pair| match pair {
         [b'\\', escaped] => {
@@ -104,7 +104,7 @@ fn is_plain(pattern: &str) -> bool {
     })
 }
 
-/// Java's classes of characters are those of ASCII, and it has quotations.
+/// Translates Java's ASCII-only character classes and `\Q..\E` quoting.
 fn translate(pattern: &str) -> String {
     let mut result = String::with_capacity(pattern.len());
     let mut rest = pattern;
@@ -142,7 +142,7 @@ fn translate(pattern: &str) -> String {
     result + rest
 }
 
-/// Reads `{Alpha}` and the like.
+/// Parses a POSIX class name such as `{Alpha}`.
 fn posix_class(text: &str) -> Option<(&str, &str)> {
     const NAMES: [&str; 12] = [
         "Lower", "Upper", "Alpha", "Digit", "Alnum", "Punct", "Graph", "Print", "Blank", "Cntrl", "XDigit",
@@ -167,7 +167,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(10_000))]
 
         #[test]
-        fn both_libraries_find_the_same(
+        fn both_regex_engines_agree(
             parts in prop::collection::vec(prop::sample::select(PARTS), 1..8),
             text in "[ab1. é\n+]{0,12}",
         ) {

@@ -1,4 +1,4 @@
-//! `REGEXP_REPLACE`.
+//! `REGEXP_REPLACE`: replaces matches, with Java's syntax for group references.
 
 use super::super::check_size;
 use super::super::overload::mismatch;
@@ -22,7 +22,7 @@ pub(super) fn replace(pattern: &Pattern, values: &[Value]) -> Outcome {
     Ok(Value::text(result))
 }
 
-/// Appends a replacement: `$1` and `${name}` are groups, a backslash takes the meaning of what follows.
+/// Appends a replacement. `$1` and `${name}` refer to groups, and a backslash escapes the next character.
 fn expand<'a>(
     replacement: &str,
     pattern: &Pattern,
@@ -46,7 +46,7 @@ fn expand<'a>(
             rest = after;
             pattern.group(name).map_or("", &group)
         } else {
-            // As many digits as make the number of a group.
+            // Take the longest run of digits that is a valid group number.
             let digits = after.find(|digit: char| !digit.is_ascii_digit()).unwrap_or(after.len());
             let numbers =
                 (1..=digits).rev().filter_map(|end| Some((end, after[..end].parse::<usize>().ok()?)));

@@ -1,4 +1,4 @@
-//! `REGEXP_SPLIT_TO_ARRAY`.
+//! `REGEXP_SPLIT_TO_ARRAY`: splits a string at the matches of a pattern.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::value::Value;
 
 pub(super) fn split(pattern: &Pattern, values: &[Value]) -> Outcome {
     let [Value::String(text), _] = values else { return mismatch(values) };
-    // A pattern that matches nothing at all splits as Java does, any other as Guava does.
+    // A pattern that matches the empty string splits as in Java; any other splits as in Guava.
     let matches_nothing = pattern.matches("", 0).next().transpose()?.is_some();
     let (mut parts, mut start) = (Vec::new(), 0);
     for found in pattern.matches(text, 0) {

@@ -1,4 +1,4 @@
-//! Calls of the functions of regular expressions.
+//! Tests of the regular expression functions.
 
 use super::super::testing::check;
 
@@ -44,7 +44,7 @@ fn matches_are_replaced_by_groups() {
 }
 
 #[test]
-fn texts_split_at_matches() {
+fn strings_split_at_matches() {
     check(&[
         ("REGEXP_SPLIT_TO_ARRAY('aabcda', '(ab|cd)')", "ARRAY['a', '', 'a']"),
         ("REGEXP_SPLIT_TO_ARRAY('zxy', '(ab|cd)')", "ARRAY['zxy']"),

@@ -1,4 +1,4 @@
-//! Functions between texts and bytes.
+//! Conversions between strings and bytes: `ENCODE`, `FROM_BYTES`, `TO_BYTES`, `MD5` and `UUID`.
 
 use base64::Engine;
 use base64::alphabet::STANDARD;
@@ -9,7 +9,7 @@ use super::super::overload::{failure, mismatch};
 use super::super::signature::{EvaluationError, Outcome};
 use crate::value::Value;
 
-/// Reads texts without padding too, as Java does.
+/// Padding is optional when decoding, as in Java.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &STANDARD,
     GeneralPurposeConfig::new()
@@ -38,7 +38,7 @@ impl Encoding {
         }
     }
 
-    /// Makes a text of bytes.
+    /// Converts bytes to a string in this encoding.
     fn write(self, bytes: &[u8]) -> String {
         match self {
             Self::Hex => hex::encode(bytes),
@@ -51,7 +51,7 @@ impl Encoding {
         }
     }
 
-    /// Makes bytes of a text.
+    /// Converts a string in this encoding to bytes.
     fn read(self, text: &str) -> Result<Vec<u8>, EvaluationError> {
         match self {
             Self::Hex => {
@@ -95,7 +95,7 @@ pub(super) fn encode(values: &[Value]) -> Outcome {
     };
     let bytes = match from {
         Encoding::Hex => from.read(&hex_digits(text))?,
-        // Characters that do not belong there are skipped, and those of URLs are taken too.
+        // Accept the URL-safe alphabet too, and skip other characters.
         Encoding::Base64 => {
             let text = text.replace('-', "+").replace('_', "/");
             from.read(

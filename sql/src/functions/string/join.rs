@@ -1,4 +1,4 @@
-//! `CONCAT` and `CONCAT_WS`.
+//! `CONCAT` and `CONCAT_WS`: concatenate strings or bytes, skipping NULLs.
 
 use super::super::check_size;
 use super::super::overload::{failure, mismatch};

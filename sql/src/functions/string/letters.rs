@@ -1,4 +1,4 @@
-//! Functions that change the characters of a text.
+//! Character-level string functions: case conversion, `CHR` and `REPLACE`.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ pub(super) fn change(values: &[Value], changed: fn(&str) -> Arc<str>) -> Outcome
     Ok(Value::String(changed(text)))
 }
 
-/// A text that is in small letters already is not copied.
+/// ASCII input that is already in lower case is not copied.
 pub(super) fn lcase(values: &[Value]) -> Outcome {
     let is_small = |byte: u8| byte.is_ascii() && !byte.is_ascii_uppercase();
     match values {
@@ -37,7 +37,7 @@ pub(super) fn chr(values: &[Value]) -> Outcome {
     }
 }
 
-/// White space at the beginning is lost, as in ksqlDB.
+/// Leading whitespace is dropped, as in ksqlDB.
 pub(super) fn initcap(values: &[Value]) -> Outcome {
     change(values, |text| {
         let is_space = |character: char| character.is_ascii_whitespace() || character == '\u{b}';

@@ -1,4 +1,4 @@
-//! The functions that hide characters.
+//! The `MASK` family of functions, which redact characters by class.
 
 use super::super::overload::{integer, mismatch, string};
 use super::super::signature::{EvaluationError, Outcome, Overload, Parameter, ParameterKind};
@@ -14,7 +14,7 @@ const SOME: &[Parameter] = &[INPUT, COUNT];
 const SOME_WITH_MASKS: &[Parameter] =
     &[INPUT, COUNT, string("upper"), string("lower"), string("digit"), string("other")];
 
-/// The overloads of a function that masks a whole text.
+/// The overloads of a function that masks the whole string.
 pub(super) const fn of_all(body: fn(&[Value]) -> Outcome) -> [Overload; 2] {
     [
         Overload::plain(ALL, ParameterKind::String, body),
@@ -22,7 +22,7 @@ pub(super) const fn of_all(body: fn(&[Value]) -> Outcome) -> [Overload; 2] {
     ]
 }
 
-/// The overloads of a function that masks some characters.
+/// The overloads of a function that masks part of a string.
 pub(super) const fn of_some(body: fn(&[Value]) -> Outcome) -> [Overload; 2] {
     [
         Overload::plain(SOME, ParameterKind::String, body),
@@ -30,7 +30,7 @@ pub(super) const fn of_some(body: fn(&[Value]) -> Outcome) -> [Overload; 2] {
     ]
 }
 
-/// What capitals, small letters, digits and other characters become; nothing if they stay.
+/// Replacements for upper-case letters, lower-case letters, digits and other characters. `None` keeps them.
 type Masks = [Option<char>; 4];
 
 pub(super) fn mask_all(values: &[Value]) -> Outcome {
@@ -39,7 +39,7 @@ pub(super) fn mask_all(values: &[Value]) -> Outcome {
     Ok(Value::text(masked(text, &read_masks(masks)?)))
 }
 
-/// Masks what `hidden` returns for the length of the text and the count.
+/// Masks the range that `hidden` computes from the string length and the count argument.
 pub(super) fn mask_some(values: &[Value], hidden: fn(usize, usize) -> (usize, usize)) -> Outcome {
     let [Value::String(text), Value::Integer(count), masks @ ..] = values else { return Ok(Value::Null) };
     let count = usize::try_from(*count).map_err(|_| {

@@ -1,4 +1,5 @@
-//! Functions of texts, most of them of bytes too. Lengths and positions of texts are in UTF-16 units, as in Java.
+//! String functions, in `encode`, `join`, `letters`, `mask`, `pad`, `position` and `split`. Several also
+//! accept bytes. As in Java, lengths and positions count UTF-16 code units (`utf16`).
 
 mod encode;
 mod join;
@@ -22,7 +23,7 @@ const TEXT_MAP: ParameterKind = ParameterKind::Map(&ParameterKind::String, &Para
 pub(super) const FUNCTIONS: &[Function] = &[
     Function {
         name: "CHR",
-        description: "Returns the character of a code point, or of a text like '\\u004b'.",
+        description: "Returns the character for a Unicode code point, or for an escape like '\\u004b'.",
         overloads: &[
             Overload::strict(&[integer("decimalCode")], ParameterKind::String, letters::chr),
             Overload::strict(&[string("utf16Code")], ParameterKind::String, letters::chr),
@@ -30,7 +31,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "CONCAT",
-        description: "Joins texts or bytes. Nulls are left out.",
+        description: "Concatenates strings or bytes, skipping NULLs.",
         overloads: &[
             Overload::plain(&[string("inputs")], ParameterKind::String, join::concat).variadic(),
             Overload::plain(&[bytes("inputs")], ParameterKind::Bytes, join::concat).variadic(),
@@ -38,7 +39,8 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "CONCAT_WS",
-        description: "Joins texts or bytes, with the first argument between each two. Nulls are left out.",
+        description: "Concatenates strings or bytes with the first argument as the separator, skipping \
+                      NULLs.",
         overloads: &[
             Overload::plain(&[string("inputs")], ParameterKind::String, join::concat_ws).variadic(),
             Overload::plain(&[bytes("inputs")], ParameterKind::Bytes, join::concat_ws).variadic(),
@@ -46,14 +48,15 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "ELT",
-        description: "Returns the text at a position, counted from 1, or null if there is none. FIELD is its opposite.",
+        description: "Returns the n-th of the remaining arguments (1-based), or NULL if n is out of range. \
+                      FIELD is its inverse.",
         overloads: &[
             Overload::plain(&[integer("n"), string("args")], ParameterKind::String, position::elt).variadic()
         ],
     },
     Function {
         name: "ENCODE",
-        description: "Changes the encoding of a text from one to another of 'hex', 'utf8', 'ascii' and 'base64'.",
+        description: "Converts a string between two of the encodings 'hex', 'utf8', 'ascii' and 'base64'.",
         overloads: &[Overload::strict(
             &[string("str"), string("inputEncoding"), string("outputEncoding")],
             ParameterKind::String,
@@ -62,7 +65,8 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "FIELD",
-        description: "Returns the position, counted from 1, of the first argument among the others, or 0. ELT is its opposite.",
+        description: "Returns the 1-based position of the first argument among the remaining ones, or 0 if \
+                      it is not found. ELT is its inverse.",
         overloads: &[Overload::plain(
             &[string("str"), string("args")],
             ParameterKind::Integer,
@@ -72,7 +76,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "FROM_BYTES",
-        description: "Converts bytes to a text that is encoded as 'hex', 'utf8', 'ascii' or 'base64'.",
+        description: "Converts bytes to a string with the encoding 'hex', 'utf8', 'ascii' or 'base64'.",
         overloads: &[Overload::strict(
             &[bytes("value"), string("encoding")],
             ParameterKind::String,
@@ -81,12 +85,15 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "INITCAP",
-        description: "Returns a text with a capital at the beginning of each word, and small letters elsewhere.",
+        description: "Converts the first letter of each word to upper case and all other letters to lower \
+                      case.",
         overloads: &[Overload::strict(&[string("str")], ParameterKind::String, letters::initcap)],
     },
     Function {
         name: "INSTR",
-        description: "Returns where a text contains another, counted from 1, or 0. The search begins at a position, or goes backwards if that is negative, and ends with an occurrence.",
+        description: "Returns the 1-based position of a substring, or 0 if it is not found. The search \
+                      starts at position, or runs backwards from the end if position is negative; occurrence \
+                      selects the n-th match.",
         overloads: &[
             Overload::plain(&[string("str"), string("substring")], ParameterKind::Integer, position::instr),
             Overload::plain(
@@ -103,12 +110,12 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "LCASE",
-        description: "Returns a text in small letters.",
+        description: "Converts a string to lower case.",
         overloads: &[Overload::strict(&[string("input")], ParameterKind::String, letters::lcase)],
     },
     Function {
         name: "LEN",
-        description: "Returns the length of a text or of bytes.",
+        description: "Returns the length of a string in UTF-16 code units, or the number of bytes.",
         overloads: &[
             Overload::strict(&[string("input")], ParameterKind::Integer, position::len),
             Overload::strict(&[bytes("input")], ParameterKind::Integer, position::len),
@@ -116,46 +123,47 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "LPAD",
-        description: "Fills a text or bytes up to a length, from the left, or cuts them off.",
+        description: "Pads a string or bytes on the left to targetLen. Longer input is truncated.",
         overloads: &pad::overloads(|values| pad::pad(values, true)),
     },
     Function {
         name: "MASK",
-        description: "Replaces the characters of a text: capitals by 'X', small letters by 'x', digits by 'n', others by '-', unless other masks are given; a null keeps them.",
+        description: "Masks a string. By default, upper-case letters become 'X', lower-case letters 'x', \
+                      digits 'n' and other characters '-'. A NULL mask leaves its character class unchanged.",
         overloads: &mask::of_all(mask::mask_all),
     },
     Function {
         name: "MASK_KEEP_LEFT",
-        description: "Replaces the characters of a text, as MASK does, except for the first few.",
+        description: "Masks a string as MASK does, except for the first numChars characters.",
         overloads: &mask::of_some(|values| mask::mask_some(values, |_, count| (count, usize::MAX))),
     },
     Function {
         name: "MASK_KEEP_RIGHT",
-        description: "Replaces the characters of a text, as MASK does, except for the last few.",
+        description: "Masks a string as MASK does, except for the last numChars characters.",
         overloads: &mask::of_some(|values| {
             mask::mask_some(values, |length, count| (0, length.saturating_sub(count)))
         }),
     },
     Function {
         name: "MASK_LEFT",
-        description: "Replaces the first few characters of a text, as MASK does.",
+        description: "Masks the first numChars characters of a string as MASK does.",
         overloads: &mask::of_some(|values| mask::mask_some(values, |_, count| (0, count))),
     },
     Function {
         name: "MASK_RIGHT",
-        description: "Replaces the last few characters of a text, as MASK does.",
+        description: "Masks the last numChars characters of a string as MASK does.",
         overloads: &mask::of_some(|values| {
             mask::mask_some(values, |length, count| (length.saturating_sub(count), length))
         }),
     },
     Function {
         name: "MD5",
-        description: "Returns the MD5 hash of a text in hexadecimal digits.",
+        description: "Returns the MD5 hash of a string in hexadecimal.",
         overloads: &[Overload::strict(&[string("s")], ParameterKind::String, encode::md5)],
     },
     Function {
         name: "REPLACE",
-        description: "Replaces all occurrences of a text within another.",
+        description: "Replaces all occurrences of oldStr in a string with newStr.",
         overloads: &[Overload::strict(
             &[string("str"), string("oldStr"), string("newStr")],
             ParameterKind::String,
@@ -164,12 +172,13 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "RPAD",
-        description: "Fills a text or bytes up to a length, from the right, or cuts them off.",
+        description: "Pads a string or bytes on the right to targetLen. Longer input is truncated.",
         overloads: &pad::overloads(|values| pad::pad(values, false)),
     },
     Function {
         name: "SPLIT",
-        description: "Splits a text or bytes at each delimiter, or into single characters if that is empty.",
+        description: "Splits a string or bytes at each delimiter. An empty delimiter splits it into single \
+                      characters or bytes.",
         overloads: &[
             Overload::new(
                 &[string("string"), string("delimiter")],
@@ -185,7 +194,8 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "SPLIT_TO_MAP",
-        description: "Splits a text into entries at the first delimiter, and these into keys and values at the second. The last entry of a key counts.",
+        description: "Splits a string into entries at entryDelimiter, and each entry into a key and value at \
+                      kvDelimiter. For duplicate keys, the last entry wins.",
         overloads: &[Overload::strict(
             &[string("input"), string("entryDelimiter"), string("kvDelimiter")],
             TEXT_MAP,
@@ -194,7 +204,8 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "SUBSTRING",
-        description: "Returns the part of a text or of bytes that begins at a position, counted from 1, or from the end if it is negative, and has at most a length.",
+        description: "Returns the part of a string or bytes that starts at the 1-based position pos, limited \
+                      to length if given. A negative pos counts from the end.",
         overloads: &[
             Overload::strict(&[string("str"), integer("pos")], ParameterKind::String, position::substring),
             Overload::strict(
@@ -212,7 +223,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "TO_BYTES",
-        description: "Converts a text that is encoded as 'hex', 'utf8', 'ascii' or 'base64' to bytes.",
+        description: "Converts a string with the encoding 'hex', 'utf8', 'ascii' or 'base64' to bytes.",
         overloads: &[Overload::strict(
             &[string("value"), string("encoding")],
             ParameterKind::Bytes,
@@ -221,21 +232,21 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "TRIM",
-        description: "Removes white space from both ends of a text.",
+        description: "Removes leading and trailing whitespace from a string.",
         overloads: &[Overload::strict(&[string("input")], ParameterKind::String, |values| {
             letters::change(values, |text| text.trim_matches(|character| character <= ' ').into())
         })],
     },
     Function {
         name: "UCASE",
-        description: "Returns a text in capitals.",
+        description: "Converts a string to upper case.",
         overloads: &[Overload::strict(&[string("input")], ParameterKind::String, |values| {
             letters::change(values, |text| text.to_uppercase().into())
         })],
     },
     Function {
         name: "UUID",
-        description: "Returns a random UUID, or the text of one that is given as 16 bytes.",
+        description: "Returns a random UUID, or formats 16 bytes as a UUID string.",
         overloads: &[
             Overload::strict(&[], ParameterKind::String, encode::uuid),
             Overload::strict(&[bytes("bytes")], ParameterKind::String, encode::uuid),

@@ -1,4 +1,4 @@
-//! `LPAD` and `RPAD`.
+//! `LPAD` and `RPAD`: pad or truncate a string or bytes to a length.
 
 use super::super::check_size;
 use super::super::overload::{bytes, integer, mismatch, string};

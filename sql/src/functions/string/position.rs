@@ -1,11 +1,11 @@
-//! Functions that count the characters of texts, or the arguments. The first has position 1.
+//! `LEN`, `SUBSTRING`, `INSTR`, `ELT` and `FIELD`: functions on lengths and 1-based positions.
 
 use super::super::overload::mismatch;
 use super::super::signature::Outcome;
 use super::utf16;
 use crate::value::Value;
 
-/// Lengths of texts fit into an INTEGER, as records do.
+/// String lengths fit in an `INTEGER`, because record sizes do.
 fn integer(number: usize) -> Value {
     Value::Integer(i32::try_from(number).unwrap_or(i32::MAX))
 }
@@ -71,7 +71,7 @@ pub(super) fn instr(values: &[Value]) -> Outcome {
     };
     let text: Vec<u16> = text.encode_utf16().collect();
     let searched: Vec<u16> = searched.encode_utf16().collect();
-    // How many characters at the beginning, or at the end, do not belong to the search.
+    // Number of leading characters to skip, or trailing ones in a backward search.
     let skipped = (position.unsigned_abs() as usize).checked_sub(1).filter(|skipped| *skipped < text.len());
     let (Some(skipped), Some(earlier)) =
         (skipped, usize::try_from(occurrence).ok().and_then(|count| count.checked_sub(1)))

@@ -1,4 +1,4 @@
-//! `SPLIT` and `SPLIT_TO_MAP`.
+//! `SPLIT` and `SPLIT_TO_MAP`: split a string or bytes at delimiters.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub(super) fn split(values: &[Value]) -> Outcome {
     }
 }
 
-/// Returns the element at a position that [`split`] has there, or a null.
+/// Returns the element of [`split`]'s result at `position`, or NULL.
 pub(super) fn part([text, delimiter]: [&Value; 2], position: usize) -> Outcome {
     let part = match (text, delimiter) {
         (Value::String(text), Value::String(by)) if by.len() == 1 => {
@@ -40,7 +40,7 @@ pub(super) fn part([text, delimiter]: [&Value; 2], position: usize) -> Outcome {
     Ok(part.map_or(Value::Null, Value::text))
 }
 
-/// Finds a part of a text in one go. What is between delimiters is short: a search for each of them would take longer to begin.
+/// Finds one part in a single scan. Parts are short, so starting a search for each delimiter would be slower.
 fn part_between(text: &str, delimiter: u8, position: usize) -> Option<&str> {
     let mut delimiters = text.bytes().enumerate().filter(|(_, byte)| *byte == delimiter);
     let start = match position.checked_sub(1) {
@@ -51,7 +51,7 @@ fn part_between(text: &str, delimiter: u8, position: usize) -> Option<&str> {
     text.get(start..end)
 }
 
-/// Returns what is between delimiters that are not empty. A single character is found sooner than a text.
+/// Splits at a non-empty delimiter, using the faster `char` search where possible.
 fn parts<'a>(text: &'a str, delimiter: &'a str) -> impl Iterator<Item = &'a str> {
     let mut characters = delimiter.chars();
     let only = characters.next().filter(|_| characters.as_str().is_empty());

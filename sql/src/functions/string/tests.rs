@@ -1,11 +1,11 @@
-//! Calls of the functions of texts.
+//! Tests of the string functions.
 
 use super::super::testing::{check, evaluate};
 use super::split::{part, split};
 use crate::value::Value;
 
 #[test]
-fn texts_and_bytes_are_joined_and_filled_up() {
+fn strings_and_bytes_are_concatenated_and_padded() {
     check(&[
         ("CONCAT('a', NULL, 'b')", "'ab'"),
         ("CONCAT(X'01', NULL, X'02')", "X'0102'"),
@@ -53,7 +53,7 @@ fn positions_count_from_one_and_from_the_end() {
 }
 
 #[test]
-fn characters_change() {
+fn characters_are_converted_and_masked() {
     check(&[
         ("CHR(75)", "'K'"),
         ("CHR('\\u004b')", "'K'"),
@@ -84,7 +84,7 @@ fn characters_change() {
 }
 
 #[test]
-fn texts_split_into_arrays_and_maps() {
+fn strings_split_into_arrays_and_maps() {
     check(&[
         ("SPLIT('a,b,,', ',')", "ARRAY['a', 'b', '', '']"),
         ("SPLIT('abc', '')", "ARRAY['a', 'b', 'c']"),
@@ -97,7 +97,7 @@ fn texts_split_into_arrays_and_maps() {
 }
 
 #[test]
-fn texts_are_encoded_and_decoded() {
+fn strings_are_encoded_and_decoded() {
     check(&[
         ("ENCODE('0x4a', 'hex', 'utf8')", "'J'"),
         ("ENCODE('X''4A4b''', 'HEX', 'base64')", "'Sks='"),
@@ -125,7 +125,7 @@ fn texts_are_encoded_and_decoded() {
 }
 
 #[test]
-fn a_single_part_of_a_text_is_the_one_among_all() {
+fn split_fast_path_matches_the_full_split() {
     for (text, delimiter) in [("a,b,,", ","), ("", ","), ("a::b:", "::"), ("é/ébé", "é"), ("ab", "")] {
         let values = [text, delimiter].map(Value::text);
         let all = split(&values).unwrap();

@@ -1,13 +1,14 @@
-//! Lengths and parts of texts in UTF-16 units, which is how Java counts.
+//! String lengths and substrings in UTF-16 code units, as in Java.
 
 use std::sync::Arc;
 
-/// Returns how many units a text has.
+/// Returns the length in UTF-16 code units.
 pub(super) fn length(text: &str) -> usize {
     if text.is_ascii() { text.len() } else { text.encode_utf16().count() }
 }
 
-/// Returns the units from `start` up to `end`, which may lie beyond the text. Half a character becomes U+FFFD.
+/// Returns the code units from `start` up to `end`, clamped to the string. A split surrogate pair becomes
+/// U+FFFD.
 pub(super) fn part(text: &str, start: usize, end: usize) -> Arc<str> {
     if text.is_ascii() {
         let end = end.min(text.len());

@@ -1,4 +1,4 @@
-//! `CUBE_EXPLODE`
+//! `CUBE_EXPLODE`: emits one row per subset of an array's elements.
 
 use super::{ARRAY, ARRAYS};
 use crate::functions::check_size;
@@ -8,7 +8,8 @@ use crate::value::Value;
 
 pub(super) const CUBE_EXPLODE: Function = Function {
     name: "CUBE_EXPLODE",
-    description: "Makes a row of each combination of the elements of an array: an array in which the others are null",
+    description: "Emits one row for each subset of an array's elements: a copy of the array with the other \
+                  elements set to NULL.",
     overloads: &[Overload::plain(&[Parameter { name: "columns", kind: ARRAY }], ARRAYS, cube)],
 };
 

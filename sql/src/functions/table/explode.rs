@@ -1,4 +1,4 @@
-//! `EXPLODE`
+//! `EXPLODE`: emits one row per array element.
 
 use super::ARRAY;
 use crate::functions::signature::{Function, Overload, Parameter};
@@ -6,7 +6,7 @@ use crate::value::Value;
 
 pub(super) const EXPLODE: Function = Function {
     name: "EXPLODE",
-    description: "Makes a row of each element of an array",
+    description: "Emits one row for each element of an array.",
     overloads: &[Overload::plain(&[Parameter { name: "array", kind: ARRAY }], ARRAY, |arguments| {
         Ok(if arguments[0].is_null() { Value::array(Vec::new()) } else { arguments[0].clone() })
     })],

@@ -1,4 +1,4 @@
-//! Table functions: their result is an array, and each of its elements makes a row.
+//! The table functions `cube_explode` and `explode`. Each returns an array whose elements become rows.
 
 mod cube_explode;
 mod explode;

@@ -1,4 +1,4 @@
-//! Which rows table functions make.
+//! Tests of the table functions.
 
 use crate::functions::testing::check;
 

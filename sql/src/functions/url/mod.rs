@@ -1,4 +1,4 @@
-//! Functions of URLs.
+//! URL functions. `parts` splits a URL into components, and `percent` handles percent-encoding.
 
 mod parts;
 mod percent;
@@ -14,7 +14,7 @@ use crate::value::Value;
 pub(super) const FUNCTIONS: &[Function] = &[
     Function {
         name: "URL_DECODE_PARAM",
-        description: "Decodes the value of a parameter of a URL.",
+        description: "Decodes a percent-encoded URL parameter value.",
         overloads: &[Overload::strict(&[string("input")], ParameterKind::String, |values| {
             let [Value::String(text)] = values else { return mismatch(values) };
             match percent::decode(&text.replace('+', " ")) {
@@ -25,7 +25,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "URL_ENCODE_PARAM",
-        description: "Encodes a text so that it may be the value of a parameter of a URL.",
+        description: "Percent-encodes a string for use as a URL parameter value.",
         overloads: &[Overload::strict(&[string("input")], ParameterKind::String, |values| {
             let [Value::String(text)] = values else { return mismatch(values) };
             Ok(Value::text(percent::encode(text)))
@@ -33,21 +33,21 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "URL_EXTRACT_FRAGMENT",
-        description: "Returns what follows the # of a URL.",
+        description: "Returns the fragment of a URL: the part after #.",
         overloads: &[Overload::strict(&[string("input")], ParameterKind::String, |values| {
             part(values, |url| decoded(url.fragment))
         })],
     },
     Function {
         name: "URL_EXTRACT_HOST",
-        description: "Returns the name of the host in a URL.",
+        description: "Returns the host name of a URL.",
         overloads: &[Overload::strict(&[string("input")], ParameterKind::String, |values| {
             part(values, |url| url.host.map_or(Value::Null, Value::text))
         })],
     },
     Function {
         name: "URL_EXTRACT_PARAMETER",
-        description: "Returns the value of a parameter of a URL.",
+        description: "Returns the value of a query parameter of a URL.",
         overloads: &[Overload::strict(
             &[string("input"), string("paramToFind")],
             ParameterKind::String,
@@ -63,7 +63,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "URL_EXTRACT_PORT",
-        description: "Returns the port of a URL, if it names one.",
+        description: "Returns the port of a URL, or NULL if it specifies none.",
         overloads: &[Overload::strict(&[string("input")], ParameterKind::Integer, |values| {
             part(values, |url| url.port.map_or(Value::Null, Value::Integer))
         })],
@@ -77,7 +77,7 @@ pub(super) const FUNCTIONS: &[Function] = &[
     },
     Function {
         name: "URL_EXTRACT_QUERY",
-        description: "Returns what is between the ? and the # of a URL.",
+        description: "Returns the query string of a URL: the part between ? and #.",
         overloads: &[Overload::strict(&[string("input")], ParameterKind::String, |values| {
             part(values, |url| decoded(url.query))
         })],

@@ -1,10 +1,10 @@
-//! The parts of a URL as `java.net.URI` sees them (RFC 2396): nothing is normalised.
+//! Splits a URL into components as `java.net.URI` does (RFC 2396), without normalisation.
 //!
 //! ```text
 //! scheme://user@host:port/path?query#fragment
 //! ```
 
-/// Parts that are there, with their escapes.
+/// The components of a URL, still percent-encoded.
 #[derive(Default)]
 pub(super) struct Parts<'a> {
     pub(super) scheme: Option<&'a str>,
@@ -16,7 +16,7 @@ pub(super) struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    /// Reads a URL, or nothing if it is none.
+    /// Parses a URL; `None` if it is invalid.
     pub(super) fn read(text: &'a str) -> Option<Self> {
         let (rest, fragment) = split_off(text, '#');
         if !text.chars().all(is_allowed) || fragment.is_some_and(|fragment| fragment.contains('#')) {
@@ -30,7 +30,7 @@ impl<'a> Parts<'a> {
             return None;
         }
         if scheme.is_some() && !rest.starts_with('/') {
-            // Such as mailto:name@host, which has no more parts.
+            // An opaque URI, such as mailto:name@host, has no further components.
             return Some(Self { scheme, fragment, ..Self::default() });
         }
         let (rest, query) = split_off(rest, '?');
@@ -58,7 +58,7 @@ fn is_scheme(text: &str) -> bool {
         && text.chars().all(|character| character.is_ascii_alphanumeric() || "+-.".contains(character))
 }
 
-/// Reads an authority; nothing if its host is no name that the Internet knows.
+/// Parses an authority; `None` if its host name or port is invalid.
 fn host_and_port(authority: &str) -> Option<(&str, Option<i32>)> {
     let address = authority.rsplit_once('@').map_or(authority, |(_, address)| address);
     let port_start = address.rfind(':').filter(|colon| !address[*colon..].contains(']'));

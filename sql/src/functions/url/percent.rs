@@ -1,4 +1,4 @@
-//! Percent coding with the rules of Java's `URLDecoder` and `URLEncoder`.
+//! Percent-encoding by the rules of Java's `URLDecoder` and `URLEncoder`.
 
 /// Decodes percent escapes; returns `None` if one is incomplete. Invalid UTF-8 becomes U+FFFD.
 pub(super) fn decode(text: &str) -> Option<String> {

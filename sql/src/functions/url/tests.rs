@@ -1,4 +1,4 @@
-//! Calls of the functions of URLs.
+//! Tests of the URL functions.
 
 use super::super::testing::check;
 

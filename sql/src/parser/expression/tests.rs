@@ -1,4 +1,4 @@
-//! Expressions are read as ksqlDB reads them, and print as it prints them.
+//! Tests that expressions parse and print as in ksqlDB.
 
 use super::{MAX_DEPTH, MAX_NESTING};
 use crate::ast::{Expression, ExpressionKind};
@@ -19,7 +19,7 @@ fn printed(text: &str) -> String {
 }
 
 #[test]
-fn operators_bind_as_strongly_as_in_ksqldb() {
+fn operator_precedence_matches_ksqldb() {
     let texts = [
         ("a or b and not c = 1", "(A OR (B AND (NOT (C = 1))))"),
         ("a and b or c and d", "((A AND B) OR (C AND D))"),
@@ -38,12 +38,12 @@ fn operators_bind_as_strongly_as_in_ksqldb() {
     ];
     for (text, expected) in texts {
         assert_eq!(printed(text), expected, "{text}");
-        assert_eq!(printed(&expression(text).unwrap().sql()), expected, "what it prints means the same");
+        assert_eq!(printed(&expression(text).unwrap().sql()), expected, "printed SQL must round-trip");
     }
 }
 
 #[test]
-fn everything_that_has_a_value_is_read() {
+fn all_expression_forms_parse() {
     let texts = [
         ("s.a->b->`c`[1]['x']", "S.A->B->c[1]['x']"),
         ("count(*) + count()", "(COUNT(*) + COUNT(*))"),
@@ -72,7 +72,7 @@ fn everything_that_has_a_value_is_read() {
 }
 
 #[test]
-fn parameters_of_lambdas_are_no_columns() {
+fn lambda_parameters_are_not_columns() {
     let call = expression("transform(a, x => x + y)").unwrap();
     let ExpressionKind::Call { arguments, .. } = call.kind else { panic!("it is a call") };
     let ExpressionKind::Lambda { body, .. } = &arguments[1].kind else { panic!("it is a lambda") };
@@ -82,7 +82,7 @@ fn parameters_of_lambdas_are_no_columns() {
 }
 
 #[test]
-fn what_has_no_value_is_an_error() {
+fn invalid_expressions_are_rejected() {
     for text in [
         "",
         "a = b = c",

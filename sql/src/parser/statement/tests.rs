@@ -1,4 +1,4 @@
-//! Statements are read whole, and errors say what ksqlDB says and where.
+//! Tests statement parsing, and that errors have ksqlDB's text and the right position.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ fn only(text: &str) -> Statement {
 fn query(text: &str) -> Query {
     match only(text) {
         Statement::Query(query) => query,
-        other => panic!("{other:?} is no query"),
+        other => panic!("{other:?} is not a query"),
     }
 }
 
@@ -101,7 +101,7 @@ fn statements_that_make_sources_print_as_ksqldb_describes_them() {
 }
 
 #[test]
-fn types_have_names_from_the_statement_before() {
+fn custom_types_from_earlier_statements_resolve() {
     let statements =
         parsed("create type point as struct<x int>; create stream a (p point, k known); drop type point;");
     let Statement::CreateSource(create) = &statements[1].statement else { panic!("it is a stream") };
@@ -142,7 +142,7 @@ fn each_statement_is_in_the_reference() {
 }
 
 #[test]
-fn errors_show_the_place() {
+fn errors_show_the_position() {
     assert_eq!(
         error("SHOW TABLES;\nSELECT a FROM s ORDER BY a;"),
         "line 2:23: Syntax Error\n\nStatement: SELECT a FROM s ORDER BY a;\n                                 ^ expected the end of the statement"
@@ -155,7 +155,7 @@ fn errors_show_the_place() {
 }
 
 #[test]
-fn errors_have_the_words_of_ksqldb() {
+fn error_messages_match_ksqldb() {
     let texts = [
         ("RUN SCRIPT 'a';", "line 1:1: Syntax Error\nUnknown statement 'RUN'"),
         ("ASSERT VALUES a (b) VALUES (1);", "Syntax error at or near 'VALUES' at line 1:8"),
@@ -196,6 +196,6 @@ fn errors_have_the_words_of_ksqldb() {
 }
 
 #[test]
-fn texts_have_a_limit() {
+fn oversized_input_is_rejected() {
     assert!(error(&" ".repeat(MAX_TEXT_BYTES + 1)).contains("is longer than"));
 }

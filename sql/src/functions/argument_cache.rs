@@ -1,21 +1,22 @@
-//! What a call makes of a text that hardly ever changes.
+//! Caches the compiled form of a string argument that rarely changes, such as a pattern or time zone.
 
 use std::sync::{Arc, OnceLock};
 
 use super::signature::EvaluationError;
 
-/// What was made of the first text that a call in a query saw, such as a pattern: nearly always a constant of the statement.
-pub(super) struct Remembered<T> {
+/// Caches the result for the first string that a call site sees, which is nearly always a constant of the
+/// statement.
+pub(super) struct ArgumentCache<T> {
     make: fn(&str) -> Result<T, EvaluationError>,
     first: OnceLock<(Arc<str>, Result<T, EvaluationError>)>,
 }
 
-impl<T> Remembered<T> {
+impl<T> ArgumentCache<T> {
     pub(super) fn new(make: fn(&str) -> Result<T, EvaluationError>) -> Self {
         Self { make, first: OnceLock::new() }
     }
 
-    /// Calls `action` with what is made of `text`.
+    /// Calls `action` with the compiled form of `text`.
     pub(super) fn with<R>(
         &self,
         text: &Arc<str>,
