@@ -1,4 +1,4 @@
-//! Strongly connected components (Tarjan) and the shortest cycle in one.
+//! Finds the strongly connected components of a graph (Tarjan's algorithm) and a shortest cycle in each.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
@@ -19,7 +19,7 @@ impl Graph {
         }
     }
 
-    /// Components of more than one node, each sorted: every cycle lies in one.
+    /// Returns the components with more than one node, each sorted. Every cycle is inside one of them.
     pub(crate) fn components(&self) -> Vec<Vec<usize>> {
         let mut search = Search::new(self.successors.len());
         for node in 0..self.successors.len() {
@@ -31,8 +31,8 @@ impl Graph {
         search.found
     }
 
-    /// A shortest cycle through nodes of `component` that begins at one that `may_begin`; closed, so that the first
-    /// node is also the last.
+    /// Returns a shortest cycle in `component` whose first node satisfies `may_begin`. The first node is
+    /// repeated at the end.
     pub(crate) fn shortest_cycle(
         &self,
         component: &[usize],
@@ -66,10 +66,10 @@ impl Graph {
     }
 }
 
-/// Nodes of a component that the search for a short cycle begins at, so that a huge component costs no hours.
+/// Maximum number of start nodes tried per component, which bounds the search time for huge components.
 const MAX_STARTS: usize = 200;
 
-/// Tarjan's algorithm with its own stack: histories are deeper than a thread's.
+/// Iterative Tarjan's algorithm; recursion would overflow the stack on long histories.
 struct Search {
     order: Vec<Option<usize>>,
     lowest: Vec<usize>,
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn each_knot_is_one_component() {
+    fn separate_cycles_are_separate_components() {
         let graph = graph(7, &[(0, 1), (1, 2), (2, 0), (2, 3), (3, 4), (4, 3), (4, 5), (5, 6)]);
         assert_eq!(graph.components(), [vec![0, 1, 2], vec![3, 4]]);
     }
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_longer_than_any_stack_is_walked() {
+    fn long_paths_do_not_overflow_the_stack() {
         let mut graph = Graph::new(300_000);
         (0..299_999).for_each(|node| graph.add(node, node + 1));
         graph.add(299_999, 0);

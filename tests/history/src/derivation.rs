@@ -1,9 +1,10 @@
-//! What the log must have been, as far as clients saw it.
+//! Reconstructs each partition's log from client observations.
 //!
-//! * A value's *fate* is what its sender was told: written, failed, unknown.
-//! * A value is *committed* if it was written, or if its fate is unknown and somebody read it; a transaction of
-//!   unknown fate is committed with all its values as soon as one of them was read.
-//! * A key's *log* holds what was polled (by any operation) and what was acknowledged for committed values.
+//! * A value's *fate* is the result that its sender received: written, failed or unknown.
+//! * A value is *committed* if it was written, or if its fate is unknown and it was read. All values of a
+//!   transaction of unknown fate are committed once any of them was read.
+//! * A key's *log* holds the values polled by any operation, and committed values at their acknowledged
+//!   offsets.
 //! * Its *order* numbers the known offsets densely, so that control records and aborted data leave no gaps.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -11,14 +12,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use crate::event::Function;
 use crate::history::{History, Operation, Outcome};
 
-/// What a sender was told.
+/// The result that a value's sender received.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It is in the log.
+    /// The value is in the log.
     Written,
-    /// It never will be visible.
+    /// The value must never become visible.
     Failed,
-    /// Nobody knows.
+    /// The outcome is indeterminate.
     Unknown,
 }
 
@@ -28,7 +29,7 @@ pub(crate) struct Sent<'a> {
     /// Position of the sending operation.
     pub(crate) operation: usize,
     pub(crate) key: &'a str,
-    /// As acknowledged.
+    /// The acknowledged offset, if any.
     pub(crate) offset: Option<i64>,
     pub(crate) fate: Fate,
     pub(crate) committed: bool,
@@ -56,12 +57,12 @@ impl Log {
         self.indexes.get(&offset).copied()
     }
 
-    /// Index of the first place of `value`.
+    /// Dense index of the first occurrence of `value`.
     pub(crate) fn first_index(&self, value: u64) -> Option<usize> {
         self.places.get(&value).and_then(BTreeSet::first).and_then(|offset| self.index(*offset))
     }
 
-    /// Index of the last place of `value`.
+    /// Dense index of the last occurrence of `value`.
     pub(crate) fn last_index(&self, value: u64) -> Option<usize> {
         self.places.get(&value).and_then(BTreeSet::last).and_then(|offset| self.index(*offset))
     }
@@ -74,7 +75,7 @@ pub(crate) struct Derivation<'a> {
     pub(crate) logs: BTreeMap<&'a str, Log>,
     /// Sent values.
     pub(crate) sent: BTreeMap<u64, Sent<'a>>,
-    /// Operations that happened and polled a value of a key.
+    /// The successful operations that polled each key and value.
     pub(crate) readers: HashMap<(&'a str, u64), Vec<usize>>,
 }
 
@@ -98,7 +99,7 @@ impl<'a> Derivation<'a> {
         Self { operations, logs, sent, readers }
     }
 
-    /// Whether an operation that happened polled `value` from `key`.
+    /// Returns whether a successful operation polled `value` from `key`.
     pub(crate) fn was_read(&self, key: &str, value: u64) -> bool {
         self.readers.contains_key(&(key, value))
     }
@@ -115,8 +116,8 @@ fn readers(operations: &[Operation]) -> HashMap<(&str, u64), Vec<usize>> {
     readers
 }
 
-/// Outside of a transaction each value stands for itself: one that has an offset was acknowledged, whatever became of
-/// the operation's others.
+/// Outside a transaction, sends are independent: one with an offset was acknowledged, whatever the
+/// operation's outcome.
 fn fate(operation: &Operation, offset: Option<i64>) -> Fate {
     if operation.function != Function::Txn && offset.is_some() {
         return Fate::Written;

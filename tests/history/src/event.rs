@@ -1,61 +1,61 @@
-//! One line of a history.
+//! The JSON Lines format of a history: one event per line.
 //!
 //! ```text
-//! i       number of the line's event, increasing
+//! i       event index, increasing
 //! t_ns    nanoseconds since the start, never decreasing
-//! proc    the process: does one operation at a time
-//! type    invoke | ok | fail (surely without effect) | info (nobody knows)
+//! proc    process ID; a process runs one operation at a time
+//! type    invoke | ok | fail (definitely no effect) | info (indeterminate)
 //! f       send | poll | txn | assign | subscribe | crash | observe | group
 //! mops    ["send", key, [offset or null, value]]   ["poll", {key: [[offset, value], ..]}]
 //! ```
 //!
-//! A key is one partition. A value is sent at most once to its key and in the whole history.
+//! A key identifies a partition. Each value is sent at most once in the whole history.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// One event: an operation begins or ends.
+/// The invocation or completion of an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Event {
-    /// Number of the event; increases.
+    /// Event index, strictly increasing.
     #[serde(rename = "i")]
     pub index: u64,
     /// Nanoseconds since the start of the history; never decreases.
     #[serde(rename = "t_ns")]
     pub time_ns: u64,
-    /// Who does it, one operation at a time.
+    /// Process ID. A process runs one operation at a time.
     #[serde(rename = "proc")]
     pub process: u64,
-    /// Beginning, or which end.
+    /// Invocation, or the kind of completion.
     #[serde(rename = "type")]
     pub kind: EventKind,
-    /// What is done.
+    /// The type of operation.
     #[serde(rename = "f")]
     pub function: Function,
-    /// The sends and polls of it, in order.
+    /// The operation's sends and polls, in order.
     #[serde(rename = "mops", default, skip_serializing_if = "Vec::is_empty")]
     pub micro_operations: Vec<MicroOperation>,
-    /// Keys that changed hands during it.
+    /// Keys that were rebalanced during the operation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rebalanced: Vec<String>,
-    /// Why it did not end well.
+    /// The error message, if the operation did not succeed.
     #[serde(rename = "err", default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// The keys of an assign or subscribe.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keys: Vec<String>,
-    /// What an observe saw, by key.
+    /// The watermarks that an observe operation saw, by key.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub partitions: BTreeMap<String, Watermarks>,
-    /// What a group operation saw or stored.
+    /// The group state that a group operation fetched or committed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupView>,
 }
 
 impl Event {
-    /// An event without content; the recorder gives it its number.
+    /// Creates an event without a payload. The recorder assigns its index and time.
     #[must_use]
     pub fn new(process: u64, kind: EventKind, function: Function) -> Self {
         Self {
@@ -74,39 +74,39 @@ impl Event {
     }
 }
 
-/// Beginning or end of an operation.
+/// The invocation or outcome of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum EventKind {
-    /// It begins.
+    /// The operation starts.
     Invoke,
-    /// It happened.
+    /// The operation succeeded.
     Ok,
-    /// It surely did not happen.
+    /// The operation definitely had no effect.
     Fail,
-    /// Nobody knows whether it happened.
+    /// The outcome is indeterminate.
     Info,
 }
 
-/// What an operation does.
+/// The type of an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Function {
-    /// Sends outside of a transaction; each stands for itself.
+    /// Independent sends outside a transaction.
     Send,
     /// Polls outside of a transaction.
     Poll,
     /// Sends and polls in one transaction: all or nothing.
     Txn,
-    /// The process now polls exactly these keys, from where it says.
+    /// Manually assigns exactly these keys to the process, which may also change its positions.
     Assign,
-    /// The process now polls what its group gives it.
+    /// Subscribes the process to the keys that its consumer group assigns.
     Subscribe,
-    /// The client of the process goes without a goodbye.
+    /// The process's client stops without a clean shutdown.
     Crash,
-    /// Somebody looks at the watermarks of partitions.
+    /// Reads the watermarks of partitions.
     Observe,
-    /// Somebody looks at, or commits, offsets of a group, or owns partitions in it.
+    /// Fetches or commits a group's offsets, or records a member's assignment.
     Group,
 }
 
@@ -116,21 +116,21 @@ pub enum Function {
 pub enum MicroOperation {
     /// One value sent to one key.
     Send {
-        /// Where to.
+        /// The target partition.
         key: String,
-        /// What the broker acknowledged, if it did.
+        /// The acknowledged offset, if any.
         offset: Option<i64>,
-        /// What.
+        /// The unique value.
         value: u64,
     },
-    /// What a poll returned: offset and value, by key, in the order of arrival.
+    /// The offsets and values that a poll returned, by key, in arrival order.
     Poll(Returned),
 }
 
-/// What a poll returned: offset and value, by key, in the order of arrival.
+/// The offsets and values that a poll returned, by key, in arrival order.
 type Returned = BTreeMap<String, Vec<(i64, u64)>>;
 
-/// The array form of a micro-operation; its length tells which it is.
+/// The JSON array form of a micro-operation. The length distinguishes the variants.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
 enum Form {
@@ -168,7 +168,7 @@ impl From<MicroOperation> for Form {
     }
 }
 
-/// The edges of one partition, as far as somebody saw them.
+/// The observed watermarks of one partition. Unobserved ones are `None`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Watermarks {
@@ -178,7 +178,7 @@ pub struct Watermarks {
     /// Last stable offset: where the oldest open transaction begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_stable: Option<i64>,
-    /// Exclusive end of what consumers may see.
+    /// High watermark: the exclusive end of the records visible to consumers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub high_watermark: Option<i64>,
     /// Exclusive end of the log.
@@ -189,13 +189,13 @@ pub struct Watermarks {
     pub leader_epoch: Option<i32>,
 }
 
-/// A member's or an outsider's view of a consumer group.
+/// A consumer group's state, as seen by a member or an external client.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GroupView {
     /// Name of the group.
     pub id: String,
-    /// The member that owns or commits; empty for an outsider.
+    /// The member that owns or commits; empty for an external client.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub member: String,
     /// Generation of the group.

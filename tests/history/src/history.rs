@@ -1,4 +1,4 @@
-//! Operations: the beginning and the end of each, paired.
+//! Pairs invocation and completion events into operations, and validates their order.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -7,41 +7,41 @@ use crate::event::{Event, EventKind, Function, GroupView, MicroOperation, Waterm
 /// How an operation ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// It happened.
+    /// The operation succeeded.
     Ok,
-    /// It surely did not happen.
+    /// The operation definitely had no effect.
     Fail,
-    /// Nobody knows: it said so, or it never ended.
+    /// The outcome is indeterminate, or the operation never completed.
     Info,
 }
 
-/// One operation, from its invocation to its end.
+/// One operation, from invocation to completion.
 #[derive(Debug, Clone)]
 pub struct Operation {
-    /// Number of the event that began it.
+    /// Index of the invocation event.
     pub invoked: u64,
-    /// Number of the event that ended it; `None` if the history stops before.
+    /// Index of the completion event; `None` if the history ends first.
     pub completed: Option<u64>,
-    /// Who did it.
+    /// Process ID.
     pub process: u64,
-    /// What it did.
+    /// The type of operation.
     pub function: Function,
-    /// How it ended.
+    /// The outcome.
     pub outcome: Outcome,
-    /// Its sends and polls, as told at its end (at its beginning if the end tells none).
+    /// The sends and polls of the completion event, or of the invocation if the completion has none.
     pub micro_operations: Vec<MicroOperation>,
-    /// Keys that changed hands during it.
+    /// Keys that were rebalanced during the operation.
     pub rebalanced: Vec<String>,
     /// The keys of an assign or subscribe.
     pub keys: Vec<String>,
-    /// What an observe saw.
+    /// The watermarks that an observe operation saw, by key.
     pub partitions: BTreeMap<String, Watermarks>,
-    /// What a group operation saw or stored.
+    /// The group state that a group operation fetched or committed.
     pub group: Option<GroupView>,
 }
 
 impl Operation {
-    /// Values it sent: key, acknowledged offset, value.
+    /// Returns the sent values as (key, acknowledged offset, value).
     pub fn sends(&self) -> impl Iterator<Item = (&str, Option<i64>, u64)> {
         self.micro_operations.iter().filter_map(|operation| match operation {
             MicroOperation::Send { key, offset, value } => Some((key.as_str(), *offset, *value)),
@@ -49,7 +49,7 @@ impl Operation {
         })
     }
 
-    /// Values it polled, by key in the order of arrival: key, offset, value.
+    /// Returns the polled values as (key, offset, value), grouped by key in arrival order.
     pub fn polls(&self) -> impl Iterator<Item = (&str, i64, u64)> {
         let returned = self.micro_operations.iter().filter_map(|operation| match operation {
             MicroOperation::Poll(returned) => Some(returned),
@@ -60,43 +60,43 @@ impl Operation {
         })
     }
 
-    /// Whether it ended before `other` began.
+    /// Returns whether this operation completed before `other` was invoked.
     #[must_use]
     pub fn precedes(&self, other: &Self) -> bool {
         self.completed.is_some_and(|completed| completed < other.invoked)
     }
 }
 
-/// Why lines do not make a history.
+/// Why a sequence of events is not a valid history.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum HistoryError {
-    /// Events are numbered in their order.
+    /// Event indexes do not increase.
     #[error("event {index} follows event {before}")]
     OutOfOrder {
         /// The event.
         index: u64,
-        /// The one ahead of it.
+        /// The preceding event.
         before: u64,
     },
-    /// A process does one operation at a time.
+    /// A process invoked an operation while another was pending.
     #[error("process {process} begins event {index} while its event {open} has not ended")]
     Overlap {
         /// The process.
         process: u64,
-        /// The event that begins.
+        /// The new invocation.
         index: u64,
-        /// The event that has not ended.
+        /// The pending invocation.
         open: u64,
     },
-    /// An end without a beginning.
-    #[error("event {index} of process {process} ends what never began")]
+    /// A completion has no matching invocation.
+    #[error("event {index} of process {process} completes an operation that was never invoked")]
     NotBegun {
         /// The process.
         process: u64,
         /// The event.
         index: u64,
     },
-    /// Values are unique.
+    /// A value is not unique.
     #[error("event {index} sends value {value}, which event {earlier} sent before")]
     ValueSentTwice {
         /// The event.
@@ -108,35 +108,36 @@ pub enum HistoryError {
     },
 }
 
-/// All operations, in the order of their beginning.
+/// All operations, in invocation order.
 #[derive(Debug, Clone, Default)]
 pub struct History {
     operations: Vec<Operation>,
 }
 
 impl History {
-    /// Pairs beginnings and ends.
+    /// Pairs invocations with completions.
     ///
     /// # Errors
-    /// [`HistoryError`] if events are out of order, a process does two things at once, or a value is sent twice.
+    /// Returns [`HistoryError`] if events are out of order, a completion has no invocation, a process has
+    /// overlapping operations, or a value is sent twice.
     pub fn from_events(events: impl IntoIterator<Item = Event>) -> Result<Self, HistoryError> {
         let mut pairing = Pairing::default();
         events.into_iter().try_for_each(|event| pairing.add(event))?;
         Ok(Self { operations: pairing.operations })
     }
 
-    /// All operations, in the order of their beginning.
+    /// Returns all operations in invocation order.
     #[must_use]
     pub fn operations(&self) -> &[Operation] {
         &self.operations
     }
 }
 
-/// Takes events one by one.
+/// Builds a history incrementally from events.
 #[derive(Debug, Default)]
 pub(crate) struct Pairing {
     operations: Vec<Operation>,
-    /// Position of the operation that a process is at.
+    /// Index of each process's pending operation.
     open: HashMap<u64, usize>,
     /// The event that sent a value.
     senders: HashMap<u64, u64>,

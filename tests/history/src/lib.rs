@@ -1,19 +1,20 @@
-//! Checks a history of sends, polls and transactions against what a log with transactions promises.
+//! Checks a history of sends, polls and transactions against Kafka's ordering, durability and isolation
+//! guarantees.
 //!
-//! A history is text, one JSON object a line: one when an operation begins, one when it ends.
+//! A history is a JSON Lines file with one event for each operation's invocation and one for its completion.
 //!
 //! ```text
 //! {"i":7,"t_ns":120,"proc":3,"type":"invoke","f":"txn","mops":[["send","orders-0",[null,41]],["poll",{}]]}
 //! {"i":9,"t_ns":480,"proc":3,"type":"ok","f":"txn","mops":[["send","orders-0",[12,41]],["poll",{"orders-1":[[3,17]]}]]}
 //! ```
 //!
-//! The rules are those of Jepsen's Kafka workload (`jepsen.tests.kafka`), with more for what our own faults can
-//! show: acknowledged offsets, watermarks, group offsets, owners. The checker knows nothing of the broker: it
-//! judges what clients saw, so it can judge any broker.
+//! The checks are those of Jepsen's Kafka workload (`jepsen.tests.kafka`), extended with acknowledged
+//! offsets, watermarks, group offsets and partition ownership. They use only client observations, so they
+//! apply to any broker.
 //!
-//! In reading order: [`Event`] (a line), [`History`] (lines paired to operations), `derivation` (what the log must
-//! have been), `checks` (one file a family of rules), [`Report`] (what is wrong, with the operations concerned).
-//! It holds a whole history in memory and does not follow a running one.
+//! [`Event`] is a line, [`History`] pairs events into operations, `derivation` reconstructs the logs,
+//! `checks` finds anomalies, and [`Report`] lists them with the operations involved. The checker works
+//! offline and holds the whole history in memory.
 
 mod checks;
 mod components;

@@ -1,7 +1,7 @@
-//! `tidemill-history FILE [--partial]`: reads a history and prints the verdict.
+//! `tidemill-history FILE [--partial]`: checks a history file and prints the report.
 //!
-//! Exit code 0: every promise was kept. 1: something is wrong. 2: the file is no history. With `--partial` the history
-//! need not end with a phase that polls everything.
+//! Exits with 0 if the history is clean, 1 if it has anomalies, and 2 for invalid input. With `--partial`,
+//! the history need not end by polling every partition to its end.
 
 use std::io::BufReader;
 use std::process::ExitCode;
@@ -16,7 +16,7 @@ fn main() -> ExitCode {
         eprintln!("usage: tidemill-history FILE [--partial]");
         return ExitCode::from(2);
     };
-    #[expect(clippy::disallowed_methods, reason = "this is the edge where the file enters")]
+    #[expect(clippy::disallowed_methods, reason = "the command reads its input from the real file system")]
     let opened = std::fs::File::open(file);
     let history = match opened {
         Ok(opened) => read(BufReader::new(opened), Limits::default()).map_err(|error| error.to_string()),

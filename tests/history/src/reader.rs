@@ -1,16 +1,16 @@
-//! Reads a history from JSON lines, with limits on everything.
+//! Parses a history from JSON Lines, with limits on line length and event count.
 
 use std::io::{self, BufRead, Read};
 
 use crate::event::Event;
 use crate::history::{History, HistoryError, Pairing};
 
-/// What a reader accepts.
+/// Input limits for [`read`].
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Bytes of one line. Default 16 MiB.
+    /// Maximum line length in bytes. Default 16 MiB.
     pub max_line_bytes: usize,
-    /// Lines. Default 10 million.
+    /// Maximum number of events. Default 10 million.
     pub max_events: usize,
 }
 
@@ -23,15 +23,15 @@ impl Default for Limits {
 /// Why a history cannot be read. Lines count from 1.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The file failed.
+    /// Reading the input failed.
     #[error("cannot read line {line}")]
     Io {
         /// The line.
         line: usize,
-        /// Why.
+        /// The I/O error.
         source: io::Error,
     },
-    /// A line beyond [`Limits::max_line_bytes`].
+    /// A line exceeds [`Limits::max_line_bytes`].
     #[error("line {line} is longer than {max} bytes")]
     LineTooLong {
         /// The line.
@@ -45,28 +45,28 @@ pub enum ReadError {
         /// The limit.
         max: usize,
     },
-    /// Not an event.
-    #[error("line {line} is no event: {source}")]
+    /// A line is not a valid event.
+    #[error("line {line} is not a valid event: {source}")]
     Malformed {
         /// The line.
         line: usize,
-        /// What is wrong with it.
+        /// The parse error.
         source: serde_json::Error,
     },
-    /// An event that cannot follow those before it.
+    /// An event contradicts earlier ones.
     #[error("line {line}: {source}")]
     Inconsistent {
         /// The line.
         line: usize,
-        /// What is wrong with it.
+        /// The inconsistency.
         source: HistoryError,
     },
 }
 
-/// Reads a history; empty lines are passed over.
+/// Reads a history, skipping empty lines.
 ///
 /// # Errors
-/// [`ReadError`] names the line.
+/// Returns [`ReadError`] if reading fails, a limit is exceeded or an event is invalid.
 pub fn read(mut input: impl BufRead, limits: Limits) -> Result<History, ReadError> {
     let mut pairing = Pairing::default();
     let mut bytes = Vec::new();
@@ -74,7 +74,7 @@ pub fn read(mut input: impl BufRead, limits: Limits) -> Result<History, ReadErro
     loop {
         line += 1;
         bytes.clear();
-        // One byte more than allowed, to tell a line of exactly that length from a longer one; and its end.
+        // Read one byte beyond the limit: either the newline, or proof that the line is too long.
         let bound = u64::try_from(limits.max_line_bytes).unwrap_or(u64::MAX).saturating_add(1);
         let length = input
             .by_ref()

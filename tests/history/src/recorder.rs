@@ -1,10 +1,10 @@
-//! Writes events as they happen.
+//! Records events as JSON Lines while a test runs.
 
 use std::io::{self, Write};
 
 use crate::event::Event;
 
-/// Numbers events and writes them, a line each. Share it behind a lock: the order of the lines is the order of time.
+/// Numbers events and writes one per line. Share it behind a lock, so that line order is real-time order.
 #[derive(Debug)]
 pub struct Recorder<W> {
     output: W,
@@ -13,15 +13,15 @@ pub struct Recorder<W> {
 }
 
 impl<W: Write> Recorder<W> {
-    /// A recorder at the start of a history.
+    /// Creates a recorder for a new history.
     pub fn new(output: W) -> Self {
         Self { output, next_index: 0, last_time_ns: 0 }
     }
 
-    /// Writes `event` with the next number; `time_ns` counts from the start of the history.
+    /// Writes `event` with the next index. `time_ns` counts from the start of the history.
     ///
     /// # Errors
-    /// The output's.
+    /// Returns the writer's error.
     pub fn record(&mut self, time_ns: u64, mut event: Event) -> io::Result<()> {
         event.index = self.next_index;
         self.next_index += 1;
@@ -31,10 +31,10 @@ impl<W: Write> Recorder<W> {
         self.output.write_all(b"\n")
     }
 
-    /// Ends the history and hands back what it was written to.
+    /// Flushes and returns the writer.
     ///
     /// # Errors
-    /// The output's, when flushing.
+    /// Returns the writer's error if flushing fails.
     pub fn finish(mut self) -> io::Result<W> {
         self.output.flush()?;
         Ok(self.output)

@@ -1,66 +1,66 @@
-//! What a check found, as a text that shows the operations concerned.
+//! The checker's result: anomalies, statistics, and a text report with the operations involved.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::history::{History, Operation};
 
-/// Findings of one kind that the text shows in full.
+/// Maximum findings of each kind that the text report shows in full.
 const EXAMPLES: usize = 5;
 /// Operations shown for one finding.
 const SHOWN_OPERATIONS: usize = 12;
 /// Characters shown of one operation.
 const SHOWN_CHARACTERS: usize = 400;
 
-/// A broken promise.
+/// A kind of consistency violation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Anomaly {
     /// An offset holds two values.
     InconsistentOffsets,
-    /// A value stands at two offsets.
+    /// A value appears at two offsets.
     Duplicate,
-    /// A value was acknowledged at another offset than it was polled at.
+    /// A value was polled at an offset other than the acknowledged one.
     AcknowledgedElsewhere,
-    /// A polled value that nobody sent to that partition.
+    /// A polled value was never sent to that partition.
     NeverSent,
     /// G1a: a value of a failed operation was polled.
     AbortedRead,
     /// An operation polled a value that it wrote itself.
     PrecommittedRead,
-    /// A committed value was passed over by all readers.
+    /// All readers skipped a committed value.
     LostWrite,
     /// An acknowledged value was not polled even at the end.
     Unseen,
-    /// One operation passed over a value.
+    /// Polls within one operation skipped a value.
     InternalPollSkip,
     /// One operation polled backwards.
     InternalNonmonotonicPoll,
-    /// Consecutive polls passed over a value.
+    /// Consecutive polls skipped a value.
     PollSkip,
     /// Consecutive polls went backwards.
     NonmonotonicPoll,
-    /// One operation's sends are stored in another order.
+    /// One operation's sends are stored out of order.
     InternalNonmonotonicSend,
-    /// One producer's sends are stored in another order.
+    /// One producer's sends are stored out of order.
     NonmonotonicSend,
-    /// G1c: information flows in a circle.
+    /// G1c: write-read dependencies form a cycle.
     CircularFlow,
-    /// Information flows in a circle together with the order of time.
+    /// Write-read and real-time dependencies form a cycle.
     CircularFlowInTime,
-    /// The log ends below what was acknowledged.
+    /// The log end is not above an acknowledged offset.
     EndBehindAcknowledged,
-    /// A watermark went back.
+    /// A watermark decreased.
     WatermarkWentBack,
-    /// Log start, last stable offset, high watermark and log end stand in the wrong order.
+    /// Log start, last stable offset, high watermark and log end are out of order.
     WatermarksDisagree,
-    /// A group's offset went back within a generation.
+    /// A group's committed offset decreased within a generation.
     GroupOffsetWentBack,
     /// Two members own one partition in one generation.
     TwoOwners,
 }
 
 impl Anomaly {
-    /// The name in reports; Jepsen's where there is one.
+    /// Returns the name used in reports, which is Jepsen's where one exists.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -89,57 +89,57 @@ impl Anomaly {
     }
 }
 
-/// One broken promise, with where to look.
+/// One occurrence of an anomaly.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// Which promise.
+    /// The kind of anomaly.
     pub anomaly: Anomaly,
-    /// What exactly.
+    /// A description with the keys, offsets and values involved.
     pub message: String,
     /// Positions of the operations concerned in [`History::operations`].
     pub operations: Vec<usize>,
 }
 
-/// What the history holds; the measure of what a clean report is worth.
+/// Counts of operations and values, which show how much a clean report covers.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Statistics {
-    /// Operations that happened.
+    /// Successful operations.
     pub ok: u64,
-    /// Operations that surely did not.
+    /// Operations that definitely failed.
     pub fail: u64,
-    /// Operations of unknown fate.
+    /// Indeterminate operations.
     pub info: u64,
     /// Values that were acknowledged.
     pub acknowledged: u64,
-    /// Values sent in vain.
+    /// Values whose send failed.
     pub failed: u64,
-    /// Values of unknown fate.
+    /// Values whose send was indeterminate.
     pub unknown: u64,
-    /// Values that came back from at least one poll that happened.
+    /// Values returned by at least one successful poll.
     pub read: u64,
 }
 
-/// The verdict.
+/// The result of checking a history.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Report {
-    /// What is wrong, in the order of [`Anomaly`].
+    /// The violations, sorted by [`Anomaly`].
     pub findings: Vec<Finding>,
-    /// What was seen and is allowed: name and how often.
+    /// Occurrences of permitted phenomena, by name.
     pub allowed: BTreeMap<&'static str, u64>,
-    /// How often values were polled by one process that subscribes: times, values.
+    /// Histogram for subscribed consumers: maps n to the number of values that one process polled n times.
     pub consume_counts: BTreeMap<u64, u64>,
-    /// What the history holds.
+    /// Counts of operations and values.
     pub statistics: Statistics,
 }
 
 impl Report {
-    /// Whether every promise was kept.
+    /// Returns whether no anomaly was found.
     #[must_use]
     pub fn is_clean(&self) -> bool {
         self.findings.is_empty()
     }
 
-    /// How many findings there are of each kind.
+    /// Returns the number of findings of each kind.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<Anomaly, usize> {
         let mut counts = BTreeMap::new();
@@ -147,7 +147,7 @@ impl Report {
         counts
     }
 
-    /// The whole report, with the first findings of each kind and their operations.
+    /// Formats the report with the first findings of each kind and their operations.
     #[must_use]
     pub fn text(&self, history: &History) -> String {
         let mut text = format!("{self}\n");
@@ -196,7 +196,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// One operation on one line.
+/// Formats an operation on one line.
 fn line(operation: &Operation) -> String {
     let end = operation.completed.map_or_else(|| "never".to_owned(), |completed| completed.to_string());
     let content = if operation.micro_operations.is_empty() {

@@ -1,1 +1,1 @@
-//! The house rules as a test: this package holds nothing but `tests/tidy`.
+//! Empty library. The repository's style and layering checks are in `tests/tidy`.

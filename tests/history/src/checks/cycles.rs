@@ -1,10 +1,10 @@
-//! Information flows one way.
+//! Detects dependency cycles (G1c).
 //!
-//! Nodes are operations that take effect at one moment: transactions, and single sends or polls. An edge leads from
-//! the writer of a value to each of its readers (`wr`), and from an operation to all that began after its end
-//! (`rt`). Whoever reads commits after whom it read from, so neither kind alone nor both together can make a circle.
-//! Edges from one value of a key to the next (`ww`) can: writers of a log do not exclude each other, so circles with
-//! those are counted and allowed.
+//! Nodes are atomic operations: transactions, and single sends or polls. A write-read edge (`wr`) leads from
+//! a value's writer to each of its readers, and a real-time edge (`rt`) from an operation to all that started
+//! after it completed. A reader commits after the writer it read from, so these edges must not form a cycle,
+//! alone or combined. Write-write edges (`ww`), from one value of a key to the next, may: writers to a log do
+//! not exclude each other, so such cycles are counted but allowed.
 
 use super::Verdict;
 use crate::components::Graph;
@@ -21,7 +21,7 @@ pub(super) fn check(derivation: &Derivation<'_>, verdict: &mut Verdict) {
     add_writes(derivation, &mut writes);
     for component in reads.components() {
         let Some(cycle) = reads.shortest_cycle(&component, |_| true) else { continue };
-        let message = format!("a circle of {} operations: {}", cycle.len() - 1, path(derivation, &cycle));
+        let message = format!("a cycle of {} operations: {}", cycle.len() - 1, path(derivation, &cycle));
         verdict.find(Anomaly::CircularFlow, message, cycle);
     }
     in_time(derivation, verdict);
@@ -30,7 +30,7 @@ pub(super) fn check(derivation: &Derivation<'_>, verdict: &mut Verdict) {
     writes.components().iter().for_each(|_| verdict.allow("G1c with ww"));
 }
 
-/// Circles that the order of time closes.
+/// Finds cycles that include a real-time edge.
 fn in_time(derivation: &Derivation<'_>, verdict: &mut Verdict) {
     let operations = derivation.operations;
     let count = operations.len();
@@ -43,8 +43,8 @@ fn in_time(derivation: &Derivation<'_>, verdict: &mut Verdict) {
         })
         .collect();
     ends.sort_unstable();
-    // Behind the operations one node for each end, chained: an operation leads to its end, an end to the next, and
-    // the last end before a beginning to the operation that begins.
+    // Add a chain of nodes, one per completion in time order. An operation points to its completion, each
+    // completion to the next, and the last completion before an invocation to the invoked operation.
     let mut graph = Graph::new(count + ends.len());
     add_reads(derivation, &mut graph);
     for (moment, (_, position)) in ends.iter().enumerate() {
@@ -66,7 +66,7 @@ fn in_time(derivation: &Derivation<'_>, verdict: &mut Verdict) {
         }
         let cycle: Vec<usize> = cycle.into_iter().filter(|node| *node < count).collect();
         let message =
-            format!("a circle of {} operations and time: {}", cycle.len() - 1, path(derivation, &cycle));
+            format!("a real-time cycle of {} operations: {}", cycle.len() - 1, path(derivation, &cycle));
         verdict.find(Anomaly::CircularFlowInTime, message, cycle);
     }
 }
@@ -93,7 +93,7 @@ fn add_reads(derivation: &Derivation<'_>, graph: &mut Graph) {
     }
 }
 
-/// From the writer of each entry of a log to the writer of the next.
+/// Adds `ww` edges from the writer of each log entry to the writer of the next.
 fn add_writes(derivation: &Derivation<'_>, graph: &mut Graph) {
     for log in derivation.logs.values() {
         let mut before = None;
@@ -110,7 +110,7 @@ fn add_writes(derivation: &Derivation<'_>, graph: &mut Graph) {
     }
 }
 
-/// What leads from each operation of a closed cycle to the next.
+/// Describes each edge of a closed cycle.
 fn path(derivation: &Derivation<'_>, cycle: &[usize]) -> String {
     let step = |from: usize, to: usize| {
         let read = derivation.operations[to].polls().find(|(key, _, value)| {

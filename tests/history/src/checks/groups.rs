@@ -1,4 +1,5 @@
-//! In one generation of a group each partition has one owner, and committed offsets do not go back.
+//! Checks that within a consumer group generation each partition has one owner and committed offsets never
+//! decrease.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use crate::event::{Function, GroupView};
 use crate::history::{Operation, Outcome};
 use crate::report::Anomaly;
 
-/// A committed offset, and who stored or saw it.
+/// A committed offset, with the operation that committed or fetched it.
 type Seen<'a> = (usize, &'a Operation, i64);
 
 pub(super) fn check(derivation: &Derivation<'_>, verdict: &mut Verdict) {
@@ -40,7 +41,7 @@ fn one_owner(views: &[(usize, &Operation, &GroupView)], verdict: &mut Verdict) {
     }
 }
 
-/// Compares each offset with the highest of those that were stored or seen before it began.
+/// Compares each offset with the highest one committed or fetched before its operation started.
 fn offsets_never_back(views: &[(usize, &Operation, &GroupView)], verdict: &mut Verdict) {
     let mut by_key: BTreeMap<(&str, i64, &str), Vec<Seen<'_>>> = BTreeMap::new();
     for (position, operation, view) in views {

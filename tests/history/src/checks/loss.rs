@@ -1,4 +1,4 @@
-//! What is committed is read by somebody.
+//! Checks that every committed value is read: detects lost and unseen writes.
 
 use std::collections::BTreeSet;
 
@@ -13,16 +13,16 @@ pub(super) fn check(derivation: &Derivation<'_>, reads_all: bool, verdict: &mut 
             continue;
         }
         if passed_over.contains(value) {
-            let message = format!("{} value {value} is committed and readers passed over it", sent.key);
+            let message = format!("{} value {value} was committed, but readers skipped it", sent.key);
             verdict.find(Anomaly::LostWrite, message, [sent.operation]);
         } else if reads_all {
-            let message = format!("{} value {value} is committed and nobody polled it", sent.key);
+            let message = format!("{} value {value} was committed, but never polled", sent.key);
             verdict.find(Anomaly::Unseen, message, [sent.operation]);
         }
     }
 }
 
-/// Values that lie wholly below something that was read, and were not read themselves.
+/// Returns the unread values whose offsets all precede a value that was read.
 fn passed_over(derivation: &Derivation<'_>) -> BTreeSet<u64> {
     let mut found = BTreeSet::new();
     for (key, log) in &derivation.logs {

@@ -1,9 +1,10 @@
-//! The rules, one file a family: `places`, `reads`, `loss`, `polls`, `sends`, `cycles`, `watermarks`, `groups`.
+//! Runs the consistency checks, one file per family: `offsets`, `reads`, `loss`, `polls`, `sends`, `cycles`,
+//! `watermarks` and `groups`.
 
 mod cycles;
 mod groups;
 mod loss;
-mod places;
+mod offsets;
 mod polls;
 mod reads;
 mod sends;
@@ -13,10 +14,10 @@ use crate::derivation::{Derivation, Fate};
 use crate::history::{History, Outcome};
 use crate::report::{Anomaly, Finding, Report};
 
-/// How to judge.
+/// Options for [`check`].
 #[derive(Debug, Clone, Copy)]
 pub struct Options {
-    /// The history ends with a phase that polls every key to its end, so that what was never polled is gone.
+    /// Whether the history ends by polling every key to its end, so that a value never polled counts as lost.
     pub reads_all: bool,
 }
 
@@ -26,12 +27,12 @@ impl Default for Options {
     }
 }
 
-/// Judges a history.
+/// Checks a history and reports all anomalies.
 #[must_use]
 pub fn check(history: &History, options: Options) -> Report {
     let derivation = Derivation::new(history);
     let mut verdict = Verdict::default();
-    places::check(&derivation, &mut verdict);
+    offsets::check(&derivation, &mut verdict);
     reads::check(&derivation, &mut verdict);
     loss::check(&derivation, options.reads_all, &mut verdict);
     polls::check(&derivation, &mut verdict);

@@ -1,7 +1,8 @@
-//! A reader goes through a log forward and without gaps.
+//! Checks that consumers read each partition in order and without gaps.
 //!
-//! Within one operation always, except for keys that changed hands in it. From one operation of a process to its
-//! next as long as the process assigns its keys itself: a group may give them back at an older position.
+//! This always applies within one operation, except to keys rebalanced during it. Across a process's
+//! operations it applies only with manual assignment, since a group may reassign a key at an earlier
+//! position.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,7 +12,7 @@ use crate::event::{Function, MicroOperation};
 use crate::history::{Operation, Outcome};
 use crate::report::Anomaly;
 
-/// Where a reader is in a key's log: a dense index, and the operation that got there.
+/// A reader's position per key: the dense log index, and the operation that reached it.
 type Positions<'a> = HashMap<&'a str, (usize, usize)>;
 
 #[derive(Default)]
@@ -72,7 +73,7 @@ fn follow<'a>(
                 continue;
             }
             if reader.subscribed && !internal {
-                verdict.allow("polls of subscribers that jump");
+                verdict.allow("position jumps of subscribed consumers");
                 continue;
             }
             let anomaly = match (internal, index > last) {

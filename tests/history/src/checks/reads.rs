@@ -1,4 +1,5 @@
-//! Nothing is read that was not sent there, that failed, or that the reader itself is about to commit.
+//! Detects reads of values that were never sent to the partition, were aborted (G1a), or were written by the
+//! reader's own uncommitted transaction.
 
 use super::Verdict;
 use crate::derivation::{Derivation, Fate};
@@ -9,7 +10,7 @@ pub(super) fn check(derivation: &Derivation<'_>, verdict: &mut Verdict) {
     for (position, operation) in derivation.operations.iter().enumerate() {
         for (key, offset, value) in operation.polls() {
             let Some(sent) = derivation.sent.get(&value).filter(|sent| sent.key == key) else {
-                let message = format!("{key} offset {offset} holds value {value}, which nobody sent there");
+                let message = format!("{key} offset {offset} holds value {value}, which was never sent there");
                 let sender = derivation.sent.get(&value).map(|sent| sent.operation);
                 verdict.find(Anomaly::NeverSent, message, [position].into_iter().chain(sender));
                 continue;

@@ -1,4 +1,4 @@
-//! What one producer sends to one key is stored in that order.
+//! Checks that one producer's sends to a partition are stored in order.
 
 use std::collections::HashMap;
 
@@ -7,7 +7,7 @@ use crate::derivation::Derivation;
 use crate::report::Anomaly;
 
 pub(super) fn check(derivation: &Derivation<'_>, verdict: &mut Verdict) {
-    // By process and key: the highest index of its values, and the operation that sent that one.
+    // Per process and key: the highest log index of its values, and the operation that sent that value.
     let mut highest: HashMap<(u64, &str), (usize, usize)> = HashMap::new();
     for (position, operation) in derivation.operations.iter().enumerate() {
         for (key, _, value) in operation.sends() {

@@ -1,4 +1,4 @@
-//! The edges of a partition: in order, never back, never below what was acknowledged.
+//! Checks that a partition's watermarks are ordered, never decrease, and cover all acknowledged offsets.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use crate::event::Watermarks;
 use crate::history::{Operation, Outcome};
 use crate::report::Anomaly;
 
-/// The name of an edge and where it was.
+/// A watermark's name and value.
 type Edge = (&'static str, i64);
 
 pub(super) fn check(derivation: &Derivation<'_>, verdict: &mut Verdict) {
@@ -48,7 +48,7 @@ fn in_order(key: &str, watermarks: &Watermarks, position: usize, verdict: &mut V
     }
 }
 
-/// Compares each observation with the highest of those that ended before it began.
+/// Compares each observation with the highest values among those that completed before it started.
 fn never_back(key: &str, observations: &[(usize, &Operation, Watermarks)], verdict: &mut Verdict) {
     for (position, operation, watermarks) in observations {
         let earlier = observations.iter().filter(|(_, earlier, _)| earlier.precedes(operation));
@@ -74,7 +74,7 @@ fn epoch(watermarks: &Watermarks) -> Option<Edge> {
     watermarks.leader_epoch.map(|epoch| ("leader epoch", i64::from(epoch)))
 }
 
-/// An offset that was given once is not given again: the end lies behind every acknowledged one.
+/// Offsets are never reused: the log end must be above every previously acknowledged offset.
 fn not_below_acknowledged(
     derivation: &Derivation<'_>,
     key: &str,

@@ -1,4 +1,4 @@
-//! What a reader accepts, what it refuses and how it says so.
+//! Tests the history file format: round trips, limits and parse errors.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use tidemill_history::{
 use super::model;
 
 #[test]
-fn an_event_is_one_line_and_comes_back_equal() {
+fn an_event_round_trips_as_one_line() {
     let mut event = Event::new(3, EventKind::Ok, Function::Txn);
     (event.index, event.time_ns) = (7, 120);
     event.micro_operations = vec![
@@ -32,7 +32,7 @@ fn an_event_is_one_line_and_comes_back_equal() {
 }
 
 #[test]
-fn what_a_recorder_writes_a_reader_reads() {
+fn recorded_histories_can_be_read() {
     let events = model::history(1);
     let mut recorder = Recorder::new(Vec::new());
     events.iter().for_each(|event| recorder.record(event.time_ns, event.clone()).unwrap());
@@ -45,7 +45,7 @@ fn what_a_recorder_writes_a_reader_reads() {
 }
 
 #[test]
-fn a_line_that_is_no_event_is_named() {
+fn parse_errors_report_the_line_number() {
     let good = r#"{"i":0,"t_ns":0,"proc":1,"type":"invoke","f":"poll"}"#;
     for bad in [
         "nonsense",
@@ -57,12 +57,12 @@ fn a_line_that_is_no_event_is_named() {
     ] {
         let error = parse(&format!("{good}\n\n{bad}\n")).unwrap_err();
         assert!(matches!(error, ReadError::Malformed { line: 3, .. }), "{bad}: {error}");
-        assert!(error.to_string().starts_with("line 3 is no event: "), "{error}");
+        assert!(error.to_string().starts_with("line 3 is not a valid event: "), "{error}");
     }
 }
 
 #[test]
-fn limits_hold_to_the_byte_and_to_the_line() {
+fn limits_are_exact() {
     let line = r#"{"i":0,"t_ns":0,"proc":1,"type":"invoke","f":"poll"}"#;
     let exact = Limits { max_line_bytes: line.len(), max_events: 1 };
     assert!(read(line.as_bytes(), exact).is_ok());
@@ -74,7 +74,7 @@ fn limits_hold_to_the_byte_and_to_the_line() {
 }
 
 #[test]
-fn events_that_cannot_follow_each_other_are_refused() {
+fn inconsistent_event_sequences_are_rejected() {
     let event = |index: u64, process: u64, kind: &str, value: u64| {
         format!(
             r#"{{"i":{index},"t_ns":0,"proc":{process},"type":"{kind}","f":"send","mops":[["send","k",[null,{value}]]]}}"#

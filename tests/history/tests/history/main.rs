@@ -1,11 +1,12 @@
-//! The checker judged: histories of a correct log are clean, each planted anomaly is found.
+//! Tests the checker: histories of a correct log are clean, and every injected anomaly is found.
 //!
-//! * `model`: a small log with transactions, aborts, unknown ends, rebalances; it writes valid histories from a seed;
-//! * `mutations`: one planted anomaly each;
-//! * `verdicts`: clean histories, planted anomalies, the cases worked out by hand;
-//! * `format`: what a reader accepts and refuses.
+//! * `model`: generates valid histories from a seed, with transactions, aborts, indeterminate results and
+//!   rebalances;
+//! * `mutations`: injects one anomaly into a valid history;
+//! * `verdicts`: checks valid, mutated and fixed example histories;
+//! * `format`: tests the file format.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod format;
 mod model;

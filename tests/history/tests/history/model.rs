@@ -1,4 +1,4 @@
-//! A log with transactions that keeps every promise, and processes that use it: writes valid histories.
+//! A model of a correct transactional log and its clients, which generates valid histories from a seed.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use tidemill_history::{Event, EventKind, Function, GroupView, MicroOperation, Wa
 const KEYS: u64 = 3;
 const PROCESSES: u64 = 5;
 const STEPS: u64 = 500;
-/// Values of one key that a poll returns at most.
+/// Maximum values per key that a poll returns.
 const POLL_SIZE: usize = 4;
 const OBSERVER: u64 = 10_000;
 const MEMBERS: [u64; 2] = [20_000, 20_001];
@@ -31,12 +31,12 @@ struct Entry {
 struct Process {
     id: u64,
     subscribed: bool,
-    /// Keys it reads and its offset in each.
+    /// The process's assigned keys and its offset in each.
     positions: BTreeMap<usize, usize>,
     running: Option<Running>,
 }
 
-/// An operation under way.
+/// An operation in progress.
 struct Running {
     function: Function,
     planned: Vec<Planned>,
@@ -52,7 +52,7 @@ enum Planned {
     Poll,
 }
 
-/// The world.
+/// The state of the logs and all clients.
 struct Model {
     random: SeededRandom,
     logs: Vec<Vec<Entry>>,
@@ -65,7 +65,7 @@ struct Model {
     committed: BTreeMap<String, i64>,
 }
 
-/// The history of one seed: nothing in it is wrong.
+/// Generates the valid history for a seed.
 pub(crate) fn history(seed: u64) -> Vec<Event> {
     let mut model = Model {
         random: SeededRandom::new(seed),
@@ -236,7 +236,7 @@ impl Model {
         }
     }
 
-    /// Now and then a subscriber's keys change hands, and reading goes on further back.
+    /// Polls. A subscriber is occasionally rebalanced and resumes from earlier offsets.
     fn poll(&mut self, process: &mut Process, running: &mut Running) -> MicroOperation {
         if process.subscribed && self.random.below(4) == 0 {
             running.rebalanced.extend(process.positions.keys().copied().map(name));
@@ -285,7 +285,7 @@ impl Model {
         }
     }
 
-    /// Transactions that nobody works on any more: one of them ends, either way.
+    /// Commits or aborts one abandoned transaction.
     fn resolve_one(&mut self) {
         let running: Vec<usize> = self
             .processes
@@ -317,7 +317,7 @@ impl Model {
         self.emit(OBSERVER, EventKind::Ok, Function::Observe).partitions = seen;
     }
 
-    /// A new generation with its owners, or a commit of one of them.
+    /// Records either a rebalance with its new assignment, or offset commits by the members.
     fn group(&mut self) {
         let rebalance = self.random.below(3) == 0;
         self.generation += i64::from(rebalance);
@@ -346,7 +346,7 @@ impl Model {
         }
     }
 
-    /// Everybody stops, what is open ends, and two new processes read everything.
+    /// Finishes all operations and open transactions, then has two new processes read everything.
     fn finish(&mut self) {
         for number in 0..self.processes.len() {
             while self.processes[number].running.is_some() {

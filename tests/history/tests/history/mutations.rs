@@ -1,4 +1,5 @@
-//! Plants one anomaly each in a valid history. Each returns false if the history has no place for it.
+//! Mutations that each inject one anomaly into a valid history. A mutation returns false if it does not apply
+//! to the history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,22 +8,22 @@ use tidemill_history::{Anomaly, Event, EventKind, Function, MicroOperation, Wate
 
 type Plant = fn(&mut [Event], &mut SeededRandom) -> bool;
 
-/// Every anomaly there is, with each way to plant it.
+/// Every anomaly, with each mutation that injects it.
 pub(crate) const PLANTS: [(Anomaly, &str, Plant); 24] = [
     (Anomaly::InconsistentOffsets, "a reader sees another value", other_value),
-    (Anomaly::Duplicate, "a value comes again behind the end", again_behind_the_end),
+    (Anomaly::Duplicate, "a value reappears after the log end", duplicate_after_end),
     (Anomaly::AcknowledgedElsewhere, "an acknowledgement names another offset", other_acknowledgement),
-    (Anomaly::NeverSent, "a value out of nothing", out_of_nothing),
+    (Anomaly::NeverSent, "a value that was never sent", never_sent),
     (Anomaly::NeverSent, "a value in the wrong partition", wrong_partition),
     (Anomaly::AbortedRead, "an aborted value is read", aborted_read),
     (Anomaly::PrecommittedRead, "a transaction reads itself", reads_itself),
     (Anomaly::LostWrite, "an acknowledged value vanishes from the middle", vanishes_from_the_middle),
-    (Anomaly::LostWrite, "one value of a transaction of unknown end vanishes", torn_transaction),
+    (Anomaly::LostWrite, "one value of an indeterminate transaction vanishes", torn_transaction),
     (Anomaly::Unseen, "the last acknowledged value vanishes", last_vanishes),
-    (Anomaly::Unseen, "one value of an unknown end vanishes, offset unknown", torn_without_offset),
-    (Anomaly::InternalPollSkip, "a poll leaves one out", poll_leaves_out),
+    (Anomaly::Unseen, "a value of an indeterminate transaction without offsets vanishes", torn_without_offset),
+    (Anomaly::InternalPollSkip, "a poll skips a value", poll_skips),
     (Anomaly::InternalNonmonotonicPoll, "a poll returns two in the wrong order", poll_swaps),
-    (Anomaly::PollSkip, "the next poll leaves one out", next_poll_leaves_out),
+    (Anomaly::PollSkip, "the next poll skips a value", next_poll_skips),
     (Anomaly::NonmonotonicPoll, "the next poll repeats one", next_poll_repeats),
     (Anomaly::InternalNonmonotonicSend, "two sends of an operation change places", sends_change_places),
     (Anomaly::NonmonotonicSend, "two sends of a producer change places", sends_of_two_change_places),
@@ -30,12 +31,12 @@ pub(crate) const PLANTS: [(Anomaly, &str, Plant); 24] = [
     (Anomaly::CircularFlowInTime, "a transaction reads the future", reads_the_future),
     (Anomaly::EndBehindAcknowledged, "a log ends below an acknowledged offset", end_goes_back),
     (Anomaly::WatermarkWentBack, "a watermark goes back", watermark_goes_back),
-    (Anomaly::WatermarksDisagree, "stable behind the high watermark", stable_too_high),
+    (Anomaly::WatermarksDisagree, "last stable offset above the high watermark", stable_too_high),
     (Anomaly::GroupOffsetWentBack, "a group's offset goes back", group_offset_goes_back),
     (Anomaly::TwoOwners, "two members own a partition", two_owners),
 ];
 
-/// A polled value: event, micro-operation, key, place in the key's list.
+/// The location of a polled value: event, micro-operation, key and index in the key's list.
 type Site = (usize, usize, String, usize);
 
 fn pick<T>(candidates: Vec<T>, random: &mut SeededRandom) -> Option<T> {
@@ -96,7 +97,7 @@ fn read_values(events: &[Event]) -> BTreeMap<u64, (String, i64)> {
     values
 }
 
-/// The highest offset that is read of each key.
+/// Returns the highest offset read for each key.
 fn ends(events: &[Event]) -> BTreeMap<String, i64> {
     let mut ends = BTreeMap::new();
     for (key, offset) in read_values(events).into_values() {
@@ -114,7 +115,7 @@ fn remove_everywhere(events: &mut [Event], value: u64) {
     }
 }
 
-/// `a` and `b` stand in each other's place, for everybody.
+/// Swaps the offsets of `a` and `b` in all sends and polls.
 fn exchange(events: &mut [Event], (a, at_a): (u64, i64), (b, at_b): (u64, i64)) {
     for operation in events.iter_mut().flat_map(|event| &mut event.micro_operations) {
         match operation {
@@ -151,13 +152,13 @@ fn other_value(events: &mut [Event], random: &mut SeededRandom) -> bool {
     true
 }
 
-fn again_behind_the_end(events: &mut [Event], random: &mut SeededRandom) -> bool {
+fn duplicate_after_end(events: &mut [Event], random: &mut SeededRandom) -> bool {
     let Some(site) = pick(sites(events), random) else { return false };
     let value = list(events, &site)[site.3].1;
     append_at_the_end(events, &site.2, value)
 }
 
-/// Puts a value behind everything that the last reader saw of a key.
+/// Appends a value to the last poll of a key, beyond the highest offset read.
 fn append_at_the_end(events: &mut [Event], key: &str, value: u64) -> bool {
     let Some(site) = sites(events).into_iter().rev().find(|site| site.2 == key) else { return false };
     let end = ends(events)[key];
@@ -177,7 +178,7 @@ fn other_acknowledgement(events: &mut [Event], random: &mut SeededRandom) -> boo
     true
 }
 
-fn out_of_nothing(events: &mut [Event], random: &mut SeededRandom) -> bool {
+fn never_sent(events: &mut [Event], random: &mut SeededRandom) -> bool {
     pick(sites(events), random).is_some_and(|site| append_at_the_end(events, &site.2, 1 << 40))
 }
 
@@ -225,7 +226,7 @@ fn vanishes_from_the_middle(events: &mut [Event], random: &mut SeededRandom) -> 
     true
 }
 
-/// Values of transactions of unknown end that have another value which was read.
+/// Returns the values of indeterminate transactions of which another value was also read.
 fn torn_candidates(events: &[Event]) -> Vec<Send> {
     let read = read_values(events);
     let ends = ends(events);
@@ -267,28 +268,29 @@ fn last_vanishes(events: &mut [Event], random: &mut SeededRandom) -> bool {
     true
 }
 
-fn poll_leaves_out(events: &mut [Event], random: &mut SeededRandom) -> bool {
+fn poll_skips(events: &mut [Event], random: &mut SeededRandom) -> bool {
     let inner = sites(events);
     let inner: Vec<Site> =
         inner.into_iter().filter(|site| site.3 > 0 && site.3 + 1 < list(events, site).len()).collect();
-    let Some(site) = pick(calm(events, inner), random) else { return false };
+    let Some(site) = pick(without_rebalance(events, inner), random) else { return false };
     list(events, &site).remove(site.3);
     true
 }
 
-/// Sites in operations whose keys did not change hands.
-fn calm(events: &[Event], sites: Vec<Site>) -> Vec<Site> {
+/// Keeps the sites in operations without a rebalance.
+fn without_rebalance(events: &[Event], sites: Vec<Site>) -> Vec<Site> {
     sites.into_iter().filter(|site| events[site.0].rebalanced.is_empty()).collect()
 }
 
 fn poll_swaps(events: &mut [Event], random: &mut SeededRandom) -> bool {
     let later = sites(events).into_iter().filter(|site| site.3 > 0).collect();
-    let Some(site) = pick(calm(events, later), random) else { return false };
+    let Some(site) = pick(without_rebalance(events, later), random) else { return false };
     list(events, &site).swap(site.3 - 1, site.3);
     true
 }
 
-/// First values of an operation of the last two processes, which assign; and the value polled before each.
+/// Returns the first value of each poll by the two final readers, which use manual assignment, with the value
+/// polled before it.
 fn continuing(events: &[Event]) -> Vec<(Site, (i64, u64))> {
     let readers: BTreeSet<u64> =
         events.iter().filter(|event| event.function == Function::Poll).map(|event| event.process).collect();
@@ -306,7 +308,7 @@ fn continuing(events: &[Event]) -> Vec<(Site, (i64, u64))> {
     found
 }
 
-fn next_poll_leaves_out(events: &mut [Event], random: &mut SeededRandom) -> bool {
+fn next_poll_skips(events: &mut [Event], random: &mut SeededRandom) -> bool {
     let long = continuing(events).into_iter().filter(|(site, _)| list(events, site).len() > 1).collect();
     let Some((site, _)) = pick(long, random) else { return false };
     list(events, &site).remove(0);
@@ -364,7 +366,7 @@ fn read_each_other(events: &mut [Event], random: &mut SeededRandom) -> bool {
 fn reads_the_future(events: &mut [Event], random: &mut SeededRandom) -> bool {
     let Some((first, second)) = two_transactions(events, random) else { return false };
     let process = events[second.0].process;
-    // What reads nothing depends on nothing: only time closes the circle.
+    // A transaction without reads has no incoming `wr` edge, so only a real-time edge closes the cycle.
     let polled = events[second.0]
         .micro_operations
         .iter()
@@ -374,7 +376,7 @@ fn reads_the_future(events: &mut [Event], random: &mut SeededRandom) -> bool {
     began > first.0 && !polled
 }
 
-/// The observations: number of the event that ended it; its beginning is the event ahead of it.
+/// Returns the indexes of the completed observations. Each invocation is the preceding event.
 fn observations(events: &[Event]) -> Vec<usize> {
     let observed = |(_, event): &(usize, &Event)| event.kind == EventKind::Ok && !event.partitions.is_empty();
     events.iter().enumerate().filter(observed).map(|(number, _)| number).collect()

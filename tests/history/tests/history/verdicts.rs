@@ -1,4 +1,5 @@
-//! Clean histories stay clean, planted anomalies are found, and the cases worked out by hand.
+//! Checks that valid histories are clean, injected anomalies are found, and small examples give the expected
+//! report.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,9 +10,9 @@ use super::model;
 use super::mutations::PLANTS;
 
 const VALID_SEEDS: u64 = 300;
-/// Histories that each anomaly is planted in.
+/// Number of histories that each mutation is applied to.
 const PLANTED: usize = 60;
-/// Seeds to look for a place in.
+/// Maximum number of seeds tried to find those histories.
 const MAX_SEEDS: u64 = 1_000;
 
 fn judge(events: Vec<Event>) -> (Report, History) {
@@ -34,13 +35,13 @@ fn valid_histories_give_no_finding() {
         failed += report.statistics.failed;
         allowed.extend(report.allowed.into_keys());
     }
-    // A model that never gets into difficulties proves nothing.
+    // Ensure that the model exercises failures and indeterminate results.
     assert!(read > 50 * VALID_SEEDS && unknown > 5 * VALID_SEEDS && failed > 3 * VALID_SEEDS);
     let expected = BTreeSet::from([
         "G0",
         "G1c with ww",
         "foreign values between two sends of one operation",
-        "polls of subscribers that jump",
+        "position jumps of subscribed consumers",
     ]);
     assert_eq!(allowed, expected);
 }
@@ -64,18 +65,18 @@ fn every_planted_anomaly_is_found() {
                 break;
             }
         }
-        assert_eq!(planted, PLANTED, "too few places for: {how}");
+        assert_eq!(planted, PLANTED, "too few histories to which this mutation applies: {how}");
     }
 }
 
 #[test]
 fn each_anomaly_is_planted_in_some_way() {
     let planted: BTreeSet<Anomaly> = PLANTS.iter().map(|(anomaly, _, _)| *anomaly).collect();
-    assert_eq!(planted.len(), 21, "name a plant for every variant of Anomaly");
+    assert_eq!(planted.len(), 21, "add a mutation for every variant of Anomaly");
 }
 
 #[test]
-fn a_history_that_stops_early_owes_no_last_reading() {
+fn partial_histories_allow_unread_values() {
     let text = r#"{"i":0,"t_ns":0,"proc":1,"type":"invoke","f":"send","mops":[["send","k",[null,1]]]}
                   {"i":1,"t_ns":0,"proc":1,"type":"ok","f":"send","mops":[["send","k",[0,1]]]}"#;
     assert_eq!(judge_text(text, Options::default()).counts(), BTreeMap::from([(Anomaly::Unseen, 1)]));
@@ -96,7 +97,7 @@ fn writers_that_interleave_in_two_logs_are_counted_and_allowed() {
 }
 
 #[test]
-fn the_values_of_a_subscriber_are_counted_by_how_often_they_came() {
+fn redeliveries_to_a_subscriber_are_counted() {
     let text = r#"{"i":0,"t_ns":0,"proc":1,"type":"invoke","f":"send"}
                   {"i":1,"t_ns":0,"proc":1,"type":"ok","f":"send","mops":[["send","k",[0,1]],["send","k",[1,2]]]}
                   {"i":2,"t_ns":0,"proc":2,"type":"invoke","f":"subscribe"}
@@ -108,15 +109,15 @@ fn the_values_of_a_subscriber_are_counted_by_how_often_they_came() {
     let report = judge_text(text, Options::default());
     assert!(report.is_clean(), "{report}");
     assert_eq!(report.consume_counts, BTreeMap::from([(1, 1), (2, 1)]));
-    assert_eq!(report.allowed, BTreeMap::from([("polls of subscribers that jump", 1)]));
+    assert_eq!(report.allowed, BTreeMap::from([("position jumps of subscribed consumers", 1)]));
 }
 
 #[test]
-fn a_single_send_of_an_unknown_operation_that_was_acknowledged_is_due() {
+fn an_acknowledged_send_of_an_indeterminate_operation_must_be_read() {
     let text = r#"{"i":0,"t_ns":0,"proc":1,"type":"invoke","f":"send"}
                   {"i":1,"t_ns":0,"proc":1,"type":"info","f":"send","mops":[["send","k",[0,1]],["send","k",[null,2]]]}"#;
     let report = judge_text(text, Options::default());
-    assert_eq!(report.counts(), BTreeMap::from([(Anomaly::Unseen, 1)]), "value 1 is due, value 2 is not");
+    assert_eq!(report.counts(), BTreeMap::from([(Anomaly::Unseen, 1)]), "only value 1 must be read");
 }
 
 #[test]

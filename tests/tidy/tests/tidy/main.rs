@@ -1,9 +1,11 @@
-//! Checks what a machine can check of the house style. Each rule says what to do about a finding.
+//! Checks the repository's style and layering rules. Each failure message explains the fix.
 //!
-//! * `sources`: first line, length of files and functions, forbidden names;
-//! * `packages`: which package may depend on which, and that versions live in the root alone;
-//! * `architecture`: every path and test that ARCHITECTURE.md names exists;
-//! * `registries`: a file in a folder of handlers or operators is registered there.
+//! * `sources`: file headers, file and function length, and forbidden names and markers;
+//! * `packages`: allowed dependencies, and versions declared only in the workspace manifest;
+//! * `architecture`: every path and test that ARCHITECTURE.md cites exists;
+//! * `registries`: every handler and operator file is registered, and every Kafka API is handled or
+//!   documented;
+//! * `tree`: lists and reads the repository's files.
 
 mod architecture;
 mod packages;

@@ -1,4 +1,4 @@
-//! Rules about the packages: who may depend on whom, and where versions live.
+//! Checks the dependencies between packages and where dependency versions are declared.
 
 use std::collections::BTreeMap;
 
@@ -56,13 +56,13 @@ const ALLOWED: [(&str, &[&str]); 22] = [
     ("tidemill-history", &[]),
     ("tidemill-tidy", &[]),
 ];
-/// External crates that one package alone may use.
+/// External crates that only one package may use.
 const ONLY_USER: [(&str, &str); 2] = [("rocksdb", "tidemill-streams"), ("ureq", "tidemill-benches")];
 
 struct Manifest {
     path: String,
     name: String,
-    /// Dependencies by the section they stand in.
+    /// Dependency lines by manifest section.
     sections: BTreeMap<String, Vec<String>>,
 }
 
@@ -94,7 +94,7 @@ fn dependency_name(line: &str) -> &str {
 }
 
 #[test]
-fn packages_depend_only_on_what_the_design_allows() {
+fn package_dependencies_follow_the_layering() {
     let mut findings = Vec::new();
     for manifest in manifests() {
         let Some((_, allowed)) = ALLOWED.iter().find(|(name, _)| *name == manifest.name) else {
@@ -114,11 +114,11 @@ fn packages_depend_only_on_what_the_design_allows() {
             }
         }
     }
-    tree::assert_none(&findings, "these edges break the layering");
+    tree::assert_none(&findings, "these dependencies violate the layering; remove them or update ALLOWED");
 }
 
 #[test]
-fn versions_and_features_live_in_the_root_alone() {
+fn versions_and_features_are_declared_in_the_workspace() {
     let mut findings = Vec::new();
     for manifest in manifests() {
         for line in manifest.sections.values().flatten() {
@@ -129,18 +129,18 @@ fn versions_and_features_live_in_the_root_alone() {
     }
     tree::assert_none(
         &findings,
-        "name version and features in [workspace.dependencies], here only `.workspace = true`",
+        "declare versions and features in [workspace.dependencies], and use `.workspace = true` here",
     );
 }
 
 #[test]
-fn every_dependency_of_the_root_says_why_it_is_there() {
+fn every_workspace_dependency_has_a_reason() {
     let text = tree::read("Cargo.toml");
     let table = text.split("[workspace.dependencies]").nth(1).expect("the root has the table");
     let table = table.split("\n[").next().unwrap_or(table);
     let lines = table.lines().filter(|line| line.contains('=') && !line.starts_with("tidemill-"));
     let findings: Vec<String> = lines.filter(|line| !line.contains('#')).map(str::to_owned).collect();
-    tree::assert_none(&findings, "give each of these a reason behind `#`");
+    tree::assert_none(&findings, "add a `#` comment that explains why each dependency is needed");
 }
 
 #[test]
@@ -149,5 +149,5 @@ fn handlers_touch_no_file_and_no_socket() {
     let handlers = tree::files(".rs").into_iter().filter(|path| path.starts_with("broker/src/handlers/"));
     let findings: Vec<String> =
         handlers.filter(|path| forbidden.iter().any(|name| tree::read(path).contains(name))).collect();
-    tree::assert_none(&findings, "ask a partition, the metadata or a coordinator instead");
+    tree::assert_none(&findings, "handlers must not do I/O; call a partition, the metadata or a coordinator");
 }

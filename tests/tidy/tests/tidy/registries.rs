@@ -2,7 +2,7 @@
 
 use super::tree;
 
-/// Folders whose files are each one capability, and the file that lists them.
+/// Folders with one handler or operator per file, and the module that must declare them.
 const REGISTRIES: [(&str, &str); 2] = [
     ("broker/src/handlers/", "broker/src/handlers/mod.rs"),
     ("streams/src/dsl/operators/", "streams/src/dsl/operators/mod.rs"),
@@ -27,7 +27,7 @@ fn every_file_of_a_registry_is_registered() {
             }
         }
     }
-    tree::assert_none(&findings, "add a line for each");
+    tree::assert_none(&findings, "add a `mod` declaration for each of these files");
 }
 
 #[test]
@@ -49,5 +49,5 @@ fn every_kafka_api_has_a_handler_or_is_declared_unserved() {
             findings.push(name.to_owned());
         }
     }
-    tree::assert_none(&findings, "serve these APIs or name them in docs/compatibility/broker.md");
+    tree::assert_none(&findings, "handle these APIs or list them in docs/compatibility/broker.md");
 }

@@ -1,10 +1,10 @@
-//! Rules about single source files.
+//! Checks each Rust source file for a header, length limits, generic names and unfinished-work markers.
 
 use super::tree;
 
 const MAX_FILE_LINES: usize = 400;
 const MAX_FUNCTION_LINES: usize = 70;
-/// Generated code is as long as its schemas.
+/// Generated files, which are exempt.
 const GENERATED: [&str; 4] = [
     "broker/protocol/src/messages/",
     "broker/protocol/src/api_key.rs",
@@ -14,10 +14,10 @@ const GENERATED: [&str; 4] = [
 /// Files that may be longer, each with its reason.
 const LONG_FILES: [(&str, &str); 3] = [
     ("broker/protocol/src/error_code.rs", "one table: Kafka's error codes, a line or two each"),
-    ("broker/src/group/api/tests.rs", "one conversation with each of eleven APIs, in every version"),
+    ("broker/src/group/api/tests.rs", "one request sequence for each of eleven APIs, in every version"),
     (
         "broker/src/group/coordinator/tests/simulation.rs",
-        "one simulation: its moves and checks are read together",
+        "one simulation, whose actions and invariants are read together",
     ),
 ];
 const FORBIDDEN_NAMES: [&str; 8] = ["util", "utils", "common", "helper", "helpers", "misc", "types", "impls"];
@@ -30,21 +30,21 @@ fn sources() -> impl Iterator<Item = (String, String)> {
     })
 }
 
-/// Lines that hold code: neither blank, comment, nor part of a file's own tests.
+/// Counts lines of code, excluding blank lines, comments and the inline test module.
 fn code_lines(text: &str) -> usize {
     let code = text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or(text);
     code.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with("//")).count()
 }
 
 #[test]
-fn every_file_says_first_what_it_is_for() {
+fn every_file_has_a_header() {
     let findings: Vec<String> =
         sources().filter(|(_, text)| !text.starts_with("//! ")).map(|(path, _)| path).collect();
-    tree::assert_none(&findings, "begin these files with a `//!` line that says what they are for");
+    tree::assert_none(&findings, "start these files with a `//!` header that states their purpose");
 }
 
 #[test]
-fn no_file_is_longer_than_a_reader_can_hold() {
+fn files_are_within_the_line_limit() {
     let findings: Vec<String> = sources()
         .filter(|(path, _)| !LONG_FILES.iter().any(|(long, _)| long == path))
         .map(|(path, text)| (path, code_lines(&text)))
@@ -55,7 +55,7 @@ fn no_file_is_longer_than_a_reader_can_hold() {
 }
 
 #[test]
-fn no_function_is_longer_than_a_screen() {
+fn functions_are_within_the_line_limit() {
     let mut findings = Vec::new();
     for (path, text) in sources() {
         for (name, lines) in functions(&text) {
@@ -68,16 +68,16 @@ fn no_function_is_longer_than_a_screen() {
 }
 
 #[test]
-fn no_name_says_nothing() {
+fn no_file_or_folder_has_a_generic_name() {
     let findings: Vec<String> = tree::files(".rs")
         .into_iter()
         .filter(|path| path.split('/').any(|part| FORBIDDEN_NAMES.contains(&part.trim_end_matches(".rs"))))
         .collect();
-    tree::assert_none(&findings, "name these files after what they hold");
+    tree::assert_none(&findings, "rename these files or folders after their contents");
 }
 
 #[test]
-fn nothing_is_left_for_later() {
+fn no_unfinished_work_markers_or_ignored_tests() {
     let marks = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X:"), concat!("#[ign", "ore]")];
     let mut findings = Vec::new();
     for (path, text) in sources() {
@@ -87,10 +87,11 @@ fn nothing_is_left_for_later() {
             findings.push(format!("{path}:{}: {}", number + 1, line.trim()));
         }
     }
-    tree::assert_none(&findings, "finish these places or file them elsewhere");
+    tree::assert_none(&findings, "finish this work or track it outside the code, and remove the markers");
 }
 
-/// Names and lengths (in code lines) of the functions of a formatted file: from `fn` to the brace in its column.
+/// Returns the name and lines of code of each function in a formatted file. A function ends at the first
+/// closing brace with the same indentation.
 fn functions(text: &str) -> Vec<(String, usize)> {
     let lines: Vec<&str> = text.lines().collect();
     let mut found = Vec::new();
@@ -119,7 +120,7 @@ fn function_name(code: &str) -> Option<&str> {
 }
 
 #[test]
-fn the_measure_of_functions_sees_their_code() {
+fn function_length_counts_only_code_lines() {
     let text = "impl A {\n    pub(crate) async fn long<T>(&self) {\n        // why\n        one();\n\n        two();\n    }\n}\n";
     assert_eq!(functions(text), [("long".to_owned(), 4)]);
     assert_eq!(function_name("let fn_like = 1;"), None);

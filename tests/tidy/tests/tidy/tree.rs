@@ -1,4 +1,4 @@
-//! The files of the repository, as git tracks them.
+//! Lists and reads the repository's files for the checks, using git.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,7 +8,7 @@ pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).expect("the package is tests/tidy").to_owned()
 }
 
-/// Paths of all tracked or new, not ignored, files that end in `extension`, relative to the root.
+/// Returns the tracked and untracked, non-ignored files that end in `extension`, relative to the root.
 pub(crate) fn files(extension: &str) -> Vec<String> {
     let output = Command::new("git")
         .args(["ls-files", "--cached", "--others", "--exclude-standard", "--deduplicate"])
@@ -26,12 +26,12 @@ pub(crate) fn files(extension: &str) -> Vec<String> {
     files
 }
 
-/// The text of a file of the repository.
+/// Reads a file by its path relative to the root.
 pub(crate) fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).unwrap_or_else(|error| panic!("cannot read {path}: {error}"))
 }
 
-/// Fails with all findings at once.
+/// Fails with `advice` and all findings, if there are any.
 pub(crate) fn assert_none(findings: &[String], advice: &str) {
     assert!(findings.is_empty(), "{advice}:\n  {}", findings.join("\n  "));
 }

@@ -1,4 +1,4 @@
-//! One value an offset, one offset a value, and the one that was acknowledged.
+//! Checks that each offset holds one value, and that each value has one offset: the acknowledged one.
 
 use super::Verdict;
 use crate::derivation::Derivation;
@@ -41,7 +41,7 @@ fn acknowledged_where_polled(derivation: &Derivation<'_>, verdict: &mut Verdict)
     }
 }
 
-/// The sender and the first readers of a value.
+/// Returns the operation that sent a value and its first two readers.
 pub(super) fn concerned(derivation: &Derivation<'_>, key: &str, value: u64) -> Vec<usize> {
     let readers = derivation.readers.get(&(key, value)).into_iter().flatten().copied().take(2);
     derivation.sent.get(&value).map(|sent| sent.operation).into_iter().chain(readers).collect()
