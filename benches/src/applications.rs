@@ -1,4 +1,5 @@
-//! The measured applications in Tidemill's words; `kafka-streams/Applications.java` has the same in those of Kafka Streams.
+//! The benchmarked Tidemill Streams applications. `kafka-streams/Applications.java` has their Kafka Streams
+//! equivalents.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,13 +21,13 @@ use crate::workload::{spread, timed};
 type Value = bytes::Bytes;
 
 const POLL: Duration = Duration::from_millis(5);
-/// After so long without a record everything has been processed, that of internal topics included.
+/// Idle time after which all records, including those of internal topics, count as processed.
 const QUIET: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_secs(100);
-/// How long an application may run whose end is that of another process.
+/// Time limit for an application that runs until another process finishes.
 const FOLLOWED: Duration = Duration::from_secs(900);
 
-/// Counts what the sources of an application read.
+/// Counts the records that an application's sources read.
 #[derive(Clone, Default)]
 struct Sources {
     read: Arc<AtomicU64>,
@@ -50,7 +51,8 @@ impl Sources {
     }
 }
 
-/// Runs an application until it has processed `records`; the first quarter does not count, as the peer's compiler needs it.
+/// Runs an application until it has processed `records`. The first quarter is excluded, to allow for the
+/// peer's JIT warm-up.
 pub(crate) fn run(job: Job<'_>) -> anyhow::Result<Ran> {
     let (builder, sources) = (StreamsBuilder::new(), Sources::default());
     define(job.name, &builder, &sources)?;
@@ -88,19 +90,19 @@ pub(crate) fn run(job: Job<'_>) -> anyhow::Result<Ran> {
         }
         sources.count() >= job.records && last.time.elapsed() >= QUIET
     })?;
-    // Closing commits what the last interval held back.
+    // Closing commits the output buffered during the last interval.
     let idle = Mark::of("self")?;
     application.close(PATIENCE);
     spent("self", job.records - before, &[(first, last), (idle, Mark::of("self")?)])
 }
 
-/// Asks for a tenth of the keys of a table, on all processors, once it has them all.
+/// Waits until a table is fully loaded, then looks up a tenth of its keys on all cores.
 fn lookups(application: &Application, keys: u64) -> anyhow::Result<Ran> {
     let has = |number: u64| {
         let store = application.key_value_store::<i64, Value>("numbers-table")?;
         anyhow::Ok(store.get(&spread(number).cast_signed())?.is_some())
     };
-    // The last one is seen once it is committed.
+    // The last key becomes visible once it is committed.
     wait(application, || has(keys - 1).unwrap_or_default())?;
     let threads = std::thread::available_parallelism().map_or(1, usize::from) as u64;
     let ask = |thread: u64| -> anyhow::Result<()> {
@@ -202,7 +204,7 @@ fn define(name: &str, builder: &StreamsBuilder, sources: &Sources) -> anyhow::Re
     Ok(())
 }
 
-/// The first eight bytes of each side.
+/// Concatenates the first eight bytes of each side.
 fn joined(left: &Value, right: &Value) -> Value {
     [&left[..8], &right[..8]].concat().into()
 }

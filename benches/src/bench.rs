@@ -1,4 +1,5 @@
-//! The state of a run: settings, programs, what was measured so far.
+//! The state of a benchmark run (settings, programs and results), and the loop that measures a row on both
+//! brokers.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -16,12 +17,12 @@ use crate::peers::{Durability, Pair, Peer, Side};
 use crate::report::ApplicationRow;
 use crate::targets::{Limit, Target, of_row};
 
-/// Free disk that a full run needs: some rounds of a gigabyte at both sides.
+/// Free disk space that a full run needs: several gigabyte-sized rounds on both brokers.
 const DISK_BYTES: u64 = 15_000_000_000;
-/// How long deleted segments may stay.
+/// Time limit for the removal of a deleted topic's segments.
 const DELETED: Duration = Duration::from_secs(30);
 
-/// How much is measured; from the environment.
+/// The scope of a run, read from environment variables.
 #[derive(Debug)]
 pub(crate) struct Settings {
     /// `BENCH_ROWS`: rows whose `group/name` matches; all by default.
@@ -42,18 +43,18 @@ impl Settings {
         })
     }
 
-    /// Timed runs of each side in the rows of applications, which take longer.
+    /// Timed runs per side in application rows, which take longer.
     pub(crate) fn application_runs(&self) -> usize {
         self.runs.div_ceil(2)
     }
 
-    /// A number of records, scaled; at least 1,000.
+    /// Scales a record count, to a minimum of 1,000.
     pub(crate) fn records(&self, full: u64) -> u64 {
         ((full as f64 * self.scale) as u64).max(1_000)
     }
 }
 
-/// Which rows were measured, if not all.
+/// Describes the row filter and scale of a partial run.
 impl fmt::Display for Settings {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.rows.as_str().is_empty() {
@@ -66,7 +67,7 @@ impl fmt::Display for Settings {
     }
 }
 
-/// A value outside of the rows: of both sides, or of one.
+/// A standalone metric, for both sides or for Tidemill only.
 #[derive(Debug, Clone)]
 pub(crate) struct Fact {
     pub(crate) group: &'static str,
@@ -84,11 +85,11 @@ pub(crate) struct Bench {
     pub(crate) facts: Vec<Fact>,
     pub(crate) applications: Vec<ApplicationRow>,
     pub(crate) targets: Vec<Target>,
-    /// What rows missed that were measured again.
+    /// Targets missed on the first attempt by rows that were then measured again.
     pub(crate) missed_first: Vec<Target>,
 }
 
-/// What is compared in one row.
+/// The description of one comparison row.
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {
     pub(crate) group: &'static str,
@@ -117,12 +118,13 @@ impl Bench {
         })
     }
 
-    /// Whether a row is wanted.
+    /// Returns whether `BENCH_ROWS` selects a row.
     pub(crate) fn wants(&self, group: &str, name: &str) -> bool {
         self.settings.rows.is_match(&format!("{group}/{name}"))
     }
 
-    /// Measures the cases of each durability on a pair of its own; one of which nothing is wanted starts none.
+    /// Measures the cases of each durability level on a separate pair of brokers, started only if a case is
+    /// selected.
     pub(crate) fn at_each_durability<C>(
         &mut self,
         durabilities: [(Durability, &[C]); 2],
@@ -139,7 +141,7 @@ impl Bench {
         Ok(())
     }
 
-    /// Starts both brokers and lets both do some work of each kind: the first records of a JVM are compiled late.
+    /// Starts both brokers and runs each kind of workload on them, to warm up the JVM's JIT compiler.
     pub(crate) fn warm_pair(&self, durability: Durability) -> anyhow::Result<Pair> {
         progress("starting both brokers");
         let pair = Pair::start(&self.scratch, durability)?;
@@ -158,15 +160,15 @@ impl Bench {
         Ok(pair)
     }
 
-    /// Where a group may put a broker of its own.
+    /// Returns a scratch directory for a group's own broker.
     pub(crate) fn folder(&self, name: &str) -> PathBuf {
         self.scratch.join(name)
     }
 
-    /// Measures a row in interleaved runs; the first round of both sides does not count.
+    /// Measures a row in interleaved runs, discarding the first round of each side.
     ///
-    /// A row that fails misses a target and does not keep the others from being measured. One that misses a target is measured
-    /// once more, since others may have used the machine; the report says so.
+    /// A failed row counts as a missed target and does not stop the other rows. A row that misses a target is
+    /// measured once more, in case of other load on the machine, and the report notes the retry.
     pub(crate) fn compare(
         &mut self,
         pair: &Pair,
@@ -203,7 +205,7 @@ impl Bench {
         let mut row = Row { group, name, client, kind, record_bytes, tidemill, kafka };
         for round in 0..=self.settings.runs {
             for side in Side::BOTH {
-                // Written out now, not while the next run is measured.
+                // Flush dirty pages now, so that writeback does not disturb the next run.
                 rustix::fs::sync();
                 let sample = run(&self.programs, pair.get(side)).with_context(|| side.name())?;
                 match side {
@@ -225,7 +227,7 @@ impl Bench {
         Ok(row)
     }
 
-    /// Notes a value of both sides, and the target of their ratio.
+    /// Records a metric of both sides, with an optional target for their ratio.
     pub(crate) fn fact(&mut self, group: &'static str, name: &str, values: [f64; 2], limit: Option<Limit>) {
         let [tidemill, kafka] = values;
         progress(&format!("{group}/{name}: tidemill {tidemill:.3}, kafka {kafka:.3}"));
@@ -234,14 +236,14 @@ impl Bench {
             .extend(limit.map(|limit| Target::new(format!("{group}/{name}"), limit, tidemill / kafka)));
     }
 
-    /// Notes a value of Tidemill's, or of the machine.
+    /// Records a metric of Tidemill alone, or of the machine.
     pub(crate) fn alone(&mut self, group: &'static str, name: &str, value: f64) {
         progress(&format!("{group}/{name}: {value:.3}"));
         self.facts.push(Fact { group, name: name.to_owned(), tidemill: value, kafka: None });
     }
 
-    /// Notes what applications or connectors of both sides took for the same records, and the target for what they do in a CPU
-    /// second.
+    /// Records both sides' runs of an application or connector, with an optional target for the ratio of
+    /// records per CPU second.
     pub(crate) fn application(
         &mut self,
         group: &'static str,
@@ -257,12 +259,12 @@ impl Bench {
         self.applications.push(row);
     }
 
-    /// Holds a value against a bound.
+    /// Records a target for a measured value.
     pub(crate) fn hold(&mut self, group: &'static str, name: &str, value: f64, limit: Limit) {
         self.targets.push(Target::new(format!("{group}/{name}"), limit, value));
     }
 
-    /// Notes that something could not be measured.
+    /// Records a failed measurement as a missed target.
     pub(crate) fn failed(&mut self, row: &str, error: &anyhow::Error) {
         progress(&format!("{row}: FAILED: {error:#}"));
         let limit = Limit {
@@ -276,13 +278,13 @@ impl Bench {
 }
 
 impl<'a> Load<'a> {
-    /// One partition, acks=all, no codec; sizes to be filled in.
+    /// Creates a load with one partition, acks=all and no compression. The caller sets the sizes.
     pub(crate) fn new(address: &'a str, topic: &'a str) -> Self {
         Self { address, topic, partitions: 1, records: 0, record_bytes: 0, acks: "all", codec: "none" }
     }
 }
 
-/// Tells of progress on standard error.
+/// Prints a progress line to standard error.
 pub(crate) fn progress(line: &str) {
     eprintln!("bench: {line}");
 }
@@ -295,7 +297,7 @@ pub(crate) fn create_topic(peer: &Peer, topic: &str, partitions: u32) -> anyhow:
     create(peer, NewTopic::new(topic, i32::try_from(partitions)?))
 }
 
-/// Creates a topic with configurations of its own.
+/// Creates a topic with custom configuration.
 pub(crate) fn create(peer: &Peer, topic: NewTopic) -> anyhow::Result<()> {
     for (name, result) in admin(peer)?.create_topics(vec![topic])? {
         result.with_context(|| format!("cannot create topic {name}"))?;
@@ -303,7 +305,7 @@ pub(crate) fn create(peer: &Peer, topic: NewTopic) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Deletes a topic and waits until its segments are gone, so that the next run has the disk and cache for itself.
+/// Deletes a topic and waits until its segments are removed, freeing disk and page cache for the next run.
 pub(crate) fn delete_topic(peer: &Peer, topic: &str) -> anyhow::Result<()> {
     for (name, result) in admin(peer)?.delete_topics(&[topic])? {
         result.with_context(|| format!("cannot delete topic {name}"))?;

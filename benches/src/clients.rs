@@ -1,7 +1,7 @@
-//! The neutral clients: librdkafka's performance program, Kafka's own perf tools, a reader that discards.
+//! Runs the broker-neutral clients: `rdkafka_performance`, Kafka's perf tools and a discarding reader.
 //!
-//! Each run is one process or several at once, with a limit in time; what a client reports of itself is read from its
-//! output, its CPU time from the kernel.
+//! A run is one or more concurrent processes with a timeout. Results are parsed from the client's output, and
+//! CPU time comes from the kernel.
 
 use std::fs::OpenOptions;
 use std::path::{Path, PathBuf};
@@ -16,10 +16,10 @@ use crate::loopback::Reader;
 use crate::peers::Side;
 use crate::process;
 
-/// No run takes that long unless something hangs.
+/// Timeout for one run; only a hung client reaches it.
 const LIMIT: Duration = Duration::from_secs(120);
 
-/// Where the programs are.
+/// Paths of the client programs.
 #[derive(Debug, Clone)]
 pub(crate) struct Programs {
     /// `rdkafka_performance`, built from Debian's copy of the source.
@@ -30,11 +30,11 @@ pub(crate) struct Programs {
     pub(crate) native: PathBuf,
     /// The class path of `kafka-streams/Applications.java`.
     pub(crate) kafka_streams: String,
-    /// Where outputs are kept while a client runs.
+    /// Directory for the output of running clients.
     pub(crate) scratch: PathBuf,
 }
 
-/// What a client tells of its run; also the line that our own clients print.
+/// The result of a client run. Our own clients print it as a JSON line.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub(crate) struct Ran {
     pub(crate) records: u64,
@@ -47,7 +47,7 @@ pub(crate) struct Ran {
     pub(crate) system_seconds: f64,
     #[serde(default)]
     pub(crate) peak_bytes: u64,
-    /// On the disk, of queries.
+    /// On-disk state of SQL queries.
     #[serde(default)]
     pub(crate) state_bytes: u64,
     #[serde(default)]
@@ -58,7 +58,7 @@ pub(crate) struct Ran {
     pub(crate) p999_ms: Option<f64>,
 }
 
-/// What is produced.
+/// The parameters of a produce or consume workload.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Load<'a> {
     pub(crate) address: &'a str,
@@ -70,7 +70,7 @@ pub(crate) struct Load<'a> {
     pub(crate) codec: &'a str,
 }
 
-/// An application that is run, and over how much data: the arguments of the program, in order.
+/// An application run: the program's arguments, in order.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Job<'a> {
     pub(crate) name: &'a str,
@@ -79,27 +79,27 @@ pub(crate) struct Job<'a> {
     pub(crate) state: &'a Path,
     pub(crate) records: u64,
     pub(crate) guarantee: &'a str,
-    /// `KEY=VALUE`s.
+    /// Extra `KEY=VALUE` properties.
     pub(crate) settings: &'a [&'a str],
 }
 
 impl Programs {
-    /// Produces with `rdkafka_performance`, as fast as its queue takes records.
+    /// Produces with `rdkafka_performance` at full speed.
     pub(crate) fn produce(&self, load: Load<'_>) -> anyhow::Result<Ran> {
         let mut command = Command::new(&self.performance);
         command.args(["-P", "-q", "-t", load.topic, "-b", load.address, "-a", load.acks, "-z", load.codec]);
-        // librdkafka's default; the program's own second would be added to each run.
+        // Use librdkafka's default; the tool's own default of one second would be added to each run.
         command.args(["-X", "linger.ms=5"]);
         command.args(["-c", &load.records.to_string(), "-s", &load.record_bytes.to_string()]);
         if load.partitions == 1 {
             command.args(["-p", "0"]);
         }
-        // Its queue may count the last record a moment longer, which it takes for an error.
+        // The tool may report an error because its queue briefly still counts the last record.
         let delivered = format!(" {} delivered ", load.records);
         summary(&self.run_until(vec![command], Some(&delivered))?.concat())
     }
 
-    /// Reads the first `records` with `readers` processes of `rdkafka_performance`, each all of them.
+    /// Consumes with `readers` processes of `rdkafka_performance`, each of which reads the first `records`.
     pub(crate) fn consume(&self, load: Load<'_>, readers: usize) -> anyhow::Result<Ran> {
         let command = || {
             let mut command = Command::new(&self.performance);
@@ -125,7 +125,7 @@ impl Programs {
         together(outputs.iter().map(|output| json(output)))
     }
 
-    /// Produces with Kafka's `ProducerPerformance`, random letters.
+    /// Produces random letters with Kafka's `ProducerPerformance`.
     pub(crate) fn java_produce(&self, load: Load<'_>) -> anyhow::Result<Ran> {
         let mut command = tool("ProducerPerformance");
         command.args(["--topic", load.topic, "--bootstrap-server", load.address, "--throughput", "-1"]);
@@ -149,7 +149,7 @@ impl Programs {
         })
     }
 
-    /// Reads with Kafka's `ConsumerPerformance`; the time in which the group forms does not count.
+    /// Consumes with Kafka's `ConsumerPerformance`, excluding the time to join the group.
     pub(crate) fn java_consume(&self, load: Load<'_>) -> anyhow::Result<Ran> {
         let mut command = tool("ConsumerPerformance");
         command.args(["--topic", load.topic, "--bootstrap-server", load.address, "--hide-header"]);
@@ -163,7 +163,7 @@ impl Programs {
         Ok(Ran { records: records.parse()?, seconds: fetch_ms / 1e3, ..Ran::default() })
     }
 
-    /// `benches/librdkafka.c` or, with `native`, the same work by the native client.
+    /// Runs a workload with `program`: either `benches/librdkafka.c` or the native client.
     pub(crate) fn work(&self, program: &Path, kind: &str, load: Load<'_>) -> anyhow::Result<Ran> {
         let mut command = Command::new(program);
         command.args([kind, load.address, load.topic, &load.records.to_string()]);
@@ -171,7 +171,7 @@ impl Programs {
         json(&self.run_one(command)?)
     }
 
-    /// Produces records whose keys are spread over `keys` numbers, or all different for 0.
+    /// Produces records with `keys` distinct keys, or with unique keys if it is 0.
     pub(crate) fn generate(&self, load: Load<'_>, keys: u64) -> anyhow::Result<Ran> {
         let mut command = Command::new(&self.native);
         command.args(["generate", load.address, load.topic]);
@@ -180,12 +180,12 @@ impl Programs {
         json(&self.run_one(command)?)
     }
 
-    /// Runs an application of Tidemill Streams or Kafka Streams to its end.
+    /// Runs a Tidemill Streams or Kafka Streams application to completion.
     pub(crate) fn application(&self, side: Side, job: Job<'_>) -> anyhow::Result<Ran> {
         json(&self.run_one(self.application_command(side, job))?)
     }
 
-    /// Starts an application that runs beside others; it is killed when it is dropped.
+    /// Starts an application in the background. Dropping the handle kills it.
     pub(crate) fn start_application(&self, side: Side, job: Job<'_>) -> anyhow::Result<Running> {
         let output = job.state.file_name().context("an application has a folder of its own")?;
         self.spawn(self.application_command(side, job), &format!("application-{}", output.display()))
@@ -205,7 +205,7 @@ impl Programs {
         command
     }
 
-    /// `sendfile` of a file over the loopback interface to `reader`.
+    /// Sends a file to `reader` over the loopback interface with `sendfile`.
     pub(crate) fn send_file(&self, path: &Path, send_buffer: u32, reader: Reader) -> anyhow::Result<Ran> {
         let mut command = Command::new(&self.native);
         command.arg("sendfile").arg(path).arg(send_buffer.to_string());
@@ -221,7 +221,8 @@ impl Programs {
         self.run_until(commands, None)
     }
 
-    /// Runs processes at the same time; returns what each printed. One that printed `done` succeeded, however it ended.
+    /// Runs processes concurrently and returns their outputs. A process that printed `done` counts as
+    /// successful, whatever its exit status.
     fn run_until(&self, commands: Vec<Command>, done: Option<&str>) -> anyhow::Result<Vec<String>> {
         let mut running = Vec::new();
         for (index, command) in commands.into_iter().enumerate() {
@@ -241,7 +242,7 @@ impl Programs {
     }
 }
 
-/// A process whose output goes to a file, so that it never waits for its reader.
+/// A child process whose output goes to a file, so that it never blocks on a pipe.
 pub(crate) struct Running {
     child: Child,
     path: PathBuf,
@@ -249,7 +250,7 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// Waits until it has printed a text; returns how long that took from `started`.
+    /// Waits until the process has printed `text`, and returns the time since `started`.
     pub(crate) fn wait_for(&mut self, text: &str, started: Instant) -> anyhow::Result<Duration> {
         clock::until(LIMIT, Duration::from_millis(1), || {
             let has_ended = self.has_succeeded()?;
@@ -264,7 +265,7 @@ impl Running {
         process::resident_bytes(&self.child.id().to_string())
     }
 
-    /// Says whether it has ended as it should.
+    /// Returns whether the process has exited successfully. A failure is an error.
     pub(crate) fn has_succeeded(&mut self) -> anyhow::Result<bool> {
         let status = self.child.try_wait()?;
         status.map(|status| self.checked(status, None)).transpose().map(|output| output.is_some())
@@ -288,7 +289,7 @@ impl Running {
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Ended already, unless an error came in between.
+        // The process has already exited, unless an error interrupted the run.
         drop(self.child.kill());
         drop(self.child.wait());
     }
@@ -300,7 +301,7 @@ fn tool(class: &str) -> Command {
     command
 }
 
-/// The last line of `rdkafka_performance`: `% N messages … in T ms: …`.
+/// Parses the summary line of `rdkafka_performance`: `% N messages … in T ms: …`.
 fn summary(output: &str) -> anyhow::Result<Ran> {
     let parsed = output.lines().rev().find_map(|line| {
         let (head, rest) = line.strip_prefix("% ")?.split_once(" messages ")?;
@@ -313,13 +314,13 @@ fn summary(output: &str) -> anyhow::Result<Ran> {
     Ok(Ran { records, seconds: milliseconds / 1e3, ..Ran::default() })
 }
 
-/// The last line of our own programs.
+/// Parses the final JSON line of our own programs.
 fn json(output: &str) -> anyhow::Result<Ran> {
     let line = output.lines().last().unwrap_or_default();
     serde_json::from_str(line).with_context(|| format!("printed {output:?}"))
 }
 
-/// Runs that happened at the same time, as one: all records, the longest time.
+/// Combines concurrent runs: the total records and the longest duration.
 fn together(runs: impl Iterator<Item = anyhow::Result<Ran>>) -> anyhow::Result<Ran> {
     let mut all = Ran::default();
     for run in runs {

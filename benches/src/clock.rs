@@ -1,4 +1,4 @@
-//! Real time: the one place of this package that asks for it.
+//! The package's only access to the system clock, and a polling helper.
 
 use std::time::{Duration, Instant, SystemTime};
 

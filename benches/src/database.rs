@@ -1,4 +1,4 @@
-//! What connectors read and write: a Postgres and a search server of their own, run as the tests run them.
+//! Starts the Postgres and OpenSearch servers for connector benchmarks, with the same scripts as the tests.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
@@ -8,10 +8,10 @@ use anyhow::{Context, ensure};
 
 use crate::clock;
 
-/// How long the database may take to notice that a worker is gone.
+/// Time limit for Postgres to notice that a worker has disconnected.
 const GONE: Duration = Duration::from_secs(60);
 
-/// A server that `scripts/NAME serve ARGUMENT..` runs; dropping it ends it.
+/// A server run by `scripts/NAME serve ARGUMENT..`. Dropping it stops the server.
 pub(crate) struct Service {
     child: Child,
     /// `HOST:PORT`.
@@ -34,13 +34,13 @@ impl Service {
 
 impl Drop for Service {
     fn drop(&mut self) {
-        // The end of its input is the end of the server, whose folder the script removes.
+        // Closing standard input stops the server; the script then removes its directory.
         drop(self.child.stdin.take());
         drop(self.child.wait());
     }
 }
 
-/// A Postgres, and a session on it. Nothing is synced: the disk is not what is measured.
+/// A Postgres server with a `psql` session. `fsync` is off, so that the disk is not measured.
 pub(crate) struct Database {
     session: Child,
     input: ChildStdin,
@@ -78,13 +78,14 @@ impl Database {
         }
     }
 
-    /// Asks for a number.
+    /// Runs a query that returns one number.
     pub(crate) fn number(&mut self, query: &str) -> anyhow::Result<u64> {
         let answer = self.run(query)?;
         answer.parse().with_context(|| format!("{query} printed {answer:?}"))
     }
 
-    /// Makes a table of orders, ten columns each, anew; readers find it at rest.
+    /// Recreates a ten-column table of orders, then vacuums and checkpoints so that no background work
+    /// remains.
     pub(crate) fn make_orders(&mut self, table: &str, rows: u64) -> anyhow::Result<()> {
         let columns = "id bigint PRIMARY KEY, customer integer NOT NULL, product text NOT NULL, quantity integer NOT NULL, \
                        price numeric(10, 2) NOT NULL, weight double precision, is_paid boolean NOT NULL, \
@@ -95,7 +96,7 @@ impl Database {
         Ok(())
     }
 
-    /// Waits until nobody reads changes.
+    /// Waits until no replication slot is active.
     pub(crate) fn wait_until_unread(&mut self) -> anyhow::Result<()> {
         clock::until(GONE, Duration::from_millis(10), || {
             let readers = self.number("SELECT count(*) FROM pg_replication_slots WHERE active")?;
@@ -104,7 +105,7 @@ impl Database {
         .context("a replication slot stays in use")
     }
 
-    /// Forgets the readers of changes, who are gone.
+    /// Drops the replication slots and publications of stopped connectors.
     pub(crate) fn forget_readers(&mut self) -> anyhow::Result<()> {
         self.wait_until_unread()?;
         self.run("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots")?;
@@ -112,7 +113,7 @@ impl Database {
         Ok(())
     }
 
-    /// Returns `pgbench` on this server.
+    /// Returns a `pgbench` command for this server.
     pub(crate) fn pgbench(&self) -> Command {
         client("pgbench", &self.service)
     }
@@ -129,7 +130,7 @@ impl Drop for Database {
     }
 }
 
-/// Returns the statement that adds the orders with these ids; both ends are SQL.
+/// Returns the statement that inserts the orders with IDs from `first` to `last`, both SQL expressions.
 pub(crate) fn insert_orders(table: &str, first: &str, last: &str) -> String {
     format!(
         "INSERT INTO {table} SELECT id, id % 100000, 'product ' || id % 1000, id % 10 + 1, (id % 100000) / 100.0, id / 7.0, \

@@ -1,5 +1,5 @@
-//! What the kernel alone can do: `sendfile` of cached file regions over the loopback interface to a reader that
-//! throws them away. No broker can serve a fetch faster or cheaper.
+//! Measures the kernel baseline: `sendfile` from a cached file over the loopback interface to a discarding
+//! reader. No broker can serve a fetch faster or with less CPU.
 
 use std::fs::OpenOptions;
 use std::io::{Read, Write};
@@ -12,25 +12,25 @@ use anyhow::{Context, ensure};
 use crate::clock;
 use crate::wire::READ_BYTES;
 
-/// Bytes given to one call for a reader that takes all it gets.
+/// Bytes per `sendfile` call for an unthrottled reader.
 const SEND_BYTES: usize = 8 << 20;
 
-/// What a reader that asks keeps of what it read: a client's queue, which is larger than the caches.
+/// Size of the paced reader's buffer. Like a client's queue, it is larger than the CPU caches.
 const QUEUE_BYTES: usize = 64 << 20;
 
-/// Who reads.
+/// The reader's behaviour.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Reader {
-    /// MB/s. With 0 it takes all it gets, else it asks for [`READ_BYTES`] at a time and no faster than that, as consumers do.
+    /// Rate in MB/s; 0 is unthrottled. A paced reader requests [`READ_BYTES`] at a time, as consumers do.
     pub(crate) pace: f64,
-    /// 0 leaves it to the system.
+    /// 0 uses the system default.
     pub(crate) receive_buffer_bytes: usize,
 }
 
 /// Sends the file to a reader and returns the bytes that arrived.
 ///
-/// `send_buffer_bytes` of 0 leaves the socket's buffer to the system. A small one (Kafka's default is 100 KiB) is
-/// faster on one machine: what waits in the buffer has left the caches when it is read.
+/// A `send_buffer_bytes` of 0 uses the system default. A small buffer (Kafka's default is 100 KiB) is faster
+/// on one machine, because data queued in a large one leaves the CPU caches before it is read.
 pub(crate) fn send(path: &Path, send_buffer_bytes: usize, reading: Reader) -> anyhow::Result<u64> {
     let file = OpenOptions::new().read(true).open(path).with_context(|| path.display().to_string())?;
     let size = file.metadata()?.len();
@@ -90,7 +90,7 @@ fn ask_and_read(mut stream: TcpStream, size: u64, megabytes_per_second: f64) -> 
         let expected = READ_BYTES.min(usize::try_from(size - total)?);
         stream.read_exact(&mut queue[at..at + expected])?;
         total += expected as u64;
-        // Busy, as a client is with its records.
+        // Spin, to simulate a client that processes its records.
         let due = began + Duration::from_secs_f64(total as f64 / 1e6 / megabytes_per_second);
         while clock::now() < due {
             std::hint::spin_loop();

@@ -1,18 +1,19 @@
-//! Measures Tidemill beside Apache Kafka in one run, with the same neutral clients.
+//! Benchmarks Tidemill against Apache Kafka in one run, with the same broker-neutral clients.
 //!
 //! ```text
-//! tidemill-benches run PERFORMANCE LIBRDKAFKA KAFKA_STREAMS RESULTS   all rows; writes the report, judges the targets
+//! tidemill-benches run PERFORMANCE LIBRDKAFKA KAFKA_STREAMS RESULTS   all rows; writes the report, checks the targets
 //! tidemill-benches produce|consume BOOTSTRAP TOPIC RECORDS SIZE ACKS     one workload of the native client
 //! tidemill-benches drain BOOTSTRAP TOPIC RECORDS PASSES  reads partition 0 and throws it away
-//! tidemill-benches sendfile FILE SEND_BUFFER PACE RECEIVE_BUFFER         what the kernel can do
-//! tidemill-benches generate BOOTSTRAP TOPIC RECORDS SIZE KEYS PARTITIONS what applications read
+//! tidemill-benches sendfile FILE SEND_BUFFER PACE RECEIVE_BUFFER         the kernel baseline
+//! tidemill-benches generate BOOTSTRAP TOPIC RECORDS SIZE KEYS PARTITIONS input for the applications
 //! tidemill-benches application NAME BOOTSTRAP ID STATE_DIR RECORDS GUARANTEE [KEY=VALUE]
 //! ```
 //!
-//! `clients` are what is run against a broker, `peers` the brokers, `measure` what a run comes to, `rows` what is run,
-//! `targets` what must be reached, `report` what is written down, `silence` how long an application says nothing. `workers` are
-//! those of Connect, `database` what their connectors read and write; `sql_server` runs queries, `nexmark` has some. Each workload,
-//! broker, worker and server is a process, so that its CPU time and memory are its own.
+//! `rows` defines the benchmarks, `bench` runs them, `measure` summarises the runs, `targets` sets the
+//! thresholds and `report` writes the results. `peers`, `workers`, `sql_server` and `database` start the
+//! brokers, Connect workers, SQL server and external systems. `clients`, `workload`, `applications` and
+//! `nexmark` generate load, and `silence` measures output gaps during a rebalance. Each workload, broker,
+//! worker and server is a separate process, so that its CPU time and memory can be measured.
 
 mod applications;
 mod bench;
@@ -38,7 +39,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::{Context, bail};
-// What the guide recommends for applications of Tidemill Streams.
+// The allocator that the guide recommends for Tidemill Streams applications.
 use mimalloc as _;
 
 use crate::bench::{Bench, Settings, progress};
@@ -82,7 +83,7 @@ fn main() -> anyhow::Result<ExitCode> {
         ["application", name, address, id, state, records, guarantee, settings @ ..] => {
             let (state, records) = (Path::new(state), records.parse().context("RECORDS is a number")?);
             print(applications::run(Job { name, address, id, state, records, guarantee, settings })?)?;
-            // Whatever runs still is cut off, as in a crash.
+            // Exit without a clean shutdown, as in a crash.
             std::process::exit(0);
         }
         _ => bail!(USAGE),
@@ -95,7 +96,8 @@ fn print(ran: Ran) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Measures all rows; fails if a target is missed. What cannot be measured, a missing peer first of all, is one.
+/// Measures all rows and fails if a target is missed. A failed measurement, such as a missing peer, counts as
+/// a miss.
 fn run(programs: &[&str], results: &Path) -> anyhow::Result<ExitCode> {
     let [performance, librdkafka, kafka_streams] = programs else { bail!(USAGE) };
     let scratch = tempfile::tempdir()?;
@@ -121,7 +123,7 @@ fn run(programs: &[&str], results: &Path) -> anyhow::Result<ExitCode> {
     Ok(if bench.targets.iter().all(is_met) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Reads `KEY=VALUE`s.
+/// Parses `KEY=VALUE` pairs.
 pub(crate) fn parsed<'a>(properties: &[&'a str]) -> anyhow::Result<Vec<(&'a str, &'a str)>> {
     let pair =
         |property: &&'a str| property.split_once('=').with_context(|| format!("{property} is not KEY=VALUE"));

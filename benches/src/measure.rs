@@ -1,16 +1,16 @@
-//! One run of one side, and what several interleaved runs of both sides come to.
+//! Samples one run, computes medians over interleaved runs, and classifies each row's bottleneck.
 
 use crate::clients::Ran;
 use crate::peers::{Peer, Side};
 use crate::process::Cpu;
 
-/// A client process that uses this much of a core is what bounds a run.
+/// Clients that use this fraction of a core are the bottleneck.
 const BUSY_CLIENT: f64 = 0.85;
-/// With this share of what `sendfile` gives, a row is bound by the kernel.
+/// A row that reaches this fraction of `sendfile` throughput is kernel-bound.
 pub(crate) const SENDFILE_SHARE: f64 = 0.8;
-/// A reader that does nothing and gets so many times as much shows that the row's own client is the limit.
+/// If the discarding reader is faster by this factor, the row is client-bound.
 const FASTER_READER: f64 = 1.25;
-/// Two sides that differ by less are the same: the spread of runs on one machine.
+/// Relative differences below this are run-to-run noise on one machine.
 pub(crate) const NOISE: f64 = 0.05;
 
 /// One run.
@@ -19,13 +19,13 @@ pub(crate) struct Sample {
     pub(crate) ran: Ran,
     /// CPU seconds of the broker while the clients ran.
     broker_cpu: f64,
-    /// CPU seconds of the clients, their start included.
+    /// CPU seconds of the clients, including their startup.
     client_cpu: f64,
-    /// Memory of the broker afterwards.
+    /// Resident memory of the broker after the run.
     resident_bytes: u64,
 }
 
-/// Runs clients against a broker and looks at both.
+/// Runs clients against a broker and samples the resource usage of both.
 pub(crate) fn observe(peer: &Peer, work: impl FnOnce() -> anyhow::Result<Ran>) -> anyhow::Result<Sample> {
     let (before, clients_before) = (peer.usage()?, Cpu::of_ended_children()?);
     let ran = work()?;
@@ -39,28 +39,28 @@ pub(crate) fn observe(peer: &Peer, work: impl FnOnce() -> anyhow::Result<Ran>) -
     })
 }
 
-/// What the machine gives to whoever fetches the data of a row, measured in the same run.
+/// The machine's baselines for fetching a row's data, measured in the same run.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct FetchLimits {
-    /// MB/s of values that `sendfile` brings over loopback, from a file as hot or cold as the row's.
+    /// MB/s of values with `sendfile` over loopback, with the same page cache state as the row.
     pub(crate) sendfile: f64,
-    /// CPU seconds that its sender takes for each GB.
+    /// CPU seconds per GB of the `sendfile` sender.
     pub(crate) sendfile_cpu: f64,
-    /// MB/s that a reader who does nothing with them gets of the same records.
+    /// MB/s of the discarding reader on the same records.
     pub(crate) discarding: Option<f64>,
 }
 
-/// What kind of work a row is: it decides which targets hold.
+/// A row's workload type, which determines its targets.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) enum Kind {
     Produce,
     Fetch(FetchLimits),
-    /// Records at a fixed rate: only the latency says something.
+    /// Records at a fixed rate; only latency is meaningful.
     Paced,
     Transactions,
 }
 
-/// Work that both sides did.
+/// Both sides' samples of one workload.
 #[derive(Debug, Clone)]
 pub(crate) struct Row {
     pub(crate) group: &'static str,
@@ -77,7 +77,7 @@ pub(crate) struct Row {
 pub(crate) struct Medians {
     pub(crate) megabytes_per_second: f64,
     pub(crate) records_per_second: f64,
-    /// Of the broker, for each gigabyte of records' values.
+    /// Broker CPU seconds per gigabyte of record values.
     pub(crate) cpu_per_gigabyte: f64,
     /// Cores that the clients kept busy.
     pub(crate) client_cores: f64,
@@ -87,16 +87,16 @@ pub(crate) struct Medians {
     pub(crate) resident_bytes: f64,
 }
 
-/// What keeps a row from being faster.
+/// The bottleneck of a row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Bound {
-    /// The clients are busy, a reader that does less gets much more, or both sides are the same: another broker cannot
-    /// be faster.
+    /// The clients are saturated, the discarding reader is much faster, or both sides are equal. A faster
+    /// broker would not help.
     Client,
-    /// The row has what `sendfile` gives: disk, page cache and loopback.
+    /// The row reaches `sendfile` throughput, limited by disk, page cache and loopback.
     Kernel,
     Broker,
-    /// The rate is given.
+    /// The rate is fixed.
     Pace,
 }
 
@@ -149,7 +149,7 @@ impl Row {
     }
 }
 
-/// The middle value; the mean of the two middle ones of an even count; 0 of none.
+/// Returns the median, or 0 for no values.
 pub(crate) fn median(mut values: Vec<f64>) -> f64 {
     values.sort_unstable_by(f64::total_cmp);
     let middle = values.len() / 2;

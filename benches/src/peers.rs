@@ -1,10 +1,10 @@
-//! The two brokers that are compared, each a process of its own on the loopback interface: the `tidemill` binary that
-//! lies beside this one, and Kafka.
+//! Starts and stops the two compared brokers, each a separate process on the loopback interface: Kafka, and
+//! the `tidemill` binary in this program's directory.
 //!
-//! Kafka gets its own defaults, with three exceptions: one node cannot hold three replicas of the internal topics
-//! (`scripts/kafka`), deleted segments leave after 100 ms instead of a minute at both (the disk would fill up), and
-//! `log.flush.interval.messages=1` where both sync. Tidemill syncs before it acknowledges by default; where both
-//! leave that to the page cache it gets `log.flush.before.ack=never`.
+//! Kafka runs with its defaults, with three exceptions: internal topics have one replica (`scripts/kafka`),
+//! both brokers remove deleted segments after 100 ms instead of a minute (or the disk would fill up), and
+//! synced rows use `log.flush.interval.messages=1`. Tidemill syncs before acknowledging by default, so page
+//! cache rows use `log.flush.before.ack=never`.
 
 use std::fs::OpenOptions;
 use std::io;
@@ -20,11 +20,11 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::process::{self, Cpu};
 use crate::{clock, wire};
 
-/// How long a broker may take to answer after its start, or to end.
+/// Timeout for a broker to start responding or to stop.
 const PATIENCE: Duration = Duration::from_secs(120);
 const DELETE_DELAY: &str = "log.segment.delete.delay.ms=100";
 
-/// One of the two.
+/// The system being measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Side {
     Tidemill,
@@ -32,7 +32,7 @@ pub(crate) enum Side {
 }
 
 impl Side {
-    /// In the order of measuring.
+    /// Both sides, in measurement order.
     pub(crate) const BOTH: [Self; 2] = [Self::Tidemill, Self::Kafka];
 
     pub(crate) fn name(self) -> &'static str {
@@ -43,16 +43,16 @@ impl Side {
     }
 }
 
-/// What an acknowledged write has survived.
+/// The failure that an acknowledged write survives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Durability {
-    /// The end of the broker's process: both write into the page cache.
+    /// A process crash: both brokers write to the page cache.
     PageCache,
     /// Power loss: both sync before they acknowledge.
     Synced,
 }
 
-/// What a broker's process holds.
+/// The resource usage of a broker's process.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Usage {
     pub(crate) cpu_seconds: f64,
@@ -92,7 +92,7 @@ impl Peer {
         Ok(peer)
     }
 
-    /// Starts the process; returns the time until it answered a request.
+    /// Starts the process and returns the time until it responded to a request.
     pub(crate) fn start(&mut self) -> anyhow::Result<Duration> {
         let log = OpenOptions::new().create(true).append(true).open(self.dir.join("broker.log"))?;
         let mut command = match self.side {
@@ -147,7 +147,7 @@ impl Peer {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Where the folders of the partitions lie.
+    /// Returns the directory that contains the partitions.
     pub(crate) fn data_dir(&self) -> PathBuf {
         self.dir.join("data")
     }
@@ -166,7 +166,7 @@ impl Peer {
 impl Drop for Peer {
     fn drop(&mut self) {
         if let Some(child) = &mut self.child {
-            // Its folder goes away with it: nothing is lost by not asking first.
+            // Its data is discarded, so no graceful shutdown is needed.
             drop(child.kill());
             drop(child.wait());
         }
@@ -180,7 +180,7 @@ pub(crate) struct Pair {
 }
 
 impl Pair {
-    /// Starts both in folders of their own below `scratch`.
+    /// Starts both brokers in separate directories under `scratch`.
     pub(crate) fn start(scratch: &Path, durability: Durability) -> anyhow::Result<Self> {
         let dir =
             |side: Side| scratch.join(format!("{}-{}", side.name(), NEXT.fetch_add(1, Ordering::Relaxed)));
@@ -197,7 +197,7 @@ impl Pair {
         }
     }
 
-    /// Ends both and removes what they stored.
+    /// Stops both brokers and removes their data.
     pub(crate) fn discard(self) -> anyhow::Result<()> {
         let dirs = [self.tidemill.dir.clone(), self.kafka.dir.clone()];
         drop(self);
@@ -208,10 +208,10 @@ impl Pair {
     }
 }
 
-/// Numbers folders and ports of this run.
+/// Counter for this run's directory names and ports.
 static NEXT: AtomicU16 = AtomicU16::new(0);
 
-/// Returns a command that runs the `tidemill` binary beside this one.
+/// Returns a command for the `tidemill` binary in this program's directory.
 pub(crate) fn tidemill() -> io::Result<Command> {
     Ok(Command::new(std::env::current_exe()?.with_file_name("tidemill")))
 }
@@ -220,7 +220,7 @@ fn pid(child: &Child) -> anyhow::Result<Pid> {
     Pid::from_raw(i32::try_from(child.id())?).context("a process has an id")
 }
 
-/// A port that nobody listens on, below those that the kernel gives to outgoing connections.
+/// Returns an unused port below the ephemeral range.
 pub(crate) fn free_port() -> anyhow::Result<u16> {
     let start = std::process::id() % 11_000;
     for _ in 0..1_000 {

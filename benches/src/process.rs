@@ -1,4 +1,4 @@
-//! What the kernel counts of a process: CPU time, memory, descriptors.
+//! Reads a process's CPU time, memory and file descriptors from `/proc`.
 
 use std::path::Path;
 use std::time::Instant;
@@ -19,19 +19,19 @@ pub(crate) struct Cpu {
 }
 
 impl Cpu {
-    /// Of a process, as long as it lives; `self` is this one.
+    /// Returns the CPU time of a running process; `self` is this one.
     pub(crate) fn of(process: &str) -> anyhow::Result<Self> {
         Self::fields(process, 11)
     }
 
-    /// Of all children of this process that have ended and were waited for.
+    /// Returns the CPU time of all exited and reaped children of this process.
     pub(crate) fn of_ended_children() -> anyhow::Result<Self> {
         Self::fields("self", 13)
     }
 
     fn fields(process: &str, first: usize) -> anyhow::Result<Self> {
         let text = std::fs::read_to_string(format!("/proc/{process}/stat"))?;
-        // The name in parentheses may hold blanks; fields are counted behind it.
+        // The name in parentheses may contain spaces, so count fields after it.
         let rest = text.rsplit_once(')').context("stat has no name")?.1;
         let field = |index: usize| -> anyhow::Result<f64> {
             let ticks: f64 = rest.split_whitespace().nth(index).context("stat is short")?.parse()?;
@@ -53,13 +53,13 @@ pub(crate) struct Mark {
 }
 
 impl Mark {
-    /// Now, of a process; `self` is this one.
+    /// Samples a process now; `self` is this one.
     pub(crate) fn of(process: &str) -> anyhow::Result<Self> {
         Ok(Self { time: clock::now(), cpu: Cpu::of(process)? })
     }
 }
 
-/// Returns what a process took for `records` in some spans of time.
+/// Returns the elapsed and CPU time that a process spent on `records` over the given intervals.
 pub(crate) fn spent(process: &str, records: u64, spans: &[(Mark, Mark)]) -> anyhow::Result<Ran> {
     let sum = |of: fn(Mark, Mark) -> f64| spans.iter().map(|(from, to)| of(*from, *to)).sum();
     Ok(Ran {
@@ -77,7 +77,7 @@ pub(crate) fn resident_bytes(process: &str) -> anyhow::Result<u64> {
     memory(process, "VmRSS:")
 }
 
-/// The most that the resident memory of a process ever was, in bytes.
+/// Peak resident memory of a process in bytes.
 fn peak_resident_bytes(process: &str) -> anyhow::Result<u64> {
     memory(process, "VmHWM:")
 }
@@ -89,7 +89,7 @@ fn memory(process: &str, field: &str) -> anyhow::Result<u64> {
     Ok(kib * 1024)
 }
 
-/// The size of all files in a folder, while others may change them.
+/// Returns the total size of the files in a directory tree, tolerating concurrent changes.
 pub(crate) fn folder_bytes(folder: &Path) -> anyhow::Result<u64> {
     let mut bytes = 0;
     for entry in std::fs::read_dir(folder)? {
@@ -97,7 +97,7 @@ pub(crate) fn folder_bytes(folder: &Path) -> anyhow::Result<u64> {
         bytes += match entry.metadata() {
             Ok(metadata) if metadata.is_dir() => folder_bytes(&entry.path())?,
             Ok(metadata) => metadata.len(),
-            // It was there a moment ago.
+            // The file was deleted after the listing.
             Err(_) => 0,
         };
     }

@@ -1,6 +1,7 @@
-//! `benches/RESULTS.md`: the figures of the run, the targets, and the explanation that is kept by hand.
+//! Writes `benches/RESULTS.md`: the results, the targets and the text of `benches/EXPLANATION.md`.
 //!
-//! The report has a part each for the broker, Streams, Connect and SQL. A run replaces those that it measured.
+//! The report has one part each for the broker, Streams, Connect and SQL. A run replaces only the parts that
+//! it measured.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -14,7 +15,7 @@ use crate::measure::{Bound, Medians, Row, median};
 use crate::peers::Side;
 use crate::targets::{Direction, Target};
 
-/// Says for each row where the time goes, under the headings of the parts; a run does not change it.
+/// Explains where each row spends its time, under the headings of the parts. Runs do not change it.
 const EXPLANATION: &str = "benches/EXPLANATION.md";
 
 /// A part of the report, by its heading.
@@ -48,22 +49,21 @@ impl Part {
         }
     }
 
-    /// Returns what stands under the heading in `text`.
+    /// Returns this part's section of `text`.
     fn find(self, text: &str) -> Option<&str> {
         let (_, rest) = text.split_once(&format!("\n{}\n", self.heading()))?;
         Some(rest.split("\n## ").next().unwrap_or(rest).trim())
     }
 }
 
-/// An application beside its twin in Kafka Streams, or a connector beside the peer's: medians of Tidemill and of the peer, 0 if
-/// there is none.
+/// The medians of an application or connector, for Tidemill and for the peer (0 if there is none).
 #[derive(Debug)]
 pub(crate) struct ApplicationRow {
     group: &'static str,
     name: String,
     pub(crate) per_cpu_second: [f64; 2],
     per_second: [f64; 2],
-    /// The most resident memory, MB.
+    /// Peak resident memory in MB.
     peak: [f64; 2],
 }
 
@@ -80,7 +80,7 @@ impl ApplicationRow {
     }
 }
 
-/// The last lines of a run: what is reported only, then what decides.
+/// Summarises a run: first the informational goals, then the targets that decide success.
 pub(crate) fn verdict<'a>(targets: impl Iterator<Item = &'a Target> + Clone) -> String {
     let count = |decides: bool| {
         let targets = targets.clone().filter(|target| target.limit.decides == decides);
@@ -303,7 +303,7 @@ fn targets_that<'a>(
     Ok(())
 }
 
-/// Commit and machine.
+/// Describes the commit and the machine.
 fn machine() -> String {
     let commit = Command::new("git").args(["describe", "--always", "--dirty"]).output();
     let commit = commit.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned());

@@ -1,4 +1,4 @@
-//! Requests to REST APIs: those of Connect workers and of the search server.
+//! A minimal JSON client for the REST APIs of Connect workers, the SQL server and OpenSearch.
 
 use std::time::Duration;
 
@@ -7,10 +7,10 @@ use serde_json::Value as Json;
 use ureq::Agent;
 use ureq::http::Request;
 
-/// As long as Kafka Connect's own requests may take.
+/// Matches Kafka Connect's own request timeout.
 const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Sends a request to `HOST:PORT` and returns the answer; null if it is no JSON.
+/// Sends a request to `HOST:PORT` and returns the response body, or null if it is not JSON.
 pub(crate) fn ask(address: &str, method: &str, path: &str, body: Option<&Json>) -> anyhow::Result<Json> {
     let agent: Agent =
         Agent::config_builder().http_status_as_error(false).timeout_global(Some(TIMEOUT)).build().into();

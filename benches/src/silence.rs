@@ -1,4 +1,4 @@
-//! How long an application says nothing of a partition while its tasks move.
+//! Measures the longest gap in an application's output per partition while its tasks move.
 
 use std::time::{Duration, Instant};
 
@@ -9,15 +9,16 @@ use tidemill_client::{
 
 use crate::clock;
 
-/// The pace of the records that the application is given.
+/// Interval between input records.
 const STEP: Duration = Duration::from_millis(5);
 
-/// Gives each partition of `left` a record at every step and notes when something of it is committed to `out`.
+/// Sends a record to each partition of `left` at every step, and records when committed output appears in
+/// `out`.
 pub(crate) struct Listener {
     producer: BlockingProducer,
     consumer: BlockingConsumer,
     sent: u64,
-    /// When each partition was last heard of.
+    /// Time of each partition's last output.
     heard: Vec<Option<Instant>>,
     longest: Duration,
 }
@@ -42,12 +43,12 @@ impl Listener {
         })
     }
 
-    /// Sends the next records and listens for the length of a step.
+    /// Sends the next records and polls for the duration of one step.
     pub(crate) fn step(&mut self) -> anyhow::Result<()> {
         let partitions = i32::try_from(self.heard.len())?;
         for partition in 0..partitions {
             self.sent += 1;
-            // What the application writes goes to the partition of its key, which must be the one it read.
+            // Output is partitioned by key, so the key must hash to the input partition.
             while murmur2_partition(&self.sent.to_be_bytes(), partitions) != partition {
                 self.sent += 1;
             }
@@ -67,17 +68,17 @@ impl Listener {
         Ok(())
     }
 
-    /// Says whether something of every partition has come.
+    /// Returns whether every partition has produced output.
     pub(crate) fn has_heard_all(&self) -> bool {
         self.heard.iter().all(Option::is_some)
     }
 
-    /// Forgets the silences until now.
+    /// Resets the longest gap.
     pub(crate) fn begin(&mut self) {
         self.longest = Duration::ZERO;
     }
 
-    /// Returns the longest silence of a partition, one that lasts included.
+    /// Returns the longest output gap of any partition, including an ongoing one.
     pub(crate) fn longest(&self) -> Duration {
         let now = clock::now();
         let lasting = self.heard.iter().flatten().map(|heard| now - *heard);

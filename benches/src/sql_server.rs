@@ -1,4 +1,5 @@
-//! A SQL server as a process of its own: the `tidemill` binary that lies beside this one.
+//! Runs a SQL server as a separate process, from the `tidemill` binary in this program's directory, and
+//! queries it.
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
@@ -24,7 +25,7 @@ use crate::process::{self, Mark, folder_bytes, spent};
 use crate::rest::ask;
 
 const START: Duration = Duration::from_secs(60);
-/// How long queries may take for what there is.
+/// Timeout for queries to process their input.
 const WORK: Duration = Duration::from_secs(900);
 const LOOK: Duration = Duration::from_millis(200);
 
@@ -37,16 +38,17 @@ pub(crate) struct SqlServer {
     admin: BlockingAdmin,
 }
 
-/// Asks a server over one connection, by HTTP/2.
+/// A client with one HTTP/2 connection.
 pub(crate) struct SqlClient {
-    /// Works while somebody waits for an answer.
+    /// Drives the connection only while a caller waits for a response.
     runtime: Runtime,
     requests: SendRequest<Bytes>,
     url: String,
 }
 
 impl SqlServer {
-    /// Starts a server of a service that nobody else has on this broker; queries begin with the first records.
+    /// Starts a server whose `service` ID must be unique on this broker. Queries start from the earliest
+    /// offset.
     pub(crate) fn start(broker: &Peer, dir: &Path, service: &str) -> anyhow::Result<Self> {
         let state = dir.join(service);
         std::fs::create_dir_all(&state)?;
@@ -75,7 +77,7 @@ impl SqlServer {
         Ok(server)
     }
 
-    /// Fails if it does not run any more.
+    /// Fails if the server has exited.
     pub(crate) fn check(&mut self) -> anyhow::Result<()> {
         match self.child.try_wait()? {
             Some(status) => bail!("the SQL server ended with {status}"),
@@ -88,12 +90,12 @@ impl SqlServer {
         ask(&self.address, "POST", "/ksql", Some(&json!({ "ksql": statements }))).map(|_| ())
     }
 
-    /// Returns the topic of a stream or table that a query makes.
+    /// Returns the output topic of a stream or table created by a query.
     pub(crate) fn topic(&self, name: &str) -> String {
         format!("{}-{name}", self.service)
     }
 
-    /// Waits until so many queries have committed all that there is for them; returns when they had.
+    /// Waits until `queries` queries have committed all their input, and returns the mark taken at that time.
     pub(crate) fn wait_until_done(&mut self, queries: usize) -> anyhow::Result<Mark> {
         let mut done = None;
         clock::until(WORK, LOOK, || {
@@ -102,7 +104,7 @@ impl SqlServer {
                 done = None;
                 return Ok(None);
             }
-            // What one query has written last may be for another: two looks in a row have to find nothing left.
+            // One query's last output may be another's input, so require two consecutive checks without lag.
             let before = done;
             done = Some(done.map_or_else(|| self.mark(), Ok)?);
             Ok(before)
@@ -139,12 +141,12 @@ impl SqlServer {
         Ok(groups.len() < queries)
     }
 
-    /// Returns now, and the CPU time of the server up to it.
+    /// Samples the current time and the server's CPU time.
     pub(crate) fn mark(&self) -> anyhow::Result<Mark> {
         Mark::of(&self.id())
     }
 
-    /// Returns what the server took for `records` between two marks, and the state that it has.
+    /// Returns the server's time for `records` between two marks, and the size of its state.
     pub(crate) fn spent(&self, records: u64, first: Mark, last: Mark) -> anyhow::Result<Ran> {
         let ran = spent(&self.id(), records, &[(first, last)])?;
         Ok(Ran { state_bytes: folder_bytes(&self.state)?, ..ran })
@@ -158,14 +160,14 @@ impl SqlServer {
         self.child.id().to_string()
     }
 
-    /// Makes a client with a connection of its own.
+    /// Creates a client with its own connection.
     pub(crate) fn client(&self) -> anyhow::Result<SqlClient> {
         let runtime = Builder::new_current_thread().enable_io().build()?;
         let requests = runtime.block_on(async {
             let stream = TcpStream::connect(&self.address).await?;
             stream.set_nodelay(true)?;
             let (requests, connection) = h2::client::handshake(stream).await?;
-            // What is wrong with it is wrong with a request, too.
+            // Connection errors also surface in the requests.
             tokio::spawn(async move { drop(connection.await) });
             anyhow::Ok(requests)
         })?;
@@ -174,13 +176,13 @@ impl SqlServer {
 }
 
 impl SqlClient {
-    /// Returns the lines of the answer to a query: its head, then its rows.
+    /// Returns the lines of a query's response: the header, then the rows.
     pub(crate) fn lines(&mut self, query: &str) -> anyhow::Result<Vec<String>> {
         let Self { runtime, requests, url } = self;
         runtime.block_on(answer(requests.clone(), url, query))
     }
 
-    /// Asks queries, so many at once; returns how long each took, and the lines of its answer.
+    /// Runs queries with the given concurrency. Returns the latency and response lines of each.
     pub(crate) fn lines_of_all(
         &mut self,
         mut queries: impl Iterator<Item = String>,
@@ -222,7 +224,7 @@ async fn answer(requests: SendRequest<Bytes>, url: &str, query: &str) -> anyhow:
 
 impl Drop for SqlServer {
     fn drop(&mut self) {
-        // Its folder goes away with it.
+        // Its data is discarded, so no graceful shutdown is needed.
         drop(self.child.kill());
         drop(self.child.wait());
     }

@@ -1,23 +1,23 @@
-//! What the figures must reach: bounds as data, and the verdict.
+//! Performance targets: the thresholds, and which of them apply to a row.
 
 use crate::measure::{Bound, Kind, Medians, NOISE, Row, SENDFILE_SHARE};
 use crate::peers::Side;
 
-/// Which side of the bound is good.
+/// Whether a limit is an upper or a lower bound.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Direction {
     AtMost,
     AtLeast,
 }
 
-/// A bound that a measured value must keep.
+/// A threshold for a measured value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limit {
     pub(crate) what: &'static str,
     pub(crate) direction: Direction,
     pub(crate) value: f64,
-    /// Whether the run fails where it is not kept. CPU time, memory and start decide; throughput and latency depend on
-    /// what else the machine does, so that they are judged and reported only.
+    /// Whether a miss fails the run. CPU time, memory and startup time do; throughput and latency depend on
+    /// other load on the machine, so they are only reported.
     pub(crate) decides: bool,
 }
 
@@ -35,13 +35,13 @@ const fn at_least(what: &'static str, value: f64) -> Limit {
     Limit { what, direction: Direction::AtLeast, value, decides: true }
 }
 
-// Beside Kafka, on a machine of two cores.
+// Compared with Kafka, on a two-core machine.
 const PRODUCE_CPU: Limit = at_most("broker CPU for each GB, of Kafka's", 0.5);
 const FETCH_CPU: Limit = at_most("broker CPU for each GB, of Kafka's", 1.0 / 3.0);
-/// Both brokers leave fetching to the kernel: nobody takes less than it does.
+/// Both brokers serve fetches with `sendfile`, so its CPU cost is the floor.
 const FETCH_CPU_OF_SENDFILE: Limit = at_most("broker CPU for each GB, of what sendfile itself takes", 1.25);
 const THROUGHPUT: Limit = at_least("throughput, of Kafka's", 1.5).reported();
-/// Where the client is the limit, never below Kafka: less what equal runs differ by.
+/// For client-bound rows: no slower than Kafka, within run-to-run noise.
 const THROUGHPUT_OF_CLIENT: Limit =
     at_least("throughput, of Kafka's; the client is the limit", 1.0 - NOISE).reported();
 const THROUGHPUT_OF_KERNEL: Limit =
@@ -61,13 +61,13 @@ pub(crate) const MANY_RESIDENT: Limit = at_most("resident MB with 10,000 partiti
 pub(crate) const MANY_DESCRIPTORS: Limit = at_most("descriptors with 10,000 partitions", 15_000.0);
 pub(crate) const CONNECTION: Limit = at_most("KiB for an idle connection", 32.0);
 
-// What the kernel could do, and the native client.
+// The kernel baseline and the native client.
 pub(crate) const OF_SENDFILE: Limit =
     at_least("fetch throughput, of sendfile over loopback", SENDFILE_SHARE).reported();
 pub(crate) const NATIVE_PRODUCE: Limit = at_most("µs of CPU for a produced 100 B record", 0.2);
 pub(crate) const NATIVE_CONSUME: Limit = at_most("µs of user CPU for a consumed 100 B record", 0.05);
 
-// Streams beside Kafka Streams.
+// Streams compared with Kafka Streams.
 const PER_CPU_SECOND: &str = "records for each CPU second, of Kafka Streams'";
 pub(crate) const STATELESS: Limit = at_least(PER_CPU_SECOND, 3.0);
 pub(crate) const STATEFUL: Limit = at_least(PER_CPU_SECOND, 5.0);
@@ -76,7 +76,7 @@ pub(crate) const RESUMED: Limit = at_most("seconds", 2.0);
 pub(crate) const PAUSED: Limit = at_most("time, of Kafka Streams'", 1.0).reported();
 pub(crate) const BUDGET: Limit = at_most("of the budget, a tenth of it and 64 MiB", 1.0);
 
-// Connect beside Kafka Connect with connectors of Debezium and Apache Camel.
+// Connect compared with Kafka Connect running Debezium and Apache Camel connectors.
 const PER_WORKER_SECOND: &str = "records for each CPU second of the worker, of Kafka Connect's";
 pub(crate) const ROWS_READ: Limit = at_least(PER_WORKER_SECOND, 5.0);
 pub(crate) const CHANGES_READ: Limit = at_least(PER_WORKER_SECOND, 3.0);
@@ -86,39 +86,40 @@ pub(crate) const CHANGE_P99: Limit = at_most("ms", 20.0);
 pub(crate) const WORKER_RESIDENT: Limit = at_most("resident memory, of Kafka Connect's", 0.1);
 pub(crate) const WORKER_START: Limit = at_most("seconds", 0.2);
 
-// SQL beside Flink.
+// SQL compared with Flink.
 const PER_FLINK_SECOND: &str = "records for each CPU second, of Flink's";
 pub(crate) const QUERY_OF_ROWS: Limit = at_least(PER_FLINK_SECOND, 3.0);
 pub(crate) const QUERY_WITH_STATE: Limit = at_least(PER_FLINK_SECOND, 2.0);
 pub(crate) const QUERY_RESIDENT: Limit = at_most("resident memory, of Flink's", 0.1);
 
-// Ten times what ksqlDB's documentation expects of a core (docs/operate-and-deploy/capacity-planning.md): on four, 50 MB/s of messages
-// below 256 bytes are filtered, 25 MB/s joined with a table, and 12.5 MB/s aggregated; 7.7 MB/s go through one after the other.
+// Ten times the per-core throughput in ksqlDB's documentation (docs/operate-and-deploy/capacity-planning.md).
+// On four cores and with messages under 256 bytes, it expects 50 MB/s for a filter, 25 MB/s for a
+// stream-table join, 12.5 MB/s for an aggregation and 7.7 MB/s for all three in a pipeline.
 pub(crate) const ROWS_OF_KSQLDB: Limit = at_least("MB for each CPU second; ksqlDB: 12.5", 125.0);
 pub(crate) const GROUPS_OF_KSQLDB: Limit = at_least("MB for each CPU second; ksqlDB: 3.1", 31.25);
 pub(crate) const TABLE_JOIN_OF_KSQLDB: Limit = at_least("MB for each CPU second; ksqlDB: 6.3", 62.5);
 pub(crate) const PIPELINE_OF_KSQLDB: Limit = at_least("MB for each CPU second; ksqlDB: 1.9", 19.25);
 
-// SQL by itself.
+// Absolute SQL targets.
 pub(crate) const IDLE_QUERY: Limit = at_most("KiB for a query that has nothing to do", 1_024.0);
 pub(crate) const FILTERS_RESIDENT: Limit = at_most("resident MB with 500 queries", 2_000.0);
 pub(crate) const FILTERS_AT_REST: Limit = at_most("cores that 500 queries keep busy at rest", 0.25);
 pub(crate) const LOOKUPS: Limit = at_least("lookups a second over HTTP/2", 10_000.0).reported();
 pub(crate) const LOOKUP_P99: Limit = at_most("ms", 5.0).reported();
 pub(crate) const LOOKUPS_WITHIN: Limit = at_least("lookups a second in one process", 50_000.0).reported();
-/// What is ready leaves every 100 ms; what is grouped goes through a topic first.
+/// Output is flushed every 100 ms; grouped rows pass through a repartition topic first.
 pub(crate) const ROW_P99: Limit = at_most("ms", 200.0).reported();
 pub(crate) const GROUP_P99: Limit = at_most("ms", 400.0).reported();
 pub(crate) const FIRST_ROW: Limit = at_most("seconds", 2.0);
 pub(crate) const DEV_READY: Limit = at_most("seconds", 1.0);
 pub(crate) const DEV_RESIDENT: Limit = at_most("resident MB", 150.0);
 
-/// A measured value beside its bound.
+/// A measured value and its limit.
 #[derive(Debug, Clone)]
 pub(crate) struct Target {
     pub(crate) row: String,
     pub(crate) limit: Limit,
-    /// None where the measurement failed: then the target is missed.
+    /// `None` if the measurement failed, which misses the target.
     pub(crate) measured: Option<f64>,
 }
 
@@ -138,7 +139,7 @@ impl Target {
 /// The row that the best Rust broker was measured with.
 pub(crate) const ABSOLUTE_ROW: &str = "1 KiB, acks=all, page cache";
 
-/// The targets of a row beside Kafka.
+/// Returns the targets of a row that is compared with Kafka.
 pub(crate) fn of_row(row: &Row) -> Vec<Target> {
     let (tidemill, kafka) = (row.medians(Side::Tidemill), row.medians(Side::Kafka));
     let name = format!("{}/{}", row.group, row.name);
@@ -152,7 +153,7 @@ pub(crate) fn of_row(row: &Row) -> Vec<Target> {
         Bound::Kernel => targets.push(target(THROUGHPUT_OF_KERNEL, throughput)),
         Bound::Pace => {}
     }
-    // A client that sends as fast as it can fills its own queue: its latency is the length of that queue.
+    // An unthrottled client fills its own queue, so its latency reflects only the queue length.
     if let (Kind::Paced | Kind::Transactions, Some(ours), Some(theirs)) =
         (row.kind, tidemill.p99_ms, kafka.p99_ms)
     {
@@ -164,7 +165,7 @@ pub(crate) fn of_row(row: &Row) -> Vec<Target> {
     targets
 }
 
-/// The target for the broker's CPU, and what is held against it.
+/// Returns the broker CPU limit and the measured value to compare with it.
 fn cpu(kind: Kind, tidemill: Medians, kafka: Medians) -> Option<(Limit, f64)> {
     let of_kafka = tidemill.cpu_per_gigabyte / kafka.cpu_per_gigabyte;
     match kind {

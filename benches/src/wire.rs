@@ -1,7 +1,8 @@
-//! A reader that does nothing with what it reads: Kafka's protocol by hand, as little of it as Fetch needs.
+//! The discarding reader: a minimal Kafka protocol client that implements only Fetch and ApiVersions.
 //!
-//! Clients spend more on a fetched record than a broker does, so that with any of them the client is what is measured.
-//! This one looks at the headers of batches for the next offset and throws the rest away. The same for both brokers.
+//! Real clients spend more CPU on a fetched record than a broker does, so they become the bottleneck. This
+//! one parses only batch headers, to find the next offset, and discards the rest. Both brokers are measured
+//! with it.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -11,18 +12,18 @@ use anyhow::{Context, ensure};
 
 /// Bytes read from the socket at once.
 pub(crate) const READ_BYTES: usize = 1 << 20;
-/// Bytes asked for in one request.
+/// Maximum bytes per fetch request.
 const FETCH_BYTES: i32 = 8 << 20;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 const FETCH: i16 = 1;
-/// The oldest version with batches as they are stored that Kafka 4 answers.
+/// The oldest Fetch version that Kafka 4 supports and that returns batches as stored.
 const FETCH_VERSION: i16 = 4;
 const API_VERSIONS: i16 = 18;
-/// Of a batch: what lies before its records' count, up to and with `lastOffsetDelta`.
+/// Length of a batch header up to and including `lastOffsetDelta`.
 const BATCH_HEAD: usize = 27;
 
-/// Returns whether a broker on `port` answers a request.
+/// Returns whether a broker on `port` responds to a request.
 pub(crate) fn is_answering(port: u16) -> bool {
     connect(&format!("127.0.0.1:{port}")).and_then(|mut stream| ask_versions(&mut stream)).is_ok()
 }
@@ -35,7 +36,7 @@ pub(crate) fn connect(address: &str) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Asks for the versions of the protocol and reads the answer.
+/// Sends an ApiVersions request and reads the response.
 pub(crate) fn ask_versions(stream: &mut TcpStream) -> io::Result<()> {
     stream.write_all(&request(API_VERSIONS, 0, &[]))?;
     let mut size = [0; 4];
@@ -44,7 +45,7 @@ pub(crate) fn ask_versions(stream: &mut TcpStream) -> io::Result<()> {
     if rest == 0 { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
 }
 
-/// What was read and thrown away.
+/// Counts of the discarded records and bytes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Drained {
     pub(crate) records: u64,
@@ -68,7 +69,7 @@ pub(crate) fn drain(address: &str, topic: &str, records: u64, passes: u32) -> an
     Ok(drained)
 }
 
-/// One request and its answer; returns the next offset.
+/// Performs one fetch and returns the next offset.
 fn fetch(
     reader: &mut BufReader<TcpStream>,
     topic: &str,
@@ -94,7 +95,7 @@ fn fetch(
         let head: [u8; BATCH_HEAD] = read(reader)?;
         let (base, length, last_delta) = positions(&head);
         left -= BATCH_HEAD as u64;
-        // The answer may end within a batch.
+        // The response may end in a partial batch.
         let rest = (length + 12).saturating_sub(BATCH_HEAD as u64);
         skip(reader, rest.min(left))?;
         if rest > left {
@@ -108,7 +109,7 @@ fn fetch(
     Ok(next)
 }
 
-/// `baseOffset`, `batchLength`, `lastOffsetDelta` of a batch's head.
+/// Returns `baseOffset`, `batchLength` and `lastOffsetDelta` from a batch header.
 fn positions(head: &[u8; BATCH_HEAD]) -> (i64, u64, u32) {
     let [b0, b1, b2, b3, b4, b5, b6, b7, l0, l1, l2, l3, .., d0, d1, d2, d3] = *head;
     let base = i64::from_be_bytes([b0, b1, b2, b3, b4, b5, b6, b7]);

@@ -1,7 +1,7 @@
-//! The two Connect workers that are compared, each a process of its own on the loopback interface: the `tidemill` binary that
-//! lies beside this one, and Kafka Connect as its own start script runs it (`scripts/kafka`).
+//! Runs the two compared Connect workers, each a separate process on the loopback interface: the `tidemill`
+//! binary in this program's directory, and Kafka Connect through its own start script (`scripts/kafka`).
 //!
-//! Both have their own defaults; Kafka Connect is told what it has no defaults for.
+//! Both use their defaults. Kafka Connect is configured only with the properties that have no usable default.
 
 use std::fs::OpenOptions;
 use std::path::Path;
@@ -17,12 +17,12 @@ use crate::peers::{Side, free_port, tidemill};
 use crate::process::{self, Mark, spent};
 use crate::rest::ask;
 
-/// How long a worker may take until it answers.
+/// Timeout for a worker to start responding.
 const START: Duration = Duration::from_secs(120);
-/// How long a connector may take for what it is given.
+/// Timeout for a connector to process its input.
 const WORK: Duration = Duration::from_secs(900);
 const POLL: Duration = Duration::from_millis(20);
-/// How often a worker is asked whether its tasks still run.
+/// Interval between task status checks.
 const LOOK: Duration = Duration::from_secs(1);
 
 const WITHOUT_DEFAULTS: [&str; 9] = [
@@ -37,7 +37,7 @@ const WITHOUT_DEFAULTS: [&str; 9] = [
     "status.storage.replication.factor=1",
 ];
 
-/// Has the peer fetched, so that no start waits for it.
+/// Downloads Kafka Connect and its connectors in advance, so that startup times exclude it.
 pub(crate) fn fetch_peer() -> anyhow::Result<()> {
     let status = Command::new("scripts/kafka").arg("connect-libs").stdout(Stdio::null()).status()?;
     ensure!(status.success(), "Kafka Connect and its connectors cannot be fetched");
@@ -51,7 +51,7 @@ pub(crate) struct Worker {
 }
 
 impl Worker {
-    /// Starts a worker on the broker at `bootstrap`; returns also the time until its REST API answered.
+    /// Starts a worker for the broker at `bootstrap`. Also returns the time until its REST API responded.
     pub(crate) fn start(side: Side, bootstrap: &str, dir: &Path) -> anyhow::Result<(Self, Duration)> {
         std::fs::create_dir_all(dir)?;
         let log = OpenOptions::new().create(true).append(true).open(dir.join("worker.log"))?;
@@ -75,7 +75,7 @@ impl Worker {
         let mut worker = Self { child: command.spawn()?, address };
         worker.wait_for("/")?;
         let ready = started.elapsed();
-        // Kafka Connect's first page is there before it has joined its group.
+        // Kafka Connect serves `/` before it has joined its group.
         worker.wait_for("/connectors")?;
         Ok((worker, ready))
     }
@@ -94,23 +94,23 @@ impl Worker {
         ask(&self.address, "PUT", &format!("/connectors/{connector}/config"), Some(config)).map(|_| ())
     }
 
-    /// Stops the tasks of a connector; what it has read stays read.
+    /// Stops a connector's tasks and keeps its offsets.
     pub(crate) fn stop(&self, connector: &str) -> anyhow::Result<()> {
         ask(&self.address, "PUT", &format!("/connectors/{connector}/stop"), None).map(|_| ())
     }
 
-    /// Starts the tasks of a connector again.
+    /// Resumes a stopped connector.
     pub(crate) fn resume(&self, connector: &str) -> anyhow::Result<()> {
         ask(&self.address, "PUT", &format!("/connectors/{connector}/resume"), None).map(|_| ())
     }
 
-    /// Ends a connector, so that the next worker on the same broker does not go on with it.
+    /// Deletes a connector, so that the next worker on the same broker does not resume it.
     pub(crate) fn delete(&self, connector: &str) -> anyhow::Result<()> {
         ask(&self.address, "DELETE", &format!("/connectors/{connector}"), None).map(|_| ())
     }
 
-    /// Waits until a connector has moved `records`, which `count` tells. The first quarter does not count, as the peer's compiler
-    /// needs it.
+    /// Measures a connector until `count` reports `records`. The first quarter is excluded, to allow for the
+    /// peer's JIT warm-up.
     pub(crate) fn moved(
         &self,
         connector: &str,
@@ -123,7 +123,7 @@ impl Worker {
         self.spent(records.saturating_sub(before), first, last)
     }
 
-    /// Waits until `count` has reached `records`; returns what it was then.
+    /// Waits until `count` reaches `records`, and returns the count and a mark.
     pub(crate) fn wait_until_moved(
         &self,
         connector: &str,
@@ -142,7 +142,7 @@ impl Worker {
         .with_context(|| format!("{connector} does not move {records} records"))
     }
 
-    /// Fails if the connector has.
+    /// Fails if the connector or one of its tasks has failed.
     fn check(&self, connector: &str) -> anyhow::Result<()> {
         let status = ask(&self.address, "GET", &format!("/connectors/{connector}/status"), None)?;
         let tasks = status["tasks"].as_array().into_iter().flatten();
@@ -152,12 +152,12 @@ impl Worker {
         }
     }
 
-    /// Returns now, and the CPU time of the worker up to it.
+    /// Samples the current time and the worker's CPU time.
     pub(crate) fn mark(&self) -> anyhow::Result<Mark> {
         Mark::of(&self.id())
     }
 
-    /// Returns what the worker took for `records` between two marks.
+    /// Returns the worker's elapsed and CPU time for `records` between two marks.
     pub(crate) fn spent(&self, records: u64, first: Mark, last: Mark) -> anyhow::Result<Ran> {
         spent(&self.id(), records, &[(first, last)])
     }
@@ -173,7 +173,7 @@ impl Worker {
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        // Nobody needs what it has not stored.
+        // Its state is discarded, so no graceful shutdown is needed.
         drop(self.child.kill());
         drop(self.child.wait());
     }

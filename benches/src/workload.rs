@@ -1,4 +1,4 @@
-//! The work that is measured, done by the native client.
+//! Produce and consume workloads for the native client, and the input generator for Streams applications.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::clients::Ran;
 use crate::clock;
 use crate::process::Cpu;
 
-/// Records that are handed over together, as a poll of a consumer or a database returns them.
+/// Records per send call, similar to one poll of a consumer or a database.
 const RUN_RECORDS: usize = 100;
 
 /// One workload.
@@ -23,7 +23,7 @@ pub(crate) struct Workload {
     pub(crate) acks: String,
 }
 
-/// Runs work that returns how many records it moved, and takes the time and the CPU of this process.
+/// Runs `work`, which returns its record count, and measures elapsed time and this process's CPU time.
 pub(crate) fn timed(work: impl FnOnce() -> anyhow::Result<u64>) -> anyhow::Result<Ran> {
     timed_on("self", work)
 }
@@ -50,7 +50,7 @@ pub(crate) fn properties(pairs: &[(&str, &str)]) -> Properties {
     pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
 }
 
-/// Produces as fast as the buffer takes records, to partition 0.
+/// Produces to partition 0 at full speed.
 pub(crate) fn produce(workload: &Workload) -> anyhow::Result<Ran> {
     let config = ProducerConfig::from_properties(&properties(&[
         ("bootstrap.servers", &workload.bootstrap),
@@ -69,7 +69,7 @@ pub(crate) fn produce(workload: &Workload) -> anyhow::Result<Ran> {
         let mut left = usize::try_from(workload.records)?;
         while left > 0 {
             let records = &run[..left.min(RUN_RECORDS)];
-            // The flush below tells of every failure.
+            // The flush below reports any failure.
             drop(producer.send_run(&partition, records)?);
             left -= records.len();
         }
@@ -78,16 +78,16 @@ pub(crate) fn produce(workload: &Workload) -> anyhow::Result<Ran> {
     })
 }
 
-/// Event time of the first generated record before now: there is a record each millisecond, and no topic keeps less.
+/// Age of the first generated record. Records are a millisecond apart and within every topic's retention.
 const EVENTS_BEGIN_BEFORE: Duration = Duration::from_secs(6 * 3600);
 
-/// Returns another number for each: multiplying by an odd number does.
+/// Scrambles a number. Multiplication by an odd constant is a bijection.
 pub(crate) fn spread(number: u64) -> u64 {
     number.wrapping_mul(0x9E37_79B9_7F4A_7C15)
 }
 
-/// Produces records with numbers as keys, in no order, over `keys` of them or all different for 0; one after the other to each
-/// partition. A value begins with a key.
+/// Produces records round-robin across partitions, with `keys` distinct numeric keys in scrambled order, or
+/// unique keys if it is 0. Each value starts with a key, for foreign-key joins.
 pub(crate) fn generate(
     bootstrap: &str,
     topic: &str,

@@ -1,4 +1,4 @@
-//! What the queries come to, computed of all events at once.
+//! Computes the expected result of each query in batch, directly from the events.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -16,7 +16,7 @@ pub(super) fn pass_through(events: Events) -> Outcome {
     events.bids().map(row).collect()
 }
 
-/// Dollars in euros.
+/// Converts dollars to euros.
 fn converted(price: u64) -> f64 {
     price as f64 * 0.908
 }
@@ -51,7 +51,7 @@ pub(super) fn sellers(events: Events) -> Outcome {
 }
 
 pub(super) fn sessions(events: Events) -> Outcome {
-    // Of each bidder the time of the last bid, and how many there were since the last pause.
+    // Per bidder: the time of the last bid and the number of bids in the open session.
     let (mut open, mut counts): (HashMap<u64, (i64, u64)>, Vec<u64>) = Default::default();
     for (time, bid) in events.bids() {
         let (last, count) = open.entry(bid.bidder).or_insert((time, 0));
@@ -78,7 +78,7 @@ pub(super) fn calculation(events: Events) -> Outcome {
     events.bids().filter(is_wanted).map(row).collect()
 }
 
-/// What is known of the prices of a group.
+/// Price statistics of a group.
 #[derive(Default)]
 struct Prices {
     low: u64,

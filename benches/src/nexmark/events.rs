@@ -1,6 +1,6 @@
-//! What happens on the site, as in Nexmark's own generator: of 50 events one is a new person, three are auctions, the others bids, and
-//! numbers, prices and sizes are spread as there. An event depends on its number alone, and each is a JSON object with a field that says
-//! what it is: `{"bid":{"auction":17,..}}`.
+//! Generates Nexmark events and writes them to topics. As in Nexmark's generator, every 50 events contain one
+//! person, three auctions and 46 bids, with the same distributions of IDs, prices and sizes. An event depends
+//! only on its sequence number, and is a JSON object tagged with its type: `{"bid":{"auction":17,..}}`.
 
 use std::ops::Range;
 
@@ -13,12 +13,12 @@ use crate::workload::properties;
 const EVENTS_PER_MS: u64 = 10;
 const EVENTS_OF_ROUND: u64 = 50;
 const AUCTIONS_OF_ROUND: u64 = 3;
-/// Bids are on auctions, and by persons, that are not older than so many others.
+/// Bids refer to this many most recent auctions and persons.
 const ACTIVE_AUCTIONS: u64 = 101;
 const ACTIVE_PERSONS: u64 = 1_000;
-/// Some are named before they are there: so many at most.
+/// Events may refer to IDs up to this far ahead of the latest one.
 const LEAD: u64 = 10;
-/// Of so many, one is popular.
+/// One ID in this many is a hot key.
 const POPULAR: u64 = 100;
 const CHANNELS: u64 = 10_000;
 const STATES: [&str; 6] = ["AZ", "CA", "ID", "OR", "WA", "WY"];
@@ -62,7 +62,7 @@ pub(super) struct Bid {
     pub(super) extra: String,
 }
 
-/// The first events of a site that opened at some time.
+/// The first `count` events of a simulated auction site.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Events {
     /// Milliseconds since the Unix epoch.
@@ -88,7 +88,7 @@ impl Events {
             .filter_map(|(time, event)| if let Event::Bid(bid) = event { Some((time, bid)) } else { None })
     }
 
-    /// Returns which of the events are bids.
+    /// Returns the sequence numbers of the bids.
     pub(crate) fn numbers_of_bids(self) -> impl Iterator<Item = u64> {
         (0..self.count).filter(|number| number % EVENTS_OF_ROUND > AUCTIONS_OF_ROUND)
     }
@@ -96,7 +96,7 @@ impl Events {
 
 fn letters(length: usize, random: &mut SeededRandom) -> String {
     const LETTERS: &[u8; 32] = b"abcdefghijklmnopqrstuvwxyzabc ae";
-    // A number has the bits of twelve letters.
+    // Each random number supplies twelve letters.
     let twelve = std::iter::repeat_with(|| random.next_u64());
     let places = twelve.flat_map(|bits| (0..12).map(move |place| (bits >> (5 * place)) as usize % 32));
     places.take(length).map(|place| char::from(LETTERS[place])).collect()
@@ -106,7 +106,8 @@ fn one_of(texts: &[&'static str], random: &mut SeededRandom) -> &'static str {
     texts[random.below(texts.len() as u64) as usize]
 }
 
-/// Returns a popular number up to `last`, or in one of `ratio` cases any of the last `active` ones, or one that comes soon.
+/// Returns the latest hot ID up to `last` or, in one of `ratio` cases, one of the last `active` IDs or an
+/// upcoming one.
 fn one_up_to(last: u64, active: u64, ratio: u64, random: &mut SeededRandom) -> u64 {
     if random.below(ratio) > 0 {
         return last - last % POPULAR;
@@ -115,7 +116,7 @@ fn one_up_to(last: u64, active: u64, ratio: u64, random: &mut SeededRandom) -> u
     first + random.below(last + 1 - first + LEAD)
 }
 
-/// From 100 to 100 million, small ones as often as large ones.
+/// Returns a log-uniform price from 100 to 100 million.
 fn price(random: &mut SeededRandom) -> u64 {
     let exponent = random.below(1 << 32) as f64 / 2_f64.powi(32) * 6.0;
     (10_f64.powf(exponent) * 100.0).round() as u64
@@ -150,7 +151,7 @@ fn bid(round: u64, random: &mut SeededRandom) -> Bid {
     let number = random.below(CHANNELS);
     let channel = if known { one_of(&KNOWN, random).to_owned() } else { format!("channel-{number}") };
     let folders = [(); 3].map(|()| letters(5, random).replace(' ', "_"));
-    // One channel of ten has no number.
+    // One in ten channels has no ID.
     let has_number = !known && !number.is_multiple_of(10);
     let suffix = if has_number { format!("&channel_id={number}") } else { String::new() };
     Bid {
@@ -176,7 +177,7 @@ impl Writer {
         Ok(Self { producer, partition: TopicPartition::new(topic, 0) })
     }
 
-    /// Writes those events that have these numbers, until the broker has them all; returns how many bytes their values have.
+    /// Writes and flushes the events in `numbers`. Returns the total size of their values in bytes.
     pub(crate) fn write(&self, events: Events, numbers: Range<u64>) -> anyhow::Result<u64> {
         let mut bytes = 0;
         for (time, event) in events.within(numbers) {
@@ -186,31 +187,31 @@ impl Writer {
         Ok(bytes)
     }
 
-    /// Sends a record; returns how many bytes its value has.
+    /// Sends a record and returns the size of its value in bytes.
     fn send(&self, key: Option<u64>, value: &impl Serialize, time: i64) -> anyhow::Result<u64> {
         let (key, value) = (key.map(u64::to_be_bytes), serde_json::to_vec(value)?);
         let key = key.as_ref().map(|key| &key[..]);
         let record = RunRecord { key, value: Some(&value), timestamp: Some(time), ..RunRecord::default() };
-        // A flush tells of every failure, and waits for no further records.
+        // The later flush reports any failure and does not linger.
         drop(self.producer.send_run(&self.partition, &[record])?);
         Ok(value.len() as u64)
     }
 }
 
-/// Writes all events to partition 0 of a topic; returns how many bytes their values have.
+/// Writes all events to partition 0 of a topic. Returns the total size of their values in bytes.
 pub(crate) fn produce(address: &str, topic: &str, events: Events) -> anyhow::Result<u64> {
     Writer::connect(address, topic)?.write(events, 0..events.count)
 }
 
-/// Writes bids to partition 0 of a topic by the numbers of their bidders, and people to that of another by their own; returns how many
-/// bytes the values of the bids have.
+/// Writes bids, keyed by bidder, and people, keyed by ID, to partition 0 of separate topics. Returns the
+/// total size of the bid values in bytes.
 pub(crate) fn produce_by_person(
     address: &str,
     [bids, people]: [&str; 2],
     events: Events,
 ) -> anyhow::Result<u64> {
     let (bids, people) = (Writer::connect(address, bids)?, Writer::connect(address, people)?);
-    // Whatever a bid is joined with was there before the first one.
+    // Timestamp the people before the first bid, so that every join finds its table row.
     let before = events.begin_ms - 1;
     let mut bytes = 0;
     for (time, event) in events.all() {

@@ -1,7 +1,7 @@
-//! Nexmark: queries over an auction site, the usual benchmark of continuous SQL (github.com/nexmark/nexmark).
+//! Nexmark, the standard streaming SQL benchmark, which queries an auction site (github.com/nexmark/nexmark).
 //!
-//! In reading order: `events` are what happens on the site, `queries` the statements, `batch` what they must come to, `outcome` how
-//! that is compared. `flink/nexmark.py` has the same queries in Flink's words.
+//! `events` generates the input, `queries` has the statements, `batch` computes the expected results and
+//! `outcome` compares them. `flink/nexmark.py` has the same queries in Flink SQL.
 
 mod batch;
 mod events;

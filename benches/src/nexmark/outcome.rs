@@ -1,4 +1,4 @@
-//! What a query has written, in a few figures: so many rows, and a digest in which their order does not count.
+//! Summarises a query's output as a row count and an order-independent digest.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -10,12 +10,13 @@ use tidemill_client::{Consumer, ConsumerConfig, TopicPartition};
 
 use crate::workload::properties;
 
-/// See the module. Two outcomes that differ have another first row in most cases: it is there for whoever looks for the reason.
+/// The summary of a result. It includes the first row, which usually differs too when the digests do, to help
+/// debugging.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Outcome {
     pub(crate) rows: u64,
     digest: u64,
-    /// By the alphabet.
+    /// The first row in lexicographic order.
     first: Option<String>,
 }
 
@@ -39,7 +40,7 @@ impl FromIterator<Value> for Outcome {
     }
 }
 
-/// Writes a row as all write it: names in capitals and by the alphabet, numbers with three digits behind the point.
+/// Formats a row canonically: sorted upper-case names, and numbers with three decimal places.
 fn text(row: &Value) -> String {
     match row {
         Value::Number(number) => format!("{:.3}", number.as_f64().unwrap_or(f64::NAN)),
@@ -51,7 +52,7 @@ fn text(row: &Value) -> String {
     }
 }
 
-/// Reads a topic with one partition. Of a table, the last row of each key counts.
+/// Reads and summarises a single-partition topic. For a table, only the last row of each key counts.
 pub(crate) fn read(address: &str, topic: &str, is_table: bool) -> anyhow::Result<Outcome> {
     let config = ConsumerConfig::from_properties(&properties(&[("bootstrap.servers", address)]))?;
     let consumer = Consumer::connect(config)?.blocking();

@@ -1,7 +1,8 @@
-//! The queries that the dialect can express. Each makes `RESULT`, a stream or a table.
+//! The Nexmark queries that ksqlDB's dialect can express. Each creates a stream or table named `RESULT`.
 //!
-//! Two of them leave out what Nexmark counts of different bidders and auctions: in ksqlDB's words that is an estimate. What joins in
-//! Nexmark without a limit joins here within an hour, which is longer than the events last. Moments are those of the records.
+//! Two of them omit Nexmark's distinct counts of bidders and auctions, which are approximate in ksqlDB.
+//! Nexmark's unbounded joins use a one-hour window, longer than the events span. Event time is the record
+//! timestamp.
 
 use super::batch;
 use super::events::Events;
@@ -15,42 +16,42 @@ pub(crate) const EVENTS: &str = "
         bid STRUCT<auction BIGINT, bidder BIGINT, price BIGINT, channel STRING, url STRING, extra STRING>
     ) WITH (kafka_topic='events', value_format='JSON');";
 
-/// What queries read that join with a table: bids by their bidders, and people.
+/// The sources of the stream-table joins: bids keyed by bidder, and people.
 pub(crate) const BIDS_AND_PEOPLE: &str = "
     CREATE STREAM bids (bidder BIGINT KEY, auction BIGINT, price BIGINT, channel STRING, url STRING, extra STRING)
         WITH (kafka_topic='bids', value_format='JSON');
     CREATE TABLE people (id BIGINT PRIMARY KEY, name STRING, city STRING, state STRING, extra STRING)
         WITH (kafka_topic='people', value_format='JSON');";
 
-/// What a query does, which decides how fast it must be.
+/// A query's category, which determines its performance target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Work {
-    /// It makes one row of another.
+    /// A stateless row-by-row query.
     Rows,
-    /// It makes a table.
+    /// An aggregation into a table.
     Groups,
     Joins,
 }
 
-/// A query of Nexmark, or another over its events.
+/// A Nexmark query, or another query over its events.
 pub(crate) struct Query {
-    /// As Nexmark calls it, if it does.
+    /// The Nexmark name, if it has one.
     pub(crate) name: &'static str,
     pub(crate) title: &'static str,
     pub(crate) work: Work,
     text: &'static str,
-    /// What it comes to.
+    /// Computes the expected result.
     pub(crate) batch: fn(Events) -> Outcome,
 }
 
-/// What stands for `{day}` and `{prices}`.
+/// Substitutions for `{day}` and `{prices}`.
 const DAY: &str = "FORMAT_TIMESTAMP(FROM_UNIXTIME(ROWTIME), 'yyyy-MM-dd')";
 const PRICES: &str = "SUM(CASE WHEN bid->price < 10000 THEN 1 ELSE 0 END) AS low,
     SUM(CASE WHEN bid->price >= 10000 AND bid->price < 1000000 THEN 1 ELSE 0 END) AS middle,
     SUM(CASE WHEN bid->price >= 1000000 THEN 1 ELSE 0 END) AS high";
 
 impl Query {
-    /// Returns the statements that make `RESULT`.
+    /// Returns the statements that create `RESULT`.
     pub(crate) fn statements(&self) -> String {
         self.text.replace("{day}", DAY).replace("{prices}", PRICES)
     }
@@ -181,8 +182,8 @@ pub(crate) static QUERIES: [Query; 13] = [
     },
 ];
 
-/// What ksqlDB's documentation has figures for and Nexmark has no query: a join with a table, and a pipeline of its three examples, in which
-/// nine of ten rows pass the first.
+/// Query shapes that ksqlDB's documentation gives throughput for, but Nexmark lacks: a stream-table join, and
+/// a pipeline of its three examples whose filter passes nine of ten rows.
 pub(crate) static SHAPES: [Query; 2] = [
     Query {
         name: "table join",

@@ -1,4 +1,5 @@
-//! A Connect worker beside Kafka Connect's: its start, and its memory at rest; and what the rows of connectors share.
+//! Compares a Connect worker's startup time and idle memory with Kafka Connect's. Also has helpers for the
+//! connector rows.
 
 use anyhow::Context;
 
@@ -42,10 +43,10 @@ pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Measures a row of connectors.
+/// Measures one connector row.
 pub(super) type Measure = fn(&mut Bench, &mut Database) -> anyhow::Result<()>;
 
-/// Measures those rows that are wanted, on one database; one that fails does not keep the others from being measured.
+/// Measures the selected rows on one database. A failed row does not stop the others.
 pub(super) fn with_database(bench: &mut Bench, rows: &[(&str, Measure)]) -> anyhow::Result<()> {
     if !rows.iter().any(|(name, _)| bench.wants(GROUP, name)) {
         return Ok(());
@@ -62,7 +63,7 @@ pub(super) fn with_database(bench: &mut Bench, rows: &[(&str, Measure)]) -> anyh
     Ok(())
 }
 
-/// Lets both sides do the same, one after the other, a few times.
+/// Runs both sides alternately for several rounds.
 pub(super) fn in_turn(
     bench: &Bench,
     mut run: impl FnMut(Side, usize) -> anyhow::Result<Ran>,

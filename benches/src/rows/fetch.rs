@@ -1,4 +1,5 @@
-//! Fetching: hot and cold, one and many consumers, codecs, and beside what the kernel can do.
+//! Fetch benchmarks: hot and cold page cache, one and many consumers, compression, and the `sendfile`
+//! baseline.
 
 use crate::bench::{Bench, Plan, create_topic, progress};
 use crate::clients::{Load, Programs, Ran};
@@ -13,10 +14,10 @@ const GROUP: &str = "fetch";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Client {
-    /// So many processes of librdkafka's program, each reading all.
+    /// This many `rdkafka_performance` processes, each reading all records.
     Performance(usize),
     Java,
-    /// So many readers that throw away what they read, so many times.
+    /// The number of discarding readers, and their number of passes.
     Discarding(usize, u32),
 }
 
@@ -34,14 +35,14 @@ const LZ4: &Data = &Data("lz4", "lz4", 1, 1_024, 1_000_000);
 const ZSTD: &Data = &Data("zstd", "zstd", 1, 1_024, 1_000_000);
 const ALL: &[&Data] = &[KIB, SMALL, SPREAD, GZIP, SNAPPY, LZ4, ZSTD];
 
-/// One row: name, client, data, how many of its records, cold.
+/// One row: name, client, data, records to read, and whether the page cache is cold.
 struct Case(&'static str, Client, &'static Data, u64, bool);
 
-/// `receive.buffer.bytes` of Java's consumer; librdkafka leaves it to the system.
+/// The Java consumer's `receive.buffer.bytes`; librdkafka uses the system default.
 const JAVAS_RECEIVE_BUFFER: usize = 65_536;
-/// The row that is held against `sendfile`.
+/// The row that is compared with `sendfile`.
 const DISCARDED: &str = "1 KiB, hot, discarded";
-/// Times that a discarding reader reads the data: it is quick.
+/// Passes per discarding reader, since a single pass is too short to time.
 const PASSES: u32 = 3;
 
 const CASES: &[Case] = &[
@@ -73,11 +74,11 @@ pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
             prepare(bench, pair.get(side), data)?;
         }
     }
-    // Written out now, not while it is read.
+    // Flush dirty pages now, so that writeback does not disturb the reads.
     rustix::fs::sync();
     let partition = pair.get(Side::Tidemill).data_dir().join(format!("{}-0", wanted[0].2.0));
     for case in wanted {
-        // Anew for each row: other machines on the same host take what they take, and not always the same.
+        // Measure the baseline again for each row, because load from other machines on the host varies.
         let stored_share = stored_share(bench, &pair, case)?;
         let reader = Reader {
             pace: pace(bench, &pair, case)? * stored_share,
@@ -93,14 +94,14 @@ pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
     pair.discard()
 }
 
-/// Stored bytes for each byte of the values of a case: they are compressed, or have some more with each.
+/// Returns stored bytes per value byte, which reflects compression and record overhead.
 fn stored_share(bench: &Bench, pair: &Pair, case: &Case) -> anyhow::Result<f64> {
     let Data(topic, _, _, record_bytes, records) = *case.2;
     let values = bench.settings.records(records) as f64 * record_bytes as f64;
     Ok(stored_bytes(&pair.get(Side::Tidemill).data_dir(), topic)? as f64 / values)
 }
 
-/// MB/s of values that each client of a case takes; 0 for one that is as fast as can be.
+/// Measures each client's rate in MB/s of values; 0 for an unthrottled reader.
 fn pace(bench: &Bench, pair: &Pair, case: &Case) -> anyhow::Result<f64> {
     let readers = match case.1 {
         Performance(readers) => readers,
@@ -111,7 +112,7 @@ fn pace(bench: &Bench, pair: &Pair, case: &Case) -> anyhow::Result<f64> {
     Ok(ran.records as f64 * case.2.3 as f64 / 1e6 / ran.seconds / readers as f64)
 }
 
-/// What the machine gives for the data of a case.
+/// Returns the machine's baselines for a case.
 fn limits(bench: &Bench, case: &Case, sendfile: Sendfile, stored_share: f64) -> FetchLimits {
     let topic = case.2.0;
     let discarding = CASES
@@ -126,7 +127,7 @@ fn limits(bench: &Bench, case: &Case, sendfile: Sendfile, stored_share: f64) -> 
     }
 }
 
-/// Produces what is read: compressible letters where a codec is given, so that batches keep some size.
+/// Produces the input. Compressed topics use random letters, so that their batches keep a realistic size.
 fn prepare(bench: &Bench, peer: &Peer, data: &Data) -> anyhow::Result<()> {
     let Data(topic, codec, partitions, record_bytes, records) = *data;
     progress(&format!("producing {topic} for {}", peer.side.name()));
@@ -159,7 +160,7 @@ fn one(bench: &mut Bench, pair: &Pair, case: &Case, limits: FetchLimits) {
     });
 }
 
-/// Has the clients of a case read so many records, each of them all.
+/// Runs the clients of a case, each of which reads `records` records.
 fn read(programs: &Programs, peer: &Peer, case: &Case, records: u64) -> anyhow::Result<Ran> {
     let Data(topic, _, partitions, record_bytes, _) = *case.2;
     let address = peer.address();

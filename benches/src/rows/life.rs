@@ -1,4 +1,5 @@
-//! A fresh broker: start, memory at rest and after a gigabyte, stop, start over what it stored.
+//! Broker lifecycle benchmarks: startup, memory when idle and after a gigabyte, shutdown, and restart with
+//! data.
 
 use crate::bench::{Bench, create_topic, progress};
 use crate::clients::Load;
@@ -9,7 +10,7 @@ use crate::targets::{ABSOLUTE_RESIDENT, RESIDENT, START};
 const GROUP: &str = "life";
 const TOPIC: &str = "lived";
 
-/// One life: what each figure is called, in order.
+/// The names of the metrics of one lifecycle, in order.
 const NAMES: [&str; 5] = [
     "start, empty, s",
     "resident memory at rest, MB",

@@ -1,4 +1,4 @@
-//! Many of something: 10,000 partitions, 5,000 idle connections.
+//! Broker scalability benchmarks: 10,000 partitions and 5,000 idle connections.
 
 use std::collections::BTreeMap;
 use std::net::TcpStream;
@@ -13,7 +13,8 @@ use crate::targets::{CONNECTION, CREATED, MANY_DESCRIPTORS, MANY_RESIDENT, SERVE
 use crate::{clock, wire};
 
 const GROUP: &str = "many";
-/// Kafka takes up to 10,000 partitions in one request, but not both sides within its time limit: a tenth at a time.
+/// Kafka accepts 10,000 partitions per request, but not both brokers finish within its timeout, so create a
+/// tenth at a time.
 const TOPICS: i32 = 10;
 const PARTITIONS: i32 = 1_000;
 const CONNECTIONS: usize = 5_000;
@@ -77,7 +78,7 @@ fn name(topic: i32) -> String {
     format!("many-{topic}")
 }
 
-/// Returns once each partition has told its end offset.
+/// Waits until every partition returns its end offset.
 fn all_served(peer: &Peer) -> anyhow::Result<()> {
     let every = |topic: i32| (0..PARTITIONS).map(move |index| TopicPartition::new(name(topic), index));
     let wanted: BTreeMap<TopicPartition, OffsetSpec> =
@@ -93,7 +94,7 @@ fn all_served(peer: &Peer) -> anyhow::Result<()> {
     .context("not all partitions are served")
 }
 
-/// Memory for each of many connections that asked one thing and then rest.
+/// Measures the memory per connection, in KiB, of connections that are idle after one request.
 fn connections(bench: &Bench, side: Side) -> anyhow::Result<f64> {
     progress(&format!("{GROUP}: {CONNECTIONS} idle connections for {}", side.name()));
     let dir = bench.folder(GROUP);
@@ -108,7 +109,7 @@ fn connections(bench: &Bench, side: Side) -> anyhow::Result<f64> {
             })
             .collect()
     };
-    // What the first connections cost once is not theirs.
+    // Exclude one-time allocations for the first connections.
     drop(open(100)?);
     let before = peer.usage()?;
     let held = open(CONNECTIONS)?;

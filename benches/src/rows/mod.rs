@@ -1,4 +1,5 @@
-//! Groups of rows: one file each; this list is their only registration.
+//! The benchmark groups, one per file, and the list that registers them. `sendfile` is the baseline for
+//! `fetch`.
 
 mod connect;
 mod fetch;
@@ -23,7 +24,7 @@ use crate::bench::Bench;
 /// Measures one group.
 type Group = fn(&mut Bench) -> anyhow::Result<()>;
 
-/// In the order of measuring.
+/// All groups, in measurement order.
 pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("life", life::measure),
     ("produce", produce::measure),

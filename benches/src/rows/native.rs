@@ -1,4 +1,4 @@
-//! The native client beside librdkafka on the same broker: CPU of the client for each record of 100 B.
+//! Compares the native client's CPU time per 100 B record with librdkafka's, on the same broker.
 
 use crate::bench::{Bench, create_topic, delete_topic, progress};
 use crate::clients::{Load, Ran};
@@ -11,7 +11,7 @@ const TOPIC: &str = "native";
 const RECORD_BYTES: usize = 100;
 const RECORDS: u64 = 3_000_000;
 
-/// Whose CPU, and which part of it.
+/// Producing counts user and system CPU time; consuming counts user time only.
 const NAMES: [&str; 2] = ["produce 100 B, µs of CPU each", "consume 100 B, µs of user CPU each"];
 
 pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {

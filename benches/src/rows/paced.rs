@@ -1,4 +1,4 @@
-//! Latency: records at a fixed rate from end to end, and transactions one after the other.
+//! Latency benchmarks: end-to-end at a fixed record rate, and sequential transactions.
 
 use crate::bench::{Bench, Plan, create_topic, delete_topic};
 use crate::clients::Load;
@@ -8,7 +8,8 @@ use crate::peers::{Durability, Pair};
 const GROUP: &str = "latency";
 const TOPIC: &str = "paced";
 
-/// One row: name, work of `librdkafka.c`, kind, record size, records (6 s at 10,000/s; 1,000 transactions of 100).
+/// One row: name, workload of `librdkafka.c`, kind, record size, records (6 s at 10,000/s; 1,000 transactions
+/// of 100).
 struct Case(&'static str, &'static str, Kind, usize, u64);
 
 const CACHED: &[Case] = &[
@@ -33,7 +34,7 @@ pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
 
 fn one(bench: &mut Bench, pair: &Pair, case: &Case) {
     let Case(name, work, kind, record_bytes, records) = *case;
-    // The first second of paced records is not counted: there must be a second one.
+    // The first second of paced records is discarded, so run for at least two.
     let records = if kind == Kind::Paced {
         bench.settings.records(records).max(20_000)
     } else {

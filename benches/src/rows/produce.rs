@@ -1,4 +1,4 @@
-//! Producing: record sizes, acknowledgements, durability, partitions, codecs.
+//! Produce benchmarks across record sizes, acks, durability, partition counts and compression.
 
 use crate::bench::{Bench, Plan, create_topic, delete_topic};
 use crate::clients::Load;
@@ -19,7 +19,7 @@ struct Case(&'static str, Client, &'static str, &'static str, u32, usize, u64);
 
 use Client::{Java, Performance};
 
-/// Both write into the page cache: as Kafka does by default.
+/// Both brokers write to the page cache, as Kafka does by default.
 const CACHED: &[Case] = &[
     Case("100 B, acks=1, page cache", Performance, "1", "none", 1, 100, 4_000_000),
     Case("100 B, acks=all, page cache", Performance, "all", "none", 1, 100, 4_000_000),

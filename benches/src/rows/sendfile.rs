@@ -1,4 +1,4 @@
-//! What `sendfile` alone gives for stored records: the limit of every broker that serves them with it.
+//! Measures plain `sendfile` on a stored segment: the upper bound for any broker that serves fetches with it.
 
 use std::path::{Path, PathBuf};
 
@@ -7,22 +7,22 @@ use crate::clients::Ran;
 use crate::loopback::Reader;
 use crate::measure::median;
 
-/// Kafka's default; Tidemill's is the system's own.
+/// Kafka's default send buffer size; Tidemill uses the system default.
 const KAFKAS_SEND_BUFFER: u32 = 102_400;
 /// Drops clean pages of the cache; root only.
 const DROP_CACHES: &str = "/proc/sys/vm/drop_caches";
 
-/// Rates of stored bytes.
+/// Throughput and CPU cost, in stored bytes.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Sendfile {
-    /// With Kafka's buffer or the system's own, whichever gives more.
+    /// The better result of Kafka's send buffer size and the system default.
     pub(super) megabytes_per_second: f64,
-    /// CPU seconds of the sending thread, with the system's own buffer and a reader as slow as the row's.
+    /// CPU seconds of the sending thread, with the system default buffer and a reader paced like the row's.
     pub(super) cpu_per_gigabyte: f64,
 }
 
-/// Sends the first segment of a partition over loopback as often as rows are run, from the cache or from the disk. `reader`
-/// reads stored bytes as the row's clients do.
+/// Sends a partition's first segment over loopback once per run, from the page cache or from disk. `reader`
+/// imitates the row's clients.
 pub(super) fn measure(
     bench: &Bench,
     partition: &Path,
@@ -74,7 +74,7 @@ fn paths(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(std::fs::read_dir(dir)?.map(|entry| entry.map(|entry| entry.path())).collect::<Result<_, _>>()?)
 }
 
-/// Writes dirty pages out and drops all that are clean; as root only.
+/// Flushes dirty pages and drops the page cache. Requires root.
 pub(super) fn drop_caches() -> anyhow::Result<()> {
     rustix::fs::sync();
     std::fs::write(DROP_CACHES, "3")

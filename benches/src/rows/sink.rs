@@ -1,6 +1,6 @@
-//! Sinks: rows into Postgres beside Debezium's JDBC sink, documents into a search server beside Apache Camel's.
+//! Sink benchmarks: Postgres against Debezium's JDBC sink, and OpenSearch against Apache Camel's sink.
 //!
-//! Our source makes the topic that all read; a record counts once the other side has it.
+//! Our Postgres source fills the input topic. A record counts once the target system has it.
 
 use std::path::Path;
 
@@ -21,14 +21,14 @@ use crate::workers::Worker;
 const ROWS: &str = "rows into Postgres";
 const DOCUMENTS: &str = "documents into a search server";
 const RECORDS: u64 = 500_000;
-/// The line of OpenSearch that names types in its answers, as the peer's client wants it.
+/// The OpenSearch version whose responses still include mapping types, which the peer's client requires.
 const OPENSEARCH: &str = "1.3.20";
 
 pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
     with_database(bench, &[(ROWS, write_rows), (DOCUMENTS, write_documents)])
 }
 
-/// Puts the rows of the table on its topic, each as it is, without what an event says beside it.
+/// Snapshots the table to its topic as plain rows, without change event envelopes.
 fn fill(broker: &Peer, dir: &Path, database: &mut Database, has_schemas: bool) -> anyhow::Result<()> {
     const CONNECTOR: &str = "filling";
     let topic = Topic::create(broker, "orders")?;
@@ -48,7 +48,7 @@ fn fill(broker: &Peer, dir: &Path, database: &mut Database, has_schemas: bool) -
     database.forget_readers()
 }
 
-/// Has a worker of its own run a connector until it has moved `records`, which `count` tells.
+/// Runs a connector on a new worker until `count` reports `records`.
 fn run(
     (broker, dir): (&Peer, &Path),
     (side, round): (Side, usize),
@@ -57,7 +57,7 @@ fn run(
     count: impl FnMut() -> anyhow::Result<u64>,
 ) -> anyhow::Result<Ran> {
     let (worker, _) = Worker::start(side, &broker.address(), dir)?;
-    // Each has a consumer group of its own, and so begins at the beginning.
+    // A unique name gives each run a new consumer group, which starts from the earliest offset.
     let connector = format!("{}-{round}", side.name());
     worker.create(&connector, config)?;
     let ran = worker.moved(&connector, records, count)?;
@@ -97,7 +97,7 @@ fn write_rows(bench: &mut Bench, database: &mut Database) -> anyhow::Result<()> 
     Ok(())
 }
 
-/// Returns what a worker is told to write documents with: ours as Aiven's sink, the peer as Apache Camel's.
+/// Returns the sink's configuration: Aiven's keys for our connector, and Apache Camel's for the peer.
 fn documents_config(side: Side, address: &str) -> Json {
     let index = name("orders");
     let mut config = match side {
@@ -108,8 +108,8 @@ fn documents_config(side: Side, address: &str) -> Json {
             "key.ignore": "true",
             "schema.ignore": "true"
         }),
-        // By default it reads on while the server is busy, so that most of its work would lie in the quarter that does not count, and
-        // a bulk that is refused once is lost.
+        // By default, Camel reads ahead while the server is busy, which would move most of its work into the
+        // uncounted first quarter. It also drops a bulk request after one rejection.
         Side::Kafka => json!({
             "connector.class": "org.apache.camel.kafkaconnector.CamelSinkConnector",
             "topics": index,

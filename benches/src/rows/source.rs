@@ -1,6 +1,7 @@
-//! Sources for Postgres, ours and Debezium's: the rows of a snapshot, a backlog of changes, changes as they come.
+//! Compares our Postgres source with Debezium's on a snapshot, a backlog of changes and live changes.
 //!
-//! Both get the same configuration. Keys and values are JSON without schemas; a row counts once it is on its topic.
+//! Both get the same configuration. Keys and values are JSON without schemas. A row counts once it is on its
+//! topic.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,16 +33,16 @@ const LATENCIES: [&str; 2] = [
 const MEMORY: &str = "most resident memory during a snapshot, MB";
 
 const CONNECTOR: &str = "source";
-/// What is in the table before changes count.
+/// Rows in the table before the measured changes.
 const ROWS_BEFORE: u64 = 10_000;
 /// Rows that a transaction of the backlog inserts and then updates.
 const ROWS_PER_TRANSACTION: u64 = 500;
-/// Changes of a transaction at a given pace.
+/// Changes per transaction in the fixed-rate benchmark.
 const CHANGES_PER_TRANSACTION: u64 = 10;
 const CHANGES_PER_SECOND: u64 = 5_000;
 const WRITERS: u64 = 4;
 
-/// Takes the statement's time, by the writer's clock, into each row that it changes.
+/// A pgbench script that writes the statement's time, by the database's clock, into each updated row.
 const CHANGE: &str = "\\set ten random(0, 999)\n\
     UPDATE changing SET written_us = extract(epoch FROM clock_timestamp()) * 1000000 \
     WHERE id BETWEEN :ten * 10 + 1 AND :ten * 10 + 10;\n";
@@ -63,7 +64,7 @@ fn snapshot(bench: &mut Bench, database: &mut Database) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Changes that were written while the connector was stopped.
+/// Measures catching up on changes written while the connector was stopped.
 fn backlog(bench: &mut Bench, database: &mut Database) -> anyhow::Result<()> {
     let transactions = bench.settings.records(1_000_000) / (2 * ROWS_PER_TRANSACTION);
     let (first, last) = (ROWS_BEFORE + 1, ROWS_BEFORE + transactions * ROWS_PER_TRANSACTION);
@@ -88,7 +89,7 @@ fn backlog(bench: &mut Bench, database: &mut Database) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Changes at a given pace: what matters is how long each takes.
+/// Measures the latency of changes written at a fixed rate.
 fn paced(bench: &mut Bench, database: &mut Database) -> anyhow::Result<()> {
     let transactions = bench.settings.records(30 * CHANGES_PER_SECOND) / CHANGES_PER_TRANSACTION / WRITERS;
     let rate = CHANGES_PER_SECOND / CHANGES_PER_TRANSACTION;
@@ -120,7 +121,7 @@ fn paced(bench: &mut Bench, database: &mut Database) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A worker with a source that reads one table, on a broker of its own.
+/// A worker whose source reads one table, on a dedicated broker.
 struct Source {
     worker: Worker,
     topic: Topic,
@@ -143,7 +144,7 @@ fn with_source(
 }
 
 impl Source {
-    /// Waits until changes come; returns where the next one will be on the topic.
+    /// Waits until the connector streams changes, and returns the offset of the next one.
     fn follow(&self, database: &mut Database) -> anyhow::Result<u64> {
         self.worker.wait_until_moved(CONNECTOR, ROWS_BEFORE, || self.topic.end())?;
         database.run("UPDATE changing SET note = NULL WHERE id = 1")?;
@@ -151,12 +152,12 @@ impl Source {
         Ok(end)
     }
 
-    /// Waits until so many records are there behind `begin`.
+    /// Waits until the topic has `records` records after offset `begin`.
     fn moved(&self, begin: u64, records: u64) -> anyhow::Result<Ran> {
         self.worker.moved(CONNECTOR, records, || Ok(self.topic.end()?.saturating_sub(begin)))
     }
 
-    /// Reads changes as they come, and how long each took since its statement.
+    /// Consumes changes and measures each one's latency since its statement.
     fn listen(&self, begin: u64, changes: u64) -> anyhow::Result<Ran> {
         let config =
             ConsumerConfig::from_properties(&properties(&[("bootstrap.servers", &self.topic.address)]))?;
@@ -188,7 +189,7 @@ impl Source {
     }
 }
 
-/// What of a change says how old it is.
+/// The part of a change event that holds its write time.
 #[derive(Deserialize)]
 struct Change {
     after: Written,
@@ -223,12 +224,12 @@ impl Topic {
     }
 }
 
-/// Returns the topic on which the rows of a table are.
+/// Returns the name of a table's topic.
 pub(super) fn name(table: &str) -> String {
     format!("shop.public.{table}")
 }
 
-/// Returns the configuration of a source for one table, in the words of Debezium.
+/// Returns the Debezium-style configuration of a source for one table.
 pub(super) fn config(database: &Database, side: Side, table: &str) -> Json {
     const JSON: &str = "org.apache.kafka.connect.json.JsonConverter";
     json!({

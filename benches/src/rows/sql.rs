@@ -1,5 +1,6 @@
-//! Nexmark's queries in a SQL server, beside Flink SQL on the same events and the same broker. What our server writes is compared,
-//! row by row, with a batch computation; of Flink's, how many rows there are. Of a table, the last row of each key counts.
+//! Compares the SQL server with Flink SQL on the Nexmark queries, using the same events and broker. Our
+//! output is verified row by row against a batch computation, and Flink's by row count. For a table, only the
+//! last row of each key counts.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -20,9 +21,9 @@ use crate::targets::{self, Limit};
 pub(super) const GROUP: &str = "sql";
 pub(super) const TOPIC: &str = "events";
 const RECORDS: u64 = 10_000_000;
-/// How long ago the first event happened: all are younger than what topics keep.
+/// Age of the first event. All events are within the topics' retention.
 const BEGUN_BEFORE: Duration = Duration::from_secs(6 * 3600);
-/// How long Flink may take for a query, its start and what warms it up included.
+/// Timeout for a Flink query, including startup and warm-up.
 const PATIENCE: Duration = Duration::from_secs(900);
 
 pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
@@ -50,12 +51,12 @@ pub(super) fn fetch_flink() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What both sides took for a query.
+/// Both sides' runs of a query.
 struct Compared {
     runs: [Vec<Ran>; 2],
-    /// Why there is nothing of Flink.
+    /// The error, if Flink could not be measured.
     missing: Option<anyhow::Error>,
-    /// Of the events' values.
+    /// Total size of the event values.
     megabytes: f64,
 }
 
@@ -65,7 +66,7 @@ fn note(bench: &mut Bench, (name, work): (&str, Work), compared: &Compared) {
     let (of_flink, of_ksqldb) = match work {
         Work::Rows => (targets::QUERY_OF_ROWS, Some(targets::ROWS_OF_KSQLDB)),
         Work::Groups => (targets::QUERY_WITH_STATE, Some(targets::GROUPS_OF_KSQLDB)),
-        // ksqlDB's figure is of a join with a table: see `sql_shapes`.
+        // ksqlDB's figure is for a stream-table join: see `sql_shapes`.
         Work::Joins => (targets::QUERY_WITH_STATE, None),
     };
     bench.application(GROUP, name, runs, missing.is_none().then_some(of_flink));
@@ -82,20 +83,20 @@ fn note(bench: &mut Bench, (name, work): (&str, Work), compared: &Compared) {
     }
 }
 
-/// Notes how many megabytes of what it reads a query does in a CPU second, and holds that against ksqlDB's figure.
+/// Records a query's input megabytes per CPU second, with a target based on ksqlDB's documented figure.
 pub(super) fn beside_ksqldb(bench: &mut Bench, name: &str, (runs, megabytes): (&[Ran], f64), limit: Limit) {
     let cpu = median(runs.iter().map(|ran| ran.user_seconds + ran.system_seconds).collect());
     bench.alone(GROUP, &format!("{name}: MB for each CPU second"), megabytes / cpu);
     bench.hold(GROUP, name, megabytes / cpu, limit);
 }
 
-/// Returns the first events of a site.
+/// Returns the first `count` Nexmark events.
 pub(super) fn site(count: u64) -> anyhow::Result<Events> {
     let begin_ms = i64::try_from((clock::since_epoch() - BEGUN_BEFORE).as_millis())?;
     Ok(Events { begin_ms, count })
 }
 
-/// Lets both sides run a query a few times, in turn. What is wrong with the peer does not keep ours from being measured.
+/// Runs a query on both sides alternately. A Flink failure does not stop our measurement.
 fn compare(bench: &Bench, query: &Query, events: Events) -> anyhow::Result<Compared> {
     let expected = (query.batch)(events);
     let (mut ours, mut theirs, mut missing) = (Vec::new(), Vec::new(), None);
@@ -123,7 +124,7 @@ fn told(query: &Query, id: &str, ran: Ran) -> Ran {
     ran
 }
 
-/// Runs a query over what other statements have declared, from its own to its last commit.
+/// Declares the sources and runs a query, measuring from the statements to the last commit.
 pub(super) fn tidemill(
     broker: &Peer,
     dir: &Path,
@@ -142,8 +143,8 @@ pub(super) fn tidemill(
     Ok(ran)
 }
 
-/// Has Flink run a query, after a shorter run that its compiler needs and whose result goes to a topic of its own. Returns the process,
-/// whose output is called `id`, and the topic of the result.
+/// Starts a Flink query, preceded by a shorter JIT warm-up run that writes to a separate topic. Returns the
+/// process, whose output file is named `id`, and the result topic.
 pub(super) fn start_flink(
     (bench, broker): (&Bench, &Peer),
     dir: &Path,

@@ -1,5 +1,5 @@
-//! How long an event takes to have its effect in the result of a query, beside Flink SQL. Events are written at a given pace, and each
-//! counts from when it was due, not from when it was written.
+//! Compares event-to-result latency with Flink SQL's. Events are written at a fixed rate, and latency counts
+//! from the scheduled send time, to avoid coordinated omission.
 
 use std::time::{Duration, Instant};
 
@@ -18,14 +18,14 @@ use crate::sql_server::SqlServer;
 use crate::targets::{self, Limit};
 use crate::workload::properties;
 
-/// A quarter is there at once, the others come within 24 s.
+/// A quarter of the events is preloaded; the rest arrive over 24 s.
 const RECORDS: u64 = 160_000;
 const EVENTS_PER_SECOND: f64 = 5_000.0;
-/// Between two writes.
+/// Interval between writes.
 const STEP: Duration = Duration::from_millis(2);
 /// How long a poll waits for rows.
 const LOOK: Duration = Duration::from_secs(1);
-/// How long a result may stay as it is. Flink starts and warms up in this time.
+/// Timeout without a new result row. It covers Flink's startup and warm-up.
 const PATIENCE: Duration = Duration::from_secs(180);
 
 pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
@@ -45,11 +45,11 @@ pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Lets both sides run a query a few times, in turn. What is wrong with the peer does not keep ours from being noted.
+/// Runs a query on both sides alternately. Our results are recorded even if Flink fails.
 fn compare(bench: &mut Bench, name: &str, query: &Query, goal: Limit) -> anyhow::Result<()> {
-    // Whatever the scale: in a shorter run, Java still compiles.
+    // Ignore the scale: a shorter run would end during the JVM's JIT warm-up.
     let Events { begin_ms, count } = site(RECORDS)?;
-    // From midnight on: q15 has a row for each day, and the last one is to count all bids.
+    // Start at midnight, so that all bids count towards one of q15's daily rows.
     let events = Events { begin_ms: begin_ms - begin_ms % DAY_MS, count };
     let (mut ours, mut theirs, mut missing) = (Vec::new(), Vec::new(), None);
     for _ in 0..bench.settings.application_runs() {
@@ -103,8 +103,8 @@ fn flink(bench: &Bench, query: &Query, events: Events) -> anyhow::Result<[f64; 2
     })
 }
 
-/// Writes a quarter of the events at once and, when they have had their effect, the others at the pace. Returns p50 and p99 of what the
-/// bids among these took, in milliseconds. `check` fails if the query does not run any more.
+/// Writes a quarter of the events, waits for their results, then writes the rest at the fixed rate. Returns
+/// the p50 and p99 latency of the paced bids in milliseconds. `check` fails if the query has stopped.
 fn latencies(
     broker: &Peer,
     events: Events,
@@ -122,7 +122,7 @@ fn latencies(
         writing.join().unwrap_or_else(|_| Err(anyhow!("the writer has panicked")))?;
         waited
     })?;
-    // Java compiles its code during the first third.
+    // Exclude the first third as JIT warm-up.
     let first_counted = first + (events.count - first) / 3;
     let taken_ms = |(number, effect): (&u64, &Instant)| {
         let due = (number - first) as f64 / EVENTS_PER_SECOND;
@@ -136,7 +136,7 @@ fn latencies(
     Ok([share(50)?, share(99)?])
 }
 
-/// Writes the events from `first` on, each once it is due.
+/// Writes the events from `first` onwards at their scheduled times.
 fn write_in_time(writer: &Writer, events: Events, first: u64, begun: Instant) -> anyhow::Result<()> {
     let mut next = first;
     while next < events.count {
@@ -149,12 +149,12 @@ fn write_in_time(writer: &Writer, events: Events, first: u64, begun: Instant) ->
     Ok(())
 }
 
-/// What bids have done to the result of a query.
+/// Tracks when each bid appears in a query's result.
 struct Effects {
     consumer: BlockingConsumer,
-    /// Whether its rows count bids; otherwise there is a row for each.
+    /// Whether result rows count bids; otherwise there is one row per bid.
     is_counting: bool,
-    /// When each bid had taken effect, in the order of bids.
+    /// The time at which each bid appeared, in bid order.
     times: Vec<Instant>,
 }
 
@@ -175,7 +175,7 @@ impl Effects {
         Ok(Self { consumer, is_counting: query.work == Work::Groups, times: Vec::new() })
     }
 
-    /// Waits until all of so many bids have taken effect.
+    /// Waits until the result reflects the first `bids` bids.
     fn wait_for(
         &mut self,
         bids: usize,

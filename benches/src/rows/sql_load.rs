@@ -1,4 +1,4 @@
-//! Many queries on one topic, and many questions to one table, over HTTP/2 and in the process that has it.
+//! SQL load benchmarks: many queries on one topic, and key lookups in one table, over HTTP/2 and in-process.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -27,16 +27,16 @@ const TABLES: usize = 100;
 /// Statements in one request.
 const TOGETHER: usize = 50;
 const EVENTS_FOR_ALL: u64 = 20_000;
-/// Once they have done something, queries have all that they need.
+/// Warm-up events, which make the queries allocate everything they need.
 const FIRST_EVENTS: u64 = 1_000;
-/// How long it is looked at queries that have nothing to do.
+/// How long idle queries are observed.
 const REST: Duration = Duration::from_secs(10);
-/// How long a query may take until it runs.
+/// Timeout for a query to start running.
 const START: Duration = Duration::from_secs(60);
 const KEYS: u64 = 10_000_000;
 const CLIENTS: u64 = 4;
 const LOOKUPS_EACH: u64 = 20_000;
-/// Requests that a client has open at the same time, over one connection.
+/// Concurrent requests per client, on one connection.
 const LOOKUPS_AT_ONCE: usize = 4;
 const SCANS: usize = 3;
 
@@ -53,7 +53,7 @@ pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Each query is a topology with a topic of its own, and reads all events.
+/// Measures many filters. Each is a topology that reads all events and has its own output topic.
 fn filters(bench: &mut Bench) -> anyhow::Result<()> {
     let events = site(bench.settings.records(EVENTS_FOR_ALL))?;
     let [idle, resident, cores, cpu] = with_broker(bench, Side::Tidemill, |broker, dir| {
@@ -95,7 +95,7 @@ fn filters(bench: &mut Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Each query has a topic by whose keys it groups, and a state: there is nothing in them.
+/// Measures idle aggregations. Each has an empty repartition topic and state store.
 fn empty_tables(bench: &mut Bench) -> anyhow::Result<()> {
     let idle = with_broker(bench, Side::Tidemill, |broker, dir| {
         create_topic(broker, TOPIC, 1)?;
@@ -111,7 +111,7 @@ fn empty_tables(bench: &mut Bench) -> anyhow::Result<()> {
         for first in (0..TABLES).step_by(TOGETHER) {
             server.execute(&(first..first + TOGETHER).map(table).collect::<String>())?;
         }
-        // A table can be asked once its query runs.
+        // A table can be queried once its persistent query is running.
         let mut client = server.client()?;
         for number in 0..TABLES {
             let question = format!("SELECT bids FROM t{number} WHERE auction = 1;");
@@ -128,7 +128,7 @@ fn empty_tables(bench: &mut Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Clients with a connection each ask for single keys. Then one has all rows counted.
+/// Measures key lookups from clients with one connection each, then full table scans.
 fn lookups(bench: &mut Bench) -> anyhow::Result<()> {
     let (keys, each) = (bench.settings.records(KEYS), bench.settings.records(LOOKUPS_EACH));
     let (per_second, p99, scanned) = with_broker(bench, Side::Tidemill, |broker, dir| {
@@ -138,7 +138,7 @@ fn lookups(bench: &mut Bench) -> anyhow::Result<()> {
             "CREATE SOURCE TABLE numbers (id BIGINT PRIMARY KEY, bytes BYTES) WITH (kafka_topic='numbers', value_format='KAFKA');",
         )?;
         server.wait_until_done(1)?;
-        // What it has written is still merged.
+        // Wait for the store's compaction to finish.
         std::thread::sleep(REST);
         let clients = (0..CLIENTS).map(|_| server.client()).collect::<anyhow::Result<Vec<SqlClient>>>()?;
         let begun = clock::now();
@@ -167,7 +167,7 @@ fn lookups(bench: &mut Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Asks the store of a table that an application has, as the server does for a query.
+/// Measures lookups directly in an application's state store, as the server does for a pull query.
 fn lookups_within(bench: &mut Bench) -> anyhow::Result<()> {
     let keys = bench.settings.records(KEYS);
     let ran = with_broker(bench, Side::Tidemill, |broker, dir| {
@@ -189,7 +189,7 @@ fn lookups_within(bench: &mut Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes the topic of a table.
+/// Fills the table's topic.
 fn number(bench: &Bench, broker: &Peer, keys: u64) -> anyhow::Result<()> {
     create_topic(broker, "numbers", 1)?;
     let address = broker.address();
@@ -197,7 +197,7 @@ fn number(bench: &Bench, broker: &Peer, keys: u64) -> anyhow::Result<()> {
     bench.programs.generate(load, 0).map(drop)
 }
 
-/// Looks up keys that are in the table; returns how long each took in milliseconds.
+/// Looks up existing keys and returns each latency in milliseconds.
 fn ask_many(mut client: SqlClient, keys: u64, numbers: Range<u64>) -> anyhow::Result<Vec<f64>> {
     let query = |number: u64| {
         format!("SELECT bytes FROM numbers WHERE id = {};", spread(number * 7 % keys).cast_signed())
@@ -210,7 +210,7 @@ fn ask_many(mut client: SqlClient, keys: u64, numbers: Range<u64>) -> anyhow::Re
     answers.into_iter().map(milliseconds).collect()
 }
 
-/// Has the rows of the table counted a few times; returns how many of them are read each second.
+/// Counts the table's rows several times and returns the median rows per second.
 fn scan(server: &SqlServer, keys: u64) -> anyhow::Result<f64> {
     let mut client = server.client()?;
     let count = |_| {

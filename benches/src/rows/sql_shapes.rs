@@ -1,4 +1,5 @@
-//! The shapes of queries that ksqlDB's documentation has figures for and Nexmark has not, on the same events. No peer runs them here.
+//! Benchmarks the query shapes that ksqlDB's documentation gives throughput for but Nexmark lacks. They use
+//! Nexmark's events and run without a peer.
 
 use super::sql::{GROUP, beside_ksqldb, site, tidemill};
 use super::streams::with_broker;
@@ -9,7 +10,7 @@ use crate::targets::{self, Limit};
 
 const RECORDS: u64 = 2_000_000;
 const TOPICS: [&str; 2] = ["bids", "people"];
-/// Of the shapes, in their order.
+/// The targets, in the order of `SHAPES`.
 const LIMITS: [Limit; 2] = [targets::TABLE_JOIN_OF_KSQLDB, targets::PIPELINE_OF_KSQLDB];
 
 pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {

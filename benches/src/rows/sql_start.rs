@@ -1,4 +1,5 @@
-//! The first moments with SQL in an empty folder: `tidemill dev`, and `tidemill sql` until it shows a row.
+//! Measures the first start in an empty directory: `tidemill dev` until ready, and `tidemill sql` until its
+//! first row.
 
 use std::path::Path;
 use std::time::Duration;
@@ -25,12 +26,12 @@ const DEV: [&str; 7] = [
     "--sql-listen",
     "127.0.0.1:0",
 ];
-/// Makes a stream, writes a row, and asks for it.
+/// Creates a stream, inserts a row and selects it.
 const SCRIPT: &str = "
     CREATE STREAM greetings (text STRING) WITH (KAFKA_TOPIC='greetings', VALUE_FORMAT='JSON', PARTITIONS=1);
     INSERT INTO greetings VALUES ('good morning');
     SELECT text FROM greetings;";
-/// How long `tidemill dev` makes up data before its memory is looked at.
+/// How long `tidemill dev` generates data before its memory is sampled.
 const REST: Duration = Duration::from_secs(5);
 
 pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
@@ -65,7 +66,7 @@ fn live(bench: &Bench) -> anyhow::Result<[f64; 3]> {
     Ok([ready, resident, first_row])
 }
 
-/// Runs the program in a new folder; returns how many seconds it took until it printed a text.
+/// Runs `tidemill` in a new directory and returns the seconds until it printed `text`.
 fn start(bench: &Bench, dir: &Path, (arguments, text): (&[&str], &str)) -> anyhow::Result<(Running, f64)> {
     std::fs::create_dir_all(dir)?;
     let mut command = tidemill()?;

@@ -1,4 +1,4 @@
-//! What a gigabyte of state costs an application: its restore, a crash, a rebalance, memory.
+//! Benchmarks a Streams application with a gigabyte of state: restore, crash recovery, rebalance and memory.
 
 use std::path::Path;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::peers::{Peer, Side};
 use crate::silence::Listener;
 use crate::targets;
 
-/// Records of a changelog, each with a key of its own: a gigabyte.
+/// Changelog records with unique keys; a gigabyte in total.
 const RECORDS: u64 = 10_000_000;
 const EXACTLY_ONCE: &str = "exactly_once_v2";
 const RESTORE: &str = "restore of 10 million records, s";
@@ -23,7 +23,7 @@ const PAUSE: &str =
     "longest silence of a partition while a second process takes over half of 1 GB of state, s";
 const MEMORY: &str = "most resident memory with 1 GB of state and a budget of 256 MiB, MB";
 const BUDGET_BYTES: u64 = 256 * 1024 * 1024;
-/// How long a second process may take until it has its share: Kafka Streams looks once a minute.
+/// Timeout for tasks to move to a second process. Kafka Streams runs a probing rebalance once a minute.
 const MOVED: Duration = Duration::from_secs(600);
 
 pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
@@ -38,13 +38,13 @@ pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Makes the topics of an application, with a changelog that was written beforehand; returns the broker's address.
+/// Creates an application's topics and pre-fills its changelog. Returns the broker's address.
 fn prepare(bench: &Bench, peer: &Peer, side: Side, partitions: u32) -> anyhow::Result<String> {
     let changelog = format!("{}-latest-changelog", side.name());
     for topic in ["left", "out"] {
         create_topic(peer, topic, partitions)?;
     }
-    // Compacted, as an application makes it, but not while it is measured.
+    // Compacted like a real changelog, but the lag prevents compaction during the measurement.
     let compacted =
         NewTopic::new(&*changelog, i32::try_from(partitions)?).config("cleanup.policy", "compact");
     create(peer, compacted.config("min.compaction.lag.ms", "86400000"))?;
@@ -55,7 +55,7 @@ fn prepare(bench: &Bench, peer: &Peer, side: Side, partitions: u32) -> anyhow::R
     Ok(address)
 }
 
-/// Both restore a changelog, crash, and go on.
+/// Measures restoring from the changelog, then resuming after a crash, on both sides.
 fn restore(bench: &mut Bench) -> anyhow::Result<()> {
     let mut figures: [Vec<[f64; 2]>; 2] = [Vec::new(), Vec::new()];
     for round in 0..bench.settings.application_runs() {
@@ -86,7 +86,7 @@ fn job<'a>(name: &'a str, address: &'a str, side: Side, state: &'a Path) -> Job<
     Job { name, address, id: side.name(), state, records: 0, guarantee: EXACTLY_ONCE, settings: &[] }
 }
 
-/// One process has all state, and a second one joins it.
+/// Measures the output pause when a second process joins one that holds all state.
 fn pause(bench: &mut Bench) -> anyhow::Result<()> {
     let mut seconds = [0.0; 2];
     for (side, seconds) in Side::BOTH.into_iter().zip(&mut seconds) {
@@ -109,7 +109,7 @@ fn pause(bench: &mut Bench) -> anyhow::Result<()> {
                 first.has_succeeded()?;
                 Ok(listener.has_heard_all().then_some(()))
             })?;
-            // It ends some seconds after the first record that it is given.
+            // The second process exits a few seconds after it receives its first record.
             let mut second = bench.programs.start_application(side, job(1, 1_000))?;
             listener.begin();
             clock::until(MOVED, Duration::ZERO, || {
@@ -124,7 +124,7 @@ fn pause(bench: &mut Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// State that is four times as large as what it may take of the memory.
+/// Measures memory with state four times as large as the memory budget.
 fn memory(bench: &mut Bench) -> anyhow::Result<()> {
     let ran = with_broker(bench, Side::Tidemill, |peer, state| {
         create_topic(peer, "left", 1)?;

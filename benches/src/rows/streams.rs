@@ -1,4 +1,5 @@
-//! Tidemill Streams beside Kafka Streams: the same applications on the same data and the same broker, one thread each.
+//! Compares Tidemill Streams with Kafka Streams: the same applications, data and broker, with one thread
+//! each.
 
 use std::path::Path;
 
@@ -12,7 +13,7 @@ pub(super) const RECORD_BYTES: usize = 100;
 const GUARANTEES: [(&str, &str); 2] =
     [("at_least_once", "at least once"), ("exactly_once_v2", "exactly once")];
 
-/// One application: name of the row, name in both programs, topics that it reads, keys, records of each topic, its target.
+/// One application: row name, name in both programs, input topics, keys, records per topic and target.
 struct Case(&'static str, &'static str, &'static [&'static str], u64, u64, Limit);
 
 const BOTH: &[&str] = &["left", "right"];
@@ -44,7 +45,7 @@ pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A broker with a folder beside it for the state of applications.
+/// Runs `act` with a new broker and a directory for application state.
 pub(super) fn with_broker<T>(
     bench: &Bench,
     broker: Side,
@@ -67,7 +68,7 @@ fn compare(
     let Case(_, application, topics, keys, records, limit) = *case;
     let records = bench.settings.records(records);
     let mut runs: [Vec<Ran>; 2] = [Vec::new(), Vec::new()];
-    // Whose broker it is changes little in the application: there one run is enough to see that.
+    // The broker has little effect on the application, so one round on Kafka is enough.
     let rounds = if broker == Side::Kafka { 1 } else { bench.settings.application_runs() };
     with_broker(bench, broker, |peer, state| {
         create_topic(peer, "out", 1)?;
