@@ -156,9 +156,7 @@ mod tests {
         let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let error = reach(&free.to_string()).unwrap_err();
         assert_eq!(error.to_string(), format!("cannot connect to a broker at {free}"));
-        assert!(
-            reach("nonsense").unwrap_err().to_string().contains("invalid broker address nonsense")
-        );
+        assert!(reach("nonsense").unwrap_err().to_string().contains("invalid broker address nonsense"));
         assert!(reach(" , ").is_err());
     }
 

@@ -106,7 +106,9 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     ))?;
     match samples {
         None => {}
-        Some(Ok(())) => eprintln!("{}", example_commands(&bootstrap_servers, worker.address(), sql.address())),
+        Some(Ok(())) => {
+            eprintln!("{}", example_commands(&bootstrap_servers, worker.address(), sql.address()))
+        }
         // A topic of the same name may already exist with other contents.
         Some(Err(error)) => eprintln!("cannot create the sample data: {}", output::error_line(&error)),
     }
@@ -120,9 +122,9 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
 /// Detects a port in use before any server starts.
 fn check_free(address: &str, option: &str) -> anyhow::Result<()> {
     let listener = TcpListener::bind(address);
-    listener
-        .map(drop)
-        .with_context(|| format!("cannot listen on {address}: choose another address with {option} HOST:PORT"))
+    listener.map(drop).with_context(|| {
+        format!("cannot listen on {address}: choose another address with {option} HOST:PORT")
+    })
 }
 
 fn start_worker(bootstrap_servers: &str, listen: &str, more: &[Pair]) -> anyhow::Result<Worker> {

@@ -39,7 +39,8 @@ fn write_subcommands(page: &mut String, command: &mut Command) {
 
 fn row(argument: &Arg) -> String {
     let short = argument.get_short().map(|short| format!("`-{short}`, ")).unwrap_or_default();
-    let mut help = argument.get_long_help().or(argument.get_help()).expect("every argument has help").to_string();
+    let mut help =
+        argument.get_long_help().or(argument.get_help()).expect("every argument has help").to_string();
     let mut defaults = Vec::new();
     if argument.get_action().takes_values() {
         defaults.extend(argument.get_default_values().iter().map(|value| format!("`{}`", value.display())));
@@ -66,5 +67,8 @@ fn the_cli_reference_is_current() {
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(&path, &page).unwrap();
     }
-    assert!(std::fs::read_to_string(&path).unwrap() == page, "docs/cli-reference.md is outdated; see its header");
+    assert!(
+        std::fs::read_to_string(&path).unwrap() == page,
+        "docs/cli-reference.md is outdated; see its header"
+    );
 }

@@ -107,7 +107,8 @@ pub(crate) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
             (Some(broker), servers)
         }
     };
-    let server = embedded::start_sql(&bootstrap_servers, folder, EPHEMERAL_ADDRESS, &arguments.options.properties)?;
+    let server =
+        embedded::start_sql(&bootstrap_servers, folder, EPHEMERAL_ADDRESS, &arguments.options.properties)?;
     let result = run_shell(arguments, interrupt, &server.address().to_string(), &folder.join("history"));
     server.shutdown();
     drop(broker);

@@ -316,7 +316,9 @@ fn alter(arguments: &Alter) -> anyhow::Result<()> {
     }
     if let Some(total) = arguments.partitions {
         let wanted = NewPartitions { total, assignments: Vec::new() };
-        output::ensure_no_failures(&output::split_results(admin.create_partitions(&[(arguments.name.as_str(), wanted)])?).1)?;
+        output::ensure_no_failures(
+            &output::split_results(admin.create_partitions(&[(arguments.name.as_str(), wanted)])?).1,
+        )?;
         eprintln!("topic {} has {} now", arguments.name, output::counted(u64::try_from(total)?, "partition"));
     }
     Ok(())

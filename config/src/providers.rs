@@ -184,7 +184,9 @@ impl Source {
                 let (pattern, key) = parameter("allowlist.pattern");
                 let allowed = pattern.or(is_trusted.then(|| ".*".to_owned())).map(|pattern| {
                     let whole = Regex::new(&format!("^(?:{pattern})$"));
-                    whole.map_err(|error| InvalidSetting::new(&key, &pattern, format!("a regular expression ({error})")))
+                    whole.map_err(|error| {
+                        InvalidSetting::new(&key, &pattern, format!("a regular expression ({error})"))
+                    })
                 });
                 Ok(Self::Environment { allowed: allowed.transpose()? })
             }

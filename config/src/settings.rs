@@ -67,7 +67,11 @@ impl<'a> Settings<'a> {
     #[must_use]
     pub fn optional_integer<T: FromStr>(&self, name: &str) -> Option<T> {
         let parsed = self.optional(name)?.parse().ok();
-        Some(parsed.unwrap_or_else(|| panic!("the declared type or bounds of {name} do not fit the requested type")))
+        Some(
+            parsed.unwrap_or_else(|| {
+                panic!("the declared type or bounds of {name} do not fit the requested type")
+            }),
+        )
     }
 
     /// Returns a number that has a default, and whose declared bounds fit `T`.

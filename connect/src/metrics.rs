@@ -32,13 +32,13 @@ const OF_TASKS: &[Metric] = &[
     ("connector_task_offset_commit_max_time_ms", "Maximum time to commit offsets", |counts| {
         counts.commit_time_ms.max
     }),
-    ("task_error_last_error_timestamp", "Time of the last record error", |counts| counts.last_error_ms as f64),
+    ("task_error_last_error_timestamp", "Time of the last record error", |counts| {
+        counts.last_error_ms as f64
+    }),
 ];
 /// Counters of every task.
 const TOTALS_OF_TASKS: &[Metric] = &[
-    ("connector_task_offset_commit_failure", "Failed offset commits", |counts| {
-        counts.failed_commits as f64
-    }),
+    ("connector_task_offset_commit_failure", "Failed offset commits", |counts| counts.failed_commits as f64),
     ("task_error_total_record_errors", "Record processing errors", |counts| counts.failures as f64),
     ("task_error_total_record_failures", "Records that failed", |counts| counts.failures as f64),
     ("task_error_total_records_skipped", "Records that were skipped", |counts| counts.skipped as f64),

@@ -39,10 +39,12 @@ pub(crate) fn unwrap_advice(config: &Config, is_sink: bool) -> Vec<String> {
             return None;
         }
         if is_sink {
-            return (value("value.converter.schemas.enable") == "false").then(|| format!(
-                "transform {name} has no effect on records without a schema. The Postgres and \
+            return (value("value.converter.schemas.enable") == "false").then(|| {
+                format!(
+                    "transform {name} has no effect on records without a schema. The Postgres and \
                  Elasticsearch sinks read change events without any transform"
-            ));
+                )
+            });
         }
         let has_no_tombstones = match own("delete.tombstone.handling.mode").as_str() {
             "" => {

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tidemill_config::{Providers, Warning};
 use tidemill_config::is_secret_name;
+use tidemill_config::{Providers, Warning};
 use tidemill_connect_api::{
     Config, ConfigKey, ConfigProblem, ConfigType, Connector, Settings, Task, nearest,
 };
@@ -12,14 +12,14 @@ use crate::config::{OVERRIDE_KEYS, WorkerConfig};
 use crate::converters;
 use crate::nested_keys::{self, CONVERTERS};
 use crate::secrets::{HIDDEN, Masked};
-use crate::transforms::{Chain, keys_with_prefix, full_match_regex};
+use crate::transforms::{Chain, full_match_regex, keys_with_prefix};
 use crate::worker::{ERROR_KEYS, SOURCE_KEYS, TopicRules};
 
 /// Keys that every connector has.
 const COMMON: &[ConfigKey] = &[
-    ConfigKey::new("name", ConfigType::String, "The unique name of the connector.")
+    ConfigKey::new("name", ConfigType::String, "The unique name of the connector.").group("Common"),
+    ConfigKey::new("connector.class", ConfigType::Class, "The name or alias of the connector class.")
         .group("Common"),
-    ConfigKey::new("connector.class", ConfigType::Class, "The name or alias of the connector class.").group("Common"),
     ConfigKey::new("tasks.max", ConfigType::Int, "The maximum number of tasks.")
         .or("1")
         .at_least(1)
@@ -196,7 +196,9 @@ impl Plugins {
         problems.extend(config.iter().filter(|(_, value)| *value == HIDDEN).map(|(key, _)| {
             ConfigProblem::new(
                 key,
-                format!("{HIDDEN} is a placeholder for a secret: set {key} to the real value or to a reference"),
+                format!(
+                    "{HIDDEN} is a placeholder for a secret: set {key} to the real value or to a reference"
+                ),
             )
         }));
         match (class, connector) {
@@ -274,7 +276,12 @@ fn name_problem(config: &Config) -> Option<ConfigProblem> {
     let name = config.get("name")?;
     let is_unfit =
         name.trim().is_empty() || name.contains(|character: char| character.is_control() || character == '/');
-    is_unfit.then(|| ConfigProblem::new("name", "The connector name must not be empty or contain slashes or control characters"))
+    is_unfit.then(|| {
+        ConfigProblem::new(
+            "name",
+            "The connector name must not be empty or contain slashes or control characters",
+        )
+    })
 }
 
 fn exactly_once_problem(config: &Config, worker: &WorkerConfig) -> Option<ConfigProblem> {

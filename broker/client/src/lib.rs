@@ -50,6 +50,6 @@ pub use record::{
 pub use serializer::{
     BytesSerializer, Deserializer, LongSerializer, Nullable, SerializationError, Serializer, StringSerializer,
 };
-pub use tidemill_recovery::{Recoverable, Recovery};
 pub use tidemill_protocol::ErrorCode;
 pub use tidemill_protocol::records::{BatchError, Compression, HeaderRef, RecordIter, RecordRef};
+pub use tidemill_recovery::{Recoverable, Recovery};

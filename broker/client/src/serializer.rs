@@ -104,5 +104,7 @@ impl<T, S: Deserializer<T>> Deserializer<Option<T>> for Nullable<S> {
 }
 
 fn absent(topic: impl fmt::Display) -> SerializationError {
-    SerializationError { reason: format!("unexpected null in a record of {topic}; use Nullable to accept nulls") }
+    SerializationError {
+        reason: format!("unexpected null in a record of {topic}; use Nullable to accept nulls"),
+    }
 }

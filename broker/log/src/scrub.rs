@@ -200,7 +200,10 @@ impl SegmentToScrub {
         let BatchHeader { base_offset, partition_leader_epoch, .. } = *batch.header();
         if base_offset < *expected || batch.header().end_offset() > self.end_offset {
             let bounds = format!("{expected} to {}", self.end_offset - 1);
-            return Some(format!("its offsets {base_offset} to {} are outside {bounds}", batch.last_offset()));
+            return Some(format!(
+                "its offsets {base_offset} to {} are outside {bounds}",
+                batch.last_offset()
+            ));
         }
         let own = self.epochs.iter().rfind(|start| start.offset <= base_offset);
         if let Some(own) = own.filter(|own| own.epoch != partition_leader_epoch) {

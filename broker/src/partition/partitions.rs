@@ -131,7 +131,9 @@ impl Partitions {
     pub(crate) fn discard_added(&self, old: &MetadataImage, new: &MetadataImage) {
         // Rename all directories before deleting any, so that a crash leaves few that look like strays.
         let deleted = Mutex::new(Vec::new());
-        parallel::for_each(added(old, new), |(topic, index)| deleted.lock().extend(self.detach(topic, index)));
+        parallel::for_each(added(old, new), |(topic, index)| {
+            deleted.lock().extend(self.detach(topic, index))
+        });
         parallel::for_each(deleted.into_inner(), |path| {
             if let Err(error) = PartitionLog::delete_directory(&*self.storage, &path) {
                 tracing::error!(error = chain(&error), "cannot delete a partition's directory");

@@ -142,7 +142,10 @@ fn chosen(admin: &BlockingAdmin, topic: &str, wanted: &[i32]) -> anyhow::Result<
     for partition in wanted {
         let count = existing.len() as u64;
         let partitions = output::counted(count, "partition");
-        ensure!(existing.contains(partition), "partition {partition} does not exist: topic {topic} has {partitions}");
+        ensure!(
+            existing.contains(partition),
+            "partition {partition} does not exist: topic {topic} has {partitions}"
+        );
     }
     let chosen = if wanted.is_empty() { &existing } else { wanted };
     Ok(chosen.iter().map(|partition| TopicPartition::new(topic, *partition)).collect())

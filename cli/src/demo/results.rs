@@ -54,7 +54,11 @@ impl Results {
 }
 
 fn window(key: &[u8]) -> anyhow::Result<Window> {
-    ensure!(key.len() > WINDOW_START_BYTES, "an output key of {} bytes is too short for a windowed key", key.len());
+    ensure!(
+        key.len() > WINDOW_START_BYTES,
+        "an output key of {} bytes is too short for a windowed key",
+        key.len()
+    );
     let (airport, start) = key.split_at(key.len() - WINDOW_START_BYTES);
     let airport = std::str::from_utf8(airport).context("the airport in an output key is not UTF-8")?;
     let start = i64::from_be_bytes(start.try_into().expect("the length was checked"));

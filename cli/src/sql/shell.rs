@@ -124,10 +124,7 @@ impl Shell {
                 }
             }
             if self.interrupt.is_set() {
-                ensure!(
-                    parts.peek().is_none(),
-                    "interrupted: the remaining statements were not executed"
-                );
+                ensure!(parts.peek().is_none(), "interrupted: the remaining statements were not executed");
                 break;
             }
         }
@@ -286,7 +283,11 @@ impl Shell {
     /// As [`run`](Self::run), or if the file cannot be read.
     pub(super) fn run_file(&mut self, file: &Path) -> anyhow::Result<ControlFlow<()>> {
         let text = tidemill_config::read_text(file)?;
-        ensure!(self.scripts < MAX_SCRIPTS, "cannot run {}: scripts are nested more than {MAX_SCRIPTS} deep", file.display());
+        ensure!(
+            self.scripts < MAX_SCRIPTS,
+            "cannot run {}: scripts are nested more than {MAX_SCRIPTS} deep",
+            file.display()
+        );
         self.scripts += 1;
         let result = self.run_from(&text, Some(file));
         self.scripts -= 1;

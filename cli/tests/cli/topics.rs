@@ -91,7 +91,8 @@ fn without_a_broker_every_command_says_how_to_start_one() {
         [&["topic", "list"][..], &["produce", "t", "--value", "v"], &["consume", "t"], &["group", "list"]]
     {
         let outcome = run(tidemill(arguments).args(["-b", &address]), b"");
-        outcome.failed(1, &[&address, "cannot connect to a broker", "hint: start one with `tidemill broker`"]);
+        outcome
+            .failed(1, &[&address, "cannot connect to a broker", "hint: start one with `tidemill broker`"]);
     }
 }
 

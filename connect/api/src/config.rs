@@ -303,7 +303,8 @@ impl Settings {
     /// Returns an integer as `usize`. The key must be declared with a non-negative minimum.
     #[must_use]
     pub fn count(&self, key: &str) -> usize {
-        usize::try_from(self.integer(key)).unwrap_or_else(|_| panic!("{key} must be declared with a non-negative minimum"))
+        usize::try_from(self.integer(key))
+            .unwrap_or_else(|_| panic!("{key} must be declared with a non-negative minimum"))
     }
 
     /// Returns a number of milliseconds as a duration. The key must be declared with a non-negative minimum.

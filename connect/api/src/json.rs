@@ -21,7 +21,9 @@ pub fn write_bytes(json: &mut Vec<u8>, bytes: &[u8]) {
     json.push(b'"');
     let begin = json.len();
     json.resize(begin + bytes.len().div_ceil(3) * 4, 0);
-    STANDARD.encode_slice(bytes, &mut json[begin..]).expect("the buffer has four bytes per three input bytes");
+    STANDARD
+        .encode_slice(bytes, &mut json[begin..])
+        .expect("the buffer has four bytes per three input bytes");
     json.push(b'"');
 }
 

@@ -144,10 +144,7 @@ fn an_invalid_pattern_reports_the_reason() {
         ("yyyy]", "unmatched closing bracket"),
     ] {
         let error = DateFormat::new(pattern, DateTimeFormatter).unwrap_err().to_string();
-        assert_eq!(
-            error,
-            format!("invalid DateTimeFormatter pattern {pattern}: {expected}")
-        );
+        assert_eq!(error, format!("invalid DateTimeFormatter pattern {pattern}: {expected}"));
     }
 }
 

@@ -231,9 +231,10 @@ impl Assignor for Shared {
     ) -> Result<BTreeMap<String, MemberAssignment>, AssignError> {
         let (mut running, mut member_ids) = (Tasks::new(), BTreeMap::new());
         for member in members {
-            let subscription: Subscription = message::decode(member.user_data.as_ref()).ok_or_else(|| AssignError {
-                reason: format!("worker {} sent no valid list of its running tasks", member.member_id),
-            })?;
+            let subscription: Subscription =
+                message::decode(member.user_data.as_ref()).ok_or_else(|| AssignError {
+                    reason: format!("worker {} sent no valid list of its running tasks", member.member_id),
+                })?;
             // A worker keeps its address when its session expires, but not its member id.
             let address = subscription.address.filter(|address| !running.contains_key(address));
             let name = address.unwrap_or_else(|| member.member_id.clone());
@@ -252,7 +253,8 @@ impl Assignor for Shared {
         let mut unassigned = state.all.clone();
         unassigned.retain(|task| !plan.values().any(|tasks| tasks.contains(task)));
         let worker_assignment = |(name, tasks): (String, BTreeSet<TaskId>)| {
-            let worker_assignment = Assignment { leader: self.address.clone(), tasks, unassigned: unassigned.clone() };
+            let worker_assignment =
+                Assignment { leader: self.address.clone(), tasks, unassigned: unassigned.clone() };
             let user_data = Some(message::encode(&worker_assignment));
             (member_ids[&name].clone(), MemberAssignment { partitions: Vec::new(), user_data })
         };
@@ -260,7 +262,8 @@ impl Assignor for Shared {
     }
 
     fn on_assignment(&self, assignment: &MemberAssignment, _group: &ConsumerGroupMetadata) {
-        if let Some(Assignment { leader, tasks, unassigned }) = message::decode(assignment.user_data.as_ref()) {
+        if let Some(Assignment { leader, tasks, unassigned }) = message::decode(assignment.user_data.as_ref())
+        {
             let now = self.clock.now().monotonic;
             let mut state = self.state.lock();
             state.rebalances = (state.rebalances.0 + 1, now);

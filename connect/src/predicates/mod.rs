@@ -35,7 +35,8 @@ pub(crate) fn build(config: &Config, name: &str) -> Result<Box<dyn Predicate>, C
     let keys = keys_with_prefix(config, &prefix);
     let class = keys.get("type").map_or("", |class| class.trim());
     let wrong = |message: String| ConfigProblem::new("predicate", message);
-    let kind = find(class).ok_or_else(|| wrong(format!("Unknown predicate class in {prefix}type: {class}")))?;
+    let kind =
+        find(class).ok_or_else(|| wrong(format!("Unknown predicate class in {prefix}type: {class}")))?;
     let settings =
         Settings::read(kind.keys, &keys).map_err(|problems| wrong(format!("{prefix}{}", problems[0])))?;
     (kind.build)(&settings)

@@ -6,7 +6,11 @@ use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, Predicate, Reco
 use super::PredicateKind;
 use crate::transforms::full_match_regex;
 
-const KEYS: &[ConfigKey] = &[ConfigKey::new("pattern", ConfigType::String, "The regular expression that the topic name must match.")];
+const KEYS: &[ConfigKey] = &[ConfigKey::new(
+    "pattern",
+    ConfigType::String,
+    "The regular expression that the topic name must match.",
+)];
 
 pub(super) const KIND: PredicateKind = PredicateKind {
     class: "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",

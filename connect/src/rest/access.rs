@@ -11,8 +11,8 @@ use axum::response::{IntoResponse, Response};
 use serde_json::Value as Json;
 use tidemill_access::{Access, Operation, Resource};
 
-use super::response::ErrorResponse;
 use super::connectors::name_in;
+use super::response::ErrorResponse;
 use crate::worker::Herder;
 
 /// Middleware that rejects unauthorized requests with 403.

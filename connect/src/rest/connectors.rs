@@ -10,7 +10,7 @@ use serde_json::{Map, Value as Json, json};
 use tidemill_connect_api::Config;
 
 use super::access::may_describe;
-use super::response::{RestResult, ErrorResponse, empty, ok, parse, with_status};
+use super::response::{ErrorResponse, RestResult, empty, ok, parse, with_status};
 use crate::plugins::is_sink;
 use crate::storage::{Status, StoredConnector, TargetState, TaskState};
 use crate::worker::{Herder, RequestError};
@@ -26,7 +26,10 @@ fn info_of(herder: &Herder, name: &str, connector: &StoredConnector) -> Json {
 
 /// Returns the response to a new configuration, with a warning for each key that has no effect.
 async fn configured(herder: &Herder, name: &str, connector: &StoredConnector) -> Json {
-    with_warnings(info_of(herder, name, connector), super::warnings::collect(herder, &connector.config, true).await)
+    with_warnings(
+        info_of(herder, name, connector),
+        super::warnings::collect(herder, &connector.config, true).await,
+    )
 }
 
 /// Adds `warnings` to a response, unless there are none: Kafka Connect has no such field.
@@ -69,12 +72,15 @@ fn task_status_of(herder: &Herder, name: &str, task: usize) -> Json {
 
 /// Parses a configuration from a JSON object. Numbers and booleans are converted to strings.
 pub(super) fn config_of(json: &Json) -> Result<Config, ErrorResponse> {
-    let object =
-        json.as_object().ok_or_else(|| ErrorResponse::bad_request("The configuration must be a JSON object"))?;
+    let object = json
+        .as_object()
+        .ok_or_else(|| ErrorResponse::bad_request("The configuration must be a JSON object"))?;
     let text = |(key, value): (&String, &Json)| match value {
         Json::String(text) => Ok((key.clone(), text.clone())),
         Json::Number(_) | Json::Bool(_) => Ok((key.clone(), value.to_string())),
-        _ => Err(ErrorResponse::bad_request(format!("The value of {key} must be a string, number or boolean"))),
+        _ => {
+            Err(ErrorResponse::bad_request(format!("The value of {key} must be a string, number or boolean")))
+        }
     };
     object.iter().map(text).collect()
 }
@@ -130,7 +136,9 @@ pub(super) async fn create(State(herder): Worker, body: String) -> RestResult {
         None | Some("RUNNING") => TargetState::Started,
         Some("PAUSED") => TargetState::Paused,
         Some("STOPPED") => TargetState::Stopped,
-        Some(_) => return Err(ErrorResponse::bad_request("initial_state must be RUNNING, PAUSED or STOPPED")),
+        Some(_) => {
+            return Err(ErrorResponse::bad_request("initial_state must be RUNNING, PAUSED or STOPPED"));
+        }
     };
     let config = named(name, config_of(&request["config"])?)?;
     let connector = herder.create(name, config, target).await?;
@@ -160,7 +168,11 @@ pub(super) async fn put_config(State(herder): Worker, Path(name): Path<String>, 
 }
 
 /// Merges a patch into the configuration; null removes a key (KIP-477).
-pub(super) async fn patch_config(State(herder): Worker, Path(name): Path<String>, body: String) -> RestResult {
+pub(super) async fn patch_config(
+    State(herder): Worker,
+    Path(name): Path<String>,
+    body: String,
+) -> RestResult {
     let mut config = herder.connector(&name)?.config;
     let mut patch = parse(&body)?;
     if let Some(patch) = patch.as_object_mut() {
@@ -239,12 +251,18 @@ fn known_task(herder: &Herder, name: &str, task: usize) -> Result<(), RequestErr
     Err(RequestError::UnknownTask { connector: name.to_owned(), task })
 }
 
-pub(super) async fn task_status(State(herder): Worker, Path((name, task)): Path<(String, usize)>) -> RestResult {
+pub(super) async fn task_status(
+    State(herder): Worker,
+    Path((name, task)): Path<(String, usize)>,
+) -> RestResult {
     known_task(&herder, &name, task)?;
     ok(&task_status_of(&herder, &name, task))
 }
 
-pub(super) async fn restart_task(State(herder): Worker, Path((name, task)): Path<(String, usize)>) -> RestResult {
+pub(super) async fn restart_task(
+    State(herder): Worker,
+    Path((name, task)): Path<(String, usize)>,
+) -> RestResult {
     known_task(&herder, &name, task)?;
     herder.restart(&name, Some(task), false).await?;
     empty(StatusCode::NO_CONTENT)

@@ -10,7 +10,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use tidemill_http::{Client, HttpError};
 
-use super::response::{RestResult, ErrorResponse};
+use super::response::{ErrorResponse, RestResult};
 use crate::worker::{Herder, RequestError, explain};
 
 /// The time limit for a request, as in Kafka Connect.
@@ -66,7 +66,8 @@ fn send(
     }
     let mut response = request.send()?;
     let kept = [header::CONTENT_TYPE, header::LOCATION];
-    let headers = kept.into_iter().filter_map(|name| Some((name.clone(), response.headers.get(name)?.clone())));
+    let headers =
+        kept.into_iter().filter_map(|name| Some((name.clone(), response.headers.get(name)?.clone())));
     let headers: HeaderMap = headers.collect();
     Ok((response.status, headers, response.text()?))
 }

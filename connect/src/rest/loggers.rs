@@ -7,7 +7,7 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::StatusCode;
 use serde_json::{Map, Value as Json, json};
 
-use super::response::{RestResult, ErrorResponse, empty, ok, parse};
+use super::response::{ErrorResponse, RestResult, empty, ok, parse};
 use crate::loggers::{LoggerLevel, level};
 use crate::worker::Herder;
 

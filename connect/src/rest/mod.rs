@@ -5,13 +5,13 @@
 //! leader.
 
 mod access;
-mod response;
-mod warnings;
 mod connectors;
 mod forward;
 mod loggers;
 mod offsets;
 mod plugins;
+mod response;
+mod warnings;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,7 @@ use axum::routing::{get, post, put};
 use serde_json::json;
 use tower_http::normalize_path::NormalizePath;
 
-use self::response::{RestResult, ErrorResponse, with_json_errors, ok, with_status};
+use self::response::{ErrorResponse, RestResult, ok, with_json_errors, with_status};
 use crate::metrics;
 use crate::worker::Herder;
 
@@ -80,7 +80,9 @@ async fn run_to_completion(request: Request, next: Next) -> Response {
     match handled {
         Ok(Ok(response)) => with_json_errors(response).await,
         Ok(Err(error)) => ErrorResponse::failed(&error).into_response(),
-        Err(_) => ErrorResponse::failed("Request timed out. The worker is still processing it.").into_response(),
+        Err(_) => {
+            ErrorResponse::failed("Request timed out. The worker is still processing it.").into_response()
+        }
     }
 }
 

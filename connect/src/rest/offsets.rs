@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Path, State};
 use serde_json::{Value as Json, json};
 
-use super::response::{RestResult, ErrorResponse, ok, parse};
+use super::response::{ErrorResponse, RestResult, ok, parse};
 use crate::worker::{Herder, OffsetChange};
 
 type Worker = State<Arc<Herder>>;

@@ -7,8 +7,8 @@ use axum::extract::{Path, RawQuery, State};
 use serde_json::{Value as Json, json};
 use tidemill_connect_api::{Config, ConfigKey, ConfigType, Connector, DefaultValue, Importance};
 
-use super::response::{RestResult, ErrorResponse, ok, parse};
 use super::connectors::{config_of, with_warnings};
+use super::response::{ErrorResponse, RestResult, ok, parse};
 use crate::converters;
 use crate::plugins::{CheckedKey, is_sink};
 use crate::worker::Herder;
@@ -86,7 +86,11 @@ pub(super) async fn definition(State(herder): Worker, Path(class): Path<String>)
 
 /// Parses the configuration in a request for connector `class`. If it sets `connector.class`, that must name
 /// the same connector.
-fn config_for(herder: &Herder, class: &str, body: &str) -> Result<(Arc<dyn Connector>, Config), ErrorResponse> {
+fn config_for(
+    herder: &Herder,
+    class: &str,
+    body: &str,
+) -> Result<(Arc<dyn Connector>, Config), ErrorResponse> {
     let connector = herder.plugins().find(class).ok_or_else(|| unknown(herder, class))?;
     let mut config = config_of(&parse(body)?)?;
     let given = config.entry("connector.class".to_owned()).or_insert_with(|| connector.class().to_owned());

@@ -239,7 +239,10 @@ mod tests {
     #[test]
     fn tasks_take_effect_at_their_commit_and_are_deleted_with_the_connector() {
         let before = state_of(&[CONFIG, TASK]).get("a").unwrap();
-        assert_eq!((before.tasks.len(), before.target, before.has_current_tasks), (0, TargetState::Started, false));
+        assert_eq!(
+            (before.tasks.len(), before.target, before.has_current_tasks),
+            (0, TargetState::Started, false)
+        );
         let divided = state_of(&[CONFIG, TASK, COMMIT, ("session-key", r#"{"key":"x"}"#)]);
         let connector = divided.get("a").unwrap();
         assert_eq!(
@@ -255,7 +258,8 @@ mod tests {
     fn tasks_are_regenerated_after_a_change_a_stop_or_a_lost_task_record() {
         const STOP: (&str, &str) = ("target-state-a", r#"{"state":"PAUSED","state.v2":"STOPPED"}"#);
         const PAUSE: (&str, &str) = ("target-state-a", r#"{"state":"PAUSED","state.v2":"PAUSED"}"#);
-        let has_current_tasks = |records: &[(&str, &str)]| state_of(records).get("a").unwrap().has_current_tasks;
+        let has_current_tasks =
+            |records: &[(&str, &str)]| state_of(records).get("a").unwrap().has_current_tasks;
         assert!(has_current_tasks(&[CONFIG, TASK, COMMIT, PAUSE]));
         assert!(!has_current_tasks(&[CONFIG, TASK, COMMIT, STOP]));
         assert!(!has_current_tasks(&[CONFIG, TASK, COMMIT, CONFIG]));

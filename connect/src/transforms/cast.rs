@@ -173,8 +173,10 @@ fn unfit(value: &Value) -> DataError {
 }
 
 fn parse(text: &str, target: Target) -> Result<Value, DataError> {
-    let unreadable =
-        || DataError::Unreadable { value: text.to_owned(), expected: format!("a valid {}", target.kind().name()) };
+    let unreadable = || DataError::Unreadable {
+        value: text.to_owned(),
+        expected: format!("a valid {}", target.kind().name()),
+    };
     let parsed = match target {
         Target::Int8 => text.parse().ok().map(Value::Int8),
         Target::Int16 => text.parse().ok().map(Value::Int16),

@@ -10,7 +10,8 @@ use crate::predicates;
 
 const LINK_KEYS: &[ConfigKey] = &[
     ConfigKey::new("type", ConfigType::Class, "The transform class."),
-    ConfigKey::new("predicate", ConfigType::String, "The alias of the predicate that selects records.").optional(),
+    ConfigKey::new("predicate", ConfigType::String, "The alias of the predicate that selects records.")
+        .optional(),
     ConfigKey::new("negate", ConfigType::Boolean, "Whether the predicate is negated.").or("false"),
 ];
 

@@ -38,7 +38,11 @@ const KEYS: &[ConfigKey] = &[
         "The column with the event type; emit it with table.fields.additional.placement.",
     ),
     text("table.field.event.payload", "payload", "The column with the event payload."),
-    text("table.field.event.timestamp", "", "The column with the record timestamp; defaults to the event's ts_ms."),
+    text(
+        "table.field.event.timestamp",
+        "",
+        "The column with the record timestamp; defaults to the event's ts_ms.",
+    ),
     text("table.field.event.schema.version", "", "The column with the version of the value's schema."),
     ConfigKey::new(
         "table.fields.additional.placement",
@@ -46,10 +50,18 @@ const KEYS: &[ConfigKey] = &[
         "Additional columns to emit, each as NAME:header|envelope|partition:ALIAS.",
     )
     .optional(),
-    flag("table.fields.additional.error.on.missing", "true", "Whether a missing additional column is an error."),
+    flag(
+        "table.fields.additional.error.on.missing",
+        "true",
+        "Whether a missing additional column is an error.",
+    ),
     flag("table.expand.json.payload", "false", "Whether a JSON payload is expanded into a struct."),
-    text("table.json.payload.null.behavior", "ignore", "Whether null JSON fields are dropped or kept as bytes.")
-        .one_of(&["ignore", "optional_bytes"]),
+    text(
+        "table.json.payload.null.behavior",
+        "ignore",
+        "Whether null JSON fields are dropped or kept as bytes.",
+    )
+    .one_of(&["ignore", "optional_bytes"]),
     text(
         "table.op.invalid.behavior",
         "warn",
@@ -57,8 +69,16 @@ const KEYS: &[ConfigKey] = &[
     )
     .one_of(&["warn", "error", "fatal"]),
     text("route.by.field", "aggregatetype", "The column whose value selects the topic."),
-    text("route.topic.regex", "(?<routedByValue>.*)", "The regular expression matched against route.by.field."),
-    text("route.topic.replacement", "outbox.event.${routedByValue}", "The topic name; may refer to regex groups."),
+    text(
+        "route.topic.regex",
+        "(?<routedByValue>.*)",
+        "The regular expression matched against route.by.field.",
+    ),
+    text(
+        "route.topic.replacement",
+        "outbox.event.${routedByValue}",
+        "The topic name; may refer to regex groups.",
+    ),
     flag("route.tombstone.on.empty.payload", "false", "Whether an empty payload produces a tombstone."),
 ];
 
@@ -260,18 +280,12 @@ impl Transform for EventRouter {
                 match behavior.as_str() {
                     "fatal" => {
                         let (what, expected) = ("EventRouter", "an insert");
-                        return Err(DataError::Unfit {
-                            what,
-                            expected,
-                            found: "an update".to_owned(),
-                        });
+                        return Err(DataError::Unfit { what, expected, found: "an update".to_owned() });
                     }
-                    "error" => tracing::error!(
-                        "skipped an update of an outbox row; only inserts are supported"
-                    ),
-                    _ => tracing::warn!(
-                        "skipped an update of an outbox row; only inserts are supported"
-                    ),
+                    "error" => {
+                        tracing::error!("skipped an update of an outbox row; only inserts are supported")
+                    }
+                    _ => tracing::warn!("skipped an update of an outbox row; only inserts are supported"),
                 }
                 Ok(None)
             }

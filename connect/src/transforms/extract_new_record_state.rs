@@ -30,8 +30,11 @@ const KEYS: &[ConfigKey] = &[
     text("delete.tombstone.handling.mode", "How delete events and the tombstones after them are handled.")
         .optional()
         .one_of(MODES),
-    text("delete.handling.mode", "Deprecated: how delete events are handled.").or("none").one_of(&["none", "drop", "rewrite"]),
-    ConfigKey::new("drop.tombstones", ConfigType::Boolean, "Deprecated: whether tombstones are dropped.").or("true"),
+    text("delete.handling.mode", "Deprecated: how delete events are handled.")
+        .or("none")
+        .one_of(&["none", "drop", "rewrite"]),
+    ConfigKey::new("drop.tombstones", ConfigType::Boolean, "Deprecated: whether tombstones are dropped.")
+        .or("true"),
     text("route.by.field", "The field whose value becomes the topic.").or(""),
     text("add.fields.prefix", "The prefix for the names of added fields.").or("__"),
     ConfigKey::new(
@@ -43,8 +46,12 @@ const KEYS: &[ConfigKey] = &[
     text("add.headers.prefix", "The prefix for the names of added headers.").or("__"),
     ConfigKey::new("add.headers", ConfigType::List, "Fields of the event to add as headers.").optional(),
     text("drop.fields.header.name", "The header that lists the fields to drop.").or(""),
-    ConfigKey::new("drop.fields.from.key", ConfigType::Boolean, "Whether the fields are also dropped from keys.")
-        .or("false"),
+    ConfigKey::new(
+        "drop.fields.from.key",
+        ConfigType::Boolean,
+        "Whether the fields are also dropped from keys.",
+    )
+    .or("false"),
     ConfigKey::new(
         "drop.fields.keep.schema.compatible",
         ConfigType::Boolean,

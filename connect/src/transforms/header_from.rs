@@ -33,7 +33,10 @@ impl HeaderFrom {
     fn new(part: Part, settings: &Settings) -> Result<Self, ConfigProblem> {
         let (fields, headers) = (settings.list("fields"), settings.list("headers"));
         if fields.len() != headers.len() {
-            return Err(ConfigProblem::new("headers", "headers and fields must have the same number of entries"));
+            return Err(ConfigProblem::new(
+                "headers",
+                "headers and fields must have the same number of entries",
+            ));
         }
         let pairs = fields.iter().cloned().zip(headers.iter().cloned()).collect();
         let moves = settings.text("operation").trim().eq_ignore_ascii_case("move");

@@ -30,8 +30,7 @@ const KEYS: &[ConfigKey] = &[
     )
     .or("true"),
     text("key.field.name", "The name of the added key field.").or("__dbz__physicalTableIdentifier"),
-    text("key.field.regex", "The regular expression on the original topic for key.field.replacement.")
-        .or(""),
+    text("key.field.regex", "The regular expression on the original topic for key.field.replacement.").or(""),
     text("key.field.replacement", "The value of the added key field; defaults to the original topic.").or(""),
     text("schema.name.adjustment.mode", "Whether characters that Avro forbids in schema names are replaced.")
         .or("none")

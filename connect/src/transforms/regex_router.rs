@@ -8,7 +8,11 @@ use tidemill_connect_api::{ConfigKey, ConfigProblem, ConfigType, DataError, Reco
 use super::kind::TransformKind;
 
 const KEYS: &[ConfigKey] = &[
-    ConfigKey::new("regex", ConfigType::String, "The regular expression that the whole topic name must match."),
+    ConfigKey::new(
+        "regex",
+        ConfigType::String,
+        "The regular expression that the whole topic name must match.",
+    ),
     ConfigKey::new(
         "replacement",
         ConfigType::String,
@@ -17,8 +21,8 @@ const KEYS: &[ConfigKey] = &[
 ];
 
 pub(super) const KIND: TransformKind = TransformKind::of_records("RegexRouter", KEYS, |_, settings| {
-    let regex =
-        full_match_regex(settings.text("regex")).map_err(|error| ConfigProblem::new("regex", error.to_string()))?;
+    let regex = full_match_regex(settings.text("regex"))
+        .map_err(|error| ConfigProblem::new("regex", error.to_string()))?;
     Ok(Box::new(RegexRouter { regex, replacement: settings.text("replacement").to_owned(), last: None }))
 });
 
@@ -68,7 +72,8 @@ pub(super) fn expand(replacement: &str, captures: &Captures<'_>) -> String {
                 rest = after;
             }
             '$' => {
-                let mut length = rest.find(|character: char| !character.is_ascii_digit()).unwrap_or(rest.len());
+                let mut length =
+                    rest.find(|character: char| !character.is_ascii_digit()).unwrap_or(rest.len());
                 let group = |length: usize| rest[..length].parse::<usize>().unwrap_or(usize::MAX);
                 while length > 1 && group(length) >= captures.len() {
                     length -= 1;

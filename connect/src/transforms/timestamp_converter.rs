@@ -20,7 +20,8 @@ const KEYS: &[ConfigKey] = &[
         "Time",
         "Timestamp",
     ]),
-    ConfigKey::new("field", ConfigType::String, "The field to convert; if empty, the whole key or value.").or(""),
+    ConfigKey::new("field", ConfigType::String, "The field to convert; if empty, the whole key or value.")
+        .or(""),
     ConfigKey::new("format", ConfigType::String, "The SimpleDateFormat pattern for string input or output.")
         .or(""),
     ConfigKey::new("unix.precision", ConfigType::String, "The unit of Unix time values.")

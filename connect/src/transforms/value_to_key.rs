@@ -7,7 +7,8 @@ use tidemill_connect_api::{
 use super::kind::TransformKind;
 use super::part::SchemaCache;
 
-const KEYS: &[ConfigKey] = &[ConfigKey::new("fields", ConfigType::List, "The value fields that form the key.")];
+const KEYS: &[ConfigKey] =
+    &[ConfigKey::new("fields", ConfigType::List, "The value fields that form the key.")];
 
 pub(super) const KIND: TransformKind = TransformKind::of_records("ValueToKey", KEYS, |_, settings| {
     Ok(Box::new(ValueToKey { fields: settings.list("fields").to_vec(), schemas: SchemaCache::new() }))

@@ -56,8 +56,9 @@ impl ErrantRecords for ErrantReporter {
                 return Err(error);
             }
             let skipped = self.skip(&record, &error);
-            skipped
-                .map_err(|cause| ConnectorError::retriable(format!("report the errant record from {record}"), cause))
+            skipped.map_err(|cause| {
+                ConnectorError::retriable(format!("report the errant record from {record}"), cause)
+            })
         })
     }
 }

@@ -14,11 +14,11 @@ use tidemill_connect_api::Config;
 use tidemill_environment::SystemClock;
 use tokio::sync::{Mutex, MutexGuard};
 
-use super::task_generation::TaskGenerator;
 use super::request_error::RequestError;
 use super::running_tasks::RunningTasks;
-use super::task_metrics::TaskMetrics;
+use super::task_generation::TaskGenerator;
 use super::task_job::SharedState;
+use super::task_metrics::TaskMetrics;
 use crate::cluster::Member;
 use crate::config::WorkerConfig;
 use crate::loggers::{self, Loggers};

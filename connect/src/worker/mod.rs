@@ -19,7 +19,6 @@
 mod changes;
 mod conversion;
 mod dead_letters;
-mod task_generation;
 mod errant;
 mod error_policy;
 mod herder;
@@ -36,8 +35,9 @@ mod source_dead_letter;
 mod source_task;
 mod source_transactions;
 mod task_error;
-mod task_metrics;
+mod task_generation;
 mod task_job;
+mod task_metrics;
 mod task_thread;
 mod topic_rules;
 mod topics;

@@ -78,10 +78,12 @@ impl Output {
                 Ok(None) => {}
                 Err((stage, error)) => {
                     let now_ms = self.job.shared.clock.now().wall_ms;
-                    let dead_letter = kept.map(|record| SourceDeadLetter::new(&record, now_ms)).transpose()?;
+                    let dead_letter =
+                        kept.map(|record| SourceDeadLetter::new(&record, now_ms)).transpose()?;
                     let raw = dead_letter.as_ref().map(SourceDeadLetter::raw);
-                    self.policy
-                        .handle_bad_record(stage, error, raw.as_ref(), || format!("a record for topic {topic}"))?;
+                    self.policy.handle_bad_record(stage, error, raw.as_ref(), || {
+                        format!("a record for topic {topic}")
+                    })?;
                 }
             }
         }

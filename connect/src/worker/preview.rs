@@ -27,7 +27,7 @@ use super::task_thread::{Calls, TaskThread};
 use crate::converters;
 use crate::secrets::Masked;
 use crate::storage::TaskId;
-use crate::transforms::{names, full_match_regex};
+use crate::transforms::{full_match_regex, names};
 
 /// How long to wait for records.
 const TIMEOUT: Duration = Duration::from_secs(10);

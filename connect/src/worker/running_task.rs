@@ -9,8 +9,8 @@ use tokio::task::JoinHandle;
 
 use super::error_policy;
 use super::task_error::{TaskError, explain};
-use super::task_metrics::TaskMetrics;
 use super::task_job::TaskJob;
+use super::task_metrics::TaskMetrics;
 use super::task_thread::TaskThread;
 use super::{sink_task, source_task};
 use crate::storage::{Restart, TaskState};
@@ -134,11 +134,8 @@ async fn supervise(job: TaskJob, mut stop: watch::Receiver<bool>) {
         };
         let Err(error) = outcome else { return };
         let trace = masked.hide(&explain(&error));
-        let pause = if error.is_retriable() {
-            retry.next_pause(began, shared.clock.now().monotonic)
-        } else {
-            None
-        };
+        let pause =
+            if error.is_retriable() { retry.next_pause(began, shared.clock.now().monotonic) } else { None };
         tracing::warn!(connector = id.connector, task = id.number, ?pause, "a task failed: {trace}");
         let Some(pause) = pause else { return status(TaskState::Failed, Some(trace)).await };
         job.metrics.count(|counts| counts.retries += 1);

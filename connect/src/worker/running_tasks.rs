@@ -7,8 +7,8 @@ use tidemill_connect_api::Connector;
 use tokio::sync::Mutex;
 
 use super::running_task::{RunningTask, TaskVersion};
-use super::task_metrics::TaskMetrics;
 use super::task_job::{SharedState, TaskJob};
+use super::task_metrics::TaskMetrics;
 use crate::plugins::is_sink;
 use crate::secrets::Masked;
 use crate::storage::{StoredConnector, TargetState, TaskId, TaskState};
@@ -64,8 +64,7 @@ impl RunningTasks {
 
     /// Returns the version of a connector's tasks that should run, or `None` if they cannot run now.
     fn version(&self, connector: &StoredConnector) -> Option<TaskVersion> {
-        let needs_fence =
-            needs_fence(self.plugin(connector)?.as_ref(), self.shared.config.is_exactly_once);
+        let needs_fence = needs_fence(self.plugin(connector)?.as_ref(), self.shared.config.is_exactly_once);
         let can_run = connector.target != TargetState::Stopped && (connector.is_fenced || !needs_fence);
         let is_paused = connector.target == TargetState::Paused;
         can_run.then_some(TaskVersion { generation: connector.generation, is_paused })

@@ -29,8 +29,7 @@ pub(super) fn run(job: &TaskJob, mut task: Box<dyn SourceTask>, calls: &Arc<Call
     let output = Output::new(job, calls, producer)?;
     // Another worker may have committed offsets for this connector.
     calls.wait(shared.offsets.catch_up())?;
-    let offsets =
-        ConnectorOffsets { shared: Arc::clone(shared), connector: job.id.connector.clone() };
+    let offsets = ConnectorOffsets { shared: Arc::clone(shared), connector: job.id.connector.clone() };
     match calls.call_until_stopped("start", task.start(job.context()?, Arc::new(offsets))) {
         Some(started) => started?,
         None => return Ok(()),

@@ -24,27 +24,26 @@ const fn key(name: &'static str, kind: ConfigType, documentation: &'static str) 
 }
 
 /// The transaction keys of all source connectors.
-pub(crate) const KEYS: &[ConfigKey] = &[
-    key(
-        "exactly.once.support",
-        ConfigType::String,
-        "With required, the connector is rejected unless the worker has exactly-once support enabled.",
-    )
-    .or("requested")
-    .one_of(&["requested", "required"]),
-    key("transaction.boundary", ConfigType::String, "When transactions are committed.").or("poll").one_of(&[
-        "poll",
-        "interval",
-        "connector",
-    ]),
-    key(
-        "transaction.boundary.interval.ms",
-        ConfigType::Long,
-        "The commit interval for transaction.boundary=interval; defaults to offset.flush.interval.ms.",
-    )
-    .optional()
-    .at_least(0),
-];
+pub(crate) const KEYS: &[ConfigKey] =
+    &[
+        key(
+            "exactly.once.support",
+            ConfigType::String,
+            "With required, the connector is rejected unless the worker has exactly-once support enabled.",
+        )
+        .or("requested")
+        .one_of(&["requested", "required"]),
+        key("transaction.boundary", ConfigType::String, "When transactions are committed.")
+            .or("poll")
+            .one_of(&["poll", "interval", "connector"]),
+        key(
+            "transaction.boundary.interval.ms",
+            ConfigType::Long,
+            "The commit interval for transaction.boundary=interval; defaults to offset.flush.interval.ms.",
+        )
+        .optional()
+        .at_least(0),
+    ];
 
 /// Commits records and source offsets in transactions.
 pub(super) struct Transactions {

@@ -36,7 +36,9 @@ impl TaskGenerator {
     async fn generate(&self, name: &str, connector: &StoredConnector) -> Result<(), String> {
         let SharedState { configs, config: worker, plugins, .. } = &*self.0;
         let class = connector.config.get("connector.class").map_or("", String::as_str);
-        let plugin = plugins.find(class).ok_or_else(|| format!("connector class {class} is not available on this worker"))?;
+        let plugin = plugins
+            .find(class)
+            .ok_or_else(|| format!("connector class {class} is not available on this worker"))?;
         if !connector.has_current_tasks {
             let tasks = match connector.target {
                 TargetState::Stopped => Vec::new(),

@@ -11,7 +11,7 @@ use regex::Regex;
 use tidemill_client::NewTopic;
 use tidemill_connect_api::{Config, ConfigProblem};
 
-use crate::transforms::{keys_with_prefix, names, full_match_regex};
+use crate::transforms::{full_match_regex, keys_with_prefix, names};
 
 const PREFIX: &str = "topic.creation.";
 const GROUPS: &str = "topic.creation.groups";
@@ -68,8 +68,9 @@ impl Group {
         let is_default = prefix == "topic.creation.default.";
         let mut number = |name: &str| {
             let key = format!("{prefix}{name}");
-            let missing =
-                || ConfigProblem::new(&key, format!("{key} is required; set it to -1 for the broker's default"));
+            let missing = || {
+                ConfigProblem::new(&key, format!("{key} is required; set it to -1 for the broker's default"))
+            };
             let text = config.remove(name).or_else(|| default.get(name).cloned()).ok_or_else(missing)?;
             let number = text.trim().parse::<i16>().ok().filter(|number| *number == -1 || *number > 0);
             number.ok_or_else(|| {
@@ -84,7 +85,8 @@ impl Group {
             let key = format!("{prefix}{name}");
             let texts = config.remove(name).unwrap_or_default();
             let texts = texts.split(',').map(str::trim).filter(|text| !text.is_empty());
-            let pattern = |text| full_match_regex(text).map_err(|error| ConfigProblem::new(&key, error.to_string()));
+            let pattern =
+                |text| full_match_regex(text).map_err(|error| ConfigProblem::new(&key, error.to_string()));
             texts.map(pattern).collect::<Result<Vec<Regex>, _>>()
         };
         let (mut include, exclude) = (patterns("include")?, patterns("exclude")?);

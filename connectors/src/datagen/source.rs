@@ -23,53 +23,48 @@ const BATCHES_PER_SECOND: usize = 100;
 /// Batch size when generation is not throttled.
 const MAX_BATCH: usize = 1_000;
 
-const KEYS: &[ConfigKey] =
-    &[
-        ConfigKey::new("kafka.topic", ConfigType::String, "The topic to write to."),
-        ConfigKey::new("quickstart", ConfigType::String, "The built-in data set to generate.")
-            .or("orders")
-            .one_of(&["orders", "users", "pageviews"]),
-        ConfigKey::new("schema.keyfield", ConfigType::String, "Record key field. Defaults to the data set's own.")
-            .optional(),
-        ConfigKey::new(
-            "rate",
-            ConfigType::Int,
-            "Records per second for each task. If unset, max.interval applies.",
-        )
-        .optional()
-        .at_least(1),
-        ConfigKey::new(
-            "max.interval",
-            ConfigType::Long,
-            "Maximum delay between records, in milliseconds. 0 disables the delay.",
-        )
-        .or("500")
-        .at_least(0),
-        ConfigKey::new(
-            "iterations",
-            ConfigType::Long,
-            "Number of records that each task generates. Unlimited if less than 1.",
-        )
-        .or("-1"),
-        ConfigKey::new(
-            "random.seed",
-            ConfigType::Long,
-            "Seed of the generated records. Defaults to a hash of the connector name.",
-        )
+const KEYS: &[ConfigKey] = &[
+    ConfigKey::new("kafka.topic", ConfigType::String, "The topic to write to."),
+    ConfigKey::new("quickstart", ConfigType::String, "The built-in data set to generate.")
+        .or("orders")
+        .one_of(&["orders", "users", "pageviews"]),
+    ConfigKey::new(
+        "schema.keyfield",
+        ConfigType::String,
+        "Record key field. Defaults to the data set's own.",
+    )
+    .optional(),
+    ConfigKey::new(
+        "rate",
+        ConfigType::Int,
+        "Records per second for each task. If unset, max.interval applies.",
+    )
+    .optional()
+    .at_least(1),
+    ConfigKey::new(
+        "max.interval",
+        ConfigType::Long,
+        "Maximum delay between records, in milliseconds. 0 disables the delay.",
+    )
+    .or("500")
+    .at_least(0),
+    ConfigKey::new(
+        "iterations",
+        ConfigType::Long,
+        "Number of records that each task generates. Unlimited if less than 1.",
+    )
+    .or("-1"),
+    ConfigKey::new(
+        "random.seed",
+        ConfigType::Long,
+        "Seed of the generated records. Defaults to a hash of the connector name.",
+    )
+    .optional(),
+    ConfigKey::new("schema.string", ConfigType::String, "Not supported: custom Avro schemas are rejected.")
         .optional(),
-        ConfigKey::new(
-            "schema.string",
-            ConfigType::String,
-            "Not supported: custom Avro schemas are rejected.",
-        )
+    ConfigKey::new("schema.filename", ConfigType::String, "Not supported: custom Avro schemas are rejected.")
         .optional(),
-        ConfigKey::new(
-            "schema.filename",
-            ConfigType::String,
-            "Not supported: custom Avro schemas are rejected.",
-        )
-        .optional(),
-    ];
+];
 
 /// A source that generates sample records, compatible with Confluent's `DatagenConnector`.
 #[derive(Debug, Clone, Copy)]
@@ -112,8 +107,9 @@ fn generator(settings: &Settings, seed: i64) -> Result<Generator, ConfigProblem>
     let name = settings.text("quickstart").trim();
     let kind: &Kind = KINDS.iter().find(|kind| kind.name.eq_ignore_ascii_case(name)).unwrap_or(&KINDS[0]);
     let generator = Generator::new(kind, settings.text(KEY), settings.text("kafka.topic"), seed);
-    generator
-        .ok_or_else(|| ConfigProblem::new(KEY, format!("quickstart {} has no field {}", kind.name, settings.text(KEY))))
+    generator.ok_or_else(|| {
+        ConfigProblem::new(KEY, format!("quickstart {} has no field {}", kind.name, settings.text(KEY)))
+    })
 }
 
 struct DatagenTask {
@@ -151,7 +147,8 @@ impl SourceTask for DatagenTask {
             let partition = OffsetMap::from_iter([("task.id".to_owned(), number.into())]);
             let stored = offsets.get(&partition).and_then(|offset| offset.get("current.iteration")?.as_u64());
             self.sequence = Some(Sequence {
-                generator: generator.map_err(|problem| ConnectorError::failed("generate records", problem))?,
+                generator: generator
+                    .map_err(|problem| ConnectorError::failed("generate records", problem))?,
                 pace: Pace::new(&settings),
                 partition: Arc::new(partition),
                 next: stored.unwrap_or_default(),

@@ -33,8 +33,10 @@ impl Folder {
         let real = |path: &Path| {
             path.canonicalize().map_err(|error| refused(format!("cannot use {}: {error}", path.display())))
         };
-        let (parent, last) =
-            path.parent().zip(path.file_name()).ok_or_else(|| refused(format!("{name} is not a file path")))?;
+        let (parent, last) = path
+            .parent()
+            .zip(path.file_name())
+            .ok_or_else(|| refused(format!("{name} is not a file path")))?;
         let (folder, mut found) = (real(&self.0)?, real(parent)?.join(last));
         if found.is_symlink() {
             found = real(&found)?;

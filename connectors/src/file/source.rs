@@ -29,9 +29,7 @@ const MAX_LINE_BYTES: usize = 16 * 1024 * 1024;
 const KEYS: &[ConfigKey] = &[
     ConfigKey::new("file", ConfigType::String, "The file to read."),
     ConfigKey::new("topic", ConfigType::String, "The topic to write lines to."),
-    ConfigKey::new("batch.size", ConfigType::Int, "Maximum number of lines per poll.")
-        .or("2000")
-        .at_least(1),
+    ConfigKey::new("batch.size", ConfigType::Int, "Maximum number of lines per poll.").or("2000").at_least(1),
 ];
 
 /// A source that tails a file and emits a record for each line, like Kafka's `FileStreamSourceConnector`.

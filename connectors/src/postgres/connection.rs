@@ -73,7 +73,9 @@ pub(super) async fn connect(
     // The call fails only if a default is already installed.
     drop(rustls::crypto::aws_lc_rs::default_provider().install_default());
     let options = options.clone().disable_statement_logging();
-    let late = || io::Error::new(io::ErrorKind::TimedOut, format!("timed out after {} s", CONNECT_TIMEOUT.as_secs()));
+    let late = || {
+        io::Error::new(io::ErrorKind::TimedOut, format!("timed out after {} s", CONNECT_TIMEOUT.as_secs()))
+    };
     let is_relayed = files.roots.is_some()
         && matches!(options.get_ssl_mode(), PgSslMode::VerifyCa | PgSslMode::VerifyFull)
         && options.get_socket().is_none()
@@ -115,9 +117,7 @@ impl Verdict {
     /// Classifies an error.
     pub(super) fn of(error: &sqlx::Error) -> Self {
         match error {
-            sqlx::Error::Database(error) => {
-                error.code().map_or(Self::Fatal, |code| Self::of_sqlstate(&code))
-            }
+            sqlx::Error::Database(error) => error.code().map_or(Self::Fatal, |code| Self::of_sqlstate(&code)),
             // A rejected TLS certificate is reported this way.
             sqlx::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => Self::Fatal,
             sqlx::Error::Io(_) | sqlx::Error::Protocol(_) | sqlx::Error::BeginFailed => Self::Transient,
@@ -219,9 +219,10 @@ pub(super) fn no_connection(
             let fix = format!("check user and password, or ALTER ROLE {} PASSWORD '…'", quoted(user));
             (keys.password, fix)
         }
-        Some("28000") => {
-            (keys.user, "check the user, and that pg_hba.conf allows it from this host with this sslmode".to_owned())
-        }
+        Some("28000") => (
+            keys.user,
+            "check the user, and that pg_hba.conf allows it from this host with this sslmode".to_owned(),
+        ),
         Some("3D000") => (keys.database, format!("check the name, or CREATE DATABASE {}", quoted(database))),
         Some("42501") => {
             (keys.database, format!("GRANT CONNECT ON DATABASE {} TO {}", quoted(database), quoted(user)))
@@ -238,18 +239,17 @@ pub(super) fn no_connection(
         },
     };
     let place = place(options);
-    let message =
-        format!("Cannot connect to PostgreSQL at {place}, database {database}: {}; {fix}", DescribedError(error));
+    let message = format!(
+        "Cannot connect to PostgreSQL at {place}, database {database}: {}; {fix}",
+        DescribedError(error)
+    );
     ConfigProblem::new(key, message)
 }
 
 /// Suggests a fix for a TLS failure, based on the TLS library's message.
 fn tls_advice(error: &str) -> Option<&'static str> {
     let advice = [
-        (
-            "UnknownIssuer",
-            "set sslrootcert to the certificate of the CA that signed the server certificate",
-        ),
+        ("UnknownIssuer", "set sslrootcert to the certificate of the CA that signed the server certificate"),
         (
             "CaUsedAsEndEntity",
             "the server presents a CA certificate (CA:TRUE): use it to sign a separate server certificate",

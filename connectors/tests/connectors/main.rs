@@ -54,7 +54,7 @@ mod search_server;
 mod search_sink;
 mod search_source;
 mod secrets;
+mod sink_defaults;
 mod takeover;
 mod topics;
-mod sink_defaults;
 mod worker;

@@ -161,7 +161,10 @@ fn a_configuration_that_cannot_work_is_refused_with_the_fix() {
             json!({ "connection.user": "bob" }),
             "GRANT CREATE ON SCHEMA \"public\" TO \"bob\"; or set tidemill.exactly.once=false",
         ),
-        (json!({ "topics": "missing" }), "table \"missing\" does not exist: create it, or set auto.create=true"),
+        (
+            json!({ "topics": "missing" }),
+            "table \"missing\" does not exist: create it, or set auto.create=true",
+        ),
         (json!({ "topics": "none.missing", "auto.create": "true" }), "CREATE SCHEMA \"none\""),
         (json!({ "insert.mode": "upsert" }), "set pk.mode=record_key"),
         (json!({ "delete.enabled": "true" }), "delete.enabled=true needs pk.mode=record_key"),

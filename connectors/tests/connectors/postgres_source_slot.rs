@@ -86,7 +86,10 @@ fn an_invalidated_slot_fails_the_task_or_triggers_a_snapshot() {
     assert_eq!(source.server.query("SELECT wal_status FROM pg_replication_slots").trim(), "lost");
     source.resume();
     let trace = source.failure();
-    assert!(trace.starts_with("the replication slot was invalidated because the server removed WAL"), "{trace}");
+    assert!(
+        trace.starts_with("the replication slot was invalidated because the server removed WAL"),
+        "{trace}"
+    );
     assert!(trace.contains("Raise max_slot_wal_keep_size"), "{trace}");
     let config = source.config(&json!({ "snapshot.mode": "when_needed" }));
     assert_eq!(source.connect.ask("PUT", "/connectors/db/config", Some(&config)).0, 200);

@@ -85,7 +85,8 @@ fn a_configuration_is_checked_against_the_live_server() {
     let unused = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let message = problem(&sink(&format!("http://{unused}"), "t"));
     assert!(
-        message.contains(&format!("no response from http://{unused}: Connection refused")) && message.contains("check connection.url"),
+        message.contains(&format!("no response from http://{unused}: Connection refused"))
+            && message.contains("check connection.url"),
         "{message}"
     );
 

@@ -15,7 +15,8 @@ fn a_sink_skips_aborted_records() {
     for value in ["aborted", "committed"] {
         producer.begin_transaction().unwrap();
         producer.send(ProducerRecord::new("lines").key("k").value(value)).unwrap().wait().unwrap();
-        if value == "aborted" { producer.abort_transaction() } else { producer.commit_transaction() }.unwrap();
+        if value == "aborted" { producer.abort_transaction() } else { producer.commit_transaction() }
+            .unwrap();
     }
     let sink = json!({
         "connector.class": "FileStreamSink", "file": "out.txt", "topics": "lines",
@@ -31,7 +32,8 @@ fn a_topic_in_the_wrong_case_causes_a_warning_also_on_a_path_with_a_trailing_sla
     let connect = Connect::start();
     connect.send("ORDERS", &[("", "1")]);
     let config = json!({ "connector.class": "FileStreamSink", "file": "out.txt", "topics": "orders" });
-    let (status, response) = connect.ask("POST", "/connectors/", Some(&json!({ "name": "write", "config": config })));
+    let (status, response) =
+        connect.ask("POST", "/connectors/", Some(&json!({ "name": "write", "config": config })));
     assert_eq!(status, 201, "{response}");
     assert!(response["warnings"][0].as_str().unwrap().ends_with("did you mean ORDERS?"), "{response}");
     assert_eq!(connect.get("/connectors/write/")["name"], "write");

@@ -20,9 +20,14 @@ fn elements(json: &Json) -> &[Json] {
 
 /// Compares an error.
 pub(crate) fn error(case: &Case, status: u16, body: &str) -> Result<(), String> {
-    let Some(expected) = &case.expected_error else { return Err(format!("unexpected error: {status} {body}")) };
+    let Some(expected) = &case.expected_error else {
+        return Err(format!("unexpected error: {status} {body}"));
+    };
     if expected.status.is_some_and(|expected| expected != status) {
-        return Err(format!("the status is {status}, expected {}: {body}", expected.status.unwrap_or_default()));
+        return Err(format!(
+            "the status is {status}, expected {}: {body}",
+            expected.status.unwrap_or_default()
+        ));
     }
     let message = match Json::read(body) {
         Ok(Json::Object(fields)) => field(&fields, "message").map(Json::plain).unwrap_or_default(),
@@ -62,7 +67,8 @@ fn readable(found: &Json) -> Result<Json, String> {
     let declaration = head.ok_or_else(|| format!("returned {found}, without a schema"))?;
     let part = |part: &Json| -> Result<Json, String> {
         let Some(row) = text_at(part, ["row", "protobufBytes"]) else { return Ok(part.clone()) };
-        let text = messages::text(&declaration, &from_base64(&row)?).ok_or("a row does not match the schema")?;
+        let text =
+            messages::text(&declaration, &from_base64(&row)?).ok_or("a row does not match the schema")?;
         Ok(Json::Object(vec![("row".to_owned(), Json::Text(text))]))
     };
     elements(found).iter().map(part).collect::<Result<_, _>>().map(Json::Array)

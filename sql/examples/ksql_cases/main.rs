@@ -77,7 +77,9 @@ fn arguments() -> Result<Arguments, String> {
             "--expected" => arguments.expected = Some(value),
             "--json" => arguments.json = Some(value),
             "--queued" => arguments.queued = Some(value.parse().map_err(|_| "--queued requires an integer")?),
-            "--at-least" => arguments.at_least = value.parse().map_err(|_| "--at-least requires an integer")?,
+            "--at-least" => {
+                arguments.at_least = value.parse().map_err(|_| "--at-least requires an integer")?
+            }
             "--jobs" => arguments.jobs = value.parse().map_err(|_| "--jobs requires an integer")?,
             _ => return Err(USAGE.to_owned()),
         }

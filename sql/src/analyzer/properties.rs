@@ -40,8 +40,14 @@ pub(crate) const PROPERTIES: &[(&str, &str)] = &[
         "COLUMN_TYPES",
         "for `DEBEZIUM_JSON`, the columns that a sink connector creates as `JSON`, `UUID` or `TIMESTAMPTZ`: `details JSON, id UUID`; default: inferred, or the type of the selected column",
     ),
-    ("KEY_PROTOBUF_NULLABLE_REPRESENTATION", "how Protobuf key fields represent null: `OPTIONAL` or `WRAPPER`"),
-    ("VALUE_PROTOBUF_NULLABLE_REPRESENTATION", "how Protobuf value fields represent null: `OPTIONAL` or `WRAPPER`"),
+    (
+        "KEY_PROTOBUF_NULLABLE_REPRESENTATION",
+        "how Protobuf key fields represent null: `OPTIONAL` or `WRAPPER`",
+    ),
+    (
+        "VALUE_PROTOBUF_NULLABLE_REPRESENTATION",
+        "how Protobuf value fields represent null: `OPTIONAL` or `WRAPPER`",
+    ),
     ("KEY_SCHEMA_FULL_NAME", REFUSED),
     ("VALUE_SCHEMA_FULL_NAME", REFUSED),
     ("VALUE_AVRO_SCHEMA_FULL_NAME", REFUSED),

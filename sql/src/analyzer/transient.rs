@@ -136,7 +136,10 @@ fn check_names(columns: &[SelectedColumn], spans: &[Span]) -> Result<(), Analysi
 ///
 /// # Errors
 /// [`AnalysisError`] if the table has no value columns.
-pub(crate) fn materialized_source(kept: &Source, defaults: &Defaults) -> Result<PersistentQuery, AnalysisError> {
+pub(crate) fn materialized_source(
+    kept: &Source,
+    defaults: &Defaults,
+) -> Result<PersistentQuery, AnalysisError> {
     let schema = extended(&kept.schema, kept.topic.key.window.is_some());
     let input =
         source(&NamedSource { alias: Arc::clone(&kept.name), source: Arc::new(kept.clone()), schema });

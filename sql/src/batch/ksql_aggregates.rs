@@ -142,7 +142,8 @@ impl AggregateUDFImpl for KsqlAggregate {
         let mut constants = Vec::with_capacity(call.overload.constants);
         for (argument, kind) in given.exprs.iter().zip(&call.kinds).skip(columns.len()) {
             let literal = argument.downcast_ref::<Literal>();
-            let literal = literal.ok_or_else(|| refused("requires literals for the arguments after its columns"))?;
+            let literal =
+                literal.ok_or_else(|| refused("requires literals for the arguments after its columns"))?;
             constants.extend(values_as(&literal.value().to_array()?, kind)?);
         }
         let aggregate = call.make(&constants)?;

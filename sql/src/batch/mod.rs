@@ -36,5 +36,5 @@ mod topic_scan;
 
 pub(crate) use query::{BatchEngine, BatchLimits};
 pub(crate) use reader::{Offsets, Ranges, SourceReader};
-pub(crate) use statement::{StandardQuery, ParseError};
+pub(crate) use statement::{ParseError, StandardQuery};
 pub(crate) use syntax_check::Dialect;

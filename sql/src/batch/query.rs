@@ -201,7 +201,10 @@ fn selected(schema: &DFSchema) -> Result<Vec<SelectedColumn>> {
             return Err(DataFusionError::Plan(message));
         }
         let kind = sql_type(field.data_type()).ok_or_else(|| {
-            DataFusionError::Plan(format!("result column {name} has the unsupported type {}", field.data_type()))
+            DataFusionError::Plan(format!(
+                "result column {name} has the unsupported type {}",
+                field.data_type()
+            ))
         })?;
         columns.push(SelectedColumn { name: name.as_str().into(), kind, key: None });
     }

@@ -25,7 +25,11 @@ pub(crate) const PSEUDO_COLUMNS: [SystemColumn; 3] = [
 ];
 /// The columns that only windowed rows have.
 pub(crate) const WINDOW_BOUNDS: [SystemColumn; 2] = [
-    (WINDOW_START, SqlType::Bigint, "the start of the window, in the same form as `ROWTIME`; windowed rows only"),
+    (
+        WINDOW_START,
+        SqlType::Bigint,
+        "the start of the window, in the same form as `ROWTIME`; windowed rows only",
+    ),
     (WINDOW_END, SqlType::Bigint, "the end of the window, in the same form as `ROWTIME`; windowed rows only"),
 ];
 

@@ -9,11 +9,11 @@ use tidemill_streams::{
 };
 
 use super::LoweringError;
-use super::partial_aggregator::PartialAggregator;
 use super::join::keyed_rows;
-use super::materialized_table::{MaterializedTable, STORE};
 use super::key::{Key, KeySerde};
 use super::lowering::{Flow, Lowering, Table};
+use super::materialized_table::{MaterializedTable, STORE};
+use super::partial_aggregator::PartialAggregator;
 use super::problems::{Problems, RecordPlace};
 use super::row_serde::RowSerde;
 use super::source::Stream;
@@ -295,7 +295,12 @@ fn retained(stored: Materialized<State>, window: WindowClause) -> Materialized<S
     }
 }
 
-fn of_table(table: &Table, keys: Vec<Compiled>, serde: KeySerde, aggregator: Arc<Aggregator>) -> KTable<Key, Row> {
+fn of_table(
+    table: &Table,
+    keys: Vec<Compiled>,
+    serde: KeySerde,
+    aggregator: Arc<Aggregator>,
+) -> KTable<Key, Row> {
     let problems = aggregator.problems.clone();
     let select = move |_: &Key, row: &Row| {
         let key = group(&keys, row).unwrap_or_else(|reason| {

@@ -10,8 +10,8 @@ use tidemill_streams::{
     StreamsBuilder, Topology, Windowed,
 };
 
-use super::materialized_table::{MaterializedTable, STORE};
 use super::key::{Key, KeySerde};
+use super::materialized_table::{MaterializedTable, STORE};
 use super::problems::{Problems, RecordPlace};
 use super::row_serde::{RowSerde, ValueSerde};
 use super::row_steps::flat_map;
@@ -92,7 +92,8 @@ pub(crate) fn queryable_topology(
     }
     let flow = match lowering.lower(&query.plan)? {
         Flow::Table(table) if lowering.kept.borrow().is_none() => {
-            lowering.keep(MaterializedTable::of_rows(KeySerde::new(&query.plan.schema, &query.plan.key_format)?));
+            lowering
+                .keep(MaterializedTable::of_rows(KeySerde::new(&query.plan.schema, &query.plan.key_format)?));
             let columns = query.plan.schema.value().count();
             lowering.then(move |row| Some(with_columns(row, columns)));
             let stored = Materialized::named(STORE).value_serde(RowSerde);
@@ -366,7 +367,11 @@ impl Processor<Key, Option<Row>, Key, Option<Row>> for Stamp {
             None if record.value.is_none() => context.forward(record),
             None => {
                 let place = context.record_metadata().map(RecordPlace::from);
-                self.problems.add_at("a row was not written", place, &"its TIMESTAMP column is null or invalid");
+                self.problems.add_at(
+                    "a row was not written",
+                    place,
+                    &"its TIMESTAMP column is null or invalid",
+                );
             }
         }
         Ok(())

@@ -369,7 +369,9 @@ mod tests {
         let text = "SELECT COALESCE(PARSE_DATE('soon', 'yyyy-MM-dd'), FROM_DAYS(1)) FROM S;";
         let statement = parse(text, &|_| None).unwrap().remove(0).statement;
         let Statement::Query(query) = statement else { panic!("expected a query") };
-        let SelectItem::Expression { expression, .. } = &query.select[0] else { panic!("expected an expression") };
+        let SelectItem::Expression { expression, .. } = &query.select[0] else {
+            panic!("expected an expression")
+        };
         let compiled = compile(expression, &Scope::new(&[])).unwrap();
         assert_eq!(problems.value("a column was set to null", &[], &compiled), Value::Date(1));
         let problem = logged.try_recv().unwrap();

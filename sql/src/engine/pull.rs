@@ -7,8 +7,8 @@ use tidemill_streams::Application;
 
 use super::QueryError;
 use super::answer::{AnswerRow, Pages};
-use super::materialized_table::{MaterializedRow, MaterializedTable, Rest, Wanted};
 use super::lookup;
+use super::materialized_table::{MaterializedRow, MaterializedTable, Rest, Wanted};
 use super::problems::Problems;
 use super::ranges::{KeyRange, window_starts};
 use super::row_steps::RowSteps;

@@ -359,7 +359,8 @@ impl Session {
     /// # Errors
     /// [`SqlError`] if a topology cannot be built.
     pub fn queries(&self) -> Result<Vec<Query>, SqlError> {
-        let mut queries: Vec<_> = self.queries.iter().filter(|(_, started)| !started.only_materializes).collect();
+        let mut queries: Vec<_> =
+            self.queries.iter().filter(|(_, started)| !started.only_materializes).collect();
         queries.sort_by_key(|(_, started)| started.order);
         let query = |(id, started): (&Arc<str>, &StartedQuery)| {
             let topic =

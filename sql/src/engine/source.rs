@@ -303,7 +303,11 @@ impl Extension {
             return None;
         }
         if self.source.kind == SourceKind::Table && record.key.is_null() {
-            self.problems.add_at("a record was skipped", Some(self.place(position)), &"a table requires a non-null key");
+            self.problems.add_at(
+                "a record was skipped",
+                Some(self.place(position)),
+                &"a table requires a non-null key",
+            );
             return None;
         }
         Some(row.map(|row| self.completed(row, record, position)))

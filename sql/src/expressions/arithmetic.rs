@@ -81,7 +81,8 @@ fn calculation(operator: ArithmeticOperator, kind: &SqlType) -> Calculation {
             exact.map(Value::Decimal).map_err(|error| EvaluationError(error.to_string()))
         }),
         _ => Box::new(move |left, right| {
-            let (left, right) = left.as_double().zip(right.as_double()).ok_or_else(|| failed("expected numbers"))?;
+            let (left, right) =
+                left.as_double().zip(right.as_double()).ok_or_else(|| failed("expected numbers"))?;
             Ok(Value::Double(match operator {
                 ArithmeticOperator::Add => left + right,
                 ArithmeticOperator::Subtract => left - right,

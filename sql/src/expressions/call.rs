@@ -90,7 +90,9 @@ fn lambda_type<'a>(
         let compiled = compile(body, &inner)?;
         let kind = compiled.kind.clone();
         found.replace(Some(compiled));
-        kind.ok_or_else(|| AnalysisError::new("cannot infer the result type of a lambda; use CAST(NULL AS type)"))
+        kind.ok_or_else(|| {
+            AnalysisError::new("cannot infer the result type of a lambda; use CAST(NULL AS type)")
+        })
     }
 }
 

@@ -91,8 +91,9 @@ impl RowFormat for DelimitedRows {
                 Value::Bytes(bytes) => BASE64.encode(bytes),
                 Value::Time(number) | Value::Date(number) => number.to_string(),
                 Value::Timestamp(number) => number.to_string(),
-                _ => simple_text(value)
-                    .ok_or_else(|| FormatError::Data("DELIMITED cannot serialize nested values".to_owned()))?,
+                _ => simple_text(value).ok_or_else(|| {
+                    FormatError::Data("DELIMITED cannot serialize nested values".to_owned())
+                })?,
             };
             if needs_quotes(&text, self.delimiter, index == 0) {
                 output.extend(format!("\"{}\"", text.replace('"', "\"\"")).as_bytes());

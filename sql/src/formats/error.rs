@@ -57,7 +57,9 @@ pub(crate) enum SchemaError {
     ProtobufUnwrapped,
     #[error("PROTOBUF format only supports MAP types with STRING keys.")]
     ProtobufMapKey,
-    #[error("PROTOBUF format cannot nest ARRAY or MAP types directly; wrap the inner type in a STRUCT: {kind}")]
+    #[error(
+        "PROTOBUF format cannot nest ARRAY or MAP types directly; wrap the inner type in a STRUCT: {kind}"
+    )]
     ProtobufNesting { kind: SqlType },
 }
 

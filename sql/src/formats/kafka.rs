@@ -103,6 +103,9 @@ mod tests {
         }
         let format =
             create(&FORMAT, &[Column::key("K", SqlType::Integer)], &FormatOptions::default()).unwrap();
-        assert_eq!(format.read(Some(b"123")), Err(FormatError::Data("cannot read 3 bytes as INTEGER".into())));
+        assert_eq!(
+            format.read(Some(b"123")),
+            Err(FormatError::Data("cannot read 3 bytes as INTEGER".into()))
+        );
     }
 }

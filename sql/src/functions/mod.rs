@@ -4,6 +4,7 @@
 //! `constants` validates constant arguments, `argument_cache` caches compiled ones, `limit` enforces the
 //! per-row memory limit, and `testing` is the test harness.
 
+mod argument_cache;
 mod array;
 mod conditional;
 mod constants;
@@ -18,7 +19,6 @@ mod other;
 mod overload;
 mod parameter_kind;
 mod regex;
-mod argument_cache;
 mod resolve;
 mod signature;
 mod string;

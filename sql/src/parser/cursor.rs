@@ -193,7 +193,8 @@ impl<'a> Parser<'a> {
             return if is_trimmed {
                 Ok(name.into())
             } else {
-                Err(self.invalid(token.span, "a quoted name must not be empty, or begin or end with whitespace"))
+                Err(self
+                    .invalid(token.span, "a quoted name must not be empty, or begin or end with whitespace"))
             };
         }
         Err(match token.kind {

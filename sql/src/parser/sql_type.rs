@@ -18,11 +18,19 @@ pub(crate) const PLAIN_TYPES: [(&[&str], SqlType, &str); 9] = [
     (&["BYTES"], SqlType::Bytes, "a byte array: `TO_BYTES('00ff', 'hex')`"),
     (&["DATE"], SqlType::Date, "a calendar date: `'2026-01-31'`"),
     (&["TIME"], SqlType::Time, "a time of day in milliseconds: `'12:34:56.789'`"),
-    (&["TIMESTAMP"], SqlType::Timestamp, "a point in time in milliseconds: `'2026-01-31T12:34:56.789'` in UTC"),
+    (
+        &["TIMESTAMP"],
+        SqlType::Timestamp,
+        "a point in time in milliseconds: `'2026-01-31T12:34:56.789'` in UTC",
+    ),
 ];
 /// Parameterised types: their name, parameter syntax and description for the SQL reference.
 pub(crate) const COMPOSED_TYPES: [(&str, &str, &str); 4] = [
-    ("DECIMAL", "(precision, scale)", "an exact number of `precision` digits, `scale` of them after the point"),
+    (
+        "DECIMAL",
+        "(precision, scale)",
+        "an exact number of `precision` digits, `scale` of them after the point",
+    ),
     ("ARRAY", "<type>", "an ordered list: `ARRAY[5, 6]`; `a[1]` is the first element"),
     ("MAP", "<type, type>", "key-value pairs: `MAP('x' := 5)`; `m['x']` looks up a key"),
     ("STRUCT", "<name type, ...>", "named fields: `STRUCT(x := 5, y := 'six')`; `s->x` selects a field"),

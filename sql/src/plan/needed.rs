@@ -50,7 +50,10 @@ fn needed_before(node: &Node, mut needed: Needed) -> Needed {
             for name in columns {
                 needed.of(name).into_iter().for_each(|needed| input_needed.add(&[name], needed));
             }
-            group_by.iter().chain(functions).for_each(|expression| add_references(expression, &mut input_needed));
+            group_by
+                .iter()
+                .chain(functions)
+                .for_each(|expression| add_references(expression, &mut input_needed));
             needed_before(input, input_needed)
         }
     }

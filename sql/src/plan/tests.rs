@@ -209,7 +209,8 @@ fn planned(statements: String, inputs: Vec<TopicRecord>, found: &mut BTreeSet<&'
     session.execute(&statements).unwrap();
     let (id, started) = session.started().iter().max_by_key(|(_, started)| started.order).unwrap();
     steps(&started.query.plan, found);
-    let (topology, _) = queryable_topology(Problems::of(id), &started.query, started.only_materializes, None).unwrap();
+    let (topology, _) =
+        queryable_topology(Problems::of(id), &started.query, started.only_materializes, None).unwrap();
     let options = TestDriverOptions { emission: Emission::EveryUpdate, ..TestDriverOptions::default() };
     let driver = TopologyTestDriver::with_options(&topology, options).unwrap();
     let read = |topic: &str| -> Vec<TopicRecord> {

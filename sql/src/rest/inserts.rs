@@ -25,12 +25,17 @@ use super::access::caller;
 use super::response::{HandlerResult, JSON, accepted, blocking, codes};
 use crate::server::{Caller, Instance, RequestError};
 
-pub(super) async fn insert(State(instance): State<Arc<Instance>>, headers: HeaderMap, body: Body) -> HandlerResult {
+pub(super) async fn insert(
+    State(instance): State<Arc<Instance>>,
+    headers: HeaderMap,
+    body: Body,
+) -> HandlerResult {
     let mut lines = Lines { data: body.into_data_stream(), rest: Vec::new(), has_ended: false };
     let mut first = lines.next().await?.into_iter();
     let head: Json = first.next().and_then(|line| serde_json::from_str(&line).ok()).unwrap_or_default();
-    let missing =
-        || RequestError::BadRequest("the first line must name the target: {\"target\":\"STREAM\"}".to_owned());
+    let missing = || {
+        RequestError::BadRequest("the first line must name the target: {\"target\":\"STREAM\"}".to_owned())
+    };
     let target = head["target"].as_str().ok_or_else(missing)?;
     let target = match target.strip_prefix('`').and_then(|name| name.strip_suffix('`')) {
         Some(quoted) => quoted.to_owned(),
@@ -71,7 +76,9 @@ impl Lines {
             self.rest.extend_from_slice(data);
             if self.rest.len() - end > MAX_BODY_BYTES {
                 self.has_ended = true;
-                return Err(RequestError::BadRequest(format!("a line exceeds the limit of {MAX_BODY_BYTES} bytes")));
+                return Err(RequestError::BadRequest(format!(
+                    "a line exceeds the limit of {MAX_BODY_BYTES} bytes"
+                )));
             }
             if end == 0 {
                 continue;

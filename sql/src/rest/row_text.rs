@@ -21,7 +21,7 @@ use crate::analyzer::SelectedColumn;
 use crate::engine::AnswerRow;
 use crate::formats::{self, FormatError, RowFormat};
 use crate::schema::{Column, SqlType, quoted};
-use crate::server::{RowStream, ResponseEnd, RequestError, kind_json};
+use crate::server::{RequestError, ResponseEnd, RowStream, kind_json};
 
 /// A response format; the module documentation shows each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -170,7 +170,9 @@ impl RowText {
     pub(super) fn end(&self, message: &str, warnings: &[String]) -> String {
         match self.form {
             Form::Lines => String::new(),
-            Form::Objects | Form::Messages if self.end == ResponseEnd::FinalMessage || !warnings.is_empty() => {
+            Form::Objects | Form::Messages
+                if self.end == ResponseEnd::FinalMessage || !warnings.is_empty() =>
+            {
                 let mut end = json!({ "finalMessage": message });
                 if !warnings.is_empty() {
                     end["warnings"] = warnings.into();

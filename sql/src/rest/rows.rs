@@ -12,12 +12,12 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
 use super::access::caller;
-use super::response::{HandlerResult, JSON, KSQL_JSON, accepted, blocking, media_type, ok, with_warnings};
-use super::notices::{INTERVAL, Notices};
 use super::chunks::body;
+use super::notices::{INTERVAL, Notices};
+use super::response::{HandlerResult, JSON, KSQL_JSON, accepted, blocking, media_type, ok, with_warnings};
 use super::row_text::{Form, RowText};
 use crate::engine::AnswerRow;
-use crate::server::{self, ResponseEnd, QueryOutput, Instance, Request, RequestError};
+use crate::server::{self, Instance, QueryOutput, Request, RequestError, ResponseEnd};
 
 type Server = State<Arc<Instance>>;
 

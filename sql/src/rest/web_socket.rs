@@ -24,7 +24,7 @@ use super::response::blocking;
 use super::row_text::{Form, RowText, fields};
 use super::rows::{ROWS_PER_CHUNK, Rows};
 use crate::engine::AnswerRow;
-use crate::server::{QueryOutput, Caller, Instance, Request, RequestError};
+use crate::server::{Caller, Instance, QueryOutput, Request, RequestError};
 
 /// Close codes (RFC 6455, 7.4.1) for a completed and a rejected query.
 const DONE: u16 = 1000;

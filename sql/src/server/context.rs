@@ -42,7 +42,8 @@ impl ServerContext {
         let failed = |error: &dyn std::fmt::Display| CommandLogError::client(&error.to_string());
         let admin = config.admin().and_then(Admin::connect).map_err(|error| failed(&error))?.blocking();
         let short_timeout = config.admin().map(|admin| AdminConfig { api_timeout: SHORT_TIMEOUT, ..admin });
-        let short_timeout_admin = short_timeout.and_then(Admin::connect).map_err(|error| failed(&error))?.blocking();
+        let short_timeout_admin =
+            short_timeout.and_then(Admin::connect).map_err(|error| failed(&error))?.blocking();
         let producer =
             config.producer().and_then(Producer::connect).map_err(|error| failed(&error))?.blocking();
         Ok(Self {

@@ -33,4 +33,4 @@ pub use keys::SERVER_KEYS as CONFIG_KEYS;
 pub(crate) use request::{Request, RequestError};
 pub use service::{SqlServer, SqlServerBuilder, StartError};
 pub(crate) use statements::settings::check_name;
-pub(crate) use transient::open_queries::{RowStream, ResponseEnd, QueryOutput};
+pub(crate) use transient::open_queries::{QueryOutput, ResponseEnd, RowStream};

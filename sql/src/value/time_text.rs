@@ -157,8 +157,7 @@ mod tests {
             assert!(parse_time_text(text, &SqlType::Timestamp).is_err(), "{text}");
         }
         let error = parse_time_text("1 o'clock", &SqlType::Time).unwrap_err().to_string();
-        let expected =
-            "Failed to parse time '1 o'clock'. Expected a value like '23:59:58.123'; trailing fields are optional";
+        let expected = "Failed to parse time '1 o'clock'. Expected a value like '23:59:58.123'; trailing fields are optional";
         assert_eq!(error, expected);
     }
 }

@@ -74,7 +74,8 @@ fn a_refused_topic_is_neither_read_nor_written_nor_deleted_on_any_way() {
 #[test]
 fn forwarded_requests_carry_the_callers_credentials() {
     let cluster = Cluster::start();
-    let start = |name| cluster.server_with_authorizer(name, |access| access.authorization == Some(ACCOUNTANT));
+    let start =
+        |name| cluster.server_with_authorizer(name, |access| access.authorization == Some(ACCOUNTANT));
     let servers = ["one", "other"].map(start);
     servers[0].execute(
         "CREATE STREAM S (ID STRING KEY, V INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=2);

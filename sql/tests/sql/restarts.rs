@@ -44,7 +44,9 @@ fn a_command_of_a_later_version_makes_a_server_unhealthy_and_reject_statements()
     let later = json!({ "version": 99, "statement": "REWIND ALL;", "properties": {} });
     cluster.write("_tidemill-sql-default_-commands", &later.to_string());
     let health = || server.get("/healthcheck");
-    eventually("the command runner is unhealthy", || health()["details"]["commandRunner"]["isHealthy"] == false);
+    eventually("the command runner is unhealthy", || {
+        health()["details"]["commandRunner"]["isHealthy"] == false
+    });
     assert_eq!(health()["isHealthy"], false);
     let (status, error) =
         server.refused("CREATE STREAM S (V INT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1);");

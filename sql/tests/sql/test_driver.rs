@@ -177,7 +177,9 @@ fn errors_have_the_positions_marked_in_the_mistakes_file() {
     let mut session = Session::new(&BTreeMap::new());
     session.execute(sources).unwrap();
     for case in mistakes.lines().collect::<Vec<_>>().chunks(2) {
-        let [statement, marked] = case else { panic!("{case:?} is not a statement followed by a caret line") };
+        let [statement, marked] = case else {
+            panic!("{case:?} is not a statement followed by a caret line")
+        };
         let (before, words) = marked.split_once("^ ").unwrap();
         let expected = format!("Line: 1, Col: {}: {words}", before.len() + 1);
         let problem = session.execute(statement).err().map(|error| error.to_string()).unwrap_or_default();

@@ -119,7 +119,10 @@ async fn value(
         _ => None,
     };
     let Some(key) = key else {
-        return (StatusCode::BAD_REQUEST, "invalid key: use text/KEY, or hex/KEY in hexadecimal\n".to_owned());
+        return (
+            StatusCode::BAD_REQUEST,
+            "invalid key: use text/KEY, or hex/KEY in hexadecimal\n".to_owned(),
+        );
     };
     let parameters = match Parameters::read(query.as_deref().unwrap_or_default()) {
         Ok(parameters) => parameters,

@@ -316,8 +316,10 @@ impl Status {
     fn state_of(&self, threads: &Threads) -> ApplicationState {
         let stopped = threads.all.iter().all(|thread| thread.phase == ThreadPhase::Stopped);
         // Removed threads do not affect the state.
-        let run =
-            threads.all.iter().all(|thread| thread.phase != ThreadPhase::Starting && !thread.is_disconnected());
+        let run = threads
+            .all
+            .iter()
+            .all(|thread| thread.phase != ThreadPhase::Starting && !thread.is_disconnected());
         match &threads.failure {
             Some(_) => ApplicationState::Failed,
             None if stopped => ApplicationState::Stopped,

@@ -116,7 +116,8 @@ impl StateDirectory {
             unused.remove(store);
             let found = kinds.insert(store, wanted).unwrap_or(wanted);
             if found != wanted {
-                let difference = format!("{store} (a {found} store on disk, a {wanted} store in the topology)");
+                let difference =
+                    format!("{store} (a {found} store on disk, a {wanted} store in the topology)");
                 return Err(StateError::ChangedStore { path: self.path.clone(), difference });
             }
         }

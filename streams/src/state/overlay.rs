@@ -146,7 +146,8 @@ impl<V: Clone + 'static> Overlay<V> {
             return (slot.position(), false);
         }
         let position = entries.add(key);
-        let slot = Slot { position: position.try_into().expect("fewer than 2^32 entries fit in memory"), ..sought };
+        let slot =
+            Slot { position: position.try_into().expect("fewer than 2^32 entries fit in memory"), ..sought };
         self.positions.insert_unique(slot.table_hash(), slot, |slot| slot.table_hash());
         (position, true)
     }

@@ -183,7 +183,10 @@ impl RocksDbBackend {
     }
 
     fn failed_commit(&self, source: rocksdb::Error) -> StateError {
-        noted(&self.database, StateError::rocksdb("commit to", self.database.path().display().to_string(), source))
+        noted(
+            &self.database,
+            StateError::rocksdb("commit to", self.database.path().display().to_string(), source),
+        )
     }
 
     /// Flushes all families atomically. Without `is_awaited` it waits only for the previous flush, so at most

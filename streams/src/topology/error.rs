@@ -45,7 +45,9 @@ pub enum TopologyError {
         part: &'static str,
     },
     /// A stream-table join has a grace period, but its table is not versioned.
-    #[error("join {node} has a grace period, which requires a versioned table: use `Materialized::versioned`")]
+    #[error(
+        "join {node} has a grace period, which requires a versioned table: use `Materialized::versioned`"
+    )]
     GraceWithoutVersions {
         /// The join.
         node: String,

@@ -144,7 +144,10 @@ fn store_lookup_rejects_wrong_types_and_kind() {
     let driver = sums();
     let refused = driver.key_value_store::<String, String>("sums").err().unwrap();
     assert!(matches!(refused, TestDriverError::State(StateError::WrongType { .. })), "{refused}");
-    assert!(refused.to_string().ends_with("use the key and value types declared in the topology"), "{refused}");
+    assert!(
+        refused.to_string().ends_with("use the key and value types declared in the topology"),
+        "{refused}"
+    );
     let refused = driver.window_store::<String, i64>("sums").err().unwrap();
     assert_eq!(refused.to_string(), "no window store named sums in this topology");
 }

@@ -12,7 +12,7 @@ use tidemill_streams::{
     TopologyTestDriver,
 };
 
-use crate::cluster::{Cluster, TIMEOUT, Row, eventually};
+use crate::cluster::{Cluster, Row, TIMEOUT, eventually};
 
 const WORDS: usize = 10;
 /// Fits into a request, but exceeds the topic's `max.message.bytes`.

@@ -11,7 +11,7 @@ use tidemill_streams::{
     StreamsConfig, Topology, TopologyError,
 };
 
-use crate::cluster::{Cluster, TIMEOUT, Row, eventually};
+use crate::cluster::{Cluster, Row, TIMEOUT, eventually};
 
 const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 
@@ -197,5 +197,8 @@ fn stateful_pattern_source_requires_a_fixed_partition_count() {
     cluster.create_topic("visits-quay", 2);
     assert_eq!(application.wait_until_stopped(TIMEOUT), ApplicationState::Failed);
     let failure = application.failure().unwrap().to_string();
-    assert!(failure.starts_with("partition visits-quay-1 was added after startup: restart the application"), "{failure}");
+    assert!(
+        failure.starts_with("partition visits-quay-1 was added after startup: restart the application"),
+        "{failure}"
+    );
 }

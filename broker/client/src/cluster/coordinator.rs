@@ -143,7 +143,9 @@ impl CoordinatorLink {
             let number = self.cluster.request_refresh();
             let timeout = self.cluster.request_timeout();
             if tokio::time::timeout(timeout, self.cluster.refreshed(number)).await.is_err() {
-                return Err(CoordinatorError::Unavailable { reason: format!("broker {node} is not in the cluster metadata") });
+                return Err(CoordinatorError::Unavailable {
+                    reason: format!("broker {node} is not in the cluster metadata"),
+                });
             }
         }
         tracing::debug!(of = ?self.of, key = %self.key, node, "found the coordinator");

@@ -241,7 +241,10 @@ mod tests {
     fn default_idempotence_gives_way_to_explicit_acks_but_explicit_idempotence_does_not() {
         assert!(!read(&[("acks", "1")]).unwrap().enable_idempotence);
         let error = read(&[("acks", "1"), ("enable.idempotence", "true")]).unwrap_err();
-        assert_eq!(error.to_string(), "acks: must be all with enable.idempotence, which transactions require");
+        assert_eq!(
+            error.to_string(),
+            "acks: must be all with enable.idempotence, which transactions require"
+        );
     }
 
     #[test]

@@ -140,7 +140,11 @@ impl Buffered {
     }
 
     /// Reads the next batch that is not entirely before `position`.
-    fn next_batch(&mut self, position: i64, options: ReadOptions) -> Result<Option<PartialBatch>, BatchError> {
+    fn next_batch(
+        &mut self,
+        position: i64,
+        options: ReadOptions,
+    ) -> Result<Option<PartialBatch>, BatchError> {
         while let Some(fetched) = self.fetched.front_mut() {
             let before = fetched.rest.len();
             let decoded = RecordBatch::decode_next(&mut fetched.rest);

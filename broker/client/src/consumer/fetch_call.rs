@@ -46,7 +46,8 @@ pub(super) async fn fetch(
 ) -> Result<Answers, CallError> {
     let ask = ask(cluster, config, (node, targets), max_wait);
     let shared = cluster.shared_fetches().filter(|_| config.group_id.is_some());
-    let fetch_key = shared.and_then(|_| FetchKey::new(config, &cluster.metadata(), (node, targets), max_wait));
+    let fetch_key =
+        shared.and_then(|_| FetchKey::new(config, &cluster.metadata(), (node, targets), max_wait));
     match shared.zip(fetch_key) {
         Some((shared, fetch_key)) => shared.fetch(fetch_key, ask).await,
         None => ask.await,

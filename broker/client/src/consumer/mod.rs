@@ -17,9 +17,9 @@ mod buffered_tests;
 mod commits;
 mod driver;
 mod errors;
-mod fetch_responses;
 mod fetch_call;
 mod fetch_plan;
+mod fetch_responses;
 mod fetcher;
 #[cfg(test)]
 mod fetcher_tests;
@@ -27,8 +27,8 @@ mod group_protocol;
 mod handle;
 mod listener;
 mod membership;
-mod membership_responses;
 mod membership_calls;
+mod membership_responses;
 #[cfg(test)]
 mod membership_tests;
 mod offsets;

@@ -164,7 +164,9 @@ impl BatchDelivery {
                     drop(outcome);
                     return part.wait(place);
                 }
-                Outcome::Pending { .. } | Outcome::RunningCallbacks { .. } => self.finished.wait(&mut outcome),
+                Outcome::Pending { .. } | Outcome::RunningCallbacks { .. } => {
+                    self.finished.wait(&mut outcome)
+                }
             }
         }
     }
@@ -176,7 +178,9 @@ impl BatchDelivery {
             match &*outcome {
                 Outcome::Finished(result) => return result.as_ref().map(|_| ()).map_err(Clone::clone),
                 Outcome::Divided { parts, .. } => break parts.clone(),
-                Outcome::Pending { .. } | Outcome::RunningCallbacks { .. } => self.finished.wait(&mut outcome),
+                Outcome::Pending { .. } | Outcome::RunningCallbacks { .. } => {
+                    self.finished.wait(&mut outcome)
+                }
             }
         };
         drop(outcome);

@@ -20,9 +20,9 @@ mod node_link;
 mod partitioner;
 mod run;
 mod sender;
-mod sender_responses;
 #[cfg(test)]
 mod sender_repeat_tests;
+mod sender_responses;
 #[cfg(test)]
 mod sender_tests;
 mod tracked;

@@ -118,7 +118,8 @@ async fn send(
             }
             Err(_) => {
                 channel.close();
-                let reason = format!("the Produce request to {} timed out after {timeout:?}", channel.address());
+                let reason =
+                    format!("the Produce request to {} timed out after {timeout:?}", channel.address());
                 ProduceOutcome::Failed { request: number, reason }
             }
         };

@@ -90,10 +90,7 @@ impl<B: Clone + Divisible> Sender<B> {
     pub(super) fn begin_epoch(&mut self, id: i64, epoch: i16) {
         self.identity = Some((id, epoch));
         for partition in &mut self.partitions {
-            debug_assert!(
-                partition.batches.is_empty(),
-                "all batches of the previous epoch must be complete"
-            );
+            debug_assert!(partition.batches.is_empty(), "all batches of the previous epoch must be complete");
             partition.numbering = None;
         }
     }

@@ -10,7 +10,7 @@ use tidemill_client::{
 };
 
 use crate::cluster::{
-    TIMEOUT, POLL, Received, admin, consumer, eventually, fill, fresh, numbers, partitions, poll_into, read,
+    POLL, Received, TIMEOUT, admin, consumer, eventually, fill, fresh, numbers, partitions, poll_into, read,
     topic,
 };
 

@@ -157,7 +157,8 @@ pub(crate) fn finish_swap(storage: &dyn Storage, directory: &Path) -> Result<(),
         return Ok(());
     };
     let manifest = Manifest::decode(&String::from_utf8_lossy(&content)).ok_or_else(|| {
-        let source = io::Error::new(io::ErrorKind::InvalidData, "the file is corrupt or from a newer version");
+        let source =
+            io::Error::new(io::ErrorKind::InvalidData, "the file is corrupt or from a newer version");
         StorageError::new("read", &path, source)
     })?;
     let (base_offset, end_offset) = (manifest.base_offset, manifest.end_offset);

@@ -462,7 +462,5 @@ fn recompress(batch: &RecordBatch, options: BatchOptions) -> Result<RecordBatch,
         }
     }
     let mut bytes = builder.build().map_err(AppendError::Compression)?;
-    Ok(RecordBatch::decode_next(&mut bytes)
-        .map_err(malformed)?
-        .expect("the builder produced one batch"))
+    Ok(RecordBatch::decode_next(&mut bytes).map_err(malformed)?.expect("the builder produced one batch"))
 }

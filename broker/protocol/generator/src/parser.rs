@@ -72,7 +72,8 @@ pub(crate) fn parse(name: &str, text: &str) -> Result<Schema, ParseError> {
                 owners = vec![0];
             }
             (depth, words) => {
-                let message = messages.last_mut().ok_or_else(|| failed("field outside a message".to_owned()))?;
+                let message =
+                    messages.last_mut().ok_or_else(|| failed("field outside a message".to_owned()))?;
                 let owner = *owners.get(depth - 1).ok_or_else(|| failed("indented too far".to_owned()))?;
                 owners.truncate(depth);
                 if let Some(opened) = parse_line(message, owner, words).map_err(failed)? {

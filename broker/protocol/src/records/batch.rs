@@ -44,9 +44,7 @@ pub enum BatchError {
         last_offset_delta: i32,
     },
     /// The checksum does not match the bytes.
-    #[error(
-        "record batch at offset {base_offset} has checksum {stored:#010x}, computed {computed:#010x}"
-    )]
+    #[error("record batch at offset {base_offset} has checksum {stored:#010x}, computed {computed:#010x}")]
     ChecksumMismatch {
         /// The batch's base offset field.
         base_offset: i64,

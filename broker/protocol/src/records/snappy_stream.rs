@@ -46,8 +46,7 @@ pub(super) fn decompress(input: &[u8], limit: usize) -> io::Result<Option<Vec<u8
     let mut rest = input;
     while !rest.is_empty() {
         if rest.starts_with(&MAGIC) {
-            rest =
-                rest.get(STREAM_HEADER_BYTES..).ok_or_else(|| malformed("truncated stream header"))?;
+            rest = rest.get(STREAM_HEADER_BYTES..).ok_or_else(|| malformed("truncated stream header"))?;
             continue;
         }
         let (size, after) = rest.split_first_chunk().ok_or_else(|| malformed("truncated block size"))?;

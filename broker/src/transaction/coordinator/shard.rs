@@ -112,11 +112,7 @@ impl TransactionShard {
         for (transactional_id, transaction) in &mut self.transactions {
             if transaction.has_timed_out(now_ms) {
                 let timeout_ms = transaction.timeout_ms;
-                tracing::info!(
-                    transactional_id,
-                    timeout_ms,
-                    "aborting a timed-out transaction"
-                );
+                tracing::info!(transactional_id, timeout_ms, "aborting a timed-out transaction");
                 transaction.abort_and_fence(now_ms);
                 output.records.push(records::write(transactional_id, Some(transaction)));
                 self.marking.decided(transactional_id);

@@ -15,7 +15,7 @@ use tidemill_environment::{Clock, SystemClock};
 use super::project::{Migration, Project};
 use super::service::Service;
 use crate::arguments::Pair;
-use crate::output::{Row, or_dash, printable, error_line};
+use crate::output::{Row, error_line, or_dash, printable};
 use crate::timestamp;
 
 /// The columns of an event, in the order of the fields of `Event`.
@@ -149,10 +149,14 @@ impl History {
             let event = self.event(&version.to_string())?;
             let event =
                 event.with_context(|| format!("version {version} was applied, but has no metadata"))?;
-            ensure!(event.state == MIGRATED, "version {version} was applied, but its state is {}", event.state);
+            ensure!(
+                event.state == MIGRATED,
+                "version {version} was applied, but its state is {}",
+                event.state
+            );
             let migration = migrations.iter().find(|migration| migration.version == version);
-            let migration =
-                migration.with_context(|| format!("version {version} was applied, but its file is missing"))?;
+            let migration = migration
+                .with_context(|| format!("version {version} was applied, but its file is missing"))?;
             let (checksum, path) = (migration.checksum()?, migration.path.display());
             ensure!(
                 checksum == event.checksum,
@@ -208,7 +212,12 @@ impl History {
             }
             std::thread::sleep(PAUSE);
         }
-        bail!("timed out waiting for table {} to reflect the event in {} for version {}", self.table, self.stream, event.version)
+        bail!(
+            "timed out waiting for table {} to reflect the event in {} for version {}",
+            self.table,
+            self.stream,
+            event.version
+        )
     }
 }
 

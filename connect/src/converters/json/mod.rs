@@ -156,8 +156,8 @@ impl Converter for JsonConverter {
 
     fn read(&mut self, _topic: &str, bytes: Option<&[u8]>) -> Result<Datum, DataError> {
         let Some(bytes) = bytes else { return Ok(Datum::NULL) };
-        let text =
-            std::str::from_utf8(bytes).map_err(|error| invalid_json(&String::from_utf8_lossy(bytes), &error))?;
+        let text = std::str::from_utf8(bytes)
+            .map_err(|error| invalid_json(&String::from_utf8_lossy(bytes), &error))?;
         if !self.has_schemas {
             return Ok(Datum::schemaless(parsed::<Plain>(text)?.0));
         }

@@ -83,8 +83,7 @@ fn read_within(json: &Json, payload: &Payload, depth: usize) -> Result<Schema, D
         value: format!("the schema {}", super::shortened(&json.to_string())),
         expected: expected.to_owned(),
     };
-    let depth =
-        depth.checked_sub(1).ok_or_else(|| unreadable("within the nesting limit of 100 levels"))?;
+    let depth = depth.checked_sub(1).ok_or_else(|| unreadable("within the nesting limit of 100 levels"))?;
     let part = |name: &str| read_within(&json[name], payload, depth).map(Arc::new);
     let kind = match json["type"].as_str().unwrap_or_default() {
         "boolean" => SchemaKind::Boolean,
@@ -99,7 +98,8 @@ fn read_within(json: &Json, payload: &Payload, depth: usize) -> Result<Schema, D
         "array" => SchemaKind::Array(part("items")?),
         "map" => SchemaKind::Map(part("keys")?, part("values")?),
         "struct" => {
-            let fields = json["fields"].as_array().ok_or_else(|| unreadable("a struct schema with \"fields\""))?;
+            let fields =
+                json["fields"].as_array().ok_or_else(|| unreadable("a struct schema with \"fields\""))?;
             let field = |field: &Json| {
                 let name =
                     field["field"].as_str().ok_or_else(|| unreadable("a struct schema with named fields"))?;

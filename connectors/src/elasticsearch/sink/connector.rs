@@ -11,11 +11,11 @@ use tidemill_connect_api::{
     Record, SafeOffsets, Settings, SinkTask, Task, TaskContext, TopicPartition,
 };
 
+use super::bad_records::BadRecordReporter;
 use super::change_rows::ChangeRows;
 use super::config::{OnNull, SinkConfig};
 use super::document::{Destination, RawFields};
 use super::indexes::Indexes;
-use super::bad_records::BadRecordReporter;
 use super::truncation::DocumentIds;
 use super::writer::BulkWriter;
 use super::{elasticsearch, opensearch};
@@ -246,7 +246,10 @@ impl Running {
                     Ok(Some(operation)) => self.writer.write(operation).await?,
                     Ok(None) => {}
                     Err(error) => {
-                        return self.bad_records.report(self.config.on_invalid, origin, error.to_string()).await;
+                        return self
+                            .bad_records
+                            .report(self.config.on_invalid, origin, error.to_string())
+                            .await;
                     }
                 }
             }

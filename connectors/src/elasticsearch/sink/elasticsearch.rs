@@ -47,8 +47,12 @@ const OWN_KEYS: &[ConfigKey] = &[
     key("data.stream.type", ConfigType::String, "TYPE in the stream name TYPE-DATASET-NAMESPACE.").or("NONE"),
     key("data.stream.dataset", ConfigType::String, "DATASET in the data stream name.").or(""),
     key("data.stream.namespace", ConfigType::String, "NAMESPACE in the data stream name.").or("${topic}"),
-    key("data.stream.timestamp.field", ConfigType::List, "Candidate fields for @timestamp. Defaults to the record timestamp.")
-        .or(""),
+    key(
+        "data.stream.timestamp.field",
+        ConfigType::List,
+        "Candidate fields for @timestamp. Defaults to the record timestamp.",
+    )
+    .or(""),
     key(
         "external.resource.usage",
         ConfigType::String,
@@ -116,9 +120,10 @@ fn target(settings: &Settings) -> Result<Target, ConfigProblem> {
         ));
     }
     match existing {
-        Some(_) if is_stream => {
-            Err(ConfigProblem::new(RESOURCES, "cannot be combined with data.stream.type: set only one of them"))
-        }
+        Some(_) if is_stream => Err(ConfigProblem::new(
+            RESOURCES,
+            "cannot be combined with data.stream.type: set only one of them",
+        )),
         Some(names) => Ok(Target::Existing(names)),
         None if is_stream => Ok(Target::DataStream {
             prefix: format!("{kind}-{dataset}"),

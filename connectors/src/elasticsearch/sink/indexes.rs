@@ -55,8 +55,8 @@ impl Indexes {
             let wanted = mapping::of_documents(schema, self.config.documents.has_compact_maps);
             let wanted = wanted.filter(|_| !self.config.schema_ignored.contain(topic));
             let existing = map(&self.client, &index.name, wanted).await;
-            let existing = existing
-                .map_err(|error| error.during(format!("update the mapping of {}", index.name)))?;
+            let existing =
+                existing.map_err(|error| error.during(format!("update the mapping of {}", index.name)))?;
             let raw = schema
                 .fields()
                 .iter()

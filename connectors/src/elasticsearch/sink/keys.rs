@@ -47,9 +47,14 @@ pub(super) const KEYS: &[ConfigKey] = &[
     key(CONNECTION, "read.timeout.ms", ConfigType::Int, "Timeout for each read of a response.")
         .or("3000")
         .at_least(1),
-    key(CONNECTION, "max.connection.idle.time.ms", ConfigType::Int, "How long an idle connection stays open.")
-        .or("60000")
-        .at_least(1),
+    key(
+        CONNECTION,
+        "max.connection.idle.time.ms",
+        ConfigType::Int,
+        "How long an idle connection stays open.",
+    )
+    .or("60000")
+    .at_least(1),
     key(CONNECTION, "proxy.host", ConfigType::String, "Host of the HTTP proxy, if any.").or(""),
     key(CONNECTION, "proxy.port", ConfigType::Int, "The port of the proxy.").or("8080").at_least(1),
     key(CONNECTION, "proxy.username", ConfigType::String, "User for proxy authentication.").or(""),
@@ -66,9 +71,14 @@ pub(super) const KEYS: &[ConfigKey] = &[
     key(BATCHES, "max.buffered.records", ConfigType::Int, "Maximum queued and in-flight records per task.")
         .or("20000")
         .at_least(1),
-    key(BATCHES, "linger.ms", ConfigType::Long, "How long to wait for more records before sending a request.")
-        .or("1")
-        .at_least(0),
+    key(
+        BATCHES,
+        "linger.ms",
+        ConfigType::Long,
+        "How long to wait for more records before sending a request.",
+    )
+    .or("1")
+    .at_least(0),
     key(BATCHES, "flush.timeout.ms", ConfigType::Long, "Timeout for a flush, or a wait for buffer space.")
         .or("180000")
         .at_least(1),

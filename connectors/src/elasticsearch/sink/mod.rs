@@ -9,6 +9,7 @@
 //! * `bad_records`: handling of invalid and rejected records.
 
 mod backoff;
+mod bad_records;
 mod bulk;
 mod change_rows;
 mod config;
@@ -21,7 +22,6 @@ mod keys;
 mod lane;
 mod mapping;
 mod opensearch;
-mod bad_records;
 mod target;
 mod truncation;
 mod writer;

@@ -16,11 +16,11 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{JoinError, JoinSet};
 
 use super::backoff::Backoff;
+use super::bad_records::BadRecordReporter;
 use super::bulk;
 use super::config::{BulkConfig, OnBadRecord};
 use super::document::Operation;
 use super::lane::{Lane, Progress};
-use super::bad_records::BadRecordReporter;
 use crate::elasticsearch::client::{RequestError, SearchClient, root_cause};
 
 /// An operation takes one more permit for each multiple of this size.
@@ -105,7 +105,10 @@ impl BulkWriter {
 
     async fn take(&mut self, places: u32) -> Result<OwnedSemaphorePermit, ConnectorError> {
         if self.has_failed {
-            return Err(ConnectorError::failed("write documents", "the writer stopped after an earlier error"));
+            return Err(ConnectorError::failed(
+                "write documents",
+                "the writer stopped after an earlier error",
+            ));
         }
         let free = Arc::clone(&self.room.free).acquire_many_owned(places);
         let error = tokio::select! {

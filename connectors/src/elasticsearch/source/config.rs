@@ -31,7 +31,11 @@ pub(super) const KEYS: &[ConfigKey] = &[
     key("index.prefix", ConfigType::String, "Name prefix of the indexes to read, if index.names is empty.")
         .or(""),
     key("topic.prefix", ConfigType::String, "Prepended to the index name to form the topic name.").or(""),
-    key("incrementing.field.name", ConfigType::String, "Increasing field, such as a timestamp, that tracks progress."),
+    key(
+        "incrementing.field.name",
+        ConfigType::String,
+        "Increasing field, such as a timestamp, that tracks progress.",
+    ),
     key("incrementing.secondary.field.name", ConfigType::String, "Secondary sort field, to break ties.")
         .or(""),
     key(

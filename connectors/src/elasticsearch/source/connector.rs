@@ -84,8 +84,7 @@ impl SourceTask for IndexReader {
             let config = config::read(&context.settings).map_err(problem)?;
             let client = SearchClient::new(&config.connection).map_err(problem)?;
             let server = Server::ask(&client).await;
-            let dialect =
-                server.map_err(|error| error.during("read the server version"))?.dialect;
+            let dialect = server.map_err(|error| error.during("read the server version"))?.dialect;
             self.rounds = Some(Rounds::new(config, client, dialect, offsets));
             Ok(())
         })

@@ -11,8 +11,8 @@ use tidemill_connect_api::{
 };
 
 use super::json_text::write_json;
-use super::temporal_text::{write_moment, write_number};
 use super::row_text::escape;
+use super::temporal_text::{write_moment, write_number};
 
 /// The category of a column's type, which determines how values are encoded.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -151,7 +151,8 @@ fn write_string(text: &mut Vec<u8>, string: &str, kind: &ColumnKind) -> Result<(
 
 /// Writes a JSON object as an `hstore`.
 fn write_pairs(text: &mut Vec<u8>, json: &[u8]) -> Result<(), EncodeError> {
-    let pairs: BTreeMap<String, Option<String>> = serde_json::from_slice(json).map_err(|_| EncodeError::NoPairs)?;
+    let pairs: BTreeMap<String, Option<String>> =
+        serde_json::from_slice(json).map_err(|_| EncodeError::NoPairs)?;
     let quoted = |string: &String| format!("\"{}\"", string.replace('\\', "\\\\").replace('"', "\\\""));
     let pair = |(key, value): (_, &Option<String>)| {
         format!("{}=>{}", quoted(key), value.as_ref().map_or_else(|| "NULL".to_owned(), quoted))

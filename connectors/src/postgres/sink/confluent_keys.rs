@@ -24,7 +24,9 @@ const fn list(name: &'static str, documentation: &'static str) -> ConfigKey {
 /// The supported keys, and those for which unsupported values must be rejected.
 pub(super) const KEYS: &[ConfigKey] = &[
     text("connection.url", "jdbc:postgresql://HOST:PORT/DATABASE, or postgres://…").group("Connection"),
-    text("connection.user", "Database user. Defaults to the operating system user.").optional().group("Connection"),
+    text("connection.user", "Database user. Defaults to the operating system user.")
+        .optional()
+        .group("Connection"),
     ConfigKey::new("connection.password", ConfigType::Password, "Password of the database user.")
         .optional()
         .group("Connection"),
@@ -46,9 +48,12 @@ pub(super) const KEYS: &[ConfigKey] = &[
     text("table.name.format", "Name of the target table. ${topic} is replaced by the topic name.")
         .or("${topic}")
         .group("Data Mapping"),
-    flag("table.name.normalize", "Whether characters other than letters, digits and _ become _ in table names.")
-        .or("false")
-        .group("Data Mapping"),
+    flag(
+        "table.name.normalize",
+        "Whether characters other than letters, digits and _ become _ in table names.",
+    )
+    .or("false")
+    .group("Data Mapping"),
     list("topics.to.tables.mapping", "Target table per topic, as TOPIC:TABLE.").group("Data Mapping"),
     text("pk.mode", "Where the primary key comes from.")
         .or("none")
@@ -68,7 +73,10 @@ pub(super) const KEYS: &[ConfigKey] = &[
         .or("microseconds")
         .one_of(&["microseconds", "nanoseconds"])
         .group("Data Mapping"),
-    text("db.timezone", "Time zone of timestamps. Only UTC is supported.").or("UTC").one_of(UTC).group("Data Mapping"),
+    text("db.timezone", "Time zone of timestamps. Only UTC is supported.")
+        .or("UTC")
+        .one_of(UTC)
+        .group("Data Mapping"),
     text("date.timezone", "Time zone of dates. Only UTC is supported.")
         .or("DB_TIMEZONE")
         .one_of(&["DB_TIMEZONE", "UTC"])

@@ -7,9 +7,9 @@ use tidemill_connect_api::{
     TopicPartition,
 };
 
+use super::batch_builder::read_options;
 use super::database::Database;
 use super::options::{Deletes, KeyMode, Options};
-use super::batch_builder::read_options;
 use super::task::TableWriter;
 use super::{confluent_keys, debezium_keys, preflight};
 use crate::postgres::connection::failure;

@@ -100,7 +100,8 @@ impl Database {
                 return Err(ConnectorError::retriable("write rows", reason));
             }
             let table = steps.first().map_or("", |step| &step.statement.table);
-            report(errant, batch.origin(part.start), format!("table {table}: {}", DescribedError(error))).await?;
+            report(errant, batch.origin(part.start), format!("table {table}: {}", DescribedError(error)))
+                .await?;
             // Its offset must still be committed.
             batch.drop_row(part.start);
             parts.push(part);

@@ -21,7 +21,9 @@ const fn flag(name: &'static str, documentation: &'static str) -> ConfigKey {
 /// The supported keys, and those for which unsupported values must be rejected.
 pub(super) const KEYS: &[ConfigKey] = &[
     text("connection.url", "jdbc:postgresql://HOST:PORT/DATABASE, or postgres://…").group("Connection"),
-    text("connection.username", "Database user. Defaults to the operating system user.").optional().group("Connection"),
+    text("connection.username", "Database user. Defaults to the operating system user.")
+        .optional()
+        .group("Connection"),
     ConfigKey::new("connection.password", ConfigType::Password, "Password of the database user.")
         .optional()
         .group("Connection"),
@@ -77,14 +79,23 @@ pub(super) const KEYS: &[ConfigKey] = &[
     )
     .optional()
     .group("Data Mapping"),
-    text("use.time.zone", "Time zone of timestamps. Only UTC is supported.").or("UTC").one_of(UTC).group("Data Mapping"),
-    text("database.time_zone", "Deprecated alias of use.time.zone.").or("UTC").one_of(UTC).group("Data Mapping"),
+    text("use.time.zone", "Time zone of timestamps. Only UTC is supported.")
+        .or("UTC")
+        .one_of(UTC)
+        .group("Data Mapping"),
+    text("database.time_zone", "Deprecated alias of use.time.zone.")
+        .or("UTC")
+        .one_of(UTC)
+        .group("Data Mapping"),
     text("schema.evolution", "Whether missing tables and columns are created.")
         .or("none")
         .one_of(&["none", "basic"])
         .group("DDL Support"),
-    flag("quote.identifiers", "Whether identifiers keep their case. Otherwise they are folded to lower case.")
-        .group("DDL Support"),
+    flag(
+        "quote.identifiers",
+        "Whether identifiers keep their case. Otherwise they are folded to lower case.",
+    )
+    .group("DDL Support"),
 ];
 
 const DOTS_TO_UNDERSCORES: &str = "io.debezium.sink.naming.DefaultCollectionNamingStrategy";

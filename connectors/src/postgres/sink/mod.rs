@@ -19,6 +19,7 @@
 //! * `database`: transactions and error isolation; `offsets`: exactly-once offsets.
 
 mod batch;
+mod batch_builder;
 mod catalog;
 mod column_text;
 mod column_type;
@@ -30,17 +31,16 @@ mod event;
 mod evolution;
 mod execute;
 mod json_text;
-mod temporal_text;
 mod offsets;
 mod options;
 mod plan;
 mod preflight;
-mod batch_builder;
 mod row_text;
 mod statement;
 mod table;
 mod table_name;
 mod task;
+mod temporal_text;
 mod url;
 mod writer;
 

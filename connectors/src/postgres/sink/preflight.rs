@@ -117,9 +117,7 @@ async fn table_problem(
     let is_missing = |field: &&String| found.column(field).is_none();
     if let Some(field) = options.key_fields.iter().find(is_missing).filter(|_| !options.adds_columns) {
         let fix = "add it, or set auto.evolve=true (schema.evolution=basic)";
-        return Ok(Some(format!(
-            "table {table} lacks the primary key column {field}: {fix}"
-        )));
+        return Ok(Some(format!("table {table} lacks the primary key column {field}: {fix}")));
     }
     if options.write == WriteMode::Upsert { lacks_key(connection, options, &found).await } else { Ok(None) }
 }

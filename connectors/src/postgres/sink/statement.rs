@@ -175,7 +175,11 @@ impl Statement {
 
     /// Encodes an event's row for this statement's action, and returns the end of its key. `COPY` rows have
     /// no key. An error names the field.
-    pub(super) fn write_row(&self, event: &Event<'_>, text: &mut Vec<u8>) -> Result<usize, (String, EncodeError)> {
+    pub(super) fn write_row(
+        &self,
+        event: &Event<'_>,
+        text: &mut Vec<u8>,
+    ) -> Result<usize, (String, EncodeError)> {
         let mut key_end = text.len();
         for (index, ((name, kind), field)) in self.fields.iter().zip(&event.fields).enumerate() {
             let Some(kind) = kind else { continue };
@@ -263,7 +267,8 @@ impl Sql<'_> {
         if self.updatable().is_empty() {
             sql.push_str("NOTHING");
         } else {
-            write!(sql, "UPDATE SET {}", self.assignments("EXCLUDED")).expect("writing to a String cannot fail");
+            write!(sql, "UPDATE SET {}", self.assignments("EXCLUDED"))
+                .expect("writing to a String cannot fail");
         }
         sql
     }

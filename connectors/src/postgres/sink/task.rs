@@ -8,9 +8,9 @@ use tidemill_connect_api::{
     BoxFuture, ConnectorError, ErrantRecords, Record, SafeOffsets, SinkTask, TaskContext, TopicPartition,
 };
 
+use super::batch_builder::BatchBuilder;
 use super::connector::Dialect;
 use super::database::Database;
-use super::batch_builder::BatchBuilder;
 use crate::postgres::connection::failure;
 
 pub(super) struct TableWriter {
@@ -63,9 +63,7 @@ impl SinkTask for TableWriter {
     }
 
     fn put(&mut self, records: Vec<Record>) -> BoxFuture<'_, Result<(), ConnectorError>> {
-        Box::pin(
-            async move { self.running.as_mut().expect("put is called after start").put(&records).await },
-        )
+        Box::pin(async move { self.running.as_mut().expect("put is called after start").put(&records).await })
     }
 
     fn flush(&mut self) -> BoxFuture<'_, Result<SafeOffsets, ConnectorError>> {

@@ -194,7 +194,8 @@ impl Catalog {
             let snapshot = sqlx::query_scalar::<_, String>("SELECT pg_current_snapshot()::text")
                 .fetch_one(&mut self.connection)
                 .await;
-            let snapshot = snapshot.map_err(|error| failure("read the current transaction snapshot", error))?;
+            let snapshot =
+                snapshot.map_err(|error| failure("read the current transaction snapshot", error))?;
             if SeenTransactions::read(&snapshot).zip(transaction).is_none_or(|(seen, id)| seen.has(id)) {
                 break;
             }
@@ -335,7 +336,12 @@ impl Catalog {
     }
 
     /// Warns once for each selected column that is omitted for its unsupported type.
-    fn warn_about_omitted_columns(&mut self, table: &TableName, columns: &[ColumnDefinition], options: &Options) {
+    fn warn_about_omitted_columns(
+        &mut self,
+        table: &TableName,
+        columns: &[ColumnDefinition],
+        options: &Options,
+    ) {
         for ColumnDefinition { name, type_id, type_modifier, .. } in columns {
             let has_type = self.types.resolve(*type_id, *type_modifier).is_some();
             let column = format!("{table}.{name}");

@@ -158,7 +158,10 @@ impl IncrementalPosition {
         let tables: Vec<Json> = tables.unwrap_or_default();
         let table = |table: &Json| {
             let text = |key: &str| table[key].as_str().map(str::to_owned);
-            Some(RequestedTable { name: text(ID)?, condition: text(CONDITION).filter(|text| !text.is_empty()) })
+            Some(RequestedTable {
+                name: text(ID)?,
+                condition: text(CONDITION).filter(|text| !text.is_empty()),
+            })
         };
         let key = |name: &str| serde_json::from_value::<Vec<String>>(offset.get(name)?.clone()).ok();
         Self {

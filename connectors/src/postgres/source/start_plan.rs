@@ -36,9 +36,13 @@ impl fmt::Display for Plan {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::CreateSlot { snapshot: None } => write!(formatter, "create the slot"),
-            Self::CreateSlot { snapshot: Some(_) } => write!(formatter, "create the slot and take a snapshot"),
+            Self::CreateSlot { snapshot: Some(_) } => {
+                write!(formatter, "create the slot and take a snapshot")
+            }
             Self::Resume { lsn, snapshot: None } => write!(formatter, "resume at LSN {lsn}"),
-            Self::Resume { lsn, snapshot: Some(_) } => write!(formatter, "resume at LSN {lsn} and take a snapshot"),
+            Self::Resume { lsn, snapshot: Some(_) } => {
+                write!(formatter, "resume at LSN {lsn} and take a snapshot")
+            }
             Self::Rest => write!(formatter, "stay idle"),
         }
     }

@@ -48,7 +48,10 @@ fn a_task_whose_changes_are_gone_ends_with_what_to_do_and_that_helps() {
     });
     assert_eq!(source.connect.ask("PUT", "/connectors/db/resume", None).0, 202);
     let removed = source.failure();
-    assert!(removed.starts_with("the replication slot was invalidated because the server removed WAL"), "{removed}");
+    assert!(
+        removed.starts_with("the replication slot was invalidated because the server removed WAL"),
+        "{removed}"
+    );
     do_as_told(&source, &removed);
     println!("connect: slot dropped, log removed; FAILED with what to do, which helped both times");
 }

@@ -48,12 +48,7 @@ impl WorkerProcess {
         let log = connect.dir.path().join("worker.log");
         let errors = OpenOptions::new().create(true).append(true).open(&log).unwrap();
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args([
-            "--exact",
-            "faults::worker_process::worker_process_main",
-            "--ignored",
-            "--nocapture",
-        ]);
+        command.args(["--exact", "faults::worker_process::worker_process_main", "--ignored", "--nocapture"]);
         command.env(ORDER, order.to_string()).envs(environment.iter().copied());
         let mut process =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(errors).spawn().unwrap();

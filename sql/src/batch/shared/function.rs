@@ -72,15 +72,8 @@ impl TemplateFunction {
             Signature::any(arguments.len(), volatility)
         };
         let (name, resources) = (template.to_string(), resources.clone());
-        ScalarUDF::new_from_impl(Self {
-            name,
-            template,
-            mode,
-            signature,
-            resources,
-            last: Mutex::default(),
-        })
-        .call(arguments)
+        ScalarUDF::new_from_impl(Self { name, template, mode, signature, resources, last: Mutex::default() })
+            .call(arguments)
     }
 
     /// Compiles the template. Type coercion may still change the types of the arguments after planning.

@@ -95,7 +95,11 @@ impl Session {
                 )));
             }
             // Keep the topic that an earlier rebuild chose.
-            if self.definitions.get(name).is_some_and(|known| known.requested_topic == definition.requested_topic) {
+            if self
+                .definitions
+                .get(name)
+                .is_some_and(|known| known.requested_topic == definition.requested_topic)
+            {
                 query.sink.topic.name = Arc::clone(&existing.topic.name);
             }
             upgrade = check_source_upgrade(existing, &query.sink);
@@ -306,7 +310,8 @@ impl Session {
 
     /// Returns the ids of the queries that read a stream or table.
     fn readers(&self, name: &Arc<str>) -> Vec<&str> {
-        let reads = |started: &StartedQuery| !started.only_materializes && started.query.sources.contains(name);
+        let reads =
+            |started: &StartedQuery| !started.only_materializes && started.query.sources.contains(name);
         self.queries.iter().filter(|(_, started)| reads(started)).map(|(id, _)| &**id).collect()
     }
 

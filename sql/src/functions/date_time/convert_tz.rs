@@ -4,8 +4,8 @@ use jiff::Timestamp;
 
 use super::TIMESTAMP;
 use super::pattern::find_zone;
-use crate::functions::overload::{failure, string};
 use crate::functions::argument_cache::ArgumentCache;
+use crate::functions::overload::{failure, string};
 use crate::functions::signature::{Function, Overload, ParameterKind};
 use crate::value::Value;
 

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use tidemill_date_format::{DateFormat, Dialect, TimeZone, zone};
 
-use crate::functions::overload::string;
 use crate::functions::argument_cache::ArgumentCache;
+use crate::functions::overload::string;
 use crate::functions::signature::{EvaluationError, Made, Parameter};
 use crate::value::{Value, simple_text, time_text};
 

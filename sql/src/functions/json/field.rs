@@ -1,7 +1,7 @@
 //! `EXTRACTJSONFIELD`: parses a JSON path and follows it through a document.
 
-use super::super::overload::mismatch;
 use super::super::argument_cache::ArgumentCache;
+use super::super::overload::mismatch;
 use super::super::signature::{EvaluationError, Made, Outcome};
 use super::document::Json;
 use crate::value::Value;

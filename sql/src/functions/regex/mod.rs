@@ -9,8 +9,8 @@ mod tests;
 
 pub(super) use pattern::Pattern;
 
-use super::overload::{integer, mismatch, string};
 use super::argument_cache::ArgumentCache;
+use super::overload::{integer, mismatch, string};
 use super::signature::{Function, Made, Outcome, Overload, ParameterKind};
 use crate::value::Value;
 

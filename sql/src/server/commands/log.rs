@@ -218,12 +218,9 @@ impl TopicReader {
     }
 
     /// Appends commands up to the first unreadable one.
-    fn read_into(
-        &self,
-        commands: &mut Vec<LoggedCommand>,
-        timeout: Duration,
-    ) -> Result<(), CommandLogError> {
-        let failed = |error: PollError| CommandLogError { is_retriable: is_retriable(&error), ..self.failed(&error) };
+    fn read_into(&self, commands: &mut Vec<LoggedCommand>, timeout: Duration) -> Result<(), CommandLogError> {
+        let failed =
+            |error: PollError| CommandLogError { is_retriable: is_retriable(&error), ..self.failed(&error) };
         let polled = self.consumer.poll(timeout).map_err(failed)?;
         for batch in polled.batches() {
             for record in batch.records() {

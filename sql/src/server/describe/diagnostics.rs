@@ -23,7 +23,8 @@ use crate::server::request::RequestError;
 use crate::server::transient::open_queries::OpenQuery;
 use crate::value::{Value, time_text};
 
-const EARLIEST_HINT: &str = "SET 'auto.offset.reset' = 'earliest'; makes later queries start from the beginning";
+const EARLIEST_HINT: &str =
+    "SET 'auto.offset.reset' = 'earliest'; makes later queries start from the beginning";
 
 /// The diagnostic state of a push query.
 pub(crate) struct PushDiagnostics {
@@ -84,7 +85,11 @@ impl Diagnostics {
     ///
     /// # Errors
     /// [`RequestError`] if a Kafka request fails.
-    pub(crate) fn diagnose_push(&self, open: &OpenQuery, watch: &PushDiagnostics) -> Result<Vec<String>, RequestError> {
+    pub(crate) fn diagnose_push(
+        &self,
+        open: &OpenQuery,
+        watch: &PushDiagnostics,
+    ) -> Result<Vec<String>, RequestError> {
         let counts = match &open.application {
             Some((application, _)) => Counts::of_topology(application),
             None => Counts::of_scan(&watch.scanned),
@@ -112,8 +117,8 @@ impl Diagnostics {
         let [_, _, failed] = running.counts();
         let counts = Counts { failed, ..Counts::of_topology(application) };
         // A source table is always read from the beginning of its topic.
-        let at_end =
-            !skipped_topics(&started.query.plan, &started.properties).is_empty() && !started.only_materializes;
+        let at_end = !skipped_topics(&started.query.plan, &started.properties).is_empty()
+            && !started.only_materializes;
         let group = application_id(&self.context.config, id);
         Ok([self.reasons(&started.query.plan, at_end, counts, Some(&group))?, running.tally().notes()]
             .concat())
@@ -128,8 +133,9 @@ impl Diagnostics {
         group: Option<&str>,
     ) -> Result<Vec<String>, RequestError> {
         let topics = plan.topics();
-        let committed =
-            group.map(|group| self.context.short_timeout_admin.list_group_offsets(group, None)).transpose()?;
+        let committed = group
+            .map(|group| self.context.short_timeout_admin.list_group_offsets(group, None))
+            .transpose()?;
         let starts = offsets(&self.context.short_timeout_admin, &topics, OffsetSpec::Earliest)?;
         let end: i64 = ends(&self.context.short_timeout_admin, &topics)?.values().sum();
         let left = committed.map(|committed| {
@@ -167,10 +173,7 @@ fn reasons(plan: &Node, at_end: bool, counts: &Counts) -> Vec<String> {
     };
     let first = [
         (true, progress),
-        (
-            failed > 0,
-            format!("failed records: {failed}. SELECT * FROM KSQL_PROCESSING_LOG; lists them"),
-        ),
+        (failed > 0, format!("failed records: {failed}. SELECT * FROM KSQL_PROCESSING_LOG; lists them")),
         (late > 0, format!("late records, past the end and GRACE PERIOD of their window: {late}")),
     ];
     let last = [

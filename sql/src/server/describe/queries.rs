@@ -10,7 +10,7 @@ use super::diagnostics::Diagnostics;
 use crate::analyzer::{TransientQuery, transient_query};
 use crate::ast::{Query, Statement};
 use crate::engine::{
-    LoweringError, Problems, Session, StartedQuery, queryable_topology, describe, push_topology,
+    LoweringError, Problems, Session, StartedQuery, describe, push_topology, queryable_topology,
 };
 use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
@@ -33,8 +33,11 @@ impl QueryDescriber {
     pub(crate) fn query_summary(&self, id: &str, started: &StartedQuery) -> Json {
         let state = self.persistent.query_state(id);
         let sink = &started.query.sink;
-        let (sinks, topics) =
-            if started.only_materializes { (vec![], vec![]) } else { (vec![&sink.name], vec![&sink.topic.name]) };
+        let (sinks, topics) = if started.only_materializes {
+            (vec![], vec![])
+        } else {
+            (vec![&sink.name], vec![&sink.topic.name])
+        };
         json!({
             "queryString": started.text, "sinks": sinks, "sinkKafkaTopics": topics, "id": id,
             "statusCount": { state: 1 }, "queryType": "PERSISTENT", "state": state,
@@ -72,8 +75,11 @@ impl QueryDescriber {
         let query = &started.query;
         let (topology, _) = queryable_topology(Problems::of(id), query, started.only_materializes, None)?;
         let sink = (!started.only_materializes).then_some(&query.sink);
-        let (state, address, shared) =
-            (self.persistent.query_state(id), self.context.advertised_address(), self.context.config.shared());
+        let (state, address, shared) = (
+            self.persistent.query_state(id),
+            self.context.advertised_address(),
+            self.context.config.shared(),
+        );
         let properties = started.properties.iter();
         let overridden: BTreeMap<&String, &String> =
             properties.filter(|(name, value)| shared.get(*name) != Some(*value)).collect();

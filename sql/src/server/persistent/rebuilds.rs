@@ -17,7 +17,7 @@ use std::time::Duration;
 use tidemill_client::{AdminError, Consumer, IsolationLevel, OffsetSpec, Properties, TopicPartition};
 
 use super::registry::PersistentQueries;
-use super::running_query::{application_id, ends, offsets, internal_topics};
+use super::running_query::{application_id, ends, internal_topics, offsets};
 use crate::engine::{Session, StartedQuery};
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
@@ -78,7 +78,9 @@ impl Rebuilds {
                 match self.has_caught_up(id, started, goals.entry(Arc::clone(id)).or_default()) {
                     Ok(true) if self.commands.check_commands().is_ok() => self.cut_over(id),
                     Ok(_) => {}
-                    Err(error) => tracing::debug!(query = %id, %error, "cannot check the progress of a rebuild"),
+                    Err(error) => {
+                        tracing::debug!(query = %id, %error, "cannot check the progress of a rebuild")
+                    }
                 }
             }
             std::thread::sleep(PAUSE);
@@ -158,9 +160,7 @@ impl Rebuilds {
                 Some(problem) => format!("it cannot start: {problem}"),
                 // The rebuild must be listed even if its source topics were deleted, so that it can be
                 // terminated.
-                None => {
-                    self.left(id, started).unwrap_or_else(|error| format!("progress unknown: {error}"))
-                }
+                None => self.left(id, started).unwrap_or_else(|error| format!("progress unknown: {error}")),
             };
             progress.push(format!("{id} rebuilds {name} while {} keeps running: {state}", rebuild.replaced));
         }

@@ -15,7 +15,9 @@ use tidemill_streams::{
 
 use super::query_errors::QueryErrors;
 use crate::ast::SourceKind;
-use crate::engine::{MaterializedTable, Problems, QueryError, SharedRows, StartedQuery, Tally, queryable_topology};
+use crate::engine::{
+    MaterializedTable, Problems, QueryError, SharedRows, StartedQuery, Tally, queryable_topology,
+};
 use crate::plan::Node;
 use crate::server::config::SqlServerConfig;
 use crate::server::keys;
@@ -190,7 +192,10 @@ pub(crate) fn offsets(
 }
 
 /// Returns the internal topics of an application.
-pub(super) fn internal_topics(admin: &BlockingAdmin, application_id: &str) -> Result<Vec<Arc<str>>, AdminError> {
+pub(super) fn internal_topics(
+    admin: &BlockingAdmin,
+    application_id: &str,
+) -> Result<Vec<Arc<str>>, AdminError> {
     let prefix = format!("{application_id}-");
     let is_own = |name: &str| {
         name.starts_with(&prefix)
@@ -230,7 +235,8 @@ impl RunningQuery {
         );
         let problems = problems.with_keyed_topics(keyed_topics(admin, &started.query.plan));
         let fails_on_production_error = config.fails_on_production_error(&started.properties);
-        let pre_aggregates = streams.as_ref().is_ok_and(|streams| pre_aggregates(fails_on_production_error, streams));
+        let pre_aggregates =
+            streams.as_ref().is_ok_and(|streams| pre_aggregates(fails_on_production_error, streams));
         let server = Some((&shared.rows, pre_aggregates));
         let made = queryable_topology(problems.clone(), &started.query, started.only_materializes, server);
         let errors = QueryErrors::default();

@@ -19,7 +19,7 @@ use tokio::task::block_in_place;
 use super::table_rows::StartedRead;
 use crate::analyzer::TransientQuery;
 use crate::engine::{MaterializedTable, Pages, PullRules, QueryError, STORE, pull};
-use crate::server::cluster::forwarding::{self, STANDBY_PARTITIONS, PARTITIONS};
+use crate::server::cluster::forwarding::{self, PARTITIONS, STANDBY_PARTITIONS};
 use crate::server::request::Request;
 
 /// How many times to check whether a newly assigned partition is open. With the pauses this takes 14 s, which
@@ -176,7 +176,8 @@ impl SharedTable<'_> {
         }
         let mut begun = if here.is_empty() { StartedRead::default() } else { self.read_standbys(&here)? };
         for (follower, partitions) in elsewhere {
-            let pages = forwarding::rows(follower, self.request, self.topic, (STANDBY_PARTITIONS, &partitions))?;
+            let pages =
+                forwarding::rows(follower, self.request, self.topic, (STANDBY_PARTITIONS, &partitions))?;
             begun.add(StartedRead::of(pages)?);
         }
         Ok(begun)

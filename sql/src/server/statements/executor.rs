@@ -171,8 +171,7 @@ impl StatementExecutor {
             session = session.with_properties(&properties);
         }
         if self.context.is_headless() && session.rebuilds().next().is_some() {
-            let message =
-                "a headless server (ksql.queries.file) does not support rebuilds, which would rerun at each start";
+            let message = "a headless server (ksql.queries.file) does not support rebuilds, which would rerun at each start";
             return Err(RequestError::BadRequest(message.to_owned()));
         }
         self.check_topics(&steps, &text)?;

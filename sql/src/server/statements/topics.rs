@@ -96,7 +96,11 @@ impl NeededTopic {
     ///
     /// # Errors
     /// As [`check_exists`](Self::check_exists), or if the creation fails.
-    pub(crate) fn create_if_missing(&self, admin: &BlockingAdmin, statement: &str) -> Result<(), RequestError> {
+    pub(crate) fn create_if_missing(
+        &self,
+        admin: &BlockingAdmin,
+        statement: &str,
+    ) -> Result<(), RequestError> {
         if self.check_exists(admin, statement)? {
             return Ok(());
         }

@@ -15,11 +15,11 @@ use tidemill_client::{Consumer, OffsetSpec, Properties};
 use tokio::sync::mpsc;
 
 use super::open_queries::OpenQueries;
-use super::open_queries::{ResponseEnd, QueryOutput, OpenQuery, ROWS};
+use super::open_queries::{OpenQuery, QueryOutput, ROWS, ResponseEnd};
 use crate::analyzer::{TransientQuery, has_aggregate, has_table_function, transient_query};
 use crate::ast::{Query, SelectItem, Statement};
 use crate::batch::BatchEngine;
-use crate::batch::{Dialect, Offsets, Ranges, SourceReader, StandardQuery, ParseError};
+use crate::batch::{Dialect, Offsets, ParseError, Ranges, SourceReader, StandardQuery};
 use crate::engine::{AnswerRow, LoweringError, QueryError, Session, TopicScan};
 use crate::parser::substitute;
 use crate::server::commands::runner::CommandRunner;
@@ -97,8 +97,12 @@ impl BatchQueries {
         // Variables have already been substituted. Rows of other servers are decoded here, so they are
         // requested as JSON whatever the client accepts. Some are read after the response has started, so the
         // disconnect token is removed.
-        let request =
-            Request { variables: Properties::new(), is_protobuf: false, client_token: None, ..request.clone() };
+        let request = Request {
+            variables: Properties::new(),
+            is_protobuf: false,
+            client_token: None,
+            ..request.clone()
+        };
         let tally = Arc::clone(&request.tally);
         let reader: Arc<dyn SourceReader> = Arc::new(Reader { queries: Arc::clone(self), session, request });
         let answer = self.engine.execute(query, &catalog, &reader, &tally)?;

@@ -9,7 +9,7 @@ use super::batch::BatchQueries;
 use super::batch::is_beyond_pull;
 use super::lookups::{MAX_TEXT_BYTES, is_lookup};
 use super::open_queries::OpenQueries;
-use super::open_queries::{RowStream, ResponseEnd, QueryOutput, OpenQuery};
+use super::open_queries::{OpenQuery, QueryOutput, ResponseEnd, RowStream};
 use super::print::print_topic;
 use super::push::PushQueries;
 use crate::analyzer::{TransientQuery, admit_query, transient_query};
@@ -117,7 +117,8 @@ impl QueryExecutor {
                 printed.map_err(|error| error.at(parsed.subject, &text, &parsed.text))
             }
             _ => Err(RequestError::Endpoint {
-                message: "this endpoint accepts only SELECT and PRINT; send other statements to /ksql".to_owned(),
+                message: "this endpoint accepts only SELECT and PRINT; send other statements to /ksql"
+                    .to_owned(),
                 text: parsed.text.to_string(),
             }),
         }

@@ -3,7 +3,7 @@
 //! A stateless query consumes the source topic directly. A stateful one runs a temporary topology.
 
 use super::open_queries::OpenQueries;
-use super::open_queries::{RowStream, OpenQuery, ROWS};
+use super::open_queries::{OpenQuery, ROWS, RowStream};
 use crate::analyzer::TransientQuery;
 use crate::ast::SourceKind;
 use crate::engine::{AnswerRow, QueryError, TopicScan, push_topology};
@@ -81,7 +81,8 @@ impl PushQueries {
                 Some((Application::start(&topology, &config)?, config))
             }
         };
-        let watch = (!ends_now).then(|| PushDiagnostics { query: Arc::clone(query), at_end, scanned, problems });
+        let watch =
+            (!ends_now).then(|| PushDiagnostics { query: Arc::clone(query), at_end, scanned, problems });
         let mut open = OpenQuery::of(request);
         open.text = text.to_owned();
         open.application = application;

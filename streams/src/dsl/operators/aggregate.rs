@@ -51,7 +51,11 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
         I: Fn() -> A + Send + Sync + 'static,
         F: Fn(&K, &V, A) -> A + Send + Sync + 'static,
     {
-        self.add_aggregation("KSTREAM-AGGREGATE-", Aggregation::aggregate(initializer, aggregator), materialized)
+        self.add_aggregation(
+            "KSTREAM-AGGREGATE-",
+            Aggregation::aggregate(initializer, aggregator),
+            materialized,
+        )
     }
 
     /// Combines the values of each key with `reducer(aggregate, value)`. The first value becomes the
@@ -80,7 +84,11 @@ impl<K: Data, V: Data> KGroupedStream<K, V> {
     where
         F: Fn(V, &V) -> V + Send + Sync + 'static,
     {
-        self.add_aggregation("KSTREAM-REDUCE-", Aggregation::reduce(reducer), materialized.or_value_serde(self.value.clone()))
+        self.add_aggregation(
+            "KSTREAM-REDUCE-",
+            Aggregation::reduce(reducer),
+            materialized.or_value_serde(self.value.clone()),
+        )
     }
 
     /// Counts the records of each key.
@@ -149,7 +157,8 @@ impl<K: Data, V: Data, A: Data> Operator for Aggregate<K, V, A> {
         mut run: Vec<Record<K, V>>,
         context: &mut OperatorContext<'_>,
     ) -> Result<(), ProcessError> {
-        context.drop_records(&mut run, &DropReason::NullValue, |record| self.aggregation.is_null(&record.value));
+        context
+            .drop_records(&mut run, &DropReason::NullValue, |record| self.aggregation.is_null(&record.value));
         let store = context.stores.get::<TableStore<K, A>>(self.state.stored());
         let aggregator = &self.aggregation.aggregator;
         let mut updated = store.update_run(run, |key, value, timestamp, row: Row<A>| {

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use super::aggregate::aggregate_role;
 use super::session_aggregate::{Merger, session_role, session_serde, session_store_setup};
 use super::windowed_aggregate::{time_role, time_store_setup, windowed_serde};
-use crate::dsl::builder::GraphHandle;
 use crate::dsl::aggregation::{Aggregation, Initializer};
+use crate::dsl::builder::GraphHandle;
 use crate::dsl::grouped::TimeOrSliding;
 use crate::dsl::kstream::KnownSerdes;
 use crate::dsl::roles::forwarding_role;
@@ -104,7 +104,9 @@ impl<K: Data, A: Data> CogroupedKStream<K, A> {
     {
         let aggregator = Arc::new(aggregator);
         let (stream, values) = (grouped.clone(), grouped.value.clone());
-        let repartition = Box::new(move |graph: &mut TopologyGraph, store: &str| stream.repartition_if_needed(graph, store));
+        let repartition = Box::new(move |graph: &mut TopologyGraph, store: &str| {
+            stream.repartition_if_needed(graph, store)
+        });
         let role = Box::new(move |initializer: &Initializer<A>, target: &Target<K, A>| {
             let (initializer, aggregator) = (Arc::clone(initializer), Arc::clone(&aggregator));
             let aggregation = Aggregation::aggregate(

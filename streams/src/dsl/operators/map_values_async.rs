@@ -189,7 +189,9 @@ where
         self.forward(context);
         self.begin(async_runtime().map_err(ProcessError::user)?);
         match (self.calls.is_empty(), self.punctuation) {
-            (false, None) => self.punctuation = Some(context.schedule(POLL_INTERVAL, PunctuationType::WallClockTime)),
+            (false, None) => {
+                self.punctuation = Some(context.schedule(POLL_INTERVAL, PunctuationType::WallClockTime))
+            }
             (true, Some(punctuation)) => {
                 context.cancel(punctuation);
                 self.punctuation = None;

@@ -81,7 +81,12 @@ impl<K: Data, V: Data> SessionWindowedKStream<K, V> {
         let merger = Arc::clone(&reducer);
         let aggregation = Aggregation::reduce(move |old, new| reducer(old, new));
         let materialized = materialized.or_value_serde(self.grouped.value.clone());
-        self.add_aggregation("KSTREAM-REDUCE-", aggregation, Arc::new(move |_, one, other| merger(one, &other)), materialized)
+        self.add_aggregation(
+            "KSTREAM-REDUCE-",
+            aggregation,
+            Arc::new(move |_, one, other| merger(one, &other)),
+            materialized,
+        )
     }
 
     /// Counts the records of each key and session; see

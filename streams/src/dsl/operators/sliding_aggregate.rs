@@ -105,8 +105,11 @@ impl<K: Data, V: Data, A: Data> Operator for SlidingAggregate<K, V, A> {
             let (key, value, timestamp, origin) = record.into_parts();
             let store = context.stores.get::<SeriesStore<K, A>>(self.store);
             if self.aggregation.is_null(&value) || !store.select(&key)? {
-                let reason =
-                    if self.aggregation.is_null(&value) { DropReason::NullValue } else { DropReason::NullKey };
+                let reason = if self.aggregation.is_null(&value) {
+                    DropReason::NullValue
+                } else {
+                    DropReason::NullKey
+                };
                 context.drops.add(context.metrics, reason, origin.offset);
                 continue;
             }
@@ -265,8 +268,11 @@ impl<K: Data, V: Data, A: Data> Entering<'_, K, V, A> {
         }
         let aggregation = &self.operator.aggregation;
         let (old, last_ms) = held.map_or((None, -1), |(old, last_ms)| (Some(old), last_ms));
-        let base =
-            if self.operator.old_values.are_wanted() { old.clone().or_else(|| aggregation.initial()) } else { None };
+        let base = if self.operator.old_values.are_wanted() {
+            old.clone().or_else(|| aggregation.initial())
+        } else {
+            None
+        };
         let new = (aggregation.aggregator)(self.key, self.value, old);
         let last_ms = last_ms.max(self.timestamp);
         let update = self.store.update((start_ms, 0), self.origin, |_, _| (Some(new), last_ms))?;

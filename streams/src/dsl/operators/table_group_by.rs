@@ -165,7 +165,11 @@ impl<K: Data, V: Data> KGroupedTable<K, V> {
             subtractor: Arc::new(|_: &K, _: &V, count| count - 1),
             adds_first: true,
         };
-        self.add_aggregation("KTABLE-AGGREGATE-", steps, materialized.or_value_serde(Some(Arc::new(serde::i64()))))
+        self.add_aggregation(
+            "KTABLE-AGGREGATE-",
+            steps,
+            materialized.or_value_serde(Some(Arc::new(serde::i64()))),
+        )
     }
 
     fn add_aggregation<A: Data>(

@@ -66,7 +66,11 @@ impl<K: Data, V: Data> TimeWindowedKStream<K, V> {
         I: Fn() -> A + Send + Sync + 'static,
         F: Fn(&K, &V, A) -> A + Send + Sync + 'static,
     {
-        self.add_aggregation("KSTREAM-AGGREGATE-", Aggregation::aggregate(initializer, aggregator), materialized)
+        self.add_aggregation(
+            "KSTREAM-AGGREGATE-",
+            Aggregation::aggregate(initializer, aggregator),
+            materialized,
+        )
     }
 
     /// Combines the values of each key and window with `reducer(aggregate, value)`. The first value becomes
@@ -103,8 +107,11 @@ impl<K: Data, V: Data> TimeWindowedKStream<K, V> {
             time_store_setup(names.store, self.windows, &materialized, (grouped.key.clone(), emits_on_close));
         let storage = WindowStorage::add(&mut graph, setup);
         let aggregation = aggregation.over(grouped.value.clone());
-        let node =
-            graph.add_node(names.node, time_role(self.windows, &storage, aggregation, emits_on_close), &[parent]);
+        let node = graph.add_node(
+            names.node,
+            time_role(self.windows, &storage, aggregation, emits_on_close),
+            &[parent],
+        );
         drop(graph);
         storage.connect(&grouped.graph, node);
         let serdes = (windowed_serde(grouped.key.clone(), self.windows), materialized.value);
@@ -148,7 +155,9 @@ pub(super) fn time_role<K: Data, V: Data, A: Data>(
             old_values: old_values.clone(),
             aggregation: aggregation.clone(),
         }),
-        TimeOrSliding::Sliding(windows) => sliding_role(windows, (store, old_values), aggregation, emits_on_close),
+        TimeOrSliding::Sliding(windows) => {
+            sliding_role(windows, (store, old_values), aggregation, emits_on_close)
+        }
     }
 }
 

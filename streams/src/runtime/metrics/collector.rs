@@ -76,11 +76,7 @@ impl MetricsCollector {
             remaining.get_or_create(&labels).set(left);
         }
         registry.register("thread_process", "Records processed from source topics", processed);
-        registry.register(
-            "task_commit",
-            "Commits, counted once per task with uncommitted work",
-            committed,
-        );
+        registry.register("task_commit", "Commits, counted once per task with uncommitted work", committed);
         registry.register("task_punctuate", "Punctuations", punctuated);
         registry.register("task_dropped_records", "Records dropped by Kafka Streams' rules", dropped);
         registry.register("task_restore", "Changelog records restored for active tasks", restored);

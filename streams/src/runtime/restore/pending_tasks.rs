@@ -216,8 +216,7 @@ impl PendingTasks {
     fn open(&self, task: TaskId, directory: TaskDirectory) -> Result<TaskState, ThreadError> {
         directory.wipe_if_old(MAX_UNUSED).map_err(|source| ThreadError::Open { task, source })?;
         let location = StateLocation::Disk { directory, memory: &self.context.memory };
-        let state: Result<TaskState, StateError> =
-            TaskState::open(&self.context.topology, task, location);
+        let state: Result<TaskState, StateError> = TaskState::open(&self.context.topology, task, location);
         state.map_err(|source| ThreadError::Open { task, source })
     }
 }

@@ -188,7 +188,8 @@ impl Restorer {
             let lags = task.changelogs.iter().map(|(partition, changelog)| self.lag(partition, changelog));
             lags.sum::<Option<i64>>()
         };
-        let caught_up = self.standby_tasks().filter(|(_, task)| lag(task).is_some_and(|lag| lag <= acceptable_lag));
+        let caught_up =
+            self.standby_tasks().filter(|(_, task)| lag(task).is_some_and(|lag| lag <= acceptable_lag));
         let noted = caught_up.inspect(|(_, task)| task.state.note_current());
         noted.map(|(task, _)| *task).collect()
     }

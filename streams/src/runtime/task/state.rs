@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use crate::operator::TaskStores;
 use crate::state::{
-    Changes, Emission, Expiry, LazyDatabase, MemoryBackend, PublishedStaleStores, PublishedState, PublishedStore,
-    StateBackend, StateError, StateMemory, StoreCheckpoint, StoreLayout, StoreSetup, StoreTimes,
-    TaskDirectory, Views,
+    Changes, Emission, Expiry, LazyDatabase, MemoryBackend, PublishedStaleStores, PublishedState,
+    PublishedStore, StateBackend, StateError, StateMemory, StoreCheckpoint, StoreLayout, StoreSetup,
+    StoreTimes, TaskDirectory, Views,
 };
 use crate::task_id::TaskId;
 use crate::topology::Topology;

@@ -59,8 +59,7 @@ impl GlobalThread {
     pub(crate) fn catch_up(&mut self) -> Result<(), ThreadError> {
         while let Some((partition, end)) = self.ends.first_key_value() {
             // Use the consumer position, which also passes trailing transaction markers.
-            let position =
-                self.consumer.position(partition).map_err(consumer_error("read global tables"))?;
+            let position = self.consumer.position(partition).map_err(consumer_error("read global tables"))?;
             if position < *end {
                 self.poll()?;
             } else {
@@ -119,6 +118,9 @@ mod tests {
         let (tables, ends) = (Arc::new(tables), BTreeMap::from([(partition, 7)]));
         let mut thread = GlobalThread { tables, consumer, clock: SystemClock::new(), ends };
         let refused = thread.catch_up().unwrap_err().to_string();
-        assert!(refused.starts_with("cannot read global tables: the offset lookup timed out after 50ms"), "{refused}");
+        assert!(
+            refused.starts_with("cannot read global tables: the offset lookup timed out after 50ms"),
+            "{refused}"
+        );
     }
 }

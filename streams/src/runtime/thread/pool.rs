@@ -199,8 +199,7 @@ impl StreamThreads {
             status: Arc::clone(&context.status),
             inbox,
         };
-        let tasks =
-            ThreadTasks::new(Arc::clone(context), sender, restorer, self.admin.blocking(), config);
+        let tasks = ThreadTasks::new(Arc::clone(context), sender, restorer, self.admin.blocking(), config);
         Ok(StreamThread::new(options, consumer, tasks))
     }
 }

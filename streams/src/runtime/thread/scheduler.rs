@@ -62,8 +62,7 @@ impl Scheduler {
         for id in turns {
             self.last_served = Some(id);
             let pace = self.paces.entry(id.sub_topology).or_default();
-            let portion =
-                pace.records_within(self.context.commit_interval, self.context.max_run_records);
+            let portion = pace.records_within(self.context.commit_interval, self.context.max_run_records);
             let served = if is_aligned(&id) {
                 self.serve_round(id.sub_topology, tasks, consumer, portion)?
             } else {

@@ -228,7 +228,8 @@ impl StreamThread {
             }
             let now = self.options.clock.now().monotonic;
             self.force_rebalance_at = instructions.awaits_tasks.then_some(now + AWAIT_TIMEOUT);
-            self.owned.with_tasks(|tasks| tasks.set_standbys(instructions.standbys, instructions.warm_ups))?;
+            self.owned
+                .with_tasks(|tasks| tasks.set_standbys(instructions.standbys, instructions.warm_ups))?;
         }
         if self.force_rebalance_at.is_some_and(|due| self.options.clock.now().monotonic >= due) {
             tracing::info!("tasks moving here were not revoked by their owner in time; forcing a rebalance");

@@ -432,8 +432,7 @@ impl ThreadTasks {
             self.sender.send_all(task.take_output())?;
             let last_changes =
                 self.sender.send_changes(&self.changelog_topics, id.partition, commit.changelog())?;
-            let frontiers =
-                self.scheduler.alignment.publish(*id, task, consumer, self.context.clock.now());
+            let frontiers = self.scheduler.alignment.publish(*id, task, consumer, self.context.clock.now());
             for (topic, offset, time_ms) in task.offsets() {
                 let partition = TopicPartition::new(topic, id.partition);
                 let metadata = partition_time::encode(time_ms, frontiers.get(&partition).copied());

@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use tidemill_streams::{CommitRule, StreamsBuilder, TestDriverError, TestDriverOptions, TopologyTestDriver};
 
-use super::case::{Outcome, Case, Params, TextRecord, read};
+use super::case::{Case, Outcome, Params, TextRecord, read};
 use super::exceptions::{has_counterpart, reason_to_differ};
 use super::shorthand::texts;
 

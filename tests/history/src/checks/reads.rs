@@ -10,7 +10,8 @@ pub(super) fn check(derivation: &Derivation<'_>, verdict: &mut Verdict) {
     for (position, operation) in derivation.operations.iter().enumerate() {
         for (key, offset, value) in operation.polls() {
             let Some(sent) = derivation.sent.get(&value).filter(|sent| sent.key == key) else {
-                let message = format!("{key} offset {offset} holds value {value}, which was never sent there");
+                let message =
+                    format!("{key} offset {offset} holds value {value}, which was never sent there");
                 let sender = derivation.sent.get(&value).map(|sent| sent.operation);
                 verdict.find(Anomaly::NeverSent, message, [position].into_iter().chain(sender));
                 continue;

@@ -20,7 +20,11 @@ pub(crate) const PLANTS: [(Anomaly, &str, Plant); 24] = [
     (Anomaly::LostWrite, "an acknowledged value vanishes from the middle", vanishes_from_the_middle),
     (Anomaly::LostWrite, "one value of an indeterminate transaction vanishes", torn_transaction),
     (Anomaly::Unseen, "the last acknowledged value vanishes", last_vanishes),
-    (Anomaly::Unseen, "a value of an indeterminate transaction without offsets vanishes", torn_without_offset),
+    (
+        Anomaly::Unseen,
+        "a value of an indeterminate transaction without offsets vanishes",
+        torn_without_offset,
+    ),
     (Anomaly::InternalPollSkip, "a poll skips a value", poll_skips),
     (Anomaly::InternalNonmonotonicPoll, "a poll returns two in the wrong order", poll_swaps),
     (Anomaly::PollSkip, "the next poll skips a value", next_poll_skips),

@@ -40,7 +40,8 @@ pub(crate) fn default_value(column: &ColumnType, expression: &str) -> Option<Val
         Regex::new(r"^\(?[A-Za-z0-9_.]+\(.*\)|^(?i:current_|local)(?i:timestamp|time|date)$")
             .expect("the pattern is valid")
     });
-    static LITERAL: LazyLock<Regex> = LazyLock::new(|| Regex::new("'((?:[^']|'')*)'").expect("the pattern is valid"));
+    static LITERAL: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new("'((?:[^']|'')*)'").expect("the pattern is valid"));
     let is_enum = column.schema.is_named("io.debezium.data.Enum");
     let has_default = is_enum || WITH_DEFAULT.contains(&&*column.name) || column.name == "interval";
     if !has_default || expression.starts_with("NULL::") {

@@ -251,7 +251,8 @@ fn name_problems(settings: &Settings) -> Vec<ConfigProblem> {
         problems.push(ConfigProblem::new("topic.prefix", message));
     }
     if !settings.list("converters").is_empty() {
-        let message = "custom Java converters are not supported: use transforms or column.exclude.list".to_owned();
+        let message =
+            "custom Java converters are not supported: use transforms or column.exclude.list".to_owned();
         problems.push(ConfigProblem::new("converters", message));
     }
     problems

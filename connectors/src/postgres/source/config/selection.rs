@@ -134,8 +134,7 @@ impl Filter {
 pub(crate) fn patterns<T: AsRef<str>>(key: &str, patterns: &[T]) -> Result<RegexSet, ConfigProblem> {
     let whole = patterns.iter().map(|pattern| format!("^(?:{})$", pattern.as_ref().trim()));
     let compiled = RegexSetBuilder::new(whole).case_insensitive(true).build();
-    compiled
-        .map_err(|error| ConfigProblem::new(key, format!("invalid regular expression in {key}: {error}")))
+    compiled.map_err(|error| ConfigProblem::new(key, format!("invalid regular expression in {key}: {error}")))
 }
 
 /// Strips the anchors that [`patterns`] adds.

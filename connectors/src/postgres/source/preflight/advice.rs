@@ -62,7 +62,9 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
     for name in config.keys() {
         for (old, new) in [(".whitelist", ".include.list"), (".blacklist", ".exclude.list")] {
             if let Some(scope @ ("schema" | "table" | "column")) = name.strip_suffix(old) {
-                warnings.push(format!("{name} was removed in Debezium 2.0 and filters nothing. Rename it to {scope}{new}"));
+                warnings.push(format!(
+                    "{name} was removed in Debezium 2.0 and filters nothing. Rename it to {scope}{new}"
+                ));
             }
         }
     }

@@ -83,7 +83,8 @@ fn unmatched(
     let matched: BTreeSet<usize> = names.iter().flat_map(|name| patterns.matches(name).into_iter()).collect();
     let unmatched = patterns.patterns().iter().enumerate().filter(|(index, _)| !matched.contains(index));
     let problem = |(_, pattern): (usize, &String)| {
-        let name = single_name(given(pattern)).filter(|name| kind != "table" || !may_be_created_later(name, names));
+        let name =
+            single_name(given(pattern)).filter(|name| kind != "table" || !may_be_created_later(name, names));
         let Some(name) = name else {
             warnings.push(format!("{} in {key} matches no {kind} of the database", given(pattern)));
             return None;

@@ -122,7 +122,10 @@ fn server_problems(options: &Options, facts: &Facts) -> Vec<ConfigProblem> {
     }
     if !facts.is_superuser && !facts.may_replicate {
         let user = quoted(&options.server.user);
-        wrong("database.user", format!("The user lacks the REPLICATION attribute: run ALTER ROLE {user} REPLICATION;"));
+        wrong(
+            "database.user",
+            format!("The user lacks the REPLICATION attribute: run ALTER ROLE {user} REPLICATION;"),
+        );
     }
     problems
 }

@@ -196,9 +196,12 @@ impl<'a> Tables<'a> {
             ));
         }
         let reads_rows = self.options.snapshot.mode.at_first;
-        (reads_rows && table.flag("has_policies"))
-            .then(|| format!("Row-level security would hide rows of {name} from the snapshot: run ALTER \
-                 ROLE {user} BYPASSRLS;"))
+        (reads_rows && table.flag("has_policies")).then(|| {
+            format!(
+                "Row-level security would hide rows of {name} from the snapshot: run ALTER \
+                 ROLE {user} BYPASSRLS;"
+            )
+        })
     }
 
     /// Returns why changes of a table would be lost or would lack their keys.

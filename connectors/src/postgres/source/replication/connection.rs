@@ -62,7 +62,8 @@ pub(crate) async fn export_snapshot(
     };
     let opened = log_in(config(options, 0, 0), open).await;
     let (session, rows) = opened.map_err(|error| failure(action(), error))?;
-    let unexpected = || ConnectorError::failed(action(), "the server returned no consistent point or snapshot name");
+    let unexpected =
+        || ConnectorError::failed(action(), "the server returned no consistent point or snapshot name");
     let lsn = text(&rows, 1).and_then(|lsn| lsn.parse::<Lsn>().ok()).ok_or_else(unexpected)?.as_u64();
     let name = text(&rows, 2).ok_or_else(unexpected)?;
     Ok(ExportedSnapshot { name, lsn, _session: session })

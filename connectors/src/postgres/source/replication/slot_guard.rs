@@ -52,8 +52,7 @@ impl SlotGuard {
         gauges: &dyn Gauges,
     ) -> Result<(), ConnectorError> {
         let slot = tokio::time::timeout(QUERY_TIMEOUT, catalog.slot(&options.slot)).await;
-        let slot =
-            slot.map_err(|error| ConnectorError::retriable("query the replication slot", error))??;
+        let slot = slot.map_err(|error| ConnectorError::retriable("query the replication slot", error))??;
         gauges.set("ReplicationSlotKeptBytes", slot.as_ref().map_or(0.0, |slot| slot.kept_bytes as f64));
         let behind = slot.as_ref().map_or(0, |slot| slot.end_lsn.saturating_sub(slot.confirmed_lsn));
         gauges.set("BytesBehindSource", behind as f64);

@@ -30,7 +30,10 @@ impl Running {
         let blocking_tables = self.handle_signals(signals).await?;
         if !blocking_tables.is_empty() {
             let whole = self.snapshot.as_ref().is_some_and(|due| due.tables.is_none());
-            let due = SnapshotPosition { tables: (!whole).then_some(blocking_tables), ..SnapshotPosition::default() };
+            let due = SnapshotPosition {
+                tables: (!whole).then_some(blocking_tables),
+                ..SnapshotPosition::default()
+            };
             self.snapshot = Some(due.clone());
             self.end_changes().await;
             self.phase = Phase::catch_up(&self.options, due, lsn);
@@ -62,7 +65,9 @@ impl Running {
             self.incremental.advance(is_emitted, known, &mut self.catalog).await?;
             let (count, is_whole) = (self.changes.records.count(), self.changes.position().is_some());
             let is_enough = count >= self.options.max_queue || is_whole && count >= self.options.max_batch;
-            if is_enough || taken.is_multiple_of(DEADLINE_CHECK_EVENTS) && self.clock.now().monotonic > deadline {
+            if is_enough
+                || taken.is_multiple_of(DEADLINE_CHECK_EVENTS) && self.clock.now().monotonic > deadline
+            {
                 break;
             }
             let Phase::Changes { stream, next } = &mut self.phase else { return Ok(false) };

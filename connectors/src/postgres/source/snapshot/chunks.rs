@@ -17,7 +17,7 @@ use crate::postgres::connection::{execute, failure, quoted};
 use crate::postgres::source::catalog::{Catalog, PublishedTable};
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::events::table::Table;
-use crate::postgres::source::position::{RequestedTable, KeyRange};
+use crate::postgres::source::position::{KeyRange, RequestedTable};
 use crate::postgres::source::replication::connection::PARAMETERS;
 use crate::postgres::source::replication::pgoutput::Cell;
 use crate::postgres::source::replication::publication;
@@ -70,7 +70,10 @@ impl ChunkReader {
         let places = places(&columns, &key);
         if places.is_empty() || places.len() < key.len() {
             let action = format!("take an incremental snapshot of {}", request.table.name);
-            return Err(ConnectorError::failed(action, "the table has no primary key whose columns are all published"));
+            return Err(ConnectorError::failed(
+                action,
+                "the table has no primary key whose columns are all published",
+            ));
         }
         let restriction =
             publication::restriction(&mut self.catalog.connection, &self.options, &request.table.name);
@@ -121,8 +124,12 @@ impl ChunkReader {
             execute(&mut self.catalog.connection, begin).await.map_err(failed)?;
             let query = sqlx::query_as::<_, (String, i64)>(SQL).fetch_one(&mut self.catalog.connection);
             let (seen, end_lsn) = query.await.map_err(failed)?;
-            let unreadable =
-                || ConnectorError::failed("parse the result of pg_current_snapshot()", format!("unexpected value {seen}"));
+            let unreadable = || {
+                ConnectorError::failed(
+                    "parse the result of pg_current_snapshot()",
+                    format!("unexpected value {seen}"),
+                )
+            };
             let seen = SeenTransactions::read(&seen).ok_or_else(unreadable)?;
             if known.iter().all(|transaction| seen.has(*transaction)) {
                 return Ok((seen, end_lsn.cast_unsigned()));

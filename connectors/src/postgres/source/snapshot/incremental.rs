@@ -20,7 +20,7 @@ use super::signals::{Condition, Signal};
 use crate::postgres::source::catalog::{Catalog, PublishedTable};
 use crate::postgres::source::config::options::Options;
 use crate::postgres::source::config::selection::patterns;
-use crate::postgres::source::position::{RequestedTable, IncrementalPosition, KeyRange};
+use crate::postgres::source::position::{IncrementalPosition, KeyRange, RequestedTable};
 use crate::postgres::source::replication::pgoutput::changes_rows;
 
 /// The state of incremental snapshots.
@@ -101,7 +101,10 @@ impl Incremental {
             self.table = tables.into_iter().find(|table| table.name.to_string() == asked.name);
         }
         let Some(table) = self.table.clone() else {
-            tracing::error!(table = asked.name, "skipping the incremental snapshot of a table that is no longer published");
+            tracing::error!(
+                table = asked.name,
+                "skipping the incremental snapshot of a table that is no longer published"
+            );
             self.end_table();
             return Ok(());
         };
@@ -135,7 +138,11 @@ impl Incremental {
             Err(error @ ConnectorError::Retriable { .. }) => Err(error),
             Err(error) => {
                 let table = self.position.tables.front().map(|table| table.name.as_str());
-                tracing::error!(table, error = &error as &dyn Error, "abandoning the incremental snapshot of a table");
+                tracing::error!(
+                    table,
+                    error = &error as &dyn Error,
+                    "abandoning the incremental snapshot of a table"
+                );
                 self.end_table();
                 Ok(None)
             }
@@ -201,7 +208,10 @@ impl Incremental {
             let name = table.name.to_string();
             // Chunks need a primary key for their order, and a standby cannot write watermarks.
             if is_standby || catalog.primary_key(&table).await?.is_empty() {
-                tracing::warn!(table = name, "using a blocking snapshot: the table has no primary key, or the server is a standby");
+                tracing::warn!(
+                    table = name,
+                    "using a blocking snapshot: the table has no primary key, or the server is a standby"
+                );
                 blocking_tables.push(regex::escape(&name));
                 continue;
             }

@@ -228,7 +228,9 @@ impl Reader {
     /// Returns the tables that remain, in order.
     async fn tables(&mut self, from: &SnapshotPosition) -> Result<Vec<StoredTable>, ConnectorError> {
         let asked = from.tables.as_ref().map(|tables| patterns("data-collections", tables));
-        let asked = asked.transpose().map_err(|problem| ConnectorError::failed("select the tables to snapshot", problem))?;
+        let asked = asked
+            .transpose()
+            .map_err(|problem| ConnectorError::failed("select the tables to snapshot", problem))?;
         let wanted = asked.as_ref().or(self.options.snapshot.tables.as_ref());
         let mut tables = self.catalog.snapshot_tables(&self.options).await?;
         tables.retain(|table| {
@@ -308,7 +310,8 @@ impl Reader {
         drop(copied);
         for relation in if range.relation.is_some() { range.relation.as_slice() } else { relations } {
             if self.catalog.is_rewritten(*relation).await? {
-                let reason = "the table was rewritten after the snapshot started, so its rows are no longer visible";
+                let reason =
+                    "the table was rewritten after the snapshot started, so its rows are no longer visible";
                 return Err(ConnectorError::retriable(format!("read rows with {sql}"), reason));
             }
         }

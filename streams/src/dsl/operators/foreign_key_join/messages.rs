@@ -44,7 +44,8 @@ pub(super) enum Instruction {
 }
 
 impl Instruction {
-    const ALL: [Self; 4] = [Self::Delete, Self::DeleteAndPropagate, Self::PropagateAlways, Self::PropagateIfFound];
+    const ALL: [Self; 4] =
+        [Self::Delete, Self::DeleteAndPropagate, Self::PropagateAlways, Self::PropagateIfFound];
 }
 
 /// A left row's subscription to the right row that it references.

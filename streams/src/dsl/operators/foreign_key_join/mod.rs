@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use self::messages::{CombinedKeySerde, Response, ResponseSerde, Subscription, SubscriptionSerde};
 use self::referrer::{Resolve, Subscribe};
-use self::subscribers::{SubscriptionJoin, Receive, ForeignTableJoin};
+use self::subscribers::{ForeignTableJoin, Receive, SubscriptionJoin};
 use super::add_table_source;
 use crate::dsl::operators::Sink;
 use crate::dsl::roles::{operator_role, source_role};

@@ -95,7 +95,9 @@ impl<KO: Data, K: Data, VO: Data> Operator for SubscriptionJoin<KO, K, VO> {
             let value = match (subscription.instruction, row) {
                 (Instruction::Delete, _) | (Instruction::PropagateIfFound, None) => continue,
                 (Instruction::DeleteAndPropagate, _) => None,
-                (Instruction::PropagateAlways | Instruction::PropagateIfFound, row) => row.map(|(value, _)| value),
+                (Instruction::PropagateAlways | Instruction::PropagateIfFound, row) => {
+                    row.map(|(value, _)| value)
+                }
             };
             // That instruction is sent to the previous foreign key of a row that has none now.
             let referred =
