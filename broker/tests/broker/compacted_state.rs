@@ -22,7 +22,7 @@ const GROUP: &str = "group";
 const TOPIC: &str = "seats";
 const OFFSETS: &str = "__consumer_offsets";
 const TRANSACTIONS: &str = "__transaction_state";
-/// Segments of about two batches, compacted as often as possible; markers that nobody needs leave at once.
+/// Segments of about two batches, compacted as often as possible; obsolete markers are removed immediately.
 const EAGER: &[(&str, &str)] = &[
     ("log.cleaner.backoff.ms", "10"),
     ("log.cleaner.min.cleanable.ratio", "0.01"),
@@ -238,7 +238,7 @@ fn life(txn_offset_commit: i16, end_txn: i16) {
             assert_eq!(data.last_stable_offset, data.high_watermark, "{topic}");
         }
     }
-    // The transaction log knows who writes: the next transaction of the same producer goes on.
+    // The transaction log has kept the producer, so its next transaction succeeds.
     commit(&mut wire, txn_offset_commit, late, 5_000);
     end(&mut wire, end_txn, late, true);
     assert_eq!(stable_offset(&mut wire), 5_000);

@@ -60,7 +60,7 @@ fn a_session_sends_only_changes() {
     assert_eq!((quiet.session_id, told(&quiet)), (id, vec![]));
     produce(&mut wire, 1, &["a", "b"]);
     assert_eq!(told(&wire.call(&request(id, 2, &[]), BY_NAME)), [(1, 2)]);
-    // The client goes on from the records it got; it was told the high watermark with them.
+    // The client continues after these records, which came with the high watermark.
     assert_eq!(told(&wire.call(&request(id, 3, &[(1, 2)]), BY_NAME)), []);
     let forget = FetchRequest {
         forgotten_topics_data: vec![ForgottenTopic {

@@ -99,12 +99,12 @@ impl Wire {
         assert_eq!(response.topics[0].error_code, 0, "{response:?}");
     }
 
-    /// Asks who coordinates a transactional id, until somebody does.
+    /// Waits until a transactional id has a coordinator.
     pub(crate) fn find_transaction_coordinator(&mut self, transactional_id: &str) {
         self.find_coordinator(transactional_id, 1);
     }
 
-    /// Asks who coordinates a group, until somebody does.
+    /// Waits until a group has a coordinator.
     pub(crate) fn find_group_coordinator(&mut self, group: &str) {
         self.find_coordinator(group, 0);
     }

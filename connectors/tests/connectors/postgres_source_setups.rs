@@ -87,7 +87,7 @@ fn setups_that_lose_changes_or_block_writes_are_refused() {
         (
             TABLE.to_owned(),
             &json!({ "database.password": "postgres", "transforms": "a", "transforms.a.type": "postgresql.Own$Value" }),
-            "no transform postgresql.Own$Value: GET",
+            "Unknown transform postgresql.Own$Value: GET",
         ),
     ] {
         let [errors, _] = validate(&source, &sql, more);

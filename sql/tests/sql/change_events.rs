@@ -98,8 +98,11 @@ fn a_windowed_key_has_its_bounds_as_fields() {
     server.execute(
         "CREATE SOURCE STREAM orders WITH (KAFKA_TOPIC='orders', FORMAT='DEBEZIUM_JSON');
          CREATE TABLE w AS SELECT customer, COUNT(*) AS n FROM orders WINDOW TUMBLING (SIZE 1 SECOND) GROUP BY customer;
-         CREATE STREAM keys (customer INT KEY, `windowend` TIMESTAMP KEY, n INT) WITH (KAFKA_TOPIC='W', FORMAT='DEBEZIUM_JSON');",
+         CREATE STREAM keys (customer INT KEY, `windowstart` TIMESTAMP KEY, `windowend` TIMESTAMP KEY, n INT) WITH (KAFKA_TOPIC='W', FORMAT='DEBEZIUM_JSON');",
     );
-    server.expect("SELECT * FROM keys;", &json!([[7, "1970-01-01T00:00:02.000", 1]]));
+    server.expect(
+        "SELECT * FROM keys;",
+        &json!([[7, "1970-01-01T00:00:01.000", "1970-01-01T00:00:02.000", 1]]),
+    );
     server.expect("SELECT * FROM w WHERE customer = 7;", &json!([[7, 1_000, 2_000, 1]]));
 }

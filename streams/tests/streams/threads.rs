@@ -198,6 +198,10 @@ fn task_is_reassigned_if_its_owner_fails_before_revoking_it() {
     let second = cluster.start_application(&gated, &config("two"));
     produce(&cluster);
     wait_for_counts(&[&first, &second], 1);
+    // A thread that blocks during an earlier rebalance could not rejoin for the next one.
+    eventually("half of the tasks", || second.open_partitions("counts").len(), |count| *count == 3);
+    let state = || cluster.admin().describe_groups(&["visits"]).unwrap().remove(0).1.unwrap().state;
+    eventually("a stable group", state, |state| state == "Stable");
     let (open, closed) = sync_channel(0);
     *gate.lock().unwrap() = Some(closed);
     produce(&cluster);

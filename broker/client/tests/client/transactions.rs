@@ -44,7 +44,7 @@ pub(crate) fn send(producer: &BlockingProducer, topic: &str, partition: i32, val
     drop(producer.send(record).unwrap());
 }
 
-/// Commits one record, so that whoever reads it has passed everything before.
+/// Commits one record, so that a consumer that reads it has passed all earlier records.
 pub(crate) fn commit_one(producer: &BlockingProducer, topic: &str, partition_count: i32, value: &str) {
     producer.begin_transaction().unwrap();
     (0..partition_count).for_each(|partition| send(producer, topic, partition, value));

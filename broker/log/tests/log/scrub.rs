@@ -51,7 +51,7 @@ fn prepared() -> (LogFolder, BTreeMap<i64, RecordBatch>) {
     (folder, batches)
 }
 
-/// What a consumer gets that checks checksums and goes on behind what is refused.
+/// Reads like a consumer that verifies checksums and skips rejected batches.
 #[derive(Default)]
 struct Served {
     batches: BTreeMap<i64, RecordBatch>,
@@ -64,7 +64,7 @@ fn consume(log: &PartitionLog) -> Served {
     'fetches: while offset < log.end_offset() {
         let read = match log.read(offset, 400, i64::MAX, true) {
             Ok(read) if read.end_offset > offset => read,
-            // Nothing is skipped by the broker: only this test goes on.
+            // The broker never skips a batch; only this test does.
             Ok(_) | Err(ReadError::Scan(_) | ReadError::Damaged(_)) => {
                 served.refused += 1;
                 offset += 1;

@@ -80,5 +80,5 @@ fn defaults_are_kafkas() {
 #[test]
 fn a_version_outside_the_range_is_refused() {
     let error = encode(&FetchRequest::default(), 3).unwrap_err();
-    assert_eq!(error.to_string(), "FetchRequest has no version 3, only 4 to 18");
+    assert_eq!(error.to_string(), "FetchRequest does not support version 3, only 4 to 18");
 }

@@ -38,7 +38,7 @@ fn copier_child_process() {
     let Ok(task) = std::env::var(TASK) else { return };
     let words: Vec<&str> = task.split(' ').collect();
     let (partition, each) = (words[1].parse().unwrap(), words[2].parse().unwrap());
-    // After a failure that a producer cannot get over, a new one goes on where the group's offsets stand.
+    // After a fatal error, a new producer resumes from the group's offsets.
     while let Err(error) = Copier::new(words[0], partition).and_then(|mut copier| copier.run(each)) {
         eprintln!("copier {partition} begins again: {error}");
     }

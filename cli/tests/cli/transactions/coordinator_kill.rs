@@ -107,7 +107,7 @@ impl World {
         (self.start(), state)
     }
 
-    /// A new producer, before its first transaction; after the restart the same one goes on.
+    /// A new producer, before its first transaction; after the restart the same one continues.
     fn kill_when_empty(&mut self, broker: Broker, round: u64) -> Broker {
         let mut producer =
             Incarnation::begin(&mut Wire::connect(&self.listen), ID, Protocol::of_round(round));

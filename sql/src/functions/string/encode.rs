@@ -126,7 +126,7 @@ fn hex_digits(text: &str) -> String {
 
 pub(super) fn md5(values: &[Value]) -> Outcome {
     let [Value::String(text)] = values else { return mismatch(values) };
-    Ok(Value::text(hex::encode(&Md5::digest(text.as_bytes()))))
+    Ok(Value::text(hex::encode(Md5::digest(text.as_bytes()))))
 }
 
 pub(super) fn uuid(values: &[Value]) -> Outcome {
@@ -139,7 +139,7 @@ pub(super) fn uuid(values: &[Value]) -> Outcome {
         },
         _ => return mismatch(values),
     };
-    let digits = hex::encode(&bytes);
+    let digits = hex::encode(bytes);
     let groups = [&digits[..8], &digits[8..12], &digits[12..16], &digits[16..20], &digits[20..]];
     Ok(Value::text(groups.join("-")))
 }

@@ -26,7 +26,7 @@ pub(super) fn with_default_guarantee(
         Statement::InsertInto { query, .. } => query,
         _ => return stored,
     };
-    if derive_from_change_events(sources(query).into_iter().collect(), session) {
+    if derive_from_change_events(sources(query).collect(), session) {
         stored.entry(GUARANTEE.to_owned()).or_insert_with(|| "exactly_once_v2".to_owned());
     }
     stored

@@ -151,3 +151,19 @@ fn handlers_touch_no_file_and_no_socket() {
         handlers.filter(|path| forbidden.iter().any(|name| tree::read(path).contains(name))).collect();
     tree::assert_none(&findings, "handlers must not do I/O; call a partition, the metadata or a coordinator");
 }
+
+#[test]
+fn streams_modules_import_only_from_lower_layers() {
+    const LAYERS: [&str; 4] = ["state", "operator", "topology", "dsl"];
+    let mut findings = Vec::new();
+    for path in tree::files(".rs") {
+        let is_in = |layer: &&str| path.starts_with(&format!("streams/src/{layer}/"));
+        let Some(level) = LAYERS.iter().position(is_in) else { continue };
+        let text = tree::read(&path);
+        let code = text.split("#[cfg(test)]").next().unwrap_or_default();
+        let higher = LAYERS[level + 1..].iter().chain(&["runtime", "queries", "testing"]);
+        let imported = higher.filter(|module| code.contains(&format!("crate::{module}::")));
+        findings.extend(imported.map(|module| format!("{path} imports {module}")));
+    }
+    tree::assert_none(&findings, "move the shared items into a lower layer");
+}

@@ -125,7 +125,7 @@ fn a_commit_is_retried_and_its_outcome_kept_until_taken() {
     world.answer(&end, named(ErrorCode::None, 7, 9));
     assert_eq!(world.machine.take_outcome(Operation::Commit), None, "an answer to an older call");
     world.answer(&again, named(ErrorCode::None, 7, 1));
-    // Its caller went away when the wait timed out: nothing new begins before somebody has learned the outcome.
+    // The wait timed out, so no transaction may begin until a caller has received the outcome.
     assert_eq!(world.machine.begin().unwrap_err().recovery(), Recovery::Retry);
     assert_eq!(world.machine.commit(), Ok(()), "calling again waits for the same commit");
     assert_eq!(world.outcome(Operation::Commit), Ok(()));
