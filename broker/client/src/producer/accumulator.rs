@@ -316,8 +316,9 @@ impl Accumulator {
     }
 
     fn is_sticky_quota_used(&self, topic: &TopicSlots, size: usize) -> bool {
-        topic.slots.len() > 1
-            && topic.sticky.bytes.load(Ordering::Relaxed) + size + HEADER_BYTES >= self.options.batch_size
+        let used = topic.sticky.bytes.load(Ordering::Relaxed);
+        // A partition takes at least one record; otherwise a record above `batch.size` would fit nowhere.
+        used > 0 && topic.slots.len() > 1 && used + size + HEADER_BYTES >= self.options.batch_size
     }
 
     /// Removes a completed batch from the unacknowledged set.

@@ -289,3 +289,14 @@ fn any_executor_can_await_a_producer() {
     });
     assert_eq!(metadata.offset, 0);
 }
+
+#[test]
+fn keyless_records_above_the_batch_size_are_sent_and_spread() {
+    let topic = topic("oversized", 3);
+    for batch_size in [0, 16_384] {
+        let producer = producer(|config| config.batch_size = batch_size);
+        let send = |_| producer.send(ProducerRecord::new(&*topic).value("x".repeat(40_000))).unwrap();
+        let partitions: Vec<i32> = (0..4).map(send).map(|sent| sent.wait().unwrap().partition).collect();
+        assert!(partitions.windows(2).all(|pair| pair[0] != pair[1]), "{partitions:?}");
+    }
+}
