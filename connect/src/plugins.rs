@@ -250,6 +250,10 @@ impl Plugins {
         let known = classes.iter().chain(aliases).copied();
         let meant = nearest(without_package(class.trim()), known, |class| without_package(class));
         let hint = meant.map(|name| format!("Did you mean {name}? ")).unwrap_or_default();
+        let is_disabled =
+            class.contains("FileStream") && !classes.iter().any(|known| known.contains("FileStream"));
+        let hint =
+            if is_disabled { "The file connectors need `tidemill connect --files DIR`. " } else { &hint };
         format!("{hint}Available connectors: {}", classes.join(", "))
     }
 }

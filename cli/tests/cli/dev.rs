@@ -126,3 +126,13 @@ fn a_port_in_use_is_named_with_its_option() {
         run(tidemill(&arguments).current_dir(folder.path()), b"").failed(1, &[&address, option, "in use"]);
     }
 }
+
+#[test]
+fn create_connector_shows_the_workers_warnings() {
+    let folder = tempfile::tempdir().unwrap();
+    let dev = Dev::start_with(folder.path(), &["--no-samples"]);
+    let statement = "CREATE SOURCE CONNECTOR c WITH ('connector.class'='io.confluent.kafka.connect.datagen.DatagenConnector', \
+        'kafka.topic'='t', 'quickstart'='users', 'interations'='1');";
+    let outcome = run(&mut tidemill(&["sql", "--server", &dev.sql, "-e", statement]), b"");
+    assert!(outcome.stderr.contains("did you mean iterations?"), "{outcome:?}");
+}

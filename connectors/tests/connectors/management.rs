@@ -1,4 +1,4 @@
-//! The REST endpoints for active topics, offsets, task restarts, loggers and metrics.
+//! Tests the REST endpoints for active topics, offsets, task restarts, loggers and metrics.
 
 use serde_json::{Value as Json, json};
 use tidemill_client::{Admin, AdminConfig};

@@ -1,4 +1,4 @@
-//! The inputs and effects of the sender state machine.
+//! The inputs of the producer's batch sender, and the actions that this state machine returns to its driver.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

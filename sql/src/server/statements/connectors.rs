@@ -179,8 +179,15 @@ impl ConnectorStatements {
                 }
                 let created = json!({ "name": name, "config": config });
                 let info = worker.request(Method::POST, "/connectors", Some(&created));
-                let info = info.map_err(|error| error.of("Failed to create connector"))?;
-                Ok(entity("connector_info", &text, json!({ "info": info })))
+                let mut info = info.map_err(|error| error.of("Failed to create connector"))?;
+                let messages = info.as_object_mut().and_then(|info| info.remove("warnings"));
+                let messages: Option<Vec<String>> =
+                    messages.and_then(|list| serde_json::from_value(list).ok());
+                Ok(entity(
+                    "connector_info",
+                    &text,
+                    json!({ "info": info, "warnings": warnings(messages.unwrap_or_default()) }),
+                ))
             }
             Statement::DropConnector { name, if_exists } => {
                 match worker.request(Method::DELETE, &format!("/connectors/{}", path_segment(name)), None) {
