@@ -25,7 +25,7 @@ const FORWARDED: &str = "x-tidemill-forwarded";
 pub(super) async fn to_leader(State(herder): State<Arc<Herder>>, request: Request, next: Next) -> Response {
     let changes = !matches!(*request.method(), Method::GET | Method::HEAD);
     let is_of_connectors = request.uri().path().starts_with("/connectors");
-    let leader = herder.other_leader().filter(|_| changes && is_of_connectors);
+    let leader = if changes && is_of_connectors { await_leader(&herder).await } else { None };
     match leader {
         None => next.run(request).await,
         Some(Err(error)) => ErrorResponse::from(error).into_response(),
@@ -34,6 +34,19 @@ pub(super) async fn to_leader(State(herder): State<Arc<Herder>>, request: Reques
         }
         Some(Ok(leader)) => forward(leader, request).await.into_response(),
     }
+}
+
+/// Like [`Herder::other_leader`], but first waits for a rebalance, such as the one that follows startup.
+async fn await_leader(herder: &Herder) -> Option<Result<String, RequestError>> {
+    const POLL: Duration = Duration::from_millis(50);
+    const MAX_POLLS: u32 = 200;
+    for _ in 0..MAX_POLLS {
+        match herder.other_leader() {
+            Some(Err(_)) => tokio::time::sleep(POLL).await,
+            known => return known,
+        }
+    }
+    herder.other_leader()
 }
 
 async fn forward(leader: String, request: Request) -> RestResult {
