@@ -130,7 +130,7 @@ conformance-cases: setup-build ## Expectations of other projects' tests, read fr
 	@$(KSQL_CASES) --on server --jobs 6
 
 .PHONY: test-kafka
-test-kafka: build ## Client and Streams tests against Apache Kafka; Streams, SQL and Connect on three nodes under faults
+test-kafka: build ## Client and Streams tests against Apache Kafka; Streams, SQL and Connect on three nodes, under faults and with TLS, SASL and ACLs
 	@scripts/setup kafka jdk
 	@broker/client/kafka/run.sh
 	@scripts/kafka libs >/dev/null
@@ -141,6 +141,8 @@ test-kafka: build ## Client and Streams tests against Apache Kafka; Streams, SQL
 	  mvn -q -B dependency:copy -Dartifact=org.apache.kafka:kafka-streams:$(EOS_TEST):jar:test -DoutputDirectory=$$classes; \
 	  TIDEMILL_KAFKA_CLASSPATH="$$classes:$$libs/*:$$classes/*" cargo test --workspace --test takeover --test smoke
 	@cargo build --workspace --example word_count
+	@scripts/setup cdc
+	@tests/kafka-security/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count
 	@tests/kafka-cluster/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count
 
 .PHONY: faults

@@ -112,8 +112,8 @@ pub(crate) fn ensure_no_failures(failed: &[String]) -> anyhow::Result<()> {
 pub(crate) fn error_line(error: &anyhow::Error) -> String {
     let mut parts: Vec<String> = Vec::new();
     for cause in error.chain().map(ToString::to_string) {
-        // Transparent errors repeat their cause's text.
-        if parts.last() != Some(&cause) {
+        // Some errors end with their cause's text.
+        if parts.last().is_none_or(|last| !last.ends_with(&cause)) {
             parts.push(cause);
         }
     }

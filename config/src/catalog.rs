@@ -99,8 +99,17 @@ impl fmt::Display for Warning {
 /// Returns whether a key's name suggests that its value is a secret.
 #[must_use]
 pub fn is_secret_name(key: &str) -> bool {
-    const PARTS: [&str; 8] =
-        ["password", "secret", "jaas", "credential", "user.info", "keystore.key", "api.key", "token"];
+    const PARTS: [&str; 9] = [
+        "password",
+        "secret",
+        "jaas",
+        "credential",
+        "user.info",
+        "keystore.key",
+        "key.pem",
+        "api.key",
+        "token",
+    ];
     let key = key.to_ascii_lowercase();
     PARTS.iter().any(|part| key.contains(part))
 }
@@ -129,7 +138,8 @@ impl Catalog {
         self
     }
 
-    /// Treats an empty value of this catalog's own keys as if the key were not set.
+    /// Treats an empty value of this catalog's own keys as if the key were not set, unless the key has the flag
+    /// `may-be-empty`.
     #[must_use]
     pub fn empty_is_unset(self) -> Self {
         Self { empty_is_unset: true, ..self }
@@ -181,7 +191,7 @@ impl Catalog {
                 continue;
             };
             warnings.extend(providers::unknown_parameter(name));
-            if empty_is_unset && value.trim().is_empty() {
+            if empty_is_unset && !key.has_flag("may-be-empty") && value.trim().is_empty() {
                 continue;
             }
             let current = key.alias_of().map_or_else(|| name.clone(), |current| format!("{prefix}{current}"));

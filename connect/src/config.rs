@@ -12,6 +12,7 @@ use tidemill_config::{Catalog, Providers, Settings, Warning, resolve_references}
 use tidemill_connect_api::Config;
 use tidemill_http::RequestGuard;
 
+use crate::overrides;
 use crate::transforms::keys_with_prefix;
 use crate::{converters, nested_keys};
 
@@ -66,7 +67,7 @@ pub(crate) struct GroupConfig {
 }
 
 /// The configuration of a Connect worker.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct WorkerConfig {
     /// `listeners`: the `host:port` of the REST API; port 0 selects a free port. Default 127.0.0.1:8083.
     pub listen: String,
@@ -109,6 +110,17 @@ pub struct WorkerConfig {
     pub warnings: Vec<String>,
     /// The keys that were set and take effect.
     properties: Properties,
+}
+
+/// Omits the client properties, which may contain credentials.
+impl std::fmt::Debug for WorkerConfig {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter
+            .debug_struct("WorkerConfig")
+            .field("listen", &self.listen)
+            .field("warnings", &self.warnings)
+            .finish_non_exhaustive()
+    }
 }
 
 impl WorkerConfig {
@@ -222,7 +234,7 @@ impl WorkerConfig {
     /// Returns the configuration of a lossless, order-preserving producer, with the connector's
     /// `producer.override.` keys applied.
     pub(crate) fn producer(&self, connector: &Config) -> Result<ProducerConfig, ConfigError> {
-        let mut properties = self.of_client(&keys::PRODUCER, "producer.", connector);
+        let mut properties = self.of_client(&keys::PRODUCER, "producer.", connector)?;
         properties.remove("transactional.id");
         properties.entry("acks".to_owned()).or_insert_with(|| "all".to_owned());
         ProducerConfig::from_properties(&properties)
@@ -236,7 +248,7 @@ impl WorkerConfig {
         group: Option<&str>,
         connector: &Config,
     ) -> Result<ConsumerConfig, ConfigError> {
-        let mut properties = self.of_client(&keys::CONSUMER, "consumer.", connector);
+        let mut properties = self.of_client(&keys::CONSUMER, "consumer.", connector)?;
         properties.entry("auto.offset.reset".to_owned()).or_insert_with(|| "earliest".to_owned());
         properties.entry("isolation.level".to_owned()).or_insert_with(|| "read_committed".to_owned());
         let mut config = ConsumerConfig::from_properties(&properties)?;
@@ -255,15 +267,19 @@ impl WorkerConfig {
 
     /// Returns an admin client configuration with the connector's `admin.override.` keys applied.
     pub(crate) fn admin(&self, connector: &Config) -> Result<AdminConfig, ConfigError> {
-        AdminConfig::from_properties(&self.of_client(&keys::ADMIN, "admin.", connector))
+        AdminConfig::from_properties(&self.of_client(&keys::ADMIN, "admin.", connector)?)
     }
 
     /// Returns the properties of one kind of client: connection keys, then keys with `prefix`, then the connector's overrides.
-    fn of_client(&self, client: &Catalog, prefix: &str, connector: &Config) -> Properties {
+    fn of_client(
+        &self,
+        client: &Catalog,
+        prefix: &str,
+        connector: &Config,
+    ) -> Result<Properties, ConfigError> {
         let mut properties = keys::CONNECTION.select(&self.properties, &[""]);
         properties.extend(client.select(&self.properties, &[prefix]));
-        properties.extend(client.select(connector, &[&format!("{prefix}override.")]));
-        properties
+        overrides::apply(properties, client.select(connector, &[&format!("{prefix}override.")]))
     }
 }
 
@@ -362,7 +378,7 @@ mod tests {
             ("exactly.once.source.support", "true"),
             ("rest.extension.classes", "BasicAuthSecurityRestExtension"),
             ("connector.client.config.override.policy", "None"),
-            ("consumer.security.protocol", "SSL"),
+            ("consumer.ssl.crl.location", "revoked.pem"),
             ("listeners", "http://:8083,https://:8443"),
         ] {
             assert!(read(key, value).unwrap_err().to_string().starts_with(key), "{key}");

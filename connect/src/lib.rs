@@ -21,6 +21,7 @@ mod manual;
 mod metrics;
 mod missing_topic;
 mod nested_keys;
+mod overrides;
 mod plugins;
 mod predicates;
 mod rest;

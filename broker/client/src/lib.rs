@@ -16,6 +16,7 @@ mod list_offsets;
 mod network;
 mod producer;
 mod record;
+mod security;
 mod serializer;
 
 pub use admin::{
@@ -47,6 +48,7 @@ pub use record::{
     ConsumerGroupMetadata, Header, OffsetAndMetadata, OffsetAndTimestamp, ProducerRecord, RecordMetadata,
     TopicPartition,
 };
+pub use security::{OAuthToken, register_token_callback};
 pub use serializer::{
     BytesSerializer, Deserializer, LongSerializer, Nullable, SerializationError, Serializer, StringSerializer,
 };

@@ -90,7 +90,7 @@ fn a_profile_and_a_client_file_supply_properties_but_not_the_group() {
     assert_eq!(consumed.stderr.matches("warning").count(), 1, "{consumed:?}");
     assert!(consumed.stderr.contains("group.id has no effect"), "{consumed:?}");
     assert_eq!(consumed.succeeded(), "v\n");
-    with("topic list --profile staging --client-config secure.properties").failed(1, &["security.protocol"]);
+    with("topic list --profile staging --client-config secure.properties").failed(1, &["sasl.mechanism"]);
     with("topic list --profile stagin").failed(1, &["profile stagin does not exist"]);
 }
 

@@ -12,7 +12,7 @@ use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query}
 use crate::batch::BatchLimits;
 
 /// The configuration of a server. `docs/configuration.md` describes the keys.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct SqlServerConfig {
     /// `listeners`: the `host:port` of the REST API; port 0 selects a free port. Default `127.0.0.1:8088`.
     pub listen: String,
@@ -37,6 +37,17 @@ pub struct SqlServerConfig {
     /// The keys that were set and take effect, under their full names.
     properties: Properties,
     warnings: Vec<String>,
+}
+
+/// Omits the client properties, which may contain credentials.
+impl std::fmt::Debug for SqlServerConfig {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter
+            .debug_struct("SqlServerConfig")
+            .field("listen", &self.listen)
+            .field("service_id", &self.service_id)
+            .finish_non_exhaustive()
+    }
 }
 
 impl SqlServerConfig {
@@ -242,8 +253,8 @@ mod tests {
             ("authentication.method", "BASIC"),
             ("listeners", "http://:1,https://:2"),
             ("ksql.insert.into.values.enabled", "false"),
-            ("producer.security.protocol", "SASL_SSL"),
-            ("ksql.streams.restore.consumer.security.protocol", "SSL"),
+            ("producer.ssl.crl.location", "revoked.pem"),
+            ("ksql.streams.restore.consumer.security.protocol", "TLS"),
         ] {
             assert!(read(&[(key, value)]).unwrap_err().to_string().contains(key), "{key}");
         }

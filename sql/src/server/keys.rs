@@ -16,11 +16,12 @@ const DESERIALIZATION_HANDLER: &str = "deserialization.exception.handler";
 const CLIENT_PREFIXES: [&str; 6] =
     ["producer.", "admin.", "consumer.", "main.consumer.", "restore.consumer.", "global.consumer."];
 /// Prefixes of the Streams and client keys that only the server's file may set.
-const SERVER_ONLY: [&str; 9] = [
+const SERVER_ONLY: [&str; 10] = [
     "application.id",
     "bootstrap.",
     "state.dir",
     "ssl.",
+    "enable.ssl.",
     "sasl.",
     "security.",
     "client.",

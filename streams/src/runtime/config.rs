@@ -86,7 +86,7 @@ pub enum ProcessingGuarantee {
 }
 
 /// Configuration of an application.
-#[derive(Debug, Clone)]
+#[derive(Clone)]
 pub struct StreamsConfig {
     /// `application.id`: the name of the consumer group, and the prefix of internal topics.
     pub application_id: String,
@@ -173,6 +173,17 @@ fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
 /// Returns the state memory budget that leaves `bytes` after the reserve.
 fn with_reserve(bytes: usize) -> usize {
     bytes.saturating_add(bytes / (RESERVE - 1))
+}
+
+/// Omits the client properties, which may contain credentials.
+impl std::fmt::Debug for StreamsConfig {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter
+            .debug_struct("StreamsConfig")
+            .field("application_id", &self.application_id)
+            .field("state_dir", &self.state_dir)
+            .finish_non_exhaustive()
+    }
 }
 
 impl StreamsConfig {
@@ -379,14 +390,14 @@ impl StreamsConfig {
             let expected = format!("more than the {} ms between two commits", between_commits.as_millis());
             return Err(invalid(TRANSACTION_TIMEOUT, &properties[TRANSACTION_TIMEOUT], &expected));
         }
-        config.connection.shared = self.shared_connections();
+        config.connection.share(self.shared_connections());
         Ok(config)
     }
 
     /// Returns the admin's configuration.
     pub(super) fn admin(&self) -> Result<AdminConfig, ConfigError> {
         let mut config = AdminConfig::from_properties(&self.properties_of(&keys::ADMIN, &["", "admin."]))?;
-        config.connection.shared = self.shared_connections();
+        config.connection.share(self.shared_connections());
         Ok(config)
     }
 
@@ -418,7 +429,7 @@ impl StreamsConfig {
         properties.entry("max.poll.records".to_owned()).or_insert_with(|| poll_records.to_owned());
         let mut config = ConsumerConfig::from_properties(&properties)?;
         config.enable_auto_commit = false;
-        config.connection.shared = self.shared_connections();
+        config.connection.share(self.shared_connections());
         if self.is_exactly_once() {
             config.isolation_level = IsolationLevel::ReadCommitted;
         }

@@ -21,7 +21,7 @@ pub enum AdminError {
         message: Option<String>,
     },
     /// The request failed without a valid response.
-    #[error("{subject}: the request to the cluster failed")]
+    #[error("{subject}: {source}")]
     Call {
         /// The subject of the call.
         subject: String,

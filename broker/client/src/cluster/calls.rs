@@ -16,7 +16,7 @@ use super::failures;
 use super::refresh::{self, Interest};
 use super::shared::Share;
 use crate::config::{ConfigError, ConnectionConfig};
-use crate::connection::{Backoff, BrokerAddress, CallError, Channel};
+use crate::connection::{self, Backoff, BrokerAddress, CallError, Channel};
 use crate::consumer::SharedFetches;
 use crate::network;
 
@@ -44,6 +44,8 @@ pub(super) struct Shared {
     pub(super) interest: Mutex<Interest>,
     pub(super) wanted: Arc<Notify>,
     pub(super) last_error: Mutex<Option<String>>,
+    /// The TLS or SASL failure of the latest metadata request.
+    pub(super) rejection: watch::Sender<Option<CallError>>,
     /// The time since which metadata requests have had no response.
     pub(super) unanswered_since: Mutex<Option<Duration>>,
 }
@@ -60,15 +62,16 @@ impl Cluster {
     pub(crate) fn start(config: ConnectionConfig, may_create: bool) -> Result<Self, ConfigError> {
         network::handle()?;
         config.validate()?;
-        let bootstrap = config.bootstrap_servers.iter().filter_map(|server| BrokerAddress::parse(server));
+        let bootstrap = config.bootstrap_addresses().filter_map(BrokerAddress::parse);
         let shared = Arc::new(Shared {
             bootstrap: bootstrap.collect(),
             brokers: Brokers::new(config.clone()),
-            share: config.shared.as_ref().map(|shared| shared.join(&config)),
+            share: config.shared.as_ref().and_then(|shared| shared.join(&config)),
             published: watch::Sender::new(Arc::new(Metadata::default())),
             interest: Mutex::new(Interest { may_create, ..Interest::default() }),
             wanted: Arc::new(Notify::new()),
             last_error: Mutex::new(None),
+            rejection: watch::Sender::new(None),
             unanswered_since: Mutex::new(None),
             config,
         });
@@ -134,6 +137,28 @@ impl Cluster {
                 // The sender lives in `self.shared`.
                 return self.metadata();
             }
+        }
+    }
+
+    /// Returns the TLS or SASL failure of the latest metadata request.
+    pub(crate) fn rejection(&self) -> Option<CallError> {
+        self.shared.rejection.borrow().clone()
+    }
+
+    /// Waits until the latest metadata request has failed because of TLS or SASL.
+    pub(crate) async fn rejected(&self) -> CallError {
+        let mut rejections = self.shared.rejection.subscribe();
+        let rejection =
+            rejections.wait_for(Option::is_some).await.ok().and_then(|rejection| rejection.clone());
+        rejection.expect("the sender lives in `self.shared`")
+    }
+
+    /// Like [`Cluster::refreshed`], but fails as soon as the cluster rejects the client.
+    pub(crate) async fn refreshed_or_rejected(&self, number: u64) -> Result<Arc<Metadata>, CallError> {
+        tokio::select! {
+            biased;
+            view = self.refreshed(number) => Ok(view),
+            error = self.rejected() => Err(error),
         }
     }
 
@@ -313,6 +338,9 @@ impl Shared {
         let channel = self.brokers(Lane::Control).channel(address, Lane::Control).await?;
         let answer = self.call(&channel, i16::MAX, build).await;
         failures::record(address, &answer);
+        if matches!(answer, Err(CallError::Disconnected { .. })) {
+            connection::check_sasl_is_not_required(address, &channel, &self.config).await?;
+        }
         answer
     }
 

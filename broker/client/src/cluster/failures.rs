@@ -37,6 +37,7 @@ pub(super) fn record<T>(address: &BrokerAddress, outcome: &Result<T, CallError>)
                 tracing::info!(%address, "the broker is reachable again");
             }
         }
+        Err(error) if error.is_authentication() => {}
         Err(error @ (CallError::Connect { .. } | CallError::Timeout { .. })) => {
             if !insert(address, true) {
                 tracing::warn!(%error, "a broker is unreachable");

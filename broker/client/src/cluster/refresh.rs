@@ -63,6 +63,10 @@ async fn refresh(client: &Shared) -> bool {
     };
     client.unanswered_since.lock().get_or_insert(network::now().monotonic);
     let answer: Result<MetadataResponse, CallError> = client.call_any(|_| request.clone()).await;
+    let rejection = answer.as_ref().err().filter(|error| error.is_authentication()).cloned();
+    if let (None, Some(error)) = (client.rejection.send_replace(rejection.clone()), rejection) {
+        tidemill_config::warn(&error);
+    }
     match answer {
         // A broker that is starting or shutting down may know no brokers yet.
         Ok(response) if response.brokers.is_empty() => {

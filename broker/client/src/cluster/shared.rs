@@ -16,6 +16,7 @@ use crate::config::ConnectionConfig;
 use crate::connection::{self, BrokerAddress, CallError, Channel};
 use crate::consumer::SharedFetches;
 use crate::network;
+use crate::security::Security;
 
 /// Number of connections per broker for the short requests of all clients.
 const CONTROL_CONNECTIONS: usize = 16;
@@ -25,25 +26,36 @@ const MAX_IDLE: Duration = Duration::from_secs(30);
 /// Lets clients share connections, and lets group consumers share fetches from the same offsets.
 ///
 /// Positions, group membership, commits and transactions remain separate for each client. Only clients with
-/// equal connection configurations share.
+/// equal connection configurations and credentials share.
 ///
 /// ```
 /// use tidemill_client::{ConsumerConfig, SharedConnections};
 ///
 /// let mut config = ConsumerConfig::new("localhost:9092");
-/// config.connection.shared = Some(SharedConnections::default());
+/// config.connection.share(Some(SharedConnections::default()));
 /// // Consumers created from clones of this configuration share connections.
 /// assert_eq!(config.connection, config.clone().connection);
 /// ```
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct SharedConnections {
-    /// One entry per distinct connection configuration, alive while it has clients.
-    clusters: Arc<Mutex<Vec<Weak<SharedCluster>>>>,
+    /// `None` if this value only carries credentials.
+    clusters: Option<Arc<SharedClusters>>,
+    security: Option<Arc<Security>>,
+}
+
+/// One entry per distinct connection configuration, alive while it has clients.
+type SharedClusters = Mutex<Vec<Weak<SharedCluster>>>;
+
+impl Default for SharedConnections {
+    fn default() -> Self {
+        Self { clusters: Some(Arc::default()), security: None }
+    }
 }
 
 impl PartialEq for SharedConnections {
     fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.clusters, &other.clusters)
+        self.clusters.as_ref().map(Arc::as_ptr) == other.clusters.as_ref().map(Arc::as_ptr)
+            && self.security.as_ref().map(Arc::as_ptr) == other.security.as_ref().map(Arc::as_ptr)
     }
 }
 
@@ -76,10 +88,21 @@ pub(super) struct Share {
 }
 
 impl SharedConnections {
-    /// Registers a client.
-    pub(super) fn join(&self, config: &ConnectionConfig) -> Share {
-        let config = ConnectionConfig { shared: None, ..config.clone() };
-        let mut clusters = self.clusters.lock();
+    /// Combines the pool of `connections` with `security`. Credentials that `connections` carries are never adopted.
+    pub(crate) fn combine(connections: Option<Self>, security: Option<Arc<Security>>) -> Option<Self> {
+        let clusters = connections.and_then(|connections| connections.clusters);
+        (clusters.is_some() || security.is_some()).then_some(Self { clusters, security })
+    }
+
+    pub(crate) fn security(&self) -> Option<&Arc<Security>> {
+        self.security.as_ref()
+    }
+
+    /// Registers a client. Returns `None` if it shares nothing.
+    pub(super) fn join(&self, config: &ConnectionConfig) -> Option<Share> {
+        let mut clusters = self.clusters.as_ref()?.lock();
+        let mut config = config.clone();
+        config.share(None);
         clusters.retain(|known| known.strong_count() > 0);
         let known = clusters.iter().filter_map(Weak::upgrade).find(|known| known.config == config);
         let cluster = known.unwrap_or_else(|| {
@@ -88,7 +111,7 @@ impl SharedConnections {
             cluster
         });
         let number = cluster.clients.fetch_add(1, Ordering::Relaxed) % CONTROL_CONNECTIONS;
-        Share { control: Arc::clone(&cluster.control[number]), cluster }
+        Some(Share { control: Arc::clone(&cluster.control[number]), cluster })
     }
 }
 
@@ -148,7 +171,15 @@ mod tests {
         let (channel, _listener) = network::block_on(async {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-            (Arc::new(Channel::start(stream, "b:9092".to_owned(), String::new(), 1_000)), listener)
+            (
+                Arc::new(Channel::start(
+                    connection::Transport::plaintext(stream),
+                    "b:9092".to_owned(),
+                    String::new(),
+                    1_000,
+                )),
+                listener,
+            )
         });
         for (idle, is_lent) in [(Duration::ZERO, true), (MAX_IDLE, false)] {
             cluster.give_back(Arc::clone(&channel));

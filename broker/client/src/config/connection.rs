@@ -1,5 +1,6 @@
 //! Connection settings common to all clients: bootstrap servers, timeouts and backoffs.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_config::Settings;
@@ -7,8 +8,12 @@ use tidemill_config::Settings;
 use super::ConfigError;
 use super::properties::invalid;
 use crate::cluster::SharedConnections;
+use crate::security::{PROTOCOLS, Security};
 
 /// Connection settings of a client.
+///
+/// TLS and SASL are configured through the client's `from_properties`. The bootstrap servers then start with the
+/// protocol, as in `SASL_SSL://host:9093`, and the credentials are held by `shared`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConnectionConfig {
     /// `bootstrap.servers`: `host:port` pairs, tried in order until one responds. Must not be empty.
@@ -34,6 +39,8 @@ pub struct ConnectionConfig {
     /// `receive.message.max.bytes` (a librdkafka key): maximum response size in bytes. Default 100 MiB.
     pub max_response_bytes: u32,
     /// Shares connections and fetches with other clients. Kafka has no such key. Default `None`.
+    ///
+    /// Set it with [`share`](Self::share): assigning it discards any credentials, and `connect` then fails.
     pub shared: Option<SharedConnections>,
 }
 
@@ -62,12 +69,37 @@ impl ConnectionConfig {
         }
     }
 
+    /// Shares connections and fetches with the clients that have the same `connections`, settings and credentials.
+    pub fn share(&mut self, connections: Option<SharedConnections>) {
+        self.shared = SharedConnections::combine(connections, self.security().cloned());
+    }
+
+    pub(crate) fn security(&self) -> Option<&Arc<Security>> {
+        self.shared.as_ref()?.security()
+    }
+
+    /// Attaches credentials. Programs build this struct with literals, so it cannot have a field for them. The prefix
+    /// on each server turns their loss into an error instead of a plaintext connection.
+    fn secured(mut self, security: Option<Arc<Security>>) -> Self {
+        if let Some(security) = &security {
+            for server in &mut self.bootstrap_servers {
+                *server = format!("{}://{}", security.protocol, split_protocol(server).1);
+            }
+        }
+        Self { shared: SharedConnections::combine(None, security), ..self }
+    }
+
+    /// Returns the bootstrap servers as `host:port`.
+    pub(crate) fn bootstrap_addresses(&self) -> impl Iterator<Item = &str> {
+        self.bootstrap_servers.iter().map(|server| split_protocol(server).1)
+    }
+
     /// Reads the connection keys.
     pub(crate) fn read(settings: &Settings<'_>) -> Result<Self, ConfigError> {
         let bootstrap = settings
             .optional("bootstrap.servers")
             .ok_or(ConfigError::Missing { key: "bootstrap.servers" })?;
-        let default = Self::new(bootstrap);
+        let default = Self::new(bootstrap).secured(Security::read(settings)?);
         let setup_max = settings.millis("socket.connection.setup.timeout.max.ms");
         let max_idle_ms: i64 = settings.integer("connections.max.idle.ms");
         let config = Self {
@@ -93,7 +125,14 @@ impl ConnectionConfig {
             return Err(ConfigError::Missing { key: "bootstrap.servers" });
         }
         for server in &self.bootstrap_servers {
-            let port = server.rsplit_once(':').and_then(|(host, port)| {
+            let (protocol, address) = split_protocol(server);
+            if protocol.is_some() && self.security().is_none() {
+                let conflict = format!(
+                    "{server} needs security.protocol and its credentials; in code, set `shared` with `share`"
+                );
+                return Err(ConfigError::Conflict { key: "bootstrap.servers", conflict });
+            }
+            let port = address.rsplit_once(':').and_then(|(host, port)| {
                 let port = port.parse::<u16>().ok()?;
                 (!host.is_empty() && !host.contains("://") && port > 0).then_some(port)
             });
@@ -102,5 +141,15 @@ impl ConnectionConfig {
             }
         }
         Ok(())
+    }
+}
+
+/// Splits a secure protocol's prefix off a bootstrap server.
+fn split_protocol(server: &str) -> (Option<&str>, &str) {
+    match server.split_once("://") {
+        Some((protocol, address)) if PROTOCOLS.iter().any(|known| known.eq_ignore_ascii_case(protocol)) => {
+            (Some(protocol), address)
+        }
+        _ => (None, server),
     }
 }

@@ -5,11 +5,14 @@ use std::time::Duration;
 use tidemill_protocol::{ApiKey, DecodeError, EncodeError};
 use tidemill_recovery::{Recoverable, Recovery};
 
+/// Marks the reason of a TLS or SASL failure. Programs match the error enums exhaustively, so they cannot have a new variant.
+pub(crate) const AUTHENTICATION_FAILED: &str = "authentication failed: ";
+
 /// A request that failed without a valid response. Error codes inside a response are not reported by this
 /// type.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum CallError {
-    /// The connection could not be established.
+    /// The connection could not be established. See also [`CallError::is_authentication`].
     #[error("cannot connect to {address}: {reason}")]
     Connect {
         /// `host:port` of the broker.
@@ -78,6 +81,7 @@ pub enum CallError {
 impl Recoverable for CallError {
     fn recovery(&self) -> Recovery {
         match self {
+            _ if self.is_authentication() => Recovery::Fatal,
             Self::Connect { .. }
             | Self::Disconnected { .. }
             | Self::Timeout { .. }
@@ -90,6 +94,17 @@ impl Recoverable for CallError {
 }
 
 impl CallError {
+    /// Returns whether TLS or SASL failed in a way that a retry cannot fix, such as a wrong password or an untrusted
+    /// certificate.
+    #[must_use]
+    pub fn is_authentication(&self) -> bool {
+        matches!(self, Self::Connect { reason, .. } if reason.starts_with(AUTHENTICATION_FAILED))
+    }
+
+    pub(crate) fn authentication(address: &str, cause: &dyn std::fmt::Display) -> Self {
+        Self::Connect { address: address.to_owned(), reason: format!("{AUTHENTICATION_FAILED}{cause}") }
+    }
+
     /// Whether a retry, possibly on another broker, can succeed.
     pub(crate) fn is_retriable(&self) -> bool {
         matches!(self.recovery(), Recovery::Retry | Recovery::Refresh)

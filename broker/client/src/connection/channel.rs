@@ -5,8 +5,8 @@
 //! which bounds the queue.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -14,13 +14,14 @@ use parking_lot::Mutex;
 use tidemill_protocol::frame::{self, FramePart, SIZE_PREFIX_BYTES};
 use tidemill_protocol::{ApiKey, Message, Reader, Request, RequestHeader, ResponseHeader};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{MutexGuard, Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
+use super::session::Session;
+use super::transport::{ReadHalf, Transport, WriteHalf};
 use super::unsent::Unsent;
 use super::{CallError, SupportedVersions};
 use crate::network;
+use crate::security::explain_tls_error;
 
 /// Maximum number of in-flight requests per connection.
 const MAX_PIPELINED: usize = 256;
@@ -38,6 +39,7 @@ pub(crate) struct Channel {
     next_correlation_id: AtomicI32,
     outgoing: mpsc::Sender<Outgoing>,
     permits: Arc<Semaphore>,
+    session: Option<Session>,
     shared: Arc<Shared>,
 }
 
@@ -46,6 +48,8 @@ struct Shared {
     awaiting: Mutex<VecDeque<Awaiting>>,
     closed: AtomicBool,
     closing: Notify,
+    /// The TLS problem that closed the connection.
+    rejection: OnceLock<String>,
 }
 
 #[derive(Debug)]
@@ -60,6 +64,10 @@ struct Outgoing {
     frame: Unsent,
     awaiting: Option<Awaiting>,
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("the listener uses TLS; set security.protocol to SSL or SASL_SSL")]
+struct UnexpectedTls;
 
 /// A request that was handed to the connection.
 #[derive(Debug)]
@@ -88,16 +96,20 @@ impl Drop for Channel {
 impl Channel {
     /// Starts the reader and writer tasks. `address` is used in errors and logs.
     pub(crate) fn start(
-        stream: TcpStream,
+        transport: Transport,
         address: String,
         client_id: String,
         max_response_bytes: usize,
     ) -> Self {
-        let (read_half, write_half) = stream.into_split();
         let (outgoing, requests) = mpsc::channel(MAX_PIPELINED);
         let shared = Arc::new(Shared::default());
-        network::spawn(write_frames(write_half, requests, Arc::clone(&shared)));
-        network::spawn(read_frames(read_half, Arc::clone(&shared), max_response_bytes, address.clone()));
+        network::spawn(write_frames(transport.writer, requests, Arc::clone(&shared)));
+        network::spawn(read_frames(
+            transport.reader,
+            Arc::clone(&shared),
+            max_response_bytes,
+            address.clone(),
+        ));
         Self {
             address,
             client_id,
@@ -105,6 +117,7 @@ impl Channel {
             next_correlation_id: AtomicI32::new(0),
             outgoing,
             permits: Arc::new(Semaphore::new(MAX_PIPELINED)),
+            session: None,
             shared,
         }
     }
@@ -112,6 +125,10 @@ impl Channel {
     /// Stores the API versions that the broker supports.
     pub(super) fn set_versions(&mut self, versions: SupportedVersions) {
         self.versions = versions;
+    }
+
+    pub(super) fn set_session(&mut self, session: Option<Session>) {
+        self.session = session;
     }
 
     /// Returns `host:port` of the broker.
@@ -164,6 +181,29 @@ impl Channel {
 
     /// Queues `request`. Requests are written in the order of these calls.
     pub(crate) async fn send<R: Request>(&self, request: &R, version: i16) -> Result<PendingCall, CallError> {
+        let _session = self.enter_session().await?;
+        self.queue(request, version).await
+    }
+
+    /// Sends a request of the SASL exchange and waits for the response. The caller limits the time.
+    pub(crate) async fn call_unauthenticated<R: Request>(
+        &self,
+        request: &R,
+        version: i16,
+    ) -> Result<R::Response, CallError> {
+        let pending = self.queue(request, version).await?;
+        self.answer::<R>(pending).await
+    }
+
+    async fn enter_session(&self) -> Result<Option<MutexGuard<'_, Duration>>, CallError> {
+        match &self.session {
+            // Boxed, to keep the exchange out of the future of every request.
+            Some(session) => Box::pin(session.enter(self)).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    async fn queue<R: Request>(&self, request: &R, version: i16) -> Result<PendingCall, CallError> {
         let disconnected = || self.disconnected(R::API_KEY);
         let (frame, correlation_id) = self.encode(request, version)?;
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| disconnected())?;
@@ -179,6 +219,7 @@ impl Channel {
         request: &R,
         version: i16,
     ) -> Result<(), CallError> {
+        let _session = self.enter_session().await?;
         let (frame, _) = self.encode(request, version)?;
         self.hand_over(Outgoing { frame, awaiting: None }, R::API_KEY).await
     }
@@ -228,16 +269,15 @@ impl Channel {
     }
 
     fn disconnected(&self, api: ApiKey) -> CallError {
-        CallError::Disconnected { address: self.address.clone(), api }
+        match self.shared.rejection.get() {
+            Some(cause) => CallError::authentication(&self.address, cause),
+            None => CallError::Disconnected { address: self.address.clone(), api },
+        }
     }
 }
 
 /// Writes requests until the connection ends.
-async fn write_frames(
-    mut socket: OwnedWriteHalf,
-    mut requests: mpsc::Receiver<Outgoing>,
-    shared: Arc<Shared>,
-) {
+async fn write_frames(mut socket: WriteHalf, mut requests: mpsc::Receiver<Outgoing>, shared: Arc<Shared>) {
     loop {
         let closing = shared.closing.notified();
         if shared.closed.load(Ordering::Acquire) {
@@ -253,8 +293,10 @@ async fn write_frames(
         if let Some(awaiting) = awaiting {
             shared.awaiting.lock().push_back(awaiting);
         }
+        // TLS buffers the last record until it is flushed.
+        let write = async { socket.write_all_buf(&mut frame).await.is_ok() && socket.flush().await.is_ok() };
         let written = tokio::select! {
-            written = socket.write_all_buf(&mut frame) => written.is_ok(),
+            written = write => written,
             () = shared.closing.notified() => false,
         };
         if !written {
@@ -266,7 +308,7 @@ async fn write_frames(
 }
 
 /// Reads responses until the connection ends.
-async fn read_frames(socket: OwnedReadHalf, shared: Arc<Shared>, max_bytes: usize, address: String) {
+async fn read_frames(socket: ReadHalf, shared: Arc<Shared>, max_bytes: usize, address: String) {
     let mut socket = BufReader::with_capacity(READ_AHEAD_BYTES, socket);
     loop {
         let closing = shared.closing.notified();
@@ -285,6 +327,12 @@ async fn read_frames(socket: OwnedReadHalf, shared: Arc<Shared>, max_bytes: usiz
             }
             Err(reason) => {
                 tracing::debug!(%address, %reason, "connection closed");
+                // With TLS 1.3, a broker rejects a client certificate after the client has finished its handshake.
+                let unexpected_tls =
+                    reason.get_ref().filter(|cause| cause.is::<UnexpectedTls>()).map(ToString::to_string);
+                if let Some(cause) = explain_tls_error(&reason).or(unexpected_tls) {
+                    shared.rejection.get_or_init(|| cause);
+                }
                 break;
             }
         }
@@ -309,12 +357,13 @@ fn deliver(shared: &Shared, frame: &Bytes) -> bool {
 }
 
 /// Reads one frame and strips its size prefix.
-async fn read_frame(
-    socket: &mut BufReader<OwnedReadHalf>,
-    max_bytes: usize,
-) -> Result<Bytes, std::io::Error> {
+async fn read_frame(socket: &mut BufReader<ReadHalf>, max_bytes: usize) -> Result<Bytes, std::io::Error> {
     let mut prefix = [0; SIZE_PREFIX_BYTES];
     socket.read_exact(&mut prefix).await?;
+    // The header of a TLS alert; as a frame size it would exceed 336 MiB.
+    if matches!(prefix, [0x15, 0x03, 0x00..=0x04, 0x00]) {
+        return Err(std::io::Error::other(UnexpectedTls));
+    }
     let size = frame::frame_size(prefix, max_bytes).map_err(std::io::Error::other)?;
     let mut bytes = BytesMut::with_capacity(size.min(FIRST_ALLOCATION_BYTES));
     let mut limited = socket.take(size as u64);

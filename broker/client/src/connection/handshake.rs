@@ -1,4 +1,4 @@
-//! Opens a connection: TCP, then ApiVersions.
+//! Opens a connection: TCP, TLS, ApiVersions, then SASL.
 //!
 //! KIP-511: ApiVersions is sent in the client's highest version. A broker that does not support it returns
 //! UNSUPPORTED_VERSION in the version 0 layout, with its own version range, and the request is repeated in
@@ -6,16 +6,20 @@
 
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use tidemill_protocol::messages::sasl_handshake::SaslHandshakeRequest;
 use tidemill_protocol::{ApiKey, Message};
-use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 
+use super::session::Session;
+use super::transport::{Transport, connect_tcp};
 use super::{BrokerAddress, CallError, Channel, SupportedVersions};
 use crate::config::ConnectionConfig;
+use crate::security::explain_tls_error;
 
 /// Connects to `address` and fetches the API versions that the broker supports.
 pub(crate) async fn open(address: &BrokerAddress, config: &ConnectionConfig) -> Result<Channel, CallError> {
     let setup = config.connection_setup_timeout;
-    match tokio::time::timeout(setup, connect_and_ask(address, config)).await {
+    match tokio::time::timeout(setup, connect_and_authenticate(address, config)).await {
         Ok(opened) => opened,
         Err(_) => Err(CallError::Connect {
             address: address.to_string(),
@@ -24,18 +28,81 @@ pub(crate) async fn open(address: &BrokerAddress, config: &ConnectionConfig) -> 
     }
 }
 
-async fn connect_and_ask(address: &BrokerAddress, config: &ConnectionConfig) -> Result<Channel, CallError> {
-    let refused = |reason: String| CallError::Connect { address: address.to_string(), reason };
-    let stream = TcpStream::connect((address.host.as_str(), address.port))
-        .await
-        .map_err(|error| refused(error.to_string()))?;
-    stream.set_nodelay(true).map_err(|error| refused(error.to_string()))?;
+async fn connect_and_authenticate(
+    address: &BrokerAddress,
+    config: &ConnectionConfig,
+) -> Result<Channel, CallError> {
+    let mut channel = connect(address, config).await?;
+    if let Some(security) = config.security() {
+        let session = Session::start(&channel, security, config.request_timeout).await?;
+        channel.set_session(session);
+    }
+    Ok(channel)
+}
+
+async fn connect(address: &BrokerAddress, config: &ConnectionConfig) -> Result<Channel, CallError> {
+    let refused = |error: std::io::Error| CallError::Connect {
+        address: address.to_string(),
+        reason: error.to_string(),
+    };
+    let stream = connect_tcp(address).await.map_err(refused)?;
+    let Some(tls) = config.security().and_then(|security| security.tls.clone()) else {
+        return start(Transport::plaintext(stream), address, config).await;
+    };
+    let error = match Transport::tls(stream, &address.host, &TlsConnector::from(tls)).await {
+        Ok(transport) => return start(transport, address, config).await,
+        Err(error) => error,
+    };
+    if let Some(cause) = explain_tls_error(&error) {
+        return Err(CallError::authentication(&address.to_string(), &cause));
+    }
+    // A plaintext listener closes the connection at a TLS hello, as does a broker that is shutting down. An anonymous
+    // ApiVersions request tells them apart; that connection is used for nothing else.
+    let probe = Transport::plaintext(connect_tcp(address).await.map_err(refused)?);
+    if start(probe, address, config).await.is_ok() {
+        let cause = "the listener does not use TLS; check the port and security.protocol";
+        return Err(CallError::authentication(&address.to_string(), &cause));
+    }
+    Err(refused(error))
+}
+
+async fn start(
+    transport: Transport,
+    address: &BrokerAddress,
+    config: &ConnectionConfig,
+) -> Result<Channel, CallError> {
     let max_response_bytes = config.max_response_bytes as usize;
     let mut channel =
-        Channel::start(stream, address.to_string(), config.client_id.clone(), max_response_bytes);
+        Channel::start(transport, address.to_string(), config.client_id.clone(), max_response_bytes);
     let versions = ask_versions(&channel).await?;
     channel.set_versions(versions);
     Ok(channel)
+}
+
+/// Diagnoses a connection that the broker has closed: a SASL listener does so, without an error, at the first request of
+/// a client that has not authenticated.
+pub(crate) async fn check_sasl_is_not_required(
+    address: &BrokerAddress,
+    closed: &Channel,
+    config: &ConnectionConfig,
+) -> Result<(), CallError> {
+    let uses_sasl = config.security().is_some_and(|security| security.sasl.is_some());
+    let Some(version) = closed.version::<SaslHandshakeRequest>(i16::MAX).ok().filter(|_| !uses_sasl) else {
+        return Ok(());
+    };
+    let request = SaslHandshakeRequest { mechanism: String::new() };
+    let probe = async { connect(address, config).await?.call_unauthenticated(&request, version).await };
+    match tokio::time::timeout(config.connection_setup_timeout, probe).await {
+        Ok(Ok(response))
+            if ErrorCode::from_code(response.error_code) == ErrorCode::UnsupportedSaslMechanism =>
+        {
+            let offered = response.mechanisms.join(", ");
+            let cause =
+                format!("the listener requires SASL ({offered}); set security.protocol and sasl.mechanism");
+            Err(CallError::authentication(closed.address(), &cause))
+        }
+        _ => Ok(()),
+    }
 }
 
 async fn ask_versions(channel: &Channel) -> Result<SupportedVersions, CallError> {

@@ -55,7 +55,9 @@ pub enum PollError {
         code: ErrorCode,
     },
     /// The coordinator rejected the member.
-    #[error("group {group_id} rejected this member: {} ({})", code.name(), code.message())]
+    ///
+    /// Any consumer, also one without a group, reports a TLS or SASL failure with `SASL_AUTHENTICATION_FAILED`.
+    #[error("{}", rejected_member(group_id, *code))]
     Group {
         /// `group.id`.
         group_id: String,
@@ -76,6 +78,14 @@ pub enum PollError {
     /// The consumer was closed.
     #[error("the consumer is closed")]
     Closed,
+}
+
+fn rejected_member(group_id: &str, code: ErrorCode) -> String {
+    if code == ErrorCode::SaslAuthenticationFailed {
+        return "TLS or SASL authentication with the cluster failed; a warning in the log has the cause"
+            .to_owned();
+    }
+    format!("group {group_id} rejected this member: {} ({})", code.name(), code.message())
 }
 
 impl Recoverable for PollError {

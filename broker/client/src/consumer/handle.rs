@@ -170,6 +170,7 @@ impl Consumer {
             }
             tokio::select! {
                 () = self.shared.ready.notified() => {}
+                _ = self.shared.cluster.rejected() => {}
                 () = &mut deadline => return self.shared.take(),
             }
         }

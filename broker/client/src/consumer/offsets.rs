@@ -155,9 +155,13 @@ impl Consumer {
         let mut retry = self.retry();
         let topics = wanted.keys().map(|partition| std::sync::Arc::clone(&partition.topic));
         if let Some(number) = self.shared.cluster.follow(topics) {
-            let refreshed = self.shared.cluster.refreshed(number);
+            let refreshed = self.shared.cluster.refreshed_or_rejected(number);
             // After a timeout the leaders stay unknown, which the loop below reports.
-            drop(tokio::time::timeout(self.shared.cluster.request_timeout(), refreshed).await);
+            if let Ok(Err(source)) =
+                tokio::time::timeout(self.shared.cluster.request_timeout(), refreshed).await
+            {
+                return Err(OffsetError::Call { source });
+            }
         }
         loop {
             match self.try_list_offsets(wanted).await {

@@ -200,6 +200,14 @@ impl Shared {
         }
         let batches = state.fetcher.take(self.config.max_poll_records as usize)?;
         drop(state);
+        // The metadata task has logged the cause.
+        if batches.is_empty() && self.cluster.rejection().is_some() {
+            let group_id = self.config.group_id.clone().unwrap_or_default();
+            return Err(PollError::Group {
+                group_id,
+                code: tidemill_protocol::ErrorCode::SaslAuthenticationFailed,
+            });
+        }
         if !batches.is_empty() {
             self.wake.notify_one();
         }

@@ -8,12 +8,13 @@ use tidemill_recovery::{Recoverable, Recovery};
 
 use super::TransactionError;
 use crate::TopicPartition;
+use crate::connection::AUTHENTICATION_FAILED;
 
 /// A record was not accepted.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum SendError {
     /// The topic's metadata did not arrive in time.
-    #[error("timed out after {waited:?} waiting for the metadata of topic {topic}: {reason}")]
+    #[error("no metadata for topic {topic} after {waited:?}: {reason}")]
     NoMetadata {
         /// The topic.
         topic: Arc<str>,
@@ -86,6 +87,7 @@ pub enum SendError {
 impl Recoverable for SendError {
     fn recovery(&self) -> Recovery {
         match self {
+            Self::NoMetadata { reason, .. } if reason.contains(AUTHENTICATION_FAILED) => Recovery::Fatal,
             Self::NoMetadata { .. } | Self::BufferFull { .. } => Recovery::Retry,
             Self::UnknownPartition { .. } => Recovery::Refresh,
             Self::Transaction { source } => source.recovery(),

@@ -435,8 +435,15 @@ impl ProducerCore {
             self.cluster.follow([Arc::clone(topic)]).unwrap_or_else(|| self.cluster.request_refresh());
         loop {
             let refreshed =
-                tokio::time::timeout(self.time_left(started), self.cluster.refreshed(request)).await;
-            let view = refreshed.map_err(|_| self.no_metadata(topic))?;
+                tokio::time::timeout(self.time_left(started), self.cluster.refreshed_or_rejected(request))
+                    .await;
+            let view = refreshed.map_err(|_| self.no_metadata(topic))?.map_err(|rejection| {
+                SendError::NoMetadata {
+                    topic: Arc::clone(topic),
+                    waited: network::now().monotonic.saturating_sub(started.monotonic),
+                    reason: rejection.to_string(),
+                }
+            })?;
             match view.topics.get(topic) {
                 Some(found) if found.error.is_none() && !found.partitions.is_empty() => {
                     self.accumulator.set_partitions(topic, found.partitions.len());

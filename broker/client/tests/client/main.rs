@@ -12,5 +12,6 @@ mod consuming;
 mod groups;
 mod producing;
 mod proxy;
+mod security;
 mod transaction_administration;
 mod transactions;

@@ -105,7 +105,7 @@ fn a_wrong_value_names_its_key() {
         ("poll.ms", "soon"),
         ("tidemill.emission", "never"),
         ("processing.guarantee", "twice"),
-        ("main.consumer.security.protocol", "SASL_SSL"),
+        ("main.consumer.security.protocol", "SASL_TLS"),
         ("default.timestamp.extractor", "WallclockTimestampExtractor"),
         ("processing.exception.handler", "LogAndContinueExceptionHandler"),
     ] {

@@ -8,7 +8,7 @@ use super::tree;
 const SHARED: [&str; 5] =
     ["tidemill-environment", "tidemill-config", "tidemill-access", "tidemill-recovery", "tidemill-text"];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 22] = [
+const ALLOWED: [(&str, &[&str]); 23] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
@@ -18,7 +18,8 @@ const ALLOWED: [(&str, &[&str]); 22] = [
     ("tidemill-protocol", &[]),
     ("tidemill-protocol-generator", &[]),
     ("tidemill-log", &["tidemill-protocol"]),
-    ("tidemill-client", &["tidemill-protocol"]),
+    ("tidemill-credentials", &[]),
+    ("tidemill-client", &["tidemill-protocol", "tidemill-credentials"]),
     ("tidemill-broker", &["tidemill-protocol", "tidemill-log", "tidemill-http"]),
     ("tidemill-streams", &["tidemill-client", "tidemill-http"]),
     ("tidemill-connect-api", &[]),

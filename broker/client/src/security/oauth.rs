@@ -1,0 +1,305 @@
+//! Obtains and caches the tokens for SASL OAUTHBEARER: with the OAuth client credentials grant (KIP-768), from a file,
+//! or from a callback that the application has registered.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use parking_lot::Mutex;
+use reqwest::{Certificate, StatusCode, Url};
+use serde_json::Value as Json;
+use tidemill_config::Settings;
+
+use super::settings::unusable;
+use super::tls;
+use crate::config::ConfigError;
+use crate::connection::CallError;
+use crate::network;
+
+const ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
+const HANDLER: &str = "sasl.login.callback.handler.class";
+/// A token is replaced after this share of its lifetime, as by Kafka's `sasl.login.refresh.window.factor`.
+const REFRESH_FACTOR: f64 = 0.8;
+/// The assumed lifetime of a token that states none.
+const DEFAULT_LIFETIME: Duration = Duration::from_secs(60);
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
+
+type Callback = Arc<dyn Fn() -> Result<OAuthToken, Box<dyn Error + Send + Sync>> + Send + Sync>;
+
+static CALLBACKS: Mutex<BTreeMap<String, Callback>> = Mutex::new(BTreeMap::new());
+
+/// A bearer token.
+#[derive(Clone)]
+pub struct OAuthToken {
+    value: String,
+    lifetime: Duration,
+}
+
+impl OAuthToken {
+    /// Creates a token that is valid for `lifetime` from now.
+    pub fn new(value: impl Into<String>, lifetime: Duration) -> Self {
+        Self { value: value.into(), lifetime }
+    }
+}
+
+/// Registers a source of OAUTHBEARER tokens, such as a cloud provider's signer, for all clients of this process.
+///
+/// A client uses it if `sasl.login.callback.handler.class` equals `name`. Register it before the configuration is read.
+/// The callback may block, and is called again after 80% of the token's lifetime. Its errors are logged and retried.
+pub fn register_token_callback(
+    name: &str,
+    callback: impl Fn() -> Result<OAuthToken, Box<dyn Error + Send + Sync>> + Send + Sync + 'static,
+) {
+    CALLBACKS.lock().insert(name.to_owned(), Arc::new(callback));
+}
+
+/// Why no token is available.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TokenError {
+    #[error("the token endpoint rejected the client credentials with {status} {code}")]
+    Rejected { status: StatusCode, code: String },
+    #[error("cannot obtain an OAuth token: {0}")]
+    Unavailable(String),
+}
+
+impl TokenError {
+    pub(super) fn at(self, address: &str) -> CallError {
+        match self {
+            Self::Rejected { .. } => CallError::authentication(address, &self),
+            Self::Unavailable(_) => {
+                CallError::Connect { address: address.to_owned(), reason: self.to_string() }
+            }
+        }
+    }
+
+    fn unavailable(mut error: &dyn Error) -> Self {
+        while let Some(source) = error.source() {
+            error = source;
+        }
+        Self::Unavailable(error.to_string())
+    }
+}
+
+/// The token source and the cached token of the clients that share one configuration.
+pub(crate) struct OAuth {
+    source: TokenSource,
+    /// SASL extensions, already encoded.
+    extensions: String,
+    cached: tokio::sync::Mutex<Option<CachedToken>>,
+}
+
+struct CachedToken {
+    token: OAuthToken,
+    /// Monotonic time.
+    obtained: Duration,
+}
+
+enum TokenSource {
+    Endpoint(Box<Endpoint>),
+    File(PathBuf),
+    Callback(Callback),
+}
+
+struct Endpoint {
+    http: reqwest::Client,
+    url: Url,
+    client_id: String,
+    client_secret: String,
+    scope: Option<String>,
+}
+
+impl OAuth {
+    pub(super) fn read(
+        settings: &Settings<'_>,
+        jaas: &BTreeMap<String, String>,
+    ) -> Result<Self, ConfigError> {
+        let of_jaas =
+            jaas.iter().filter_map(|(name, value)| Some((name.strip_prefix("extension_")?, value.as_str())));
+        let listed = settings.list("sasl.oauthbearer.extensions");
+        let mut extensions = String::new();
+        for (name, value) in
+            of_jaas.chain(listed.iter().map(|pair| pair.split_once('=').unwrap_or(("", pair))))
+        {
+            let is_name =
+                !name.is_empty() && name != "auth" && name.chars().all(|next| next.is_ascii_alphabetic());
+            if !is_name || value.contains(char::is_control) {
+                return Err(unusable(
+                    "sasl.oauthbearer.extensions",
+                    "expected name=value, with a name of letters other than auth",
+                ));
+            }
+            extensions += &format!("{name}={value}\x01");
+        }
+        Ok(Self {
+            source: TokenSource::read(settings, jaas)?,
+            extensions,
+            cached: tokio::sync::Mutex::default(),
+        })
+    }
+
+    /// Returns the client's message of RFC 7628, with a current token.
+    pub(super) async fn initial_response(&self) -> Result<String, TokenError> {
+        let mut cached = self.cached.lock().await;
+        let now = network::now().monotonic;
+        let younger_than = |factor: f64| {
+            let is_young = |cached: &&CachedToken| {
+                now.saturating_sub(cached.obtained).as_secs_f64()
+                    < cached.token.lifetime.as_secs_f64() * factor
+            };
+            cached.as_ref().filter(is_young).map(|cached| cached.token.value.clone())
+        };
+        let token = match (younger_than(REFRESH_FACTOR), younger_than(1.0)) {
+            (Some(fresh), _) => fresh,
+            (None, unexpired) => match (self.source.fetch().await, unexpired) {
+                (Ok(token), _) => cached.insert(CachedToken { token, obtained: now }).token.value.clone(),
+                (Err(error), Some(unexpired)) => {
+                    tracing::warn!(%error, "cannot refresh the OAuth token; using the previous one");
+                    unexpired
+                }
+                (Err(error), None) => return Err(error),
+            },
+        };
+        Ok(format!("n,,\x01auth=Bearer {token}\x01{}\x01", self.extensions))
+    }
+
+    /// Discards a token that a broker has rejected.
+    pub(super) async fn discard_token(&self) {
+        *self.cached.lock().await = None;
+    }
+}
+
+impl TokenSource {
+    fn read(settings: &Settings<'_>, jaas: &BTreeMap<String, String>) -> Result<Self, ConfigError> {
+        if let Some(name) = settings.optional(HANDLER) {
+            if let Some(callback) = CALLBACKS.lock().get(name) {
+                return Ok(Self::Callback(Arc::clone(callback)));
+            }
+            if !name.starts_with("org.apache.kafka.") {
+                let reason = format!(
+                    "Java classes cannot be loaded; register {name} with register_token_callback, or use {ENDPOINT}"
+                );
+                return Err(unusable(HANDLER, reason));
+            }
+        }
+        let url = settings.optional(ENDPOINT).and_then(|url| Url::parse(url).ok());
+        match url {
+            Some(url) if url.scheme() == "file" => Ok(Self::File(
+                url.to_file_path().map_err(|()| unusable(ENDPOINT, "expected an absolute path"))?,
+            )),
+            Some(url) if ["http", "https"].contains(&url.scheme()) => {
+                Ok(Self::Endpoint(Box::new(Endpoint::read(settings, jaas, url)?)))
+            }
+            _ => Err(unusable(ENDPOINT, "OAUTHBEARER needs an https, http or file URL")),
+        }
+    }
+
+    async fn fetch(&self) -> Result<OAuthToken, TokenError> {
+        let callback: Callback = match self {
+            Self::Endpoint(endpoint) => return endpoint.fetch().await,
+            Self::Callback(callback) => Arc::clone(callback),
+            Self::File(path) => {
+                let path = path.clone();
+                // The file is read for each connection, because another process rotates it.
+                Arc::new(move || match std::fs::read_to_string(&path) {
+                    Ok(text) => Ok(OAuthToken::new(text.trim(), Duration::ZERO)),
+                    Err(error) => Err(format!("cannot read {}: {error}", path.display()).into()),
+                })
+            }
+        };
+        let called = tokio::task::spawn_blocking(move || callback()).await;
+        called
+            .map_err(|error| TokenError::unavailable(&error))?
+            .map_err(|error| TokenError::unavailable(&*error))
+    }
+}
+
+impl Endpoint {
+    fn read(settings: &Settings<'_>, jaas: &BTreeMap<String, String>, url: Url) -> Result<Self, ConfigError> {
+        let optional =
+            |key: &str, option: &str| settings.optional(key).or(jaas.get(option).map(String::as_str));
+        let required = |key: &'static str, option: &str| -> Result<String, ConfigError> {
+            let value = optional(key, option)
+                .ok_or_else(|| unusable(key, format!("set this key, or {option} in sasl.jaas.config")))?;
+            let is_encoded = settings.boolean("sasl.oauthbearer.header.urlencode");
+            Ok(if is_encoded {
+                form_urlencoded::byte_serialize(value.as_bytes()).collect()
+            } else {
+                value.to_owned()
+            })
+        };
+        // The identity provider usually has a public certificate, even if the brokers have a private CA.
+        let mut roots =
+            if url.scheme() == "https" { rustls_native_certs::load_native_certs().certs } else { Vec::new() };
+        if let Some(path) = optional("https.ca.location", "ssl.truststore.location") {
+            let password = jaas.get("ssl.truststore.password").map(String::as_str);
+            let bytes = std::fs::read(path)
+                .map_err(|error| unusable(ENDPOINT, format!("cannot read {path}: {error}")))?;
+            let own = tidemill_credentials::read_certificates(&bytes, password);
+            roots = own.map_err(|error| unusable(ENDPOINT, format!("cannot use {path}: {error}")))?;
+        } else if url.scheme() == "https" {
+            roots.extend(tls::trusted(settings)?);
+        }
+        let roots = roots.iter().filter_map(|root| Certificate::from_der(root).ok());
+        // A redirect would send the client secret elsewhere.
+        let http = reqwest::Client::builder()
+            .tls_certs_only(roots)
+            .redirect(reqwest::redirect::Policy::none())
+            .build();
+        Ok(Self {
+            http: http.map_err(|error| unusable(ENDPOINT, error))?,
+            client_id: required("sasl.oauthbearer.client.id", "clientId")?,
+            client_secret: required("sasl.oauthbearer.client.secret", "clientSecret")?,
+            scope: optional("sasl.oauthbearer.scope", "scope").map(str::to_owned),
+            url,
+        })
+    }
+
+    async fn fetch(&self) -> Result<OAuthToken, TokenError> {
+        let scope = self.scope.as_deref().map(|scope| ("scope", scope));
+        let form = form_urlencoded::Serializer::new(String::new())
+            .append_pair("grant_type", "client_credentials")
+            .extend_pairs(scope)
+            .finish();
+        let request = self.http.post(self.url.clone()).basic_auth(&self.client_id, Some(&self.client_secret));
+        let request = request
+            .header("Content-Type", "application/x-www-form-urlencoded")
+            .header("Accept", "application/json");
+        let mut response =
+            request.body(form).send().await.map_err(|error| TokenError::unavailable(&error))?;
+        let mut body = Vec::new();
+        while body.len() <= MAX_RESPONSE_BYTES
+            && let Some(chunk) = response.chunk().await.map_err(|error| TokenError::unavailable(&error))?
+        {
+            body.extend(chunk);
+        }
+        let json: Json = serde_json::from_slice(&body).unwrap_or_default();
+        let status = response.status();
+        if status.is_client_error()
+            && ![StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status)
+        {
+            // The description may repeat the secret, so only the error code is shown.
+            let code = json["error"].as_str().filter(|code| !code.contains(&self.client_secret));
+            return Err(TokenError::Rejected { status, code: code.unwrap_or_default().to_owned() });
+        }
+        let value = json["access_token"].as_str().filter(|_| status.is_success());
+        let value = value.ok_or_else(|| {
+            TokenError::Unavailable(format!("the endpoint returned {status} without an access_token"))
+        })?;
+        let stated = json["expires_in"].as_u64().map(Duration::from_secs);
+        Ok(OAuthToken::new(
+            value,
+            stated.into_iter().chain(jwt_lifetime(value)).min().unwrap_or(DEFAULT_LIFETIME),
+        ))
+    }
+}
+
+/// Returns the time until the `exp` claim, if the token is a JWT. Only the broker validates the token.
+fn jwt_lifetime(token: &str) -> Option<Duration> {
+    let claims: Json =
+        serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()?;
+    Duration::try_from_secs_f64((claims["exp"].as_f64()? - network::wall_ms() as f64 / 1000.0).max(0.0)).ok()
+}
