@@ -147,6 +147,10 @@ async fn read_committed(shared: Arc<Shared>, partitions: Vec<(TopicPartition, u6
 
 /// Logs an error that no retry can fix, and returns the code under which `poll` reports it.
 fn permanent_code(node: i32, error: &CallError) -> ErrorCode {
+    if error.is_authentication() {
+        tidemill_config::warn(error);
+        return ErrorCode::SaslAuthenticationFailed;
+    }
     let cause = std::error::Error::source(error).map(ToString::to_string);
     tracing::error!(node, %error, cause, "the broker is not compatible with this client");
     ErrorCode::UnsupportedVersion

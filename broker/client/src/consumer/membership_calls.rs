@@ -186,6 +186,10 @@ fn unreachable(error: &CoordinatorError) -> MemberError {
     tracing::debug!(%error, "a request to the group coordinator failed");
     match error {
         CoordinatorError::Refused(code) => MemberError::Code { code: *code, member_id: None },
+        CoordinatorError::Call(call) if call.is_authentication() => {
+            tidemill_config::warn(call);
+            MemberError::Code { code: ErrorCode::SaslAuthenticationFailed, member_id: None }
+        }
         _ if error.is_retriable() => MemberError::Unreachable,
         _ => MemberError::Code { code: ErrorCode::UnsupportedVersion, member_id: None },
     }
