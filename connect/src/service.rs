@@ -91,7 +91,7 @@ impl WorkerBuilder {
     /// # fn run(config: tidemill_connect::WorkerConfig) -> Result<(), tidemill_connect::StartError> {
     /// use tidemill_connect::{Operation, Worker};
     ///
-    /// Reads are open to all clients; changes need a token.
+    /// // Reads are open to all clients; changes need a token.
     /// let worker = Worker::builder(config).authorizer(|access| {
     ///     access.operation == Operation::Describe || access.authorization.is_some_and(is_valid)
     /// });
