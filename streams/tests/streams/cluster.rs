@@ -47,9 +47,11 @@ impl Node {
     /// Starts Apache Kafka in `folder` and waits until it responds.
     fn kafka(script: &str, folder: &Path) -> Self {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        let quick = ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1"];
+        // Test records are dated 1970, so retention would delete them at its first check, 30 s after the start.
+        let settings =
+            ["group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "log.retention.ms=-1"];
         let formatted =
-            Command::new(script).arg("format").arg(folder).arg(port.to_string()).args(quick).status();
+            Command::new(script).arg("format").arg(folder).arg(port.to_string()).args(settings).status();
         assert!(formatted.unwrap().success(), "{script} format");
         let mut serve = Command::new(script);
         let process = serve.arg("serve").arg(folder).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
