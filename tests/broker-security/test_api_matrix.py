@@ -1,0 +1,97 @@
+"""Every API, called by every kind of principal, has the same authorization result as in Apache Kafka.
+
+One Apache Kafka node and one Tidemill broker get the same properties, resources, ACLs and raw requests. The test
+compares error codes, listed resources and authorized operations. With BROKER=kafka the second broker is another
+Apache Kafka node, which shows that the results are deterministic. MATRIX_RESULTS names a file for Kafka's results.
+"""
+
+import itertools
+import os
+import unittest
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import matrix_coordinator_cases  # noqa: F401 (registers cases)
+import matrix_security_cases  # noqa: F401 (registers cases)
+import matrix_topic_cases  # noqa: F401 (registers cases)
+from matrix_principals import PRINCIPALS, password
+from matrix_runner import CASES, Broker
+from raw_client import schema
+from servers import AUTHORIZER, IS_KAFKA, Server, jaas
+
+WITHOUT_AUTHORIZATION = {"ApiVersions", "SaslHandshake", "SaslAuthenticate"}
+USERS = {f"user_{user}": password(user) for user in PRINCIPALS}
+PROPERTIES = {
+    "sasl.enabled.mechanisms": "PLAIN",
+    "sasl.mechanism.inter.broker.protocol": "PLAIN",
+    "listener.name.client.plain.sasl.jaas.config": jaas(
+        "plain.Plain", username="admin", password=password("admin"), **USERS
+    ),
+    "authorizer.class.name": AUTHORIZER,
+    "super.users": "User:admin;User:ANONYMOUS",
+    # The requests are sequential, so every write would wait for the whole linger time.
+    "controller.quorum.append.linger.ms": 0,
+    "group.coordinator.append.linger.ms": 0,
+}
+
+
+def run_cases(broker):
+    """Returns the result lines by case and principal."""
+    broker.create_resources()
+    return {case.name: broker.run(case) for case in CASES}
+
+
+def principal_list(users):
+    others = [user for user in PRINCIPALS if user not in users]
+    if len(users) <= len(others):
+        return " ".join(users)
+    return f"all except {' '.join(others)}" if others else "all"
+
+
+def report(results, other_results=None):
+    """Lists the results of one broker, or the differences between two. Principals with equal results share a line."""
+    lines = []
+    for name, by_user in results.items():
+        groups = defaultdict(list)
+        for user, expected in by_user.items():
+            actual = other_results[name][user] if other_results else []
+            for number, pair in enumerate(itertools.zip_longest(expected, actual), start=1):
+                if pair[0] != pair[1]:
+                    groups[number, *pair].append(user)
+        for (number, expected, actual), users in sorted(groups.items(), key=lambda group: group[0][0]):
+            lines += [f"{name}, request {number}: {principal_list(users)}", f"    Kafka:    {expected}"]
+            lines += [f"    Tidemill: {actual}"] * bool(other_results)
+    return "\n".join(lines)
+
+
+class ApiMatrix(unittest.TestCase):
+    @classmethod
+    def start(cls, is_kafka):
+        server = Server({"CLIENT": "SASL_PLAINTEXT"}, PROPERTIES, is_kafka)
+        cls.addClassCleanup(server.kill)
+        broker = Broker(server.start().ports["CLIENT"])
+        cls.addClassCleanup(broker.close)
+        return broker
+
+    @classmethod
+    def setUpClass(cls):
+        cls.tested = cls.start(IS_KAFKA)
+
+    if not IS_KAFKA:
+
+        def test_every_advertised_api_has_a_case(self):
+            covered = {schema(api)[0] for api in WITHOUT_AUTHORIZATION | {case.api for case in CASES}}
+            self.assertEqual(self.tested.versions.keys() - covered, set(), "these API keys have no case")
+
+        def test_every_api_has_a_case_for_its_highest_version(self):
+            highest = {case.api: case.version for case in sorted(CASES, key=lambda case: case.version)}
+            self.assertEqual(highest, {api: self.tested.versions[schema(api)[0]][-1] for api in highest})
+
+    def test_results_equal_those_of_apache_kafka(self):
+        with ThreadPoolExecutor() as pool:
+            expected, actual = pool.map(run_cases, [self.start(is_kafka=True), self.tested])
+        if file := os.environ.get("MATRIX_RESULTS"):
+            Path(file).write_text(report(expected) + "\n")
+        if differences := report(expected, actual):
+            self.fail(f"results differ:\n{differences}")
