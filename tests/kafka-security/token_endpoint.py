@@ -23,8 +23,17 @@ class Handler(BaseHTTPRequestHandler):
         self.server.forms.append(form)
         credentials = base64.b64decode(self.headers["Authorization"].removeprefix("Basic ")).decode()
         is_valid = credentials == f"admin:{CLIENT_SECRET}"
-        body = {"access_token": token()} if is_valid else {"error": "invalid_client", "error_description": credentials}
-        self.send_response(200 if is_valid else 401)
+        if is_valid:
+            self.respond(200, {"access_token": self.access_token()})
+        else:
+            self.respond(401, {"error": "invalid_client", "error_description": credentials})
+
+    def access_token(self):
+        return token()
+
+    def respond(self, status, body):
+        self.send_response(status)
+        self.send_header("Content-Type", "application/json")
         self.end_headers()
         self.wfile.write(json.dumps(body).encode())
 
@@ -33,8 +42,8 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class TokenEndpoint(ThreadingHTTPServer):
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
+    def __init__(self, handler=Handler):
+        super().__init__(("127.0.0.1", 0), handler)
         self.forms = []
         self.url = f"http://127.0.0.1:{self.server_port}/token"
         threading.Thread(target=self.serve_forever, daemon=True).start()
