@@ -1,6 +1,7 @@
 //! Parses schemaless JSON. Numbers become `int64` or `double`, and objects become maps sorted by key.
 
 use std::fmt;
+use std::sync::Arc;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use tidemill_connect_api::Value;
@@ -57,8 +58,9 @@ impl<'de> Visitor<'de> for PlainVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Value, A::Error> {
         let mut entries = Vec::new();
-        while let Some((Plain(name), Plain(value))) = fields.next_entry()? {
-            entries.push((name, value));
+        while let Some(Key(name)) = fields.next_key()? {
+            let Plain(value) = fields.next_value()?;
+            entries.push((Value::String(name), value));
         }
         entries.sort_by(|(one, _), (other, _)| one.as_text().cmp(&other.as_text()));
         // For duplicate keys, the last value wins.
@@ -70,6 +72,29 @@ impl<'de> Visitor<'de> for PlainVisitor {
             is_again
         });
         Ok(Value::Map(entries))
+    }
+}
+
+/// An object key. It is faster to parse than a [`Plain`], which is larger and is copied at each return.
+struct Key(Arc<str>);
+
+impl<'de> Deserialize<'de> for Key {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_str(KeyVisitor)
+    }
+}
+
+struct KeyVisitor;
+
+impl Visitor<'_> for KeyVisitor {
+    type Value = Key;
+
+    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("an object key")
+    }
+
+    fn visit_str<E>(self, name: &str) -> Result<Key, E> {
+        Ok(Key(name.into()))
     }
 }
 

@@ -17,10 +17,12 @@ use tidemill_connect_api::json::{write_list, write_text};
 use tidemill_connect_api::{Datum, Origin, Record, Schema, SchemaKind, Value};
 
 use super::config::{DocumentConfig, IdWithoutKey, OnNull, WriteMethod};
-use super::json::JsonWriter;
+use super::json::{JsonWriter, write_integer};
 
 /// The timestamp field that data streams require.
 const TIMESTAMP: &str = "@timestamp";
+/// The initial capacity for the lines of an operation, so that a typical row needs no reallocation.
+const OPERATION_BYTES: usize = 512;
 
 /// One serialized bulk operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,12 +79,15 @@ impl DocumentConfig {
         let replaces = self.method == WriteMethod::Insert
             && self.time_fields.is_none()
             && !self.key_ignored.contain(&record.topic);
+        if !replaces {
+            return None;
+        }
         let is_partial = match &record.value.value {
             Value::Struct(values) => values.iter().any(|value| self.placeholder.matches(value)),
             Value::Map(entries) => entries.iter().any(|(_, value)| self.placeholder.matches(value)),
             _ => false,
         };
-        (replaces && is_partial).then(|| id_of(&record.key).ok()).flatten()
+        is_partial.then(|| id_of(&record.key).ok()).flatten()
     }
 
     /// Returns the bulk operation for a record, or `None` if the record is skipped.
@@ -206,21 +211,31 @@ fn fields(datum: &Datum) -> Option<Vec<Field<'_>>> {
                 SchemaKind::Map(_, value) => Some(&**value),
                 _ => None,
             });
-            entries.iter().map(|(key, value)| Some((key.as_text()?, value, value_schema))).collect()
+            // Collecting into an `Option` would lose the length and reallocate.
+            let mut fields = Vec::with_capacity(entries.len());
+            for (key, value) in entries {
+                fields.push((key.as_text()?, value, value_schema));
+            }
+            Some(fields)
         }
         _ => None,
     }
 }
 
 fn action_line(action: &str, index: &str, id: Option<&str>, version: Option<i64>) -> Vec<u8> {
-    let mut line = format!("{{\"{action}\":{{\"_index\":").into_bytes();
+    let mut line = Vec::with_capacity(OPERATION_BYTES);
+    line.extend_from_slice(b"{\"");
+    line.extend_from_slice(action.as_bytes());
+    line.extend_from_slice(b"\":{\"_index\":");
     write_text(&mut line, index);
     if let Some(id) = id {
         line.extend_from_slice(b",\"_id\":");
         write_text(&mut line, id);
     }
     if let Some(version) = version {
-        line.extend_from_slice(format!(",\"version\":{version},\"version_type\":\"external\"").as_bytes());
+        line.extend_from_slice(b",\"version\":");
+        write_integer(&mut line, version);
+        line.extend_from_slice(b",\"version_type\":\"external\"");
     }
     if action == "update" {
         // Another writer may change the document between the server's read and write.

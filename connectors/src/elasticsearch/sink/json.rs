@@ -3,6 +3,9 @@
 //! Kafka Connect's dates and times become milliseconds, Debezium's become ISO 8601 strings, decimals become
 //! exact numbers, and bytes become base64.
 
+use std::fmt::Debug;
+use std::io::Write;
+
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use tidemill_connect_api::json::{write_bytes, write_list, write_text};
@@ -36,10 +39,10 @@ impl JsonWriter {
                 let number = value.as_integer().unwrap_or_default();
                 let is_date = schema.is_some_and(|schema| schema.is_named(DATE));
                 let number = if is_date { number.saturating_mul(DAY_MS) } else { number };
-                json.extend_from_slice(number.to_string().as_bytes());
+                write_integer(json, number);
             }
-            Value::Float32(value) => write_float(json, value.is_finite(), &format!("{value:?}")),
-            Value::Float64(value) => write_float(json, value.is_finite(), &format!("{value:?}")),
+            Value::Float32(value) => write_float(json, value.is_finite(), value),
+            Value::Float64(value) => write_float(json, value.is_finite(), value),
             Value::String(value) => write_text(json, value),
             Value::Bytes(value) => match schema.filter(|schema| schema.is_named(DECIMAL)) {
                 Some(schema) => json.extend_from_slice(decimal_text(value, decimal_scale(schema)).as_bytes()),
@@ -143,11 +146,16 @@ fn separators(text: &str) -> usize {
     count
 }
 
-fn write_float(json: &mut Vec<u8>, is_finite: bool, text: &str) {
+/// Writes an integer without an intermediate string.
+pub(super) fn write_integer(json: &mut Vec<u8>, number: i64) {
+    serde_json::to_writer(json, &number).expect("an integer serializes to JSON in memory");
+}
+
+fn write_float(json: &mut Vec<u8>, is_finite: bool, number: impl Debug) {
     if is_finite {
-        json.extend_from_slice(text.as_bytes());
+        write!(json, "{number:?}").expect("writing to a Vec cannot fail");
     } else {
         // JSON has no such numbers; these are the strings of Java and Postgres.
-        write_text(json, &text.replace("inf", "Infinity"));
+        write_text(json, &format!("{number:?}").replace("inf", "Infinity"));
     }
 }
