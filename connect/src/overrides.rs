@@ -7,8 +7,17 @@ use tidemill_client::{ConfigError, Properties};
 
 const TOKEN_ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
 const TOKEN_CALLBACK: &str = "sasl.login.callback.handler.class";
-/// The keys that decide where credentials are sent.
-const DESTINATIONS: [&str; 3] = ["bootstrap.servers", "metadata.broker.list", TOKEN_ENDPOINT];
+/// Prefixes of the keys that decide where credentials are sent, and who can read them on the way.
+const DESTINATIONS: [&str; 8] = [
+    "bootstrap.servers",
+    "metadata.broker.list",
+    TOKEN_ENDPOINT,
+    "security.protocol",
+    "ssl.truststore.",
+    "ssl.ca.",
+    "ssl.endpoint.identification.algorithm",
+    "enable.ssl.certificate.verification",
+];
 /// Prefixes of the keys that make up one identity, in Java's and librdkafka's spellings.
 const IDENTITIES: [&[&str]; 2] = [
     &["sasl.jaas.config", "sasl.username", "sasl.password", "sasl.oauthbearer.client.", TOKEN_CALLBACK],
@@ -17,10 +26,14 @@ const IDENTITIES: [&[&str]; 2] = [
 
 /// Returns the properties of a connector's client.
 ///
-/// An overridden identity replaces the worker's as a whole. A connector that overrides a destination inherits none.
+/// An overridden identity replaces the worker's as a whole. A connector that changes a destination, or its verification, inherits none.
 pub(crate) fn apply(mut worker: Properties, overrides: Properties) -> Result<Properties, ConfigError> {
-    let changed = |key: &str| overrides.get(key).filter(|value| worker.get(key) != Some(*value));
-    let is_redirected = DESTINATIONS.iter().any(|key| changed(key).is_some());
+    let is_changed = |prefix: &str| {
+        overrides.iter().any(|(key, value)| key.starts_with(prefix) && worker.get(key) != Some(value))
+    };
+    let is_redirected = DESTINATIONS.into_iter().any(is_changed);
+    // PLAIN would reveal a password that SCRAM only proves.
+    let has_other_mechanism = is_changed("sasl.mechanism");
     let forbidden = |key| ConfigError::Conflict {
         key,
         conflict: "a connector cannot use the worker's files or token callbacks".to_owned(),
@@ -40,9 +53,11 @@ pub(crate) fn apply(mut worker: Properties, overrides: Properties) -> Result<Pro
     if is_redirected {
         worker.remove(TOKEN_ENDPOINT);
     }
-    for prefixes in IDENTITIES {
+    for (prefixes, is_exposed) in
+        IDENTITIES.into_iter().zip([is_redirected || has_other_mechanism, is_redirected])
+    {
         let is_part = |key: &String| prefixes.iter().any(|prefix| key.starts_with(prefix));
-        if is_redirected || overrides.keys().any(is_part) {
+        if is_exposed || overrides.keys().any(is_part) {
             worker.retain(|key, _| !is_part(key));
         }
     }
@@ -80,6 +95,21 @@ mod tests {
         assert!(merged(&[(TOKEN_ENDPOINT, "FILE:///etc/passwd")]).is_err());
         assert!(merged(&[("bootstrap.servers", "other:1"), (TOKEN_ENDPOINT, "file:///token")]).is_err());
         assert!(merged(&[("bootstrap.servers", "other:1"), (TOKEN_CALLBACK, "cloud")]).is_err());
+    }
+
+    #[test]
+    fn a_connector_that_weakens_the_transport_inherits_no_credentials() {
+        for (key, value) in [
+            ("security.protocol", "SASL_PLAINTEXT"),
+            ("ssl.truststore.certificates", "other"),
+            ("ssl.ca.location", "other.pem"),
+            ("ssl.endpoint.identification.algorithm", ""),
+            ("enable.ssl.certificate.verification", "false"),
+        ] {
+            let merged = merged(&[(key, value)]).unwrap();
+            assert!(!merged.contains("canary") && !merged.contains("worker.p12"), "{key}: {merged}");
+        }
+        assert!(!merged(&[("sasl.mechanism", "PLAIN")]).unwrap().contains("canary"));
     }
 
     #[test]
