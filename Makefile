@@ -145,6 +145,11 @@ test-kafka: build ## Client and Streams tests against Apache Kafka; Streams, SQL
 	@tests/kafka-security/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count
 	@tests/kafka-cluster/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count
 
+.PHONY: test-security
+test-security: build ## The secured broker and REST APIs with other projects' clients; authorization compared with Apache Kafka
+	@scripts/setup kafka jdk
+	@tests/broker-security/run $(TIDEMILL)
+
 .PHONY: faults
 faults: build setup-test ## Kills, power loss, torn writes, transactions and connectors under faults, the CDC model test (ROUNDS=, SEEDS=)
 	@scripts/setup kafka

@@ -10,48 +10,24 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
-use tidemill_environment::{Clock, Random, SeededRandom, SystemClock};
-use tidemill_log::{Disk, LogConfig, Storage};
+use tidemill_environment::{Clock, SystemClock};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use crate::broker_state::BrokerState;
-use crate::catalog::change::{Change, TopicId};
-use crate::catalog::image::{MetadataImage, TopicImage};
-use crate::catalog::metadata::{CommitError, Metadata};
-use crate::catalog::metadata_log::{MetadataLog, MetadataLogError};
-use crate::catalog::producer_ids::ProducerIds;
-use crate::catalog::topics::RESERVED_NAME;
 use crate::config::broker_config::BrokerConfig;
-use crate::config::flush_policy::FlushPolicy;
-use crate::config::layers::BrokerLayers;
 use crate::config::listeners::{Listener, SecurityProtocol};
-use crate::config::topic_config::TopicConfig;
-use crate::data_dir::{DataDir, DataDirError};
-use crate::disk_space;
-use crate::fetch_session::sessions::FetchSessions;
-use crate::group::service::GroupService;
-use crate::http;
-use crate::metrics::Metrics;
-use crate::network::connection_limit::ConnectionLimit;
-use crate::network::connections_by_address::ConnectionsByAddress;
-use crate::network::frame_buffers::FrameBuffers;
+use crate::data_dir::DataDirError;
 use crate::network::listener;
-use crate::network::request_memory::RequestMemory;
 use crate::partition::background::BackgroundThreads;
-use crate::partition::group_commit::{GroupCommit, GroupCommitOptions};
-use crate::partition::partitions::{LogConfigOf, OpenPartitionError, Partitions, PartitionsOptions};
-use crate::partition::strays;
-use crate::transaction::{self, service::TransactionService};
+use crate::security::authorizer::warn_if_exposed;
+use crate::security::listeners::RELOAD_INTERVAL;
+use crate::{disk_space, http, opening, transaction};
 
 /// How long shutdown waits for in-flight requests.
 const DRAIN_LIMIT: Duration = Duration::from_secs(1);
-
-/// Upper bound on cached log file handles.
-const MAX_OPEN_LOG_FILES: usize = 8_192;
 
 /// An error that prevents the broker from starting.
 #[derive(Debug, thiserror::Error)]
@@ -70,16 +46,16 @@ pub enum StartError {
     /// A partition log cannot be opened.
     #[error("cannot open a partition log")]
     Partition(#[source] Box<dyn std::error::Error + Send + Sync>),
-    /// The address cannot be bound.
-    #[error("cannot listen on {address}: choose another with --listen HOST:PORT")]
+    /// The address cannot be bound, or the listener's TLS or SASL settings cannot be used.
+    #[error("cannot listen on {address}{}", listen_hint(source))]
     Listen {
         /// The address as configured.
         address: String,
-        /// The operating system's error.
+        /// The operating system's error, or the fault in the settings.
         source: io::Error,
     },
-    /// The listener uses an unsupported security protocol.
-    #[error("listener {name} uses security protocol {}; only PLAINTEXT is supported", protocol.name())]
+    /// The listener uses an unsupported security protocol. No longer returned, as all protocols are supported.
+    #[error("listener {name} uses security protocol {}, which is not supported", protocol.name())]
     Protocol {
         /// The listener.
         name: String,
@@ -95,6 +71,10 @@ pub enum StartError {
     /// A thread cannot be spawned.
     #[error("cannot start the broker's threads")]
     Threads(#[source] io::Error),
+}
+
+fn listen_hint(error: &io::Error) -> &'static str {
+    if error.kind() == io::ErrorKind::InvalidData { "" } else { ": choose another with --listen HOST:PORT" }
 }
 
 /// A running broker. Dropping it stops it.
@@ -136,7 +116,7 @@ impl Broker {
                 }
             })?;
         let (stopping, stop) = watch::channel(false);
-        let state = Arc::new(open(config, clock, stop.clone())?);
+        let state = Arc::new(opening::open(config, clock, stop.clone())?);
         {
             let _inside = runtime.enter();
             // These fail if the internal topics do not exist yet; the first FindCoordinator request creates
@@ -145,18 +125,27 @@ impl Broker {
             let _ = state.start_transactions();
         }
         let background = BackgroundThreads::start(&state).map_err(StartError::Threads)?;
-        let mut tasks: Vec<_> = listeners
-            .into_iter()
-            .zip(state.config.listeners.iter().map(|listener| Arc::from(listener.name.as_str())))
-            .map(|(socket, name)| {
-                runtime.spawn(listener::run(socket, name, Arc::clone(&state), stop.clone()))
-            })
-            .collect();
+        let mut tasks = Vec::new();
+        for (socket, secured) in listeners.into_iter().zip(&state.listeners) {
+            warn_if_exposed(&secured.config, socket.local_addr().unwrap_or(address), &state.config.fixed);
+            tasks.push(runtime.spawn(listener::run(
+                socket,
+                Arc::clone(secured),
+                Arc::clone(&state),
+                stop.clone(),
+            )));
+        }
         if let Some((socket, address)) = http_listener.zip(http_address) {
             tasks.push(runtime.spawn(http::run(socket, address, Arc::clone(&state), stop.clone())));
         }
-        tasks.push(runtime.spawn(disk_space::watch(state.data_dir_path().to_owned(), stop.clone())));
-        tasks.push(runtime.spawn(run_retention(Arc::clone(&state), stop)));
+        tasks.push(runtime.spawn(disk_space::watch(state.data_dir_path().to_owned(), stop)));
+        let retention = |broker: &BrokerState| broker.partitions.apply_retention(broker.clock.now());
+        tasks.push(runtime.spawn(repeat(
+            Arc::clone(&state),
+            state.config.topics.retention_check_interval,
+            retention,
+        )));
+        tasks.push(runtime.spawn(repeat(Arc::clone(&state), RELOAD_INTERVAL, BrokerState::reload_listeners)));
         tasks.push(runtime.spawn(transaction::markers::write_all(Arc::clone(&state))));
         tracing::info!(%address, node_id = state.node_id, cluster_id = state.cluster_id(), "broker is ready");
         let (runtime, state, background) = (Some(runtime), Some(state), Some(background));
@@ -246,9 +235,6 @@ fn bind_all(listeners: &[Listener], backlog: u32) -> Result<Vec<TcpListener>, St
 }
 
 fn bind(listener: &Listener, backlog: u32) -> Result<TcpListener, StartError> {
-    if listener.protocol != SecurityProtocol::Plaintext {
-        return Err(StartError::Protocol { name: listener.name.clone(), protocol: listener.protocol });
-    }
     let host = if listener.host.is_empty() { "0.0.0.0" } else { &listener.host };
     let bind = || {
         let address = (host, listener.port)
@@ -272,134 +258,15 @@ fn bind_http(address: &str) -> Result<TcpListener, StartError> {
     bind().map_err(|source| StartError::Listen { address: address.to_owned(), source })
 }
 
-/// Opens the data directory, the metadata log and all partitions.
-fn open(
-    config: BrokerConfig,
-    clock: Arc<dyn Clock>,
-    stopping: watch::Receiver<bool>,
-) -> Result<BrokerState, StartError> {
-    let [path] = config.log_dirs.as_slice() else {
-        return Err(StartError::SeveralLogDirs { found: config.log_dirs.len() });
-    };
-    let mut random = SeededRandom::new(rand::random());
-    let data_dir = DataDir::open(path, config.node_id, config.cluster_id.as_deref(), &mut random)?;
-    let clean = data_dir.was_clean();
-    let metadata_error = |source: Box<dyn std::error::Error + Send + Sync>| StartError::Metadata {
-        path: data_dir.path().to_owned(),
-        source,
-    };
-    let storage: Arc<dyn Storage> = Arc::new(Disk::new(open_log_files()));
-    let (log, image) = MetadataLog::open(Arc::clone(&storage), data_dir.path(), clean, clock.now())
-        .map_err(|error: MetadataLogError| metadata_error(error.into()))?;
-    let metadata = Metadata::new(log, image);
-    strays::clean_up(&*storage, data_dir.path(), &metadata.image())
-        .map_err(|error| metadata_error(error.into()))?;
-    metadata
-        .commit(clock.now(), |image| (changes_at_start(image, clean), ()), None)
-        .map_err(|error: CommitError| metadata_error(error.into()))?;
-    let partitions = Partitions::new(PartitionsOptions {
-        node_id: config.node_id,
-        storage,
-        data_dir: data_dir.path().to_owned(),
-        clock: Arc::clone(&clock),
-        flush_before_ack: config.topics.flush_before_ack,
-        log_config_of: log_config_of(&config),
-    });
-    partitions
-        .open_all(&metadata.image(), clean)
-        .map_err(|error: OpenPartitionError| StartError::Partition(error.into()))?;
-    let shards = std::thread::available_parallelism().map_or(1, usize::from);
-    let commit_options = GroupCommitOptions {
-        shards,
-        queue_length: config.network.queued_max_requests,
-        // Keep one network thread free of disk I/O.
-        callers: config.network.threads.saturating_sub(1),
-    };
-    let group_commit = GroupCommit::start(&commit_options, &clock).map_err(StartError::Threads)?;
-    let groups = GroupService::new(config.groups, Arc::clone(&clock));
-    let fetch_sessions = FetchSessions::new(config.network.max_fetch_sessions, random.next_u64());
-    let transactions = TransactionService::new(config.transactions, Arc::clone(&clock));
-    Ok(BrokerState {
-        node_id: config.node_id,
-        clock,
-        random: Mutex::new(Box::new(random)),
-        metadata,
-        partitions,
-        group_commit: Arc::new(group_commit),
-        groups,
-        fetch_sessions,
-        transactions,
-        producer_ids: ProducerIds::default(),
-        metrics: Metrics::new(),
-        frame_buffers: FrameBuffers::default(),
-        request_memory: RequestMemory::new(&config),
-        connection_limit: ConnectionLimit::new(&config, open_log_files()),
-        connections_by_address: ConnectionsByAddress::default(),
-        data_dir,
-        stopping,
-        config,
-    })
-}
-
-fn changes_at_start(image: &MetadataImage, clean: bool) -> Vec<Change> {
-    let mut changes = Vec::new();
-    if !clean && image.end_offset() > 0 {
-        // Records that were visible before the crash may be lost. A new epoch lets clients detect that
-        // (KIP-101).
-        changes.push(Change::LeaderEpochsRaised);
-    }
-    // Release 0.1 allowed this name, and would open the metadata log as the topic's partition.
-    if let Some(topic) = image.topic(RESERVED_NAME) {
-        tracing::warn!("removing the topic {RESERVED_NAME} because its name is reserved; its files are kept");
-        changes.push(Change::TopicDeleted { id: TopicId(topic.id) });
-    }
-    changes
-}
-
-/// Returns the size of the log file handle cache: half of the open-file limit, leaving the rest for
-/// connections.
-fn open_log_files() -> usize {
-    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-    let half =
-        limit.map_or(MAX_OPEN_LOG_FILES, |limit| usize::try_from(limit / 2).unwrap_or(MAX_OPEN_LOG_FILES));
-    half.min(MAX_OPEN_LOG_FILES)
-}
-
-/// Returns the function that derives a topic's log configuration from its overrides and the broker defaults.
-fn log_config_of(config: &BrokerConfig) -> LogConfigOf {
-    let node_id = config.node_id;
-    let fixed = config.fixed.clone();
-    let producer_expiration = config.producer_id_expiration;
-    Box::new(move |topic: &TopicImage, image: &MetadataImage| {
-        let layers = BrokerLayers {
-            dynamic_broker: image.broker_overrides(node_id),
-            dynamic_default: image.cluster_overrides(),
-            fixed: &fixed,
-        };
-        let altered = layers.altered_integer("producer.id.expiration.ms");
-        let producer_expiration = altered.map_or(producer_expiration, Duration::from_millis);
-        let log_config = match TopicConfig::new(&topic.overrides, layers) {
-            Ok(topic_config) => crate::partition::log_config::of(&topic_config, producer_expiration),
-            Err(error) => {
-                // The value was validated when it was set, so the validation rules must have changed since.
-                tracing::error!(topic = %topic.name, %error, "invalid topic configuration; using defaults");
-                LogConfig::default()
-            }
-        };
-        (log_config, FlushPolicy::of(&topic.overrides, layers))
-    })
-}
-
-async fn run_retention(broker: Arc<BrokerState>, mut stop: watch::Receiver<bool>) {
-    let interval = broker.config.topics.retention_check_interval;
+/// Runs a blocking `job` at each interval until shutdown.
+async fn repeat(broker: Arc<BrokerState>, interval: Duration, job: fn(&BrokerState)) {
+    let mut stop = broker.stopping.clone();
     while !*stop.borrow() {
         tokio::select! {
             () = tokio::time::sleep(interval) => {
                 let broker = Arc::clone(&broker);
-                let apply = move || broker.partitions.apply_retention(broker.clock.now());
-                let check = tokio::task::spawn_blocking(apply);
-                if let Err(error) = check.await {
-                    tracing::error!(%error, "retention check panicked; retrying at the next interval");
+                if let Err(error) = tokio::task::spawn_blocking(move || job(&broker)).await {
+                    tracing::error!(%error, "a periodic job panicked; retrying at the next interval");
                 }
             }
             _ = stop.changed() => {}

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tidemill_access::Policy;
 use tidemill_environment::{Clock, Random};
 use tidemill_protocol::{ErrorCode, Uuid};
 use tokio::sync::watch;
@@ -29,6 +30,8 @@ use crate::network::request_memory::RequestMemory;
 use crate::partition::group_commit::GroupCommit;
 use crate::partition::partition::{Partition, PartitionId};
 use crate::partition::partitions::Partitions;
+use crate::security::listeners::SecuredListener;
+use crate::security::quotas::Quotas;
 use crate::transaction::{self, service::TransactionService};
 
 /// The shared state of a running broker.
@@ -49,6 +52,11 @@ pub(crate) struct BrokerState {
     pub(crate) request_memory: RequestMemory,
     pub(crate) connection_limit: ConnectionLimit,
     pub(crate) connections_by_address: ConnectionsByAddress,
+    /// In the order of `config.listeners`.
+    pub(crate) listeners: Vec<Arc<SecuredListener>>,
+    /// `None` without an authorizer.
+    pub(crate) policy: Option<Policy>,
+    pub(crate) quotas: Quotas,
     pub(crate) data_dir: DataDir,
     /// Becomes true at shutdown. Waiting fetches then respond with the data that is available.
     pub(crate) stopping: watch::Receiver<bool>,
@@ -93,11 +101,15 @@ impl BrokerState {
 
     /// Returns the broker configuration by source.
     pub(crate) fn layers<'a>(&'a self, image: &'a MetadataImage) -> BrokerLayers<'a> {
-        BrokerLayers {
-            dynamic_broker: image.broker_overrides(self.node_id),
-            dynamic_default: image.cluster_overrides(),
-            fixed: &self.config.fixed,
-        }
+        BrokerLayers::new(image, self.node_id, &self.config.fixed)
+    }
+
+    /// Applies changed security keys and files to the listeners. Blocks on disk I/O.
+    pub(crate) fn reload_listeners(&self) {
+        // Serialized with configuration changes, so that an older image cannot replace a newer one's settings.
+        self.metadata.with_latest(|image| {
+            self.listeners.iter().for_each(|listener| listener.reload(self.layers(image)))
+        });
     }
 
     /// Returns the cluster information needed for replica placement.

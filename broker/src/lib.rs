@@ -5,6 +5,7 @@
 //!                     -> catalog     (metadata, stored in __cluster_metadata-0)
 //!                     -> group       (group coordinator, stored in __consumer_offsets)
 //!                     -> transaction (transaction coordinator, stored in __transaction_state)
+//!  network, handlers  -> security    (TLS, SASL, ACL policy, quotas)
 //!  group, transaction -> coordinator_shard   (runs a coordinator's state machine over its log)
 //! ```
 //!
@@ -24,7 +25,9 @@ mod handlers;
 mod http;
 mod metrics;
 mod network;
+mod opening;
 mod partition;
+mod security;
 mod transaction;
 
 pub use broker::{Broker, StartError};

@@ -60,7 +60,14 @@ impl ServerOptions {
         let mut properties = file.map(read_properties).transpose()?.unwrap_or_default();
         properties.extend(self.properties.iter().cloned());
         if let Some(address) = &self.listen {
-            properties.insert("listeners".to_owned(), format!("http://{address}"));
+            // The option changes the address, and must not turn off TLS.
+            let is_https = properties
+                .get("listeners")
+                .is_some_and(|url| url.trim().to_lowercase().starts_with("https:"));
+            properties.insert(
+                "listeners".to_owned(),
+                format!("{}://{address}", if is_https { "https" } else { "http" }),
+            );
         }
         if let Some(servers) = &self.bootstrap_server {
             properties.insert("bootstrap.servers".to_owned(), servers.clone());

@@ -30,7 +30,7 @@ pub(crate) struct BrokerArguments {
     /// Data directory (log.dirs)
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Listen address; port 0 selects a free port
+    /// Address of a single PLAINTEXT listener; port 0 selects a free port
     #[arg(long, value_name = "HOST:PORT")]
     listen: Option<String>,
     /// A broker property; overrides KAFKA_* environment variables and the file
@@ -71,6 +71,15 @@ fn configuration(arguments: &BrokerArguments) -> anyhow::Result<BrokerConfig> {
     }
     let file = arguments.config.as_deref().or(arguments.file.as_deref());
     let file = file.map(read_properties).transpose()?.unwrap_or_default();
+    let replaced = from_environment.properties.get("listeners").or(file.get("listeners"));
+    if let (Some(_), Some(replaced)) = (
+        &arguments.listen,
+        replaced.filter(|listeners| listeners.contains("SSL") || listeners.contains("SASL")),
+    ) {
+        tracing::warn!(
+            "--listen replaces listeners={replaced} with a listener that has neither TLS nor SASL"
+        );
+    }
     let mut merged = layers::merge(flags, from_environment.properties, file);
     // The cluster id is used to format the data directory; it is not a Kafka configuration key.
     let cluster_id = merged.remove(CLUSTER_ID);

@@ -46,7 +46,7 @@ pub(crate) fn run(arguments: &ConnectArguments) -> anyhow::Result<ExitCode> {
     let termination = Termination::watch()?;
     let worker = Worker::builder(config).plugins(tidemill_connectors::all(arguments.files.as_deref()));
     let worker = worker.log_filter(logging::change).start().context("cannot start the Connect worker")?;
-    connector::create(worker.address(), &arguments.connectors)?;
+    connector::create(&worker, &arguments.connectors)?;
     output::write(&format!("READY connect={}\n", worker.address()))?;
     termination.wait();
     worker.shutdown();

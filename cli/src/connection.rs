@@ -28,15 +28,22 @@ pub(crate) struct Connection {
     /// Bootstrap brokers, HOST:PORT[,HOST:PORT...] [default: 127.0.0.1:9092]
     #[arg(short = 'b', long, env = "TIDEMILL_BOOTSTRAP_SERVER", value_name = "HOST:PORT")]
     bootstrap_server: Option<String>,
+    #[command(flatten)]
+    files: ClientFiles,
+    /// A client property, for example -X request.timeout.ms=5000
+    #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = pair)]
+    properties: Vec<Pair>,
+}
+
+/// The files with client properties.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct ClientFiles {
     /// A client properties file; takes precedence over the profile
     #[arg(long, alias = "command-config", value_name = "FILE")]
     client_config: Option<PathBuf>,
     /// Read client properties from ~/.config/tidemill/profiles/NAME.properties
     #[arg(long, env = "TIDEMILL_PROFILE", value_name = "NAME")]
     profile: Option<String>,
-    /// A client property, for example -X request.timeout.ms=5000
-    #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = pair)]
-    properties: Vec<Pair>,
 }
 
 impl Connection {
@@ -58,7 +65,7 @@ impl Connection {
             .chain(defaults)
             .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
             .collect();
-        properties.extend(self.file_properties(client)?);
+        properties.extend(self.files.properties(client)?);
         properties
             .extend(self.bootstrap_server.clone().map(|servers| ("bootstrap.servers".to_owned(), servers)));
         let given = client.read(&self.properties.iter().cloned().collect())?;
@@ -84,9 +91,11 @@ impl Connection {
     pub(crate) fn admin(&self) -> anyhow::Result<BlockingAdmin> {
         admin_with(&self.properties(&keys::ADMIN, &[])?)
     }
+}
 
-    /// Reads the profile and the properties file. They may hold keys of every kind of client.
-    fn file_properties(&self, client: &Catalog) -> anyhow::Result<Properties> {
+impl ClientFiles {
+    /// Reads the profile and the properties file, and returns the keys of `client`. They may hold keys of every kind of client.
+    pub(crate) fn properties(&self, client: &Catalog) -> anyhow::Result<Properties> {
         let mut properties = Properties::new();
         for file in self.profile_file()?.iter().chain(&self.client_config) {
             properties.extend(resolve_references(&read_properties(file)?)?);

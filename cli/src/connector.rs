@@ -8,7 +8,6 @@ mod definition;
 mod status;
 mod worker;
 
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -236,14 +235,14 @@ fn apply(arguments: &Files) -> anyhow::Result<()> {
 }
 
 /// Creates the connectors defined in `files` on an embedded worker.
-pub(crate) fn create(worker: SocketAddr, files: &[PathBuf]) -> anyhow::Result<()> {
-    let worker = Worker::at(worker);
+pub(crate) fn create(worker: &tidemill_connect::Worker, files: &[PathBuf]) -> anyhow::Result<()> {
+    let worker = Worker::local(worker);
     definition::read_all(files)?.iter().try_for_each(|definition| definition.create(&worker))
 }
 
 /// Creates or updates a connector on an embedded worker.
-pub(crate) fn put(worker: SocketAddr, name: &str, config: &Json) -> anyhow::Result<()> {
-    Worker::at(worker)
+pub(crate) fn put(worker: &tidemill_connect::Worker, name: &str, config: &Json) -> anyhow::Result<()> {
+    Worker::local(worker)
         .request("PUT", &format!("/connectors/{}/config", path_segment(name)), Some(config))
         .map(drop)
 }

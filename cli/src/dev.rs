@@ -1,8 +1,10 @@
 //! `tidemill dev`: runs a broker, a Connect worker and a SQL server in one process, with generated sample
 //! data.
 
+mod secure;
+
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -10,13 +12,15 @@ use anyhow::Context;
 use clap::Args;
 use serde_json::json;
 use tidemill_broker::config::environment;
+use tidemill_client::Properties;
 use tidemill_connect::{Worker, WorkerConfig};
 
-use crate::arguments::Pair;
+use self::secure::Secured;
 use crate::connector;
 use crate::interrupt::Termination;
 use crate::logging;
 use crate::output;
+use crate::rest_access::client_of;
 use crate::sql::embedded::{self, FOLDER, start_broker, start_sql};
 use crate::sql::{Service, Settings};
 
@@ -62,27 +66,19 @@ pub(crate) struct DevArguments {
     /// Do not create the sample streams orders and pageviews and the table users
     #[arg(long)]
     no_samples: bool,
+    /// Use TLS, authentication and ACLs; creates a certificate, the user admin and its client file in --data-dir
+    #[arg(long)]
+    secure: bool,
     /// Origins whose web pages may call the REST APIs (access.control.allow.origin)
     #[arg(long, value_name = "ORIGIN,...", default_value = "", hide_default_value = true)]
     allowed_origins: String,
-    /// Additional host names that the REST APIs accept (tidemill.http.allowed.hosts)
+    /// Additional host names that the REST APIs accept (tidemill.http.allowed.hosts); also put into a new certificate
     #[arg(long, value_name = "NAME,...", default_value = "", hide_default_value = true)]
     allowed_hosts: String,
 }
 
 pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
-    let DevArguments {
-        data_dir,
-        kafka_listen,
-        connect_listen,
-        sql_listen,
-        no_samples,
-        allowed_origins,
-        allowed_hosts,
-    } = arguments;
-    let guard =
-        [("access.control.allow.origin", allowed_origins), ("tidemill.http.allowed.hosts", allowed_hosts)];
-    let guard = guard.map(|(key, value)| (key.to_owned(), value.clone()));
+    let DevArguments { data_dir, kafka_listen, connect_listen, sql_listen, .. } = arguments;
     check_free(kafka_listen, "--kafka-listen")?;
     check_free(connect_listen, "--connect-listen")?;
     check_free(sql_listen, "--sql-listen")?;
@@ -90,25 +86,48 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     for name in variables.filter(|name| !environment::read([(name.as_str(), "")]).properties.is_empty()) {
         output::warn(&format_args!("{name} has no effect on `tidemill dev`; `tidemill broker` reads it"));
     }
+    let secured = arguments.secure.then(|| Secured::open(data_dir, arguments.host_names())).transpose()?;
+    let server_keys = |listen: &str| {
+        let mut keys =
+            secured.as_ref().map(|secured| secured.server(listen)).transpose()?.unwrap_or_default();
+        keys.extend(embedded::properties([
+            ("access.control.allow.origin", &arguments.allowed_origins),
+            ("tidemill.http.allowed.hosts", &arguments.allowed_hosts),
+        ]));
+        anyhow::Ok(keys)
+    };
     let termination = Termination::watch()?;
     // If a server fails to start, the earlier ones are dropped in reverse order.
-    let broker = start_broker(data_dir, kafka_listen)?;
-    let bootstrap_servers = broker.bootstrap_servers();
-    let worker = start_worker(&bootstrap_servers, connect_listen, &guard)?;
-    let connect_url = ("ksql.connect.url".to_owned(), format!("http://{}", worker.address()));
-    let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, &[&guard[..], &[connect_url]].concat())?;
-    let samples = (!no_samples).then(|| create_samples(data_dir, worker.address(), sql.address()));
+    let broker_keys = secured.as_ref().map(|secured| secured.broker(kafka_listen)).transpose()?;
+    let broker = start_broker(data_dir, kafka_listen, broker_keys.unwrap_or_default())?;
+    let bootstrap_servers = local(&broker.bootstrap_servers());
+    let worker = start_worker(&bootstrap_servers, connect_listen, server_keys(connect_listen)?)?;
+    let mut sql_keys = server_keys(sql_listen)?;
+    sql_keys.insert("ksql.connect.url".to_owned(), local(&worker.url()));
+    let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, sql_keys)?;
+    let admin = secured.as_ref().map(Secured::client).transpose()?.unwrap_or_default();
+    let service = Service::with_client(&local(&sql.url()), &client_of(&admin)?);
+    let samples = (!arguments.no_samples).then(|| create_samples(data_dir, &worker, &service));
+    secured.iter().try_for_each(|secured| secured.write_client_file(&bootstrap_servers))?;
     output::write(&format!(
         "READY kafka={} connect={} sql={}\n",
         broker.address(),
         worker.address(),
         sql.address()
     ))?;
+    let client_file = secured.as_ref().map(|secured| secured.client_file().display().to_string());
+    client_file.iter().for_each(|file| eprintln!("The client file of the user admin is {file}"));
+    let file_option = client_file.map(|file| format!(" --client-config {file}")).unwrap_or_default();
     match samples {
         None => {}
-        Some(Ok(())) => {
-            eprintln!("{}", example_commands(&bootstrap_servers, worker.address(), sql.address()))
-        }
+        Some(Ok(())) => eprintln!(
+            "Generating sample orders, page views and users. Try in another terminal:\n  \
+             tidemill sql --server {}{file_option} -e 'SELECT * FROM orders EMIT CHANGES LIMIT 3;'\n  \
+             tidemill consume users --bootstrap-server {bootstrap_servers}{file_option} --follow\n  \
+             tidemill connector list --connect-url {}{file_option}",
+            local(&sql.url()),
+            local(&worker.url())
+        ),
         // A topic of the same name may already exist with other contents.
         Some(Err(error)) => eprintln!("cannot create the sample data: {}", output::error_line(&error)),
     }
@@ -119,6 +138,27 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+impl DevArguments {
+    /// Returns the names under which clients may reach the listeners.
+    fn host_names(&self) -> Vec<String> {
+        let listeners = [&self.kafka_listen, &self.connect_listen, &self.sql_listen].into_iter();
+        let listened =
+            listeners.filter_map(|address| Some(address.rsplit_once(':')?.0.trim_matches(['[', ']'])));
+        let names = listened.chain(self.allowed_hosts.split(',').map(str::trim));
+        names.filter(|name| !["", "*", "0.0.0.0", "::"].contains(name)).map(str::to_owned).collect()
+    }
+}
+
+/// Replaces a wildcard address, which no certificate names, by the loopback address.
+fn local(address: &str) -> String {
+    let (scheme, rest) = address.split_at(address.find("//").map_or(0, |index| index + 2));
+    match rest.rsplit_once(':') {
+        Some(("0.0.0.0", port)) => format!("{scheme}127.0.0.1:{port}"),
+        Some(("[::]", port)) => format!("{scheme}[::1]:{port}"),
+        _ => address.to_owned(),
+    }
+}
+
 /// Detects a port in use before any server starts.
 fn check_free(address: &str, option: &str) -> anyhow::Result<()> {
     let listener = TcpListener::bind(address);
@@ -127,14 +167,14 @@ fn check_free(address: &str, option: &str) -> anyhow::Result<()> {
     })
 }
 
-fn start_worker(bootstrap_servers: &str, listen: &str, more: &[Pair]) -> anyhow::Result<Worker> {
+fn start_worker(bootstrap_servers: &str, listen: &str, more: Properties) -> anyhow::Result<Worker> {
     let mut properties = embedded::properties([
         ("bootstrap.servers", bootstrap_servers),
         ("listeners", listen),
         ("offset.storage.partitions", "1"),
         ("status.storage.partitions", "1"),
     ]);
-    properties.extend(more.iter().cloned());
+    properties.extend(more);
     let config = WorkerConfig::from_properties(&properties)?;
     let worker = Worker::builder(config).plugins(tidemill_connectors::all(None));
     worker.log_filter(logging::change).start().context("cannot start the Connect worker")
@@ -142,8 +182,8 @@ fn start_worker(bootstrap_servers: &str, listen: &str, more: &[Pair]) -> anyhow:
 
 /// Creates the sample sources and their datagen connectors, once per data directory, so that dropped samples
 /// stay dropped.
-fn create_samples(data_dir: &Path, worker: SocketAddr, sql: SocketAddr) -> anyhow::Result<()> {
-    let (service, begun) = (Service::at(&sql.to_string()), data_dir.join(SETUP_MARKER));
+fn create_samples(data_dir: &Path, worker: &Worker, service: &Service) -> anyhow::Result<()> {
+    let begun = data_dir.join(SETUP_MARKER);
     if !begun.exists() && service.has_executed(FIRST_COMMAND)? {
         return Ok(());
     }
@@ -166,14 +206,4 @@ fn create_samples(data_dir: &Path, worker: SocketAddr, sql: SocketAddr) -> anyho
         connector::put(worker, &format!("datagen-{topic}"), &config)
     })?;
     fs::remove_file(&begun).with_context(context)
-}
-
-/// Returns three example commands.
-fn example_commands(bootstrap_servers: &str, worker: SocketAddr, sql: SocketAddr) -> String {
-    format!(
-        "Generating sample orders, page views and users. Try in another terminal:\n  \
-         tidemill sql --server http://{sql} -e 'SELECT * FROM orders EMIT CHANGES LIMIT 3;'\n  \
-         tidemill consume users --bootstrap-server {bootstrap_servers} --follow\n  \
-         tidemill connector list --connect-url http://{worker}"
-    )
 }

@@ -3,6 +3,7 @@
 //! Data goes to stdout, everything else to stderr. Exit codes: 0 success, 1 failure, 2 usage error, 10
 //! unhealthy.
 
+mod acl;
 mod arguments;
 mod broker;
 mod config;
@@ -20,12 +21,15 @@ mod interrupt;
 mod logging;
 mod output;
 mod produce;
+mod quota;
 #[cfg(test)]
 mod reference;
+mod rest_access;
 mod sql;
 mod streams;
 mod timestamp;
 mod topic;
+mod user;
 
 use std::process::ExitCode;
 
@@ -68,6 +72,12 @@ enum Command {
     Consume(consume::ConsumeArguments),
     /// List, describe, reset and delete consumer groups
     Group(group::GroupArguments),
+    /// Add, list and remove ACLs
+    Acl(acl::AclArguments),
+    /// Create, list and delete SCRAM users
+    User(user::UserArguments),
+    /// Set, list and delete produce, fetch and request quotas
+    Quota(quota::QuotaArguments),
     /// List and reset Tidemill Streams and Kafka Streams applications
     Streams(streams::StreamsArguments),
     /// Open a SQL shell, or start a ksqlDB-compatible server
@@ -105,6 +115,9 @@ fn main() -> ExitCode {
         Command::Produce(arguments) => produce::run(&arguments),
         Command::Consume(arguments) => consume::run(&arguments),
         Command::Group(arguments) => group::run(&arguments),
+        Command::Acl(arguments) => acl::run(&arguments),
+        Command::User(arguments) => user::run(&arguments),
+        Command::Quota(arguments) => quota::run(&arguments),
         Command::Streams(arguments) => streams::run(&arguments),
         Command::Sql(arguments) => sql::run(&arguments),
         Command::Dev(arguments) => dev::run(&arguments),

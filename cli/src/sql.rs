@@ -35,11 +35,13 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use tidemill_client::{Properties, keys};
 
 pub(crate) use self::request::{Service, Settings};
 use self::shell::Shell;
 use crate::arguments::{Output, ServerOptions};
 use crate::interrupt::Interrupt;
+use crate::rest_access::RestAccess;
 
 /// A loopback address with an ephemeral port.
 const EPHEMERAL_ADDRESS: &str = "127.0.0.1:0";
@@ -49,7 +51,7 @@ const EPHEMERAL_ADDRESS: &str = "127.0.0.1:0";
 #[command(
     args_conflicts_with_subcommands = true,
     after_help = "Without --server, the shell runs an embedded SQL server, on the cluster given by \
-                  --bootstrap-server or else on an embedded broker with its data in ./.tidemill. With --listen or \
+                  --bootstrap-server or the client file, or else on an embedded broker with its data in ./.tidemill. With --listen or \
                   --config, the command runs a SQL server instead of a shell."
 )]
 pub(crate) struct SqlArguments {
@@ -71,6 +73,8 @@ pub(crate) struct SqlArguments {
     config: Option<PathBuf>,
     #[command(flatten)]
     options: ServerOptions,
+    #[command(flatten)]
+    access: RestAccess,
 }
 
 #[derive(Debug, Subcommand)]
@@ -99,16 +103,18 @@ pub(crate) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
     }
     let folder = Path::new(embedded::FOLDER);
     // Both stop when this function returns, the SQL server first.
-    let (broker, bootstrap_servers) = match &arguments.options.bootstrap_server {
-        Some(servers) => (None, servers.clone()),
+    let mut properties = arguments.access.files.properties(&keys::CONNECTION)?;
+    let from_file = properties.remove("bootstrap.servers");
+    properties.extend(arguments.options.properties.iter().cloned());
+    let (broker, bootstrap_servers) = match arguments.options.bootstrap_server.clone().or(from_file) {
+        Some(servers) => (None, servers),
         None => {
-            let broker = embedded::start_broker(folder, EPHEMERAL_ADDRESS)?;
+            let broker = embedded::start_broker(folder, EPHEMERAL_ADDRESS, Properties::new())?;
             let servers = broker.bootstrap_servers();
             (Some(broker), servers)
         }
     };
-    let server =
-        embedded::start_sql(&bootstrap_servers, folder, EPHEMERAL_ADDRESS, &arguments.options.properties)?;
+    let server = embedded::start_sql(&bootstrap_servers, folder, EPHEMERAL_ADDRESS, properties)?;
     let result = run_shell(arguments, interrupt, &server.address().to_string(), &folder.join("history"));
     server.shutdown();
     drop(broker);
@@ -122,7 +128,11 @@ fn run_shell(
     url: &str,
     history: &Path,
 ) -> anyhow::Result<ExitCode> {
-    let mut shell = Shell::new(Service::at(url), arguments.output.format, interrupt);
+    let mut shell = Shell::new(
+        Service::with_client(url, &arguments.access.client(url)?),
+        arguments.output.format,
+        interrupt,
+    );
     // An embedded server has already received the properties as its configuration.
     for (name, value) in arguments.options.properties.iter().filter(|_| arguments.server.is_some()) {
         let [name, value] = [name, value].map(|text| text.replace('\'', "''"));

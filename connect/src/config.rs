@@ -10,7 +10,7 @@ use std::time::Duration;
 use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, ProducerConfig, Properties, keys};
 use tidemill_config::{Catalog, Providers, Settings, Warning, resolve_references};
 use tidemill_connect_api::Config;
-use tidemill_http::RequestGuard;
+use tidemill_http_server::{Endpoint, ServerConfig};
 
 use crate::overrides;
 use crate::transforms::keys_with_prefix;
@@ -22,7 +22,7 @@ const OFFSET_FILE: &str = "offset.storage.file.filename";
 pub static KEYS: LazyLock<Catalog> = LazyLock::new(|| {
     Catalog::new(include_str!("worker_keys.txt"))
         .empty_is_unset()
-        .including("", &tidemill_http::KEYS)
+        .including("", &tidemill_http_server::KEYS)
         .including("", &keys::CONNECTION)
         .including("producer.", &keys::PRODUCER)
         .including("consumer.", &keys::CONSUMER)
@@ -108,6 +108,7 @@ pub struct WorkerConfig {
     pub(crate) status_topic: StorageTopic,
     /// One warning for each key that is set but has no effect, with the reason.
     pub warnings: Vec<String>,
+    http: ServerConfig,
     /// The keys that were set and take effect.
     properties: Properties,
 }
@@ -155,9 +156,13 @@ impl WorkerConfig {
             }
         }
         let advertised_host = settings.optional("rest.advertised.host.name").map(str::to_owned);
-        let listen = listener(&settings, &mut warnings)?;
+        let listener = listener(&settings, &mut warnings)?;
+        let kafka = keys::CONNECTION.select(settings.values(), &["", "admin."]);
+        let http = ServerConfig::read(settings.values(), kafka, listener.is_https)?;
+        warnings.extend_from_slice(http.warnings());
         Ok(Self {
-            listen,
+            listen: listener.address,
+            http,
             key_converter: settings.text("key.converter").to_owned(),
             value_converter: settings.text("value.converter").to_owned(),
             group: group(&settings),
@@ -205,10 +210,10 @@ impl WorkerConfig {
         Ok(config)
     }
 
-    /// Returns the allow-lists of the REST API.
-    pub(crate) fn request_guard(&self) -> RequestGuard {
+    /// Returns the settings of the REST API.
+    pub(crate) fn http(&self) -> ServerConfig {
         let advertised = self.advertised.0.as_deref().unwrap_or_default();
-        RequestGuard::new(&self.properties).allowing_host(&self.listen).allowing_host(advertised)
+        self.http.clone().allowing_host(&self.listen).allowing_host(advertised)
     }
 
     /// Returns the name of this Connect cluster: the group id, or else the name of the config topic.
@@ -310,14 +315,15 @@ fn group(settings: &Settings<'_>) -> Option<GroupConfig> {
     })
 }
 
-fn listener(settings: &Settings<'_>, warnings: &mut Vec<Warning>) -> Result<String, ConfigError> {
+fn listener(settings: &Settings<'_>, warnings: &mut Vec<Warning>) -> Result<Endpoint, ConfigError> {
     let older = ["rest.host.name", "rest.port"].into_iter().filter(|key| settings.is_set(key));
     if !settings.is_set("listeners") {
         let host = settings.optional("rest.host.name").unwrap_or("127.0.0.1");
-        return Ok(format!("{host}:{}", settings.optional("rest.port").unwrap_or("8083")));
+        let address = format!("{host}:{}", settings.optional("rest.port").unwrap_or("8083"));
+        return Ok(Endpoint::first_of("rest.host.name", &address, warnings)?);
     }
     warnings.extend(older.map(|key| Warning::no_effect(key, "listeners is also set and takes precedence.")));
-    Ok(tidemill_http::listen_address("listeners", settings.text("listeners"), warnings)?)
+    Ok(Endpoint::first_of("listeners", settings.text("listeners"), warnings)?)
 }
 
 #[cfg(test)]

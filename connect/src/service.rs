@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use tidemill_access::{Access, Authorizer};
 use tidemill_connect_api::Connector;
+use tidemill_http::Client;
+use tidemill_http_server::RunningServer;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
-use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use crate::config::WorkerConfig;
@@ -78,7 +79,8 @@ impl WorkerBuilder {
     }
 
     /// Sets the authorizer of the REST API. `allows` is called before each request is handled and must not
-    /// block. A denied request gets status 403. Without an authorizer, all requests are allowed.
+    /// block. A denied request gets status 403. It applies in addition to the ACLs that
+    /// `authentication.method` enables.
     ///
     /// `GET` and `HEAD` requests are [`Operation::Describe`](crate::Operation::Describe), and all others are
     /// [`Operation::Alter`](crate::Operation::Alter). The resource is the connector if the request names one,
@@ -121,18 +123,20 @@ impl WorkerBuilder {
             let herder = Herder::open(config, plugins, loggers, worker_id, authorizer).await;
             let herder =
                 herder.map_err(|error| StartError::Storage { reason: crate::worker::explain(&error) })?;
+            let http = herder.config().http();
+            let server =
+                match http.serve(listener, rest::router(Arc::clone(&herder)), rest::MAX_BODY_BYTES).await {
+                    Ok(server) => server,
+                    Err(error) => {
+                        herder.stop().await;
+                        return Err(StartError::Storage { reason: error.to_string() });
+                    }
+                };
             let following = tokio::spawn(Arc::clone(&herder).follow());
-            let (stop, stopped) = oneshot::channel::<()>();
-            let stopped = async move { drop(stopped.await) };
-            let router = herder.config().request_guard().protect(rest::router(Arc::clone(&herder)), address);
-            tokio::spawn(async move {
-                if let Err(error) = axum::serve(listener, router).with_graceful_shutdown(stopped).await {
-                    tracing::error!(%error, "the REST server failed");
-                }
-            });
-            Ok((herder, address, (stop, following)))
+            Ok((herder, address, (server, following)))
         })?;
-        Ok(Worker { runtime: Some(runtime), herder, address, ends: Some(ends) })
+        let local_client = ends.0.local_client().clone();
+        Ok(Worker { local_client, runtime: Some(runtime), herder, address, ends: Some(ends) })
     }
 }
 
@@ -154,9 +158,10 @@ pub struct Worker {
     runtime: Option<Runtime>,
     herder: Arc<Herder>,
     address: SocketAddr,
-    /// The sender whose drop stops the REST server, and the task that applies configuration and assignment
+    local_client: Client,
+    /// The REST server, and the task that applies configuration and assignment
     /// changes.
-    ends: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
+    ends: Option<(RunningServer, JoinHandle<()>)>,
 }
 
 impl Worker {
@@ -189,6 +194,18 @@ impl Worker {
         self.address
     }
 
+    /// Returns the URL of the REST API.
+    #[must_use]
+    pub fn url(&self) -> String {
+        self.herder.config().http().url(&self.address.to_string())
+    }
+
+    /// Returns a client for [`url`](Self::url) that needs no user, even if the worker authenticates its callers.
+    #[must_use]
+    pub fn local_client(&self) -> &Client {
+        &self.local_client
+    }
+
     /// Stops all tasks gracefully, committing their offsets.
     pub fn shutdown(mut self) {
         self.close();
@@ -206,8 +223,8 @@ impl Worker {
 
     /// Stops the REST server and the background task that could start tasks again.
     fn stop_serving(&mut self) {
-        if let Some((stop, following)) = self.ends.take() {
-            drop(stop);
+        if let Some((server, following)) = self.ends.take() {
+            drop(server);
             following.abort();
         }
     }

@@ -8,10 +8,14 @@ use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use bytes::{Buf, Bytes};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use reqwest::header::HeaderMap;
+use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
 use reqwest::{Method, StatusCode};
+use tidemill_credentials::{TlsKeys, UnusableKey, client_config};
+use tidemill_text::root_cause;
 use tokio::runtime::{Builder, Runtime};
 
 /// The default size limit of a body that is read into memory.
@@ -59,6 +63,9 @@ pub struct Client {
     /// Separate from `tls`, so that plain HTTP works on a machine without trust roots.
     plain: Arc<OnceLock<reqwest::Client>>,
     tls: Arc<OnceLock<reqwest::Client>>,
+    /// `None` trusts the system's certificates.
+    tls_config: Option<Arc<rustls::ClientConfig>>,
+    authorization: Option<HeaderValue>,
 }
 
 /// A request that has not been sent yet.
@@ -81,22 +88,58 @@ pub struct Response {
     rest: Option<reqwest::Response>,
 }
 
+impl Timeouts {
+    /// Limits only the total time.
+    #[must_use]
+    pub fn total(limit: Duration) -> Self {
+        Self { total: Some(limit), ..Self::default() }
+    }
+}
+
 impl Client {
     /// Creates a client with the given time limits.
     #[must_use]
     pub fn new(timeouts: Timeouts) -> Self {
-        Self { timeouts, plain: Arc::default(), tls: Arc::default() }
+        Self { timeouts, plain: Arc::default(), tls: Arc::default(), tls_config: None, authorization: None }
     }
 
     /// Creates a client whose requests must complete within `total`.
     #[must_use]
     pub fn with_timeout(total: Duration) -> Self {
-        Self::new(Timeouts { total: Some(total), ..Timeouts::default() })
+        Self::new(Timeouts::total(total))
+    }
+
+    /// Returns a client with the same TLS settings and credentials, other time limits and its own connections.
+    #[must_use]
+    pub fn with_timeouts(&self, timeouts: Timeouts) -> Self {
+        Self {
+            tls_config: self.tls_config.clone(),
+            authorization: self.authorization.clone(),
+            ..Self::new(timeouts)
+        }
+    }
+
+    /// Uses the trust store, key store and verification settings of `keys` for HTTPS.
+    ///
+    /// # Errors
+    /// [`UnusableKey`] if a store is unreadable.
+    pub fn with_tls(self, keys: TlsKeys<'_>) -> Result<Self, UnusableKey> {
+        Ok(Self { tls_config: Some(Arc::new(client_config(keys)?)), tls: Arc::default(), ..self })
+    }
+
+    /// Sends this `Authorization` header with each request. `None`, or a value with control characters, sends none.
+    #[must_use]
+    pub fn with_authorization(self, value: Option<&str>) -> Self {
+        let mut authorization = value.and_then(|value| HeaderValue::from_str(value).ok());
+        authorization.iter_mut().for_each(|value| value.set_sensitive(true));
+        Self { authorization, ..self }
     }
 
     /// Starts a request. An invalid URL is reported by [`Request::send`].
     pub fn request(&self, method: Method, url: &str) -> Request {
-        let builder = self.pool(url).map(|pool| pool.request(method, url));
+        let headers: HeaderMap =
+            self.authorization.iter().map(|value| (AUTHORIZATION, value.clone())).collect();
+        let builder = self.pool(url).map(|pool| pool.request(method, url).headers(headers));
         Request { builder, response_timeout: self.timeouts.response }
     }
 
@@ -109,6 +152,8 @@ impl Client {
         let mut builder = reqwest::Client::builder().no_gzip();
         if !is_tls {
             builder = builder.tls_certs_only([]);
+        } else if let Some(config) = &self.tls_config {
+            builder = builder.tls_backend_preconfigured(rustls::ClientConfig::clone(config));
         }
         if let Some(total) = self.timeouts.total {
             builder = builder.timeout(total);
@@ -191,6 +236,12 @@ impl Read for Response {
     }
 }
 
+/// Returns the `Authorization` header for `user:password` (RFC 7617).
+#[must_use]
+pub fn basic_authorization(credentials: &str) -> String {
+    format!("Basic {}", STANDARD.encode(credentials))
+}
+
 /// Percent-encodes a name for use as one segment of a URL path.
 #[must_use]
 pub fn path_segment(name: &str) -> String {
@@ -202,15 +253,6 @@ fn block_on<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static)
     let (sender, receiver) = sync_channel(1);
     RUNTIME.spawn(async move { drop(sender.send(future.await)) });
     receiver.recv().expect("the I/O thread runs until the process exits")
-}
-
-/// The outer messages of a `reqwest` error only repeat the URL, which may contain a password.
-fn root_cause(error: &reqwest::Error) -> String {
-    let mut cause: &dyn std::error::Error = error;
-    while let Some(source) = cause.source() {
-        cause = source;
-    }
-    cause.to_string()
 }
 
 #[cfg(test)]

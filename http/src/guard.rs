@@ -14,7 +14,7 @@ use axum::http::uri::Authority;
 use axum::http::{StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use tidemill_config::{Catalog, InvalidSetting, Properties, Warning, list_elements};
+use tidemill_config::{Catalog, Properties, list_elements};
 use tower_http::cors::{AllowHeaders, AllowMethods, AllowOrigin, CorsLayer};
 
 const ORIGINS: &str = "access.control.allow.origin";
@@ -23,31 +23,6 @@ const HOSTS: &str = "tidemill.http.allowed.hosts";
 
 /// The keys of the guard, which every role with an HTTP listener accepts.
 pub static KEYS: LazyLock<Catalog> = LazyLock::new(|| Catalog::new(include_str!("keys.txt")));
-
-/// Returns `host:port` of the first of `listeners`, a list of `http://host:port`. An empty host is the loopback address.
-///
-/// # Errors
-/// [`InvalidSetting`] of `key` if any listener is malformed or asks for HTTPS.
-pub fn listen_address(
-    key: &str,
-    listeners: &str,
-    warnings: &mut Vec<Warning>,
-) -> Result<String, InvalidSetting> {
-    let address = |listener: &str| {
-        let (protocol, address) = listener.split_once("://").unwrap_or(("http", listener));
-        let (host, port) = address.trim_end_matches('/').rsplit_once(':')?;
-        let is_valid = protocol.eq_ignore_ascii_case("http") && port.parse::<u16>().is_ok();
-        is_valid.then(|| format!("{}:{port}", if host.is_empty() { "127.0.0.1" } else { host }))
-    };
-    let addresses: Option<Vec<String>> = list_elements(listeners).into_iter().map(address).collect();
-    let Some([first, others @ ..]) = addresses.as_deref() else {
-        return Err(InvalidSetting::new(key, listeners, "http://host:port; HTTPS is not supported"));
-    };
-    let unused =
-        |other| Warning::no_effect(&format!("{other} in {key}"), "Only the first listener is opened.");
-    warnings.extend(others.iter().map(unused));
-    Ok(first.clone())
-}
 
 /// The origins and host names that a listener accepts.
 #[derive(Debug, Clone)]

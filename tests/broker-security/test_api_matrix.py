@@ -7,6 +7,7 @@ Apache Kafka node, which shows that the results are deterministic. MATRIX_RESULT
 
 import itertools
 import os
+import re
 import unittest
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
@@ -34,6 +35,26 @@ PROPERTIES = {
     "controller.quorum.append.linger.ms": 0,
     "group.coordinator.append.linger.ms": 0,
 }
+# Cases in which only the authorization errors must be equal, by a pattern of their names.
+DIFFERENCES = {
+    r"CreateTopics v7 validate_topics": "A topic that is only validated has no id, where Kafka invents one.",
+    r"CreateAcls v3 (any|match)_": "The invalid entry fails; Kafka fails the request with UNKNOWN_SERVER_ERROR.",
+    r"\w+Acls v3 \w+_0": "Code 0 is treated like any unknown code; Kafka closes the connection.",
+    r"AlterClientQuotas v1 (ip|controller_mutation_rate)": "The broker would not enforce the quota and rejects it.",
+    r"AlterClientQuotas v1 (removal_of_unknown_key|repeated_entity_type)": "Rejected; Kafka ignores the mistake.",
+}
+
+
+def only_denials(results, expected):
+    """Reduces each result line to its authorization errors. A line without a response from Kafka is dropped."""
+    return {
+        user: [
+            " ".join(re.findall(r"\w+_AUTHORIZATION_FAILED", line))
+            for line, kafka_line in zip(lines, expected[user], strict=True)
+            if kafka_line != "connection closed"
+        ]
+        for user, lines in results.items()
+    }
 
 
 def run_cases(broker):
@@ -93,5 +114,10 @@ class ApiMatrix(unittest.TestCase):
             expected, actual = pool.map(run_cases, [self.start(is_kafka=True), self.tested])
         if file := os.environ.get("MATRIX_RESULTS"):
             Path(file).write_text(report(expected) + "\n")
+        for pattern in DIFFERENCES if not IS_KAFKA else ():
+            names = [name for name in expected if re.match(pattern, name)]
+            self.assertTrue(any(expected[name] != actual[name] for name in names), f"{pattern} no longer differs")
+            for name in names:
+                expected[name], actual[name] = (only_denials(each[name], expected[name]) for each in (expected, actual))
         if differences := report(expected, actual):
             self.fail(f"results differ:\n{differences}")

@@ -19,12 +19,20 @@ mod record;
 mod security;
 mod serializer;
 
+/// The types of Kafka's ACLs, for [`Admin::create_acls`] and its siblings.
+pub mod acl {
+    pub use tidemill_access::{
+        AclBinding, AclEntry, AclFilter, AclOperation, CLUSTER_NAME, PatternFilter, PatternType, Permission,
+        ResourcePattern, ResourceType, UnknownValue, WILDCARD,
+    };
+}
+
 pub use admin::{
     Admin, AdminError, AlterOperation, BlockingAdmin, ClusterDescription, ConfigAlteration,
     ConfigDescription, ConfigEntry, ConfigResource, ConfigSource, CreateTopicsOptions, CreatedTopic,
     GroupDescription, GroupListing, GroupMember, HangingTransaction, ItemResults, LogDirDescription,
-    NewPartitions, NewTopic, OffsetSpec, ProducerDescription, ReplicaSize, ResourceType,
-    TransactionDescription, TransactionFilter, TransactionListing,
+    NewPartitions, NewTopic, OffsetSpec, ProducerDescription, QuotaEntity, ReplicaSize, ResourceType,
+    ScramCredentialListing, TransactionDescription, TransactionFilter, TransactionListing,
 };
 pub use cluster::{BrokerMetadata, Metadata, PartitionMetadata, SharedConnections, TopicMetadata};
 pub use config::{
@@ -52,6 +60,7 @@ pub use security::{OAuthToken, register_token_callback};
 pub use serializer::{
     BytesSerializer, Deserializer, LongSerializer, Nullable, SerializationError, Serializer, StringSerializer,
 };
+pub use tidemill_credentials::{SaltedPassword, ScramHash};
 pub use tidemill_protocol::ErrorCode;
 pub use tidemill_protocol::records::{BatchError, Compression, HeaderRef, RecordIter, RecordRef};
 pub use tidemill_recovery::{Recoverable, Recovery};

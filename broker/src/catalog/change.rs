@@ -7,17 +7,24 @@
 //! Records are JSON because metadata is small and operators should be able to read a dump of the log. A
 //! reader rejects a record whose `oldest_reader` is above its own version. Within a version, fields are only
 //! added, with a default.
+//!
+//! Version 2 adds ACLs, SCRAM credentials and quotas. Only records with such changes are written in it, so an older
+//! release opens the directory of a broker that has never had any, and cannot silently drop the ACLs of one that has.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use tidemill_access::AclBinding;
+use tidemill_credentials::{ScramCredential, ScramHash};
 use tidemill_protocol::Uuid;
 
-/// The version this program writes and the highest it reads.
-const VERSION: u16 = 1;
+use super::security::{QuotaEntity, QuotaKind, StoredCredential, StoredMechanism};
+
+/// The highest version that this program reads and writes.
+const VERSION: u16 = 2;
 
 /// A single metadata change. Changes within a record apply in order.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(crate) enum Change {
     /// A topic was created, with no partitions yet.
@@ -32,6 +39,38 @@ pub(crate) enum Change {
     ProducerIdsReserved { end: i64 },
     /// The broker started after an unclean shutdown, which increments every leader epoch.
     LeaderEpochsRaised,
+    /// An ACL was added.
+    AclCreated { acl: AclBinding },
+    /// An ACL was removed.
+    AclDeleted { acl: AclBinding },
+    /// A user's SCRAM credential was set (`Some`) or removed (`None`).
+    ScramCredentialChanged { user: String, mechanism: StoredMechanism, credential: Option<StoredCredential> },
+    /// A quota was set (`Some`) or removed (`None`).
+    QuotaChanged { entity: QuotaEntity, key: QuotaKind, limit: Option<f64> },
+}
+
+impl Change {
+    /// Creates the change that sets or removes a SCRAM credential.
+    pub(crate) fn scram_credential(user: &str, hash: ScramHash, credential: Option<ScramCredential>) -> Self {
+        let (user, mechanism) = (user.to_owned(), StoredMechanism(hash));
+        Self::ScramCredentialChanged { user, mechanism, credential: credential.map(Into::into) }
+    }
+
+    /// Returns the format version that introduced this kind of change.
+    fn version(&self) -> u16 {
+        match self {
+            Self::TopicCreated { .. }
+            | Self::PartitionAdded { .. }
+            | Self::TopicDeleted { .. }
+            | Self::ConfigChanged { .. }
+            | Self::ProducerIdsReserved { .. }
+            | Self::LeaderEpochsRaised => 1,
+            Self::AclCreated { .. }
+            | Self::AclDeleted { .. }
+            | Self::ScramCredentialChanged { .. }
+            | Self::QuotaChanged { .. } => 2,
+        }
+    }
 }
 
 /// The resource that a configuration override applies to.
@@ -91,7 +130,8 @@ pub(crate) enum ChangeError {
 
 /// Encodes one atomic list of changes as a record value.
 pub(crate) fn encode(changes: &[Change]) -> Vec<u8> {
-    let record = ChangeRecord { version: VERSION, oldest_reader: 1, changes: changes.to_vec() };
+    let version = changes.iter().map(Change::version).max().unwrap_or(1);
+    let record = ChangeRecord { version, oldest_reader: version, changes: changes.to_vec() };
     serde_json::to_vec(&record).expect("metadata changes serialize to JSON")
 }
 
@@ -122,6 +162,30 @@ mod tests {
         {"type":"leader_epochs_raised"},
         {"type":"topic_deleted","id":"AAAAAAAAAAAAAAAAAAAABw"}]}"#;
 
+    /// A version 2 record. Every later release must be able to read it.
+    const GOLDEN_V2: &str = r#"{"version":2,"oldest_reader":2,"changes":[
+        {"type":"acl_created","acl":{
+            "pattern":{"resource_type":"transactional_id","pattern_type":"prefixed","name":"shop-"},
+            "entry":{"principal":"User:ann","host":"*","operation":"describe_configs","permission":"deny"}}},
+        {"type":"acl_deleted","acl":{
+            "pattern":{"resource_type":"topic","pattern_type":"literal","name":"*"},
+            "entry":{"principal":"User:*","host":"10.0.0.1","operation":"all","permission":"allow"}}},
+        {"type":"scram_credential_changed","user":"ann","mechanism":"SCRAM-SHA-512",
+            "credential":{"salt":"01","iterations":4096,"stored_key":"02","server_key":"ff"}},
+        {"type":"scram_credential_changed","user":"bob","mechanism":"SCRAM-SHA-256","credential":null},
+        {"type":"quota_changed","entity":{"user":{"named":"ann"},"client_id":"default"},
+            "key":"producer_byte_rate","limit":1024.0},
+        {"type":"quota_changed","entity":{"user":"default","client_id":null},
+            "key":"request_percentage","limit":null}]}"#;
+
+    #[test]
+    fn a_record_is_written_in_the_oldest_version_that_has_its_changes() {
+        let json = |bytes: &[u8]| serde_json::from_slice::<serde_json::Value>(bytes).unwrap();
+        for golden in [GOLDEN_V1, GOLDEN_V2].map(str::as_bytes) {
+            assert_eq!(json(&encode(&decode(golden).unwrap())), json(golden));
+        }
+    }
+
     #[test]
     fn a_record_of_version_1_stays_readable_and_round_trips() {
         let changes = decode(GOLDEN_V1.as_bytes()).unwrap();
@@ -131,8 +195,8 @@ mod tests {
 
     #[test]
     fn record_for_newer_readers_is_rejected_before_parsing_changes() {
-        let newer = br#"{"version":9,"oldest_reader":2,"changes":[{"type":"moon_phase"}]}"#;
-        assert!(matches!(decode(newer), Err(ChangeError::TooNew { version: 9, oldest_reader: 2 })));
+        let newer = br#"{"version":9,"oldest_reader":3,"changes":[{"type":"moon_phase"}]}"#;
+        assert!(matches!(decode(newer), Err(ChangeError::TooNew { version: 9, oldest_reader: 3 })));
     }
 
     #[test]

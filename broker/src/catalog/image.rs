@@ -9,14 +9,16 @@ use std::sync::Arc;
 use tidemill_protocol::Uuid;
 
 use super::change::{Change, Overrides, Resource, TopicId};
+use super::security::SecurityImage;
 
-/// A snapshot of topics, configuration overrides, producer id reservations and the leader epoch.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+/// A snapshot of topics, configuration overrides, security metadata, producer id reservations and the leader epoch.
+#[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct MetadataImage {
     topics: BTreeMap<Arc<str>, Arc<TopicImage>>,
     names: HashMap<Uuid, Arc<str>>,
     broker_overrides: BTreeMap<i32, Overrides>,
     cluster_overrides: Overrides,
+    security: Arc<SecurityImage>,
     producer_ids_end: i64,
     leader_epoch: i32,
     /// Exclusive: the offset of the next metadata record.
@@ -62,10 +64,18 @@ pub(crate) enum ApplyError {
 impl MetadataImage {
     /// Returns a new image with `changes` applied. They must come from the record at this image's end offset.
     pub(crate) fn after(&self, changes: &[Change]) -> Result<Self, ApplyError> {
-        let mut next = self.clone();
-        changes.iter().try_for_each(|change| next.apply(change))?;
-        next.end_offset += 1;
-        Ok(next)
+        self.clone().applying(changes)
+    }
+
+    /// Like [`Self::after`], but in place, so that a replay does not copy the image for each record.
+    pub(crate) fn applying(mut self, changes: &[Change]) -> Result<Self, ApplyError> {
+        changes.iter().try_for_each(|change| self.apply(change))?;
+        self.end_offset += 1;
+        Ok(self)
+    }
+
+    pub(crate) fn security(&self) -> &SecurityImage {
+        &self.security
     }
 
     pub(crate) fn topic(&self, name: &str) -> Option<&Arc<TopicImage>> {
@@ -142,8 +152,20 @@ impl MetadataImage {
             }
             Change::ProducerIdsReserved { end } => self.producer_ids_end = self.producer_ids_end.max(*end),
             Change::LeaderEpochsRaised => self.leader_epoch += 1,
+            Change::AclCreated { acl } => Arc::make_mut(&mut self.security_mut().acls).insert(acl.clone()),
+            Change::AclDeleted { acl } => Arc::make_mut(&mut self.security_mut().acls).remove(acl),
+            Change::ScramCredentialChanged { user, mechanism, credential } => {
+                self.security_mut().set_credential(user, mechanism.0, credential.clone());
+            }
+            Change::QuotaChanged { entity, key, limit } => {
+                self.security_mut().set_quota(entity, *key, *limit)
+            }
         }
         Ok(())
+    }
+
+    fn security_mut(&mut self) -> &mut SecurityImage {
+        Arc::make_mut(&mut self.security)
     }
 
     fn create_topic(&mut self, name: &str, id: Uuid) -> Result<(), ApplyError> {

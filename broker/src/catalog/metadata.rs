@@ -43,6 +43,12 @@ impl Metadata {
         Arc::clone(&self.image.read())
     }
 
+    /// Calls `read` with the current image, and delays updates until it returns.
+    pub(crate) fn with_latest(&self, read: impl FnOnce(&MetadataImage)) {
+        let _updates = self.log.lock();
+        read(&self.image());
+    }
+
     /// Computes changes with `decide`, persists them, applies them to `partitions` and publishes the new
     /// image.
     ///

@@ -135,7 +135,7 @@ fn replay_from(log: &PartitionLog, mut image: MetadataImage) -> Result<MetadataI
             let offset = record.offset;
             let changes = change::decode(record.value.unwrap_or_default())
                 .map_err(|source| MetadataLogError::Change { offset, source })?;
-            image = image.after(&changes).map_err(|source| MetadataLogError::Apply { offset, source })?;
+            image = image.applying(&changes).map_err(|source| MetadataLogError::Apply { offset, source })?;
         }
     }
     Ok(image)

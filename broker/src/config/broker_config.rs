@@ -12,7 +12,8 @@ use super::error::ConfigError;
 use super::layers::BrokerLayers;
 use super::listeners::{self, ClientListeners, Listener};
 use super::properties::Properties;
-use super::registry;
+use super::{kind, registry};
+use crate::security::{authorizer, initial_users, unused_keys};
 
 /// `log.flush.before.ack` (Tidemill only): the durability of an acknowledged write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -175,6 +176,9 @@ impl BrokerConfig {
             fixed.insert("listeners".to_owned(), derived);
         }
         let ClientListeners { listeners, advertised_listeners } = ClientListeners::new(&fixed)?;
+        warnings.extend(unused_keys::warnings(&fixed, &listeners));
+        authorizer::policy(&fixed)?;
+        initial_users::changes(&fixed)?;
         let none = Properties::new();
         let layers = BrokerLayers { dynamic_broker: &none, dynamic_default: &none, fixed: &fixed };
         check_single_node(layers)?;
@@ -311,11 +315,16 @@ fn check_all(fixed: &Properties) -> Result<Vec<String>, ConfigError> {
     let (overrides, general): (Properties, Properties) =
         fixed.clone().into_iter().partition(|(name, _)| registry::is_listener_override(name));
     let mut warnings = registry::BROKER.read(&general)?.warnings().to_vec();
-    for name in overrides.keys() {
-        let key =
-            registry::BROKER.find(registry::base_name(name)).filter(|key| key.status == Status::Ignored);
-        warnings
-            .push(Warning::no_effect(name, key.map_or(registry::NO_LISTENER_OVERRIDES, |key| key.meaning)));
+    for (name, value) in overrides {
+        match registry::BROKER.find(registry::base_name(&name)) {
+            Some(key) if key.has_flag(registry::PER_LISTENER) => {
+                kind::check(&name, key.kind, &key.accepts, &value)?;
+            }
+            Some(key) if key.status == Status::Ignored => {
+                warnings.push(Warning::no_effect(&name, key.meaning))
+            }
+            _ => warnings.push(Warning::no_effect(&name, registry::NO_LISTENER_OVERRIDES)),
+        }
     }
     Ok(warnings.iter().map(ToString::to_string).collect())
 }

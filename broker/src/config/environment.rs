@@ -5,11 +5,13 @@
 //! __ -> _                                        ___ -> -
 //! ```
 //! Bitnami's `KAFKA_CFG_*` follows the same rule and takes precedence. The Confluent image swaps the meanings
-//! of `__` and `___`; its rule is tried when Apache's yields no known key. The caller passes in the
+//! of `__` and `___`; its rule is tried when Apache's yields no known key. Of `KAFKA_OPTS`, only the
+//! JAAS file is used. The caller passes in the
 //! variables: this module never reads the environment.
 
 use super::properties::Properties;
 use super::registry;
+use crate::security::mechanisms::JAAS_FILE;
 
 const PREFIX: &str = "KAFKA_";
 const CLUSTER_ID_VARIABLES: [&str; 3] = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
@@ -44,6 +46,13 @@ pub fn read<'a>(variables: impl IntoIterator<Item = (&'a str, &'a str)>) -> Envi
     for (name, value) in variables {
         if CLUSTER_ID_VARIABLES.contains(&name) {
             found.cluster_id = Some(value.to_owned()).filter(|id| !id.is_empty()).or(found.cluster_id);
+            continue;
+        }
+        let mut options = value.split_whitespace().filter(|_| name == "KAFKA_OPTS");
+        if let Some(path) =
+            options.find_map(|option| option.strip_prefix("-D")?.strip_prefix(JAAS_FILE)?.strip_prefix('='))
+        {
+            found.properties.insert(JAAS_FILE.to_owned(), path.to_owned());
             continue;
         }
         let Some(rest) = name.strip_prefix(PREFIX) else {

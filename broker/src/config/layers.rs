@@ -4,6 +4,7 @@ use super::error::{ConfigError, ConfigScope};
 use super::kind::{self, Kind};
 use super::properties::Properties;
 use super::registry::{self, ConfigKey};
+use crate::catalog::image::MetadataImage;
 
 /// The source of a value, as reported by DescribeConfigs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -55,6 +56,14 @@ pub struct BrokerLayers<'a> {
 }
 
 impl<'a> BrokerLayers<'a> {
+    pub(crate) fn new(image: &'a MetadataImage, node_id: i32, fixed: &'a Properties) -> Self {
+        Self {
+            dynamic_broker: image.broker_overrides(node_id),
+            dynamic_default: image.cluster_overrides(),
+            fixed,
+        }
+    }
+
     /// Returns every value set for `name`, in order of precedence, excluding the default.
     pub(super) fn set_values(&self, name: &str) -> impl Iterator<Item = (ConfigSource, &'a str)> {
         [

@@ -16,7 +16,10 @@ use super::kind::{self, Accepts, Kind};
 /// The prefix of the documentation of a key that has no effect in this broker.
 pub const NO_EFFECT: &str = "No effect. ";
 /// Why `listener.name.<listener>.<key>` has no effect.
-pub(super) const NO_LISTENER_OVERRIDES: &str = "Settings apply to all listeners alike.";
+pub(super) const NO_LISTENER_OVERRIDES: &str = "Only TLS and SASL keys can differ between listeners.";
+
+/// The flag of the keys that take effect under `listener.name.<listener>.`.
+pub(crate) const PER_LISTENER: &str = "per-listener";
 
 /// A broker key that gives a topic key its default.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -109,7 +112,9 @@ pub(crate) fn documentation(catalog: &Catalog, name: &str) -> Option<String> {
     let key = catalog.find(base_name(name))?;
     Some(match key.status {
         Status::Ignored => format!("{NO_EFFECT}{}", key.meaning),
-        _ if is_listener_override(name) => format!("{NO_EFFECT}{NO_LISTENER_OVERRIDES}"),
+        _ if is_listener_override(name) && !key.has_flag(PER_LISTENER) => {
+            format!("{NO_EFFECT}{NO_LISTENER_OVERRIDES}")
+        }
         _ => key.meaning.to_owned(),
     })
 }
@@ -147,8 +152,13 @@ pub(super) fn is_listener_override(name: &str) -> bool {
     base_name(name).len() < name.len()
 }
 
+/// Returns the prefix of a listener's own keys.
+pub(crate) fn listener_prefix(listener: &str) -> String {
+    format!("listener.name.{}.", listener.to_ascii_lowercase())
+}
+
 /// Strips `listener.name.<listener>.` and, before keys of a SASL mechanism, `<mechanism>.`.
-pub(super) fn base_name(name: &str) -> &str {
+pub(crate) fn base_name(name: &str) -> &str {
     let Some((_, rest)) = name.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.')) else {
         return name;
     };

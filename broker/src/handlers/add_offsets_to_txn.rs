@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
@@ -20,14 +21,20 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: AddOffsetsToTxnRequest,
 ) -> AddOffsetsToTxnResponse {
-    let error = match add(broker, request).await {
+    let error = match add(broker, context, request).await {
         Ok(()) => ErrorCode::None,
         Err(error) => errors::of_fenced(error, context.version >= FENCED_SINCE),
     };
     AddOffsetsToTxnResponse { error_code: error.code(), ..AddOffsetsToTxnResponse::default() }
 }
 
-async fn add(broker: &BrokerState, request: AddOffsetsToTxnRequest) -> Result<(), ErrorCode> {
+async fn add(
+    broker: &BrokerState,
+    context: &RequestContext,
+    request: AddOffsetsToTxnRequest,
+) -> Result<(), ErrorCode> {
+    context.authorize_transaction(AclOperation::Write, &request.transactional_id)?;
+    context.authorize_group(AclOperation::Read, &request.group_id)?;
     tokio::task::block_in_place(|| broker.ensure_groups())?;
     let transactional_id = request.transactional_id;
     let ask = TransactionRequest::Add {

@@ -1,12 +1,13 @@
 //! AddPartitionsToTxn: adds partitions to one transaction (versions 0 to 3, used by transaction protocol 1),
 //! or adds or verifies them for a batch of transactions (version 4 and later, KIP-890).
 //!
-//! Adding is atomic: if one partition is unknown, the others fail with OPERATION_NOT_ATTEMPTED.
+//! Adding is atomic: if one partition is unknown or unauthorized, the others fail with OPERATION_NOT_ATTEMPTED.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
@@ -16,6 +17,7 @@ use tidemill_protocol::messages::add_partitions_to_txn::{
 
 use super::{RequestContext, errors};
 use crate::broker_state::BrokerState;
+use crate::catalog::topics::is_internal;
 use crate::transaction::coordinator::{TransactionReply, TransactionRequest};
 use crate::transaction::transactional_id::{Producer, TopicPartition};
 
@@ -31,10 +33,17 @@ pub(super) async fn handle(
     request: AddPartitionsToTxnRequest,
 ) -> AddPartitionsToTxnResponse {
     if context.version >= SEVERAL_SINCE {
+        // Only brokers send these versions, on behalf of producers that they have authorized.
+        if let Err(error) = context.authorize_cluster(AclOperation::ClusterAction) {
+            return AddPartitionsToTxnResponse {
+                error_code: error.code(),
+                ..AddPartitionsToTxnResponse::default()
+            };
+        }
         let mut results_by_transaction = Vec::with_capacity(request.transactions.len());
         for transaction in request.transactions {
             let transactional_id = transaction.transactional_id.clone();
-            let topic_results = add(broker, context.version, transaction).await;
+            let topic_results = add(broker, context, transaction).await;
             results_by_transaction.push(AddPartitionsToTxnResult { transactional_id, topic_results });
         }
         return AddPartitionsToTxnResponse {
@@ -50,24 +59,30 @@ pub(super) async fn handle(
         topics: request.v3_and_below_topics,
     };
     AddPartitionsToTxnResponse {
-        results_by_topic_v3_and_below: add(broker, context.version, transaction).await,
+        results_by_topic_v3_and_below: add(broker, context, transaction).await,
         ..AddPartitionsToTxnResponse::default()
     }
 }
 
 async fn add(
     broker: &BrokerState,
-    version: i16,
+    context: &RequestContext,
     transaction: AddPartitionsToTxnTransaction,
 ) -> Vec<AddPartitionsToTxnTopicResult> {
     let AddPartitionsToTxnTransaction { transactional_id, producer_id, producer_epoch, verify_only, topics } =
         transaction;
     let partitions = partitions_of(topics);
-    let unknown = unknown(broker, &partitions);
-    if !unknown.is_empty() {
-        return results(partitions, |partition| match unknown.contains(partition) {
-            true => ErrorCode::UnknownTopicOrPartition,
-            false => ErrorCode::OperationNotAttempted,
+    let is_producer = context.version < SEVERAL_SINCE;
+    if is_producer && let Err(error) = context.authorize_transaction(AclOperation::Write, &transactional_id) {
+        return results(partitions, |_| error);
+    }
+    let refused: BTreeMap<TopicPartition, ErrorCode> = partitions
+        .iter()
+        .filter_map(|partition| Some((partition.clone(), check(broker, context, partition).err()?)))
+        .collect();
+    if !refused.is_empty() {
+        return results(partitions, |partition| {
+            *refused.get(partition).unwrap_or(&ErrorCode::OperationNotAttempted)
         });
     }
     let producer = Producer { id: producer_id, epoch: producer_epoch };
@@ -87,7 +102,7 @@ async fn add(
         }
         Ok(_) => results(partitions, |_| ErrorCode::None),
         Err(error) => {
-            let error = errors::of_fenced(error, version >= FENCED_SINCE);
+            let error = errors::of_fenced(error, context.version >= FENCED_SINCE);
             results(partitions, |_| error)
         }
     }
@@ -101,12 +116,18 @@ fn partitions_of(topics: Vec<AddPartitionsToTxnTopic>) -> BTreeSet<TopicPartitio
     partitions.collect()
 }
 
-fn unknown(broker: &BrokerState, partitions: &BTreeSet<TopicPartition>) -> BTreeSet<TopicPartition> {
-    let image = broker.metadata.image();
-    let is_known = |(topic, index): &TopicPartition| {
-        image.topic(topic).is_some_and(|topic| (0..topic.partition_count()).contains(index))
-    };
-    partitions.iter().filter(|partition| !is_known(partition)).cloned().collect()
+fn check(
+    broker: &BrokerState,
+    context: &RequestContext,
+    (topic, index): &TopicPartition,
+) -> Result<(), ErrorCode> {
+    if context.version < SEVERAL_SINCE {
+        context.authorize_topic(AclOperation::Write, topic)?;
+        if is_internal(topic) {
+            return Err(ErrorCode::TopicAuthorizationFailed);
+        }
+    }
+    broker.partition_by_name(topic, *index).map(drop)
 }
 
 fn results(

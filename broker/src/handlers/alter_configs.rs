@@ -2,12 +2,14 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::messages::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse, AlterConfigsResponse,
 };
 
 use super::RequestContext;
-use super::configs::{self, Target};
+use super::configs::{BROKER_LOGGER, Target};
+use super::refusal::{Refusal, code_and_message};
 use crate::broker_state::BrokerState;
 use crate::config::alter;
 use crate::config::describe::BrokerResource;
@@ -16,25 +18,35 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 0..=2;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: AlterConfigsRequest,
 ) -> AlterConfigsResponse {
     let validate_only = request.validate_only;
     let responses = request
         .resources
         .into_iter()
-        .map(|resource| tokio::task::block_in_place(|| replace(broker, resource, validate_only)))
+        .map(|resource| tokio::task::block_in_place(|| replace(broker, context, resource, validate_only)))
         .collect();
     AlterConfigsResponse { responses, ..AlterConfigsResponse::default() }
 }
 
 fn replace(
     broker: &BrokerState,
+    context: &RequestContext,
     resource: AlterConfigsResource,
     validate_only: bool,
 ) -> AlterConfigsResourceResponse {
     let wanted = || resource.configs.iter().map(|config| (config.name.as_str(), config.value.as_deref()));
-    let target = Target::parse(broker, resource.resource_type, &resource.resource_name);
+    let target = match resource.resource_type {
+        BROKER_LOGGER => Err(Refusal::invalid("AlterConfigs does not support broker loggers")),
+        _ => Target::authorized(
+            broker,
+            context,
+            AclOperation::AlterConfigs,
+            resource.resource_type,
+            &resource.resource_name,
+        ),
+    };
     let result = target.and_then(|target| {
         target.change(broker, validate_only, |target, _, layers| match target {
             Target::Topic(_) => alter::replace_topic(wanted(), layers),
@@ -42,7 +54,7 @@ fn replace(
             Target::ClusterDefault => alter::replace_broker(BrokerResource::ClusterDefault, wanted()),
         })
     });
-    let (error_code, error_message) = configs::code_and_message(result);
+    let (error_code, error_message) = code_and_message(result);
     AlterConfigsResourceResponse {
         error_code,
         error_message,

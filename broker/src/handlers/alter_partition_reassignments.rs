@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartition,
@@ -15,9 +16,12 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 0..=1;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
+    if let Err(error) = context.authorize_cluster(AclOperation::Alter) {
+        return refuse(request, error);
+    }
     let image = broker.metadata.image();
     let responses = request
         .topics
@@ -53,4 +57,22 @@ fn outcome(node_id: i32, replicas: Option<&[i32]>) -> ErrorCode {
         Some(replicas) if *replicas == [node_id] => ErrorCode::None,
         Some(_) => ErrorCode::InvalidReplicaAssignment,
     }
+}
+
+fn refuse(
+    request: AlterPartitionReassignmentsRequest,
+    error: ErrorCode,
+) -> AlterPartitionReassignmentsResponse {
+    let (error_code, error_message) = (error.code(), Some(error.message().to_owned()));
+    let partition = |ReassignablePartition { partition_index, .. }| ReassignablePartitionResponse {
+        partition_index,
+        error_code,
+        error_message: error_message.clone(),
+    };
+    let responses = request.topics.into_iter().map(|topic| ReassignableTopicResponse {
+        name: topic.name,
+        partitions: topic.partitions.into_iter().map(partition).collect(),
+    });
+    let responses = responses.collect();
+    AlterPartitionReassignmentsResponse { error_code, error_message, responses, ..Default::default() }
 }

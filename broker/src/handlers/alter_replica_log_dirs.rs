@@ -3,6 +3,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::alter_replica_log_dirs::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest,
@@ -16,12 +17,15 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 1..=2;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: AlterReplicaLogDirsRequest,
 ) -> AlterReplicaLogDirsResponse {
     let here = broker.data_dir_path().display().to_string();
+    let allowed = context.authorize_cluster(AclOperation::Alter);
     let outcome = |path: &str, topic: &str, index: i32| {
-        if path != here {
+        if let Err(error) = allowed {
+            error
+        } else if path != here {
             ErrorCode::LogDirNotFound
         } else if broker.partition_by_name(topic, index).is_err() {
             ErrorCode::ReplicaNotAvailable

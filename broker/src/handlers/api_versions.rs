@@ -12,7 +12,6 @@ use tidemill_protocol::messages::api_versions::{
 };
 
 use super::{Call, RequestError};
-use crate::broker_state::BrokerState;
 use crate::network::response_writer::EncodedResponse;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=4;
@@ -21,7 +20,7 @@ const TRANSACTION_VERSION: (&str, RangeInclusive<i16>) = ("transaction.version",
 /// First version whose clients decode features with levels from 0.
 const FEATURES_FROM_ZERO_SINCE: i16 = 4;
 
-pub(super) fn answer(_broker: &BrokerState, call: Call) -> Result<EncodedResponse, RequestError> {
+pub(crate) fn answer(call: Call) -> Result<EncodedResponse, RequestError> {
     if !VERSIONS.contains(&call.version) {
         return call.encode_as(&response(ErrorCode::UnsupportedVersion, 0), 0, Vec::new());
     }

@@ -1,5 +1,6 @@
 //! Shared code of the config APIs: resolves a resource, describes it and commits changes to its overrides.
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::create_topics::CreatableTopicConfig;
 
@@ -12,25 +13,13 @@ use crate::config::describe::{self, BrokerResource, DescribedConfig};
 use crate::config::error::{ConfigError, ConfigScope};
 use crate::config::layers::BrokerLayers;
 
-use super::errors;
+use super::refusal::Refusal;
+use super::{RequestContext, errors};
 
 pub(super) const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
-
-/// An error for one resource of a config request.
-#[derive(Debug)]
-pub(super) struct RefusedConfig {
-    pub(super) error: ErrorCode,
-    pub(super) message: String,
-}
-
-/// Converts the result of a change into the response's error code and message.
-pub(super) fn code_and_message(changed: Result<(), RefusedConfig>) -> (i16, Option<String>) {
-    match changed {
-        Ok(()) => (ErrorCode::None.code(), None),
-        Err(refused) => (refused.error.code(), Some(refused.message)),
-    }
-}
+pub(super) const BROKER: i8 = 4;
+pub(super) const BROKER_LOGGER: i8 = 8;
+pub(super) const GROUP: i8 = 32;
 
 /// The resource that a config request targets.
 pub(super) enum Target<'a> {
@@ -40,20 +29,28 @@ pub(super) enum Target<'a> {
 }
 
 impl<'a> Target<'a> {
-    /// Resolves a request's `resource_type` and `name`.
-    pub(super) fn parse(
+    /// Resolves a request's `resource_type` and `name`, if the client may perform `operation` on the resource.
+    pub(super) fn authorized(
         broker: &BrokerState,
+        context: &RequestContext,
+        operation: AclOperation,
         resource_type: i8,
         name: &'a str,
-    ) -> Result<Self, RefusedConfig> {
+    ) -> Result<Self, Refusal> {
+        match resource_type {
+            TOPIC => context.authorize_topic(operation, name)?,
+            GROUP => context.authorize_group(operation, name)?,
+            _ => context.authorize_cluster(operation)?,
+        }
         match resource_type {
             TOPIC => Ok(Self::Topic(name)),
             BROKER if name.is_empty() => Ok(Self::ClusterDefault),
             BROKER if name.parse() == Ok(broker.node_id) => Ok(Self::ThisBroker),
-            BROKER => {
-                Err(invalid(format!("broker {name:?} does not exist; this broker is {}", broker.node_id)))
-            }
-            other => Err(invalid(format!("config resource type {other} is not supported"))),
+            BROKER => Err(Refusal::invalid(format!(
+                "broker {name:?} does not exist; this broker is {}",
+                broker.node_id
+            ))),
+            other => Err(Refusal::invalid(format!("config resource type {other} is not supported"))),
         }
     }
 
@@ -62,7 +59,7 @@ impl<'a> Target<'a> {
         &self,
         broker: &BrokerState,
         names: Option<&[String]>,
-    ) -> Result<Vec<DescribedConfig>, RefusedConfig> {
+    ) -> Result<Vec<DescribedConfig>, Refusal> {
         let image = broker.metadata.image();
         let layers = broker.layers(&image);
         match self {
@@ -83,15 +80,16 @@ impl<'a> Target<'a> {
         broker: &BrokerState,
         validate_only: bool,
         decide: impl FnOnce(&Self, &Overrides, BrokerLayers<'_>) -> Result<Overrides, ConfigError>,
-    ) -> Result<(), RefusedConfig> {
+    ) -> Result<(), Refusal> {
         let scope = match self {
             Self::Topic(_) => ConfigScope::Topic,
             Self::ThisBroker | Self::ClusterDefault => ConfigScope::Broker,
         };
-        let decided: Result<Result<(), RefusedConfig>, CommitError> = broker.change_metadata(|image| {
+        let decided: Result<Result<(), Refusal>, CommitError> = broker.change_metadata(|image| {
             let replaced = self.current(broker, image).and_then(|(resource, current)| {
                 let replaced =
                     decide(self, current, broker.layers(image)).map_err(|error| refused(&error, scope))?;
+                self.check_listeners(broker, image, &replaced)?;
                 Ok(differences(&resource, current, &replaced))
             });
             match replaced {
@@ -100,15 +98,33 @@ impl<'a> Target<'a> {
                 Err(refused) => (Vec::new(), Err(refused)),
             }
         });
-        decided
-            .map_err(|error| RefusedConfig { error: errors::of_commit(&error), message: error.to_string() })?
+        decided.map_err(|error| Refusal::new(errors::of_commit(&error), error))??;
+        if scope == ConfigScope::Broker {
+            broker.reload_listeners();
+        }
+        Ok(())
+    }
+
+    /// Rejects overrides with which a listener's TLS or SASL settings could not be loaded.
+    fn check_listeners(
+        &self,
+        broker: &BrokerState,
+        image: &MetadataImage,
+        replaced: &Overrides,
+    ) -> Result<(), Refusal> {
+        let layers = match self {
+            Self::Topic(_) => return Ok(()),
+            Self::ThisBroker => BrokerLayers { dynamic_broker: replaced, ..broker.layers(image) },
+            Self::ClusterDefault => BrokerLayers { dynamic_default: replaced, ..broker.layers(image) },
+        };
+        broker.listeners.iter().try_for_each(|listener| listener.validate(layers)).map_err(Refusal::invalid)
     }
 
     fn current<'b>(
         &self,
         broker: &BrokerState,
         image: &'b MetadataImage,
-    ) -> Result<(Resource, &'b Overrides), RefusedConfig> {
+    ) -> Result<(Resource, &'b Overrides), Refusal> {
         match self {
             Self::Topic(name) => {
                 let topic = image.topic(name).ok_or_else(|| unknown_topic(name))?;
@@ -126,7 +142,7 @@ impl<'a> Target<'a> {
 pub(super) fn checked_topic_overrides(
     broker: &BrokerState,
     configs: &[CreatableTopicConfig],
-) -> Result<Overrides, RefusedConfig> {
+) -> Result<Overrides, Refusal> {
     let image = broker.metadata.image();
     let pairs = configs.iter().map(|config| (config.name.as_str(), config.value.as_deref()));
     alter::replace_topic(pairs, broker.layers(&image)).map_err(|error| refused(&error, ConfigScope::Topic))
@@ -149,22 +165,18 @@ fn differences(resource: &Resource, current: &Overrides, replaced: &Overrides) -
     set.map(|(key, value)| changed(key, Some(value))).chain(removed.map(|key| changed(key, None))).collect()
 }
 
-fn refused(error: &ConfigError, scope: ConfigScope) -> RefusedConfig {
-    RefusedConfig { error: error.error_code(scope), message: error.to_string() }
+fn refused(error: &ConfigError, scope: ConfigScope) -> Refusal {
+    Refusal { error: error.error_code(scope), message: error.to_string() }
 }
 
-fn unknown_topic(name: &str) -> RefusedConfig {
+fn unknown_topic(name: &str) -> Refusal {
     match crate::catalog::topics::check_name(name) {
-        Err(error) => RefusedConfig { error: errors::of_topic(&error), message: error.to_string() },
-        Ok(()) => RefusedConfig {
+        Err(error) => Refusal { error: errors::of_topic(&error), message: error.to_string() },
+        Ok(()) => Refusal {
             error: ErrorCode::UnknownTopicOrPartition,
             message: format!("topic {name:?} does not exist"),
         },
     }
-}
-
-fn invalid(message: String) -> RefusedConfig {
-    RefusedConfig { error: ErrorCode::InvalidRequest, message }
 }
 
 #[cfg(test)]

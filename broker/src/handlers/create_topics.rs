@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::{AclOperation, ResourceType};
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
@@ -9,14 +10,14 @@ use tidemill_protocol::messages::create_topics::{
 
 use super::{RequestContext, configs, errors};
 use crate::broker_state::BrokerState;
-use crate::catalog::topics::{MAX_PARTITIONS_PER_REQUEST, NewTopic};
+use crate::catalog::topics::{MAX_PARTITIONS_PER_REQUEST, NewTopic, RESERVED_NAME};
 use crate::error_chain::chain;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 2..=7;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: CreateTopicsRequest,
 ) -> CreateTopicsResponse {
     let validate_only = request.validate_only;
@@ -46,15 +47,26 @@ pub(super) async fn handle(
             let message = format!("topic {:?} is named more than once in this request", topic.name);
             refused(topic.name, ErrorCode::InvalidRequest, message)
         } else {
-            tokio::task::block_in_place(|| create(broker, topic, validate_only))
+            tokio::task::block_in_place(|| create(broker, context, topic, validate_only))
         };
         topics.push(result);
     }
     CreateTopicsResponse { topics, ..CreateTopicsResponse::default() }
 }
 
-fn create(broker: &BrokerState, topic: CreatableTopic, validate_only: bool) -> CreatableTopicResult {
+fn create(
+    broker: &BrokerState,
+    context: &RequestContext,
+    topic: CreatableTopic,
+    validate_only: bool,
+) -> CreatableTopicResult {
     let name = topic.name.clone();
+    // A reserved name is invalid for every client.
+    if name != RESERVED_NAME
+        && let Err(error) = context.authorize_cluster_or_topic(AclOperation::Create, &name)
+    {
+        return refused(name, error, error.message().to_owned());
+    }
     let overrides = match configs::checked_topic_overrides(broker, &topic.configs) {
         Ok(overrides) => overrides,
         Err(refused_config) => return refused(name, refused_config.error, refused_config.message),
@@ -69,7 +81,17 @@ fn create(broker: &BrokerState, topic: CreatableTopic, validate_only: bool) -> C
     match broker.create_topic(&wanted, validate_only) {
         Err(error) => refused(name, errors::of_commit(&error), chain(&error)),
         Ok(Err(error)) => refused(name, errors::of_topic(&error), error.to_string()),
-        Ok(Ok(())) => created(broker, name, &wanted),
+        Ok(Ok(()))
+            if context.permissions.allows(AclOperation::DescribeConfigs, ResourceType::Topic, &name) =>
+        {
+            created(broker, name, &wanted)
+        }
+        Ok(Ok(())) => CreatableTopicResult {
+            topic_id: created(broker, name.clone(), &wanted).topic_id,
+            name,
+            topic_config_error_code: ErrorCode::TopicAuthorizationFailed.code(),
+            ..CreatableTopicResult::default()
+        },
     }
 }
 

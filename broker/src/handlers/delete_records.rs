@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::delete_records::{
     DeleteRecordsPartitionResult, DeleteRecordsRequest, DeleteRecordsResponse, DeleteRecordsTopicResult,
@@ -16,11 +17,12 @@ const UP_TO_HIGH_WATERMARK: i64 = -1;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: DeleteRecordsRequest,
 ) -> DeleteRecordsResponse {
     let delete = |topic: &str, partition_index: i32, offset: i64| {
-        let deleted = delete_before(broker, topic, partition_index, offset);
+        let allowed = context.authorize_topic(AclOperation::Delete, topic);
+        let deleted = allowed.and_then(|()| delete_before(broker, topic, partition_index, offset));
         let (low_watermark, error) = match deleted {
             Ok(start) => (start, ErrorCode::None),
             Err(error) => (-1, error),

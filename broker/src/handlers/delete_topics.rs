@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::{AclOperation, ResourceType};
 use tidemill_protocol::messages::delete_topics::{
     DeletableTopicResult, DeleteTopicState, DeleteTopicsRequest, DeleteTopicsResponse,
 };
@@ -26,23 +27,32 @@ pub(super) async fn handle(
         let named = |name| DeleteTopicState { name: Some(name), ..DeleteTopicState::default() };
         request.topic_names.into_iter().map(named).collect()
     };
-    let responses: Vec<DeletableTopicResult> =
-        wanted.into_iter().map(|topic| tokio::task::block_in_place(|| delete(broker, topic))).collect();
+    let responses: Vec<DeletableTopicResult> = wanted
+        .into_iter()
+        .map(|topic| tokio::task::block_in_place(|| delete(broker, context, topic)))
+        .collect();
     let deleted = responses.iter().filter(|topic| topic.error_code == ErrorCode::None.code());
     let deleted: Vec<String> = deleted.filter_map(|topic| topic.name.clone()).collect();
     broker.groups.forget_topics(&deleted).await;
     DeleteTopicsResponse { responses, ..DeleteTopicsResponse::default() }
 }
 
-fn delete(broker: &BrokerState, wanted: DeleteTopicState) -> DeletableTopicResult {
-    let result = find_and_delete(broker, &wanted);
+fn delete(broker: &BrokerState, context: &RequestContext, wanted: DeleteTopicState) -> DeletableTopicResult {
+    let result = find_and_delete(broker, context, &wanted);
     let (error, deleted) = match result {
         Ok((name, id)) => (ErrorCode::None, Some((name, id))),
         Err(error) => (error, None),
     };
     let (name, topic_id) = match deleted {
         Some((name, id)) => (Some(name), id),
-        None => (wanted.name, wanted.topic_id),
+        None => {
+            let by_id =
+                broker.metadata.image().topic_by_id(wanted.topic_id).map(|topic| topic.name.to_string());
+            (
+                wanted.name.or(by_id.filter(|name| context.may_describe(ResourceType::Topic, name))),
+                wanted.topic_id,
+            )
+        }
     };
     DeletableTopicResult {
         name,
@@ -52,7 +62,11 @@ fn delete(broker: &BrokerState, wanted: DeleteTopicState) -> DeletableTopicResul
     }
 }
 
-fn find_and_delete(broker: &BrokerState, wanted: &DeleteTopicState) -> Result<(String, Uuid), ErrorCode> {
+fn find_and_delete(
+    broker: &BrokerState,
+    context: &RequestContext,
+    wanted: &DeleteTopicState,
+) -> Result<(String, Uuid), ErrorCode> {
     if !broker.config.topics.delete_enabled {
         return Err(ErrorCode::TopicDeletionDisabled);
     }
@@ -61,10 +75,17 @@ fn find_and_delete(broker: &BrokerState, wanted: &DeleteTopicState) -> Result<(S
     }
     let decided = broker.change_metadata(|image| {
         let found = match &wanted.name {
-            Some(name) => image.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition),
+            // Only a client that may describe a topic learns that it does not exist.
+            Some(name) => match context.cluster_allows(AclOperation::Delete) {
+                true => Ok(()),
+                false => context.authorize_topic(AclOperation::Describe, name),
+            }
+            .and(image.topic(name).ok_or(ErrorCode::UnknownTopicOrPartition)),
             None => image.topic_by_id(wanted.topic_id).ok_or(ErrorCode::UnknownTopicId),
         };
-        match found {
+        match found.and_then(|topic| {
+            context.authorize_cluster_or_topic(AclOperation::Delete, &topic.name).map(|()| topic)
+        }) {
             Ok(topic) => {
                 (vec![Change::TopicDeleted { id: TopicId(topic.id) }], Ok((topic.name.to_string(), topic.id)))
             }

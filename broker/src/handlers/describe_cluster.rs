@@ -8,7 +8,6 @@ use tidemill_protocol::messages::describe_cluster::{
 };
 
 use super::RequestContext;
-use super::metadata::ALL_CLUSTER_OPERATIONS;
 use crate::broker_state::BrokerState;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=2;
@@ -49,7 +48,7 @@ pub(super) async fn handle(
         ..DescribeClusterResponse::default()
     };
     if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = ALL_CLUSTER_OPERATIONS;
+        response.cluster_authorized_operations = context.cluster_operations();
     }
     response
 }

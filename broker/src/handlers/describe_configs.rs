@@ -4,6 +4,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResponse,
     DescribeConfigsResult, DescribeConfigsSynonym,
@@ -19,12 +20,12 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 1..=4;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
     let synonyms = request.include_synonyms;
     let mut results: Vec<DescribeConfigsResult> =
-        request.resources.into_iter().map(|resource| describe(broker, resource, synonyms)).collect();
+        request.resources.into_iter().map(|resource| describe(broker, context, resource, synonyms)).collect();
     if request.include_documentation {
         results.iter_mut().for_each(document);
     }
@@ -40,13 +41,20 @@ fn document(result: &mut DescribeConfigsResult) {
 
 fn describe(
     broker: &BrokerState,
+    context: &RequestContext,
     resource: DescribeConfigsResource,
     synonyms: bool,
 ) -> DescribeConfigsResult {
-    let described =
-        Target::parse(broker, resource.resource_type, &resource.resource_name).and_then(|target| {
-            target.describe(broker, resource.configuration_keys.as_deref().filter(|keys| !keys.is_empty()))
-        });
+    let target = Target::authorized(
+        broker,
+        context,
+        AclOperation::DescribeConfigs,
+        resource.resource_type,
+        &resource.resource_name,
+    );
+    let described = target.and_then(|target| {
+        target.describe(broker, resource.configuration_keys.as_deref().filter(|keys| !keys.is_empty()))
+    });
     let mut result = DescribeConfigsResult {
         resource_type: resource.resource_type,
         resource_name: resource.resource_name,

@@ -1,8 +1,10 @@
 //! DescribeGroups: delegates to the group coordinator (`group::api::describe_groups`).
 
+use tidemill_access::{AclOperation, ResourceType};
 use tidemill_protocol::messages::describe_groups::{DescribeGroupsRequest, DescribeGroupsResponse};
 
 use super::RequestContext;
+use super::group_access::AuthorizedGroups;
 use crate::broker_state::BrokerState;
 use crate::group::api::describe_groups;
 
@@ -13,5 +15,16 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: DescribeGroupsRequest,
 ) -> DescribeGroupsResponse {
-    describe_groups::handle(&broker.groups, request, context.version).await
+    let includes_operations = request.include_authorized_operations;
+    let mut response = describe_groups::handle(
+        &AuthorizedGroups::new(broker, context, AclOperation::Describe),
+        request,
+        context.version,
+    )
+    .await;
+    for group in response.groups.iter_mut().filter(|group| includes_operations && group.error_code == 0) {
+        group.authorized_operations =
+            context.permissions.authorized_operations(ResourceType::Group, &group.group_id);
+    }
+    response
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
     DescribeLogDirsTopic,
@@ -16,9 +17,12 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 1..=5;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: DescribeLogDirsRequest,
 ) -> DescribeLogDirsResponse {
+    if let Err(error) = context.authorize_cluster(AclOperation::Describe) {
+        return DescribeLogDirsResponse { error_code: error.code(), ..DescribeLogDirsResponse::default() };
+    }
     let wanted: Option<BTreeMap<String, Vec<i32>>> = request
         .topics
         .map(|topics| topics.into_iter().map(|topic| (topic.topic, topic.partitions)).collect());

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
@@ -17,20 +18,27 @@ const NONE: i64 = -1;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: DescribeProducersRequest,
 ) -> DescribeProducersResponse {
     let topics = request.topics.into_iter().map(|topic| {
-        let partition = |index: &i32| describe(broker, &topic.name, *index);
+        let partition = |index: &i32| describe(broker, context, &topic.name, *index);
         let partitions = topic.partition_indexes.iter().map(partition).collect();
         TopicResponse { name: topic.name, partitions }
     });
     DescribeProducersResponse { topics: topics.collect(), ..DescribeProducersResponse::default() }
 }
 
-fn describe(broker: &BrokerState, topic: &str, partition_index: i32) -> PartitionResponse {
+fn describe(
+    broker: &BrokerState,
+    context: &RequestContext,
+    topic: &str,
+    partition_index: i32,
+) -> PartitionResponse {
     let found = match topics::check_name(topic) {
-        Ok(()) => broker.partition_by_name(topic, partition_index),
+        Ok(()) => context
+            .authorize_topic(AclOperation::Read, topic)
+            .and_then(|()| broker.partition_by_name(topic, partition_index)),
         Err(_) => Err(ErrorCode::InvalidTopicException),
     };
     match found {

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use tidemill_access::{AclOperation, ResourceType};
 use tidemill_protocol::messages::describe_topic_partitions::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
     DescribeTopicPartitionsResponseCursor as NextCursor, DescribeTopicPartitionsResponsePartition,
@@ -14,7 +15,6 @@ use tidemill_protocol::messages::describe_topic_partitions::{
 use tidemill_protocol::{ErrorCode, Uuid};
 
 use super::RequestContext;
-use super::metadata::ALL_TOPIC_OPERATIONS;
 use crate::broker_state::BrokerState;
 use crate::catalog::image::TopicImage;
 
@@ -22,14 +22,15 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 0..=0;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let image = broker.metadata.image();
     let (first_topic, first_index) =
         request.cursor.map_or((String::new(), 0), |cursor| (cursor.topic_name, cursor.partition_index));
     let names: BTreeSet<String> = if request.topics.is_empty() {
-        image.topics_from(&first_topic).map(|topic| topic.name.to_string()).collect()
+        let names = image.topics_from(&first_topic).map(|topic| topic.name.to_string());
+        names.filter(|name| context.may_describe(ResourceType::Topic, name)).collect()
     } else {
         request.topics.into_iter().map(|topic| topic.name).filter(|name| *name >= first_topic).collect()
     };
@@ -37,8 +38,16 @@ pub(super) async fn handle(
     let mut left = request.response_partition_limit.min(largest_page).max(1);
     let mut response = DescribeTopicPartitionsResponse::default();
     for name in names {
+        if let Err(error) = context.authorize_topic(AclOperation::Describe, &name) {
+            response.topics.push(failed(name, error));
+            continue;
+        }
+        let topic_authorized_operations =
+            context.permissions.authorized_operations(ResourceType::Topic, &name);
         let Some(topic) = image.topic(&name) else {
-            response.topics.push(unknown(name));
+            response
+                .topics
+                .push(DescribeTopicPartitionsResponseTopic { topic_authorized_operations, ..unknown(name) });
             continue;
         };
         let start = if name == first_topic { first_index.max(0) } else { 0 };
@@ -48,7 +57,10 @@ pub(super) async fn handle(
         }
         let end = topic.partition_count().min(start.saturating_add(left));
         left -= (end - start).max(0);
-        response.topics.push(describe(broker, topic, start..end));
+        response.topics.push(DescribeTopicPartitionsResponseTopic {
+            topic_authorized_operations,
+            ..describe(broker, topic, start..end)
+        });
         if end < topic.partition_count() {
             response.next_cursor = Some(NextCursor { topic_name: name, partition_index: end });
             break;
@@ -85,7 +97,6 @@ fn describe(
         topic_id: topic.id,
         is_internal: topic.is_internal(),
         partitions,
-        topic_authorized_operations: ALL_TOPIC_OPERATIONS,
         ..DescribeTopicPartitionsResponseTopic::default()
     }
 }
@@ -95,6 +106,10 @@ fn unknown(name: String) -> DescribeTopicPartitionsResponseTopic {
         Ok(()) => ErrorCode::UnknownTopicOrPartition,
         Err(_) => ErrorCode::InvalidTopicException,
     };
+    failed(name, error)
+}
+
+fn failed(name: String, error: ErrorCode) -> DescribeTopicPartitionsResponseTopic {
     DescribeTopicPartitionsResponseTopic {
         error_code: error.code(),
         name: Some(name),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use tidemill_access::{AclOperation, ResourceType};
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::describe_transactions::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, TopicData, TransactionState,
@@ -17,11 +18,15 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 0..=0;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: DescribeTransactionsRequest,
 ) -> DescribeTransactionsResponse {
     let mut transaction_states = Vec::with_capacity(request.transactional_ids.len());
     for transactional_id in request.transactional_ids {
+        if let Err(error) = context.authorize_transaction(AclOperation::Describe, &transactional_id) {
+            transaction_states.push(failed(transactional_id, error));
+            continue;
+        }
         let ask = TransactionRequest::Describe { transactional_id: transactional_id.clone() };
         let described = match broker.transactions.ask(&transactional_id, ask).await {
             Ok(TransactionReply::Described(transaction)) => Ok(transaction),
@@ -29,7 +34,7 @@ pub(super) async fn handle(
             Err(error) => Err(error),
         };
         transaction_states.push(match described {
-            Ok(transaction) => state(transactional_id, &transaction),
+            Ok(transaction) => state(context, transactional_id, &transaction),
             Err(error) => failed(transactional_id, error),
         });
     }
@@ -40,11 +45,12 @@ fn failed(transactional_id: String, error: ErrorCode) -> TransactionState {
     TransactionState { transactional_id, error_code: error.code(), ..TransactionState::default() }
 }
 
-fn state(transactional_id: String, transaction: &Transaction) -> TransactionState {
+fn state(context: &RequestContext, transactional_id: String, transaction: &Transaction) -> TransactionState {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for (topic, index) in &transaction.partitions {
         topics.entry(topic).or_default().push(*index);
     }
+    topics.retain(|topic, _| context.may_describe(ResourceType::Topic, topic));
     let topics =
         topics.into_iter().map(|(topic, partitions)| TopicData { topic: topic.to_owned(), partitions });
     TransactionState {

@@ -6,6 +6,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::end_txn::{EndTxnRequest, EndTxnResponse};
 
@@ -42,6 +43,7 @@ async fn end(
     request: EndTxnRequest,
 ) -> Result<Producer, ErrorCode> {
     let EndTxnRequest { transactional_id, producer_id, producer_epoch, committed, .. } = request;
+    context.authorize_transaction(AclOperation::Write, &transactional_id)?;
     let producer = Producer { id: producer_id, epoch: producer_epoch };
     let raises_epoch = context.version >= RAISES_EPOCH_SINCE;
     let ask = |fresh_id| TransactionRequest::End {

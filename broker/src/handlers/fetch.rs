@@ -11,6 +11,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tidemill_access::AclOperation;
 use tidemill_log::{Chunk, LogConfig, ReadError, TopicCompression};
 use tidemill_protocol::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchPartition, FetchRequest, FetchResponse, FetchTopic,
@@ -19,8 +20,10 @@ use tidemill_protocol::messages::fetch::{
 use tidemill_protocol::records::Compression;
 use tidemill_protocol::{ErrorCode, Records, Uuid};
 
+use super::throttle::Throttle;
 use super::{RequestContext, errors};
 use crate::broker_state::BrokerState;
+use crate::catalog::security::QuotaKind;
 use crate::partition::partition::{Isolation, Partition, PartitionId, PartitionRead, ReadOptions};
 use crate::partition::waiters::FetchWaiter;
 
@@ -56,6 +59,18 @@ pub(super) async fn handle(
     context: &RequestContext,
     mut request: FetchRequest,
 ) -> Reply {
+    let mut throttle = Throttle::new(broker, context);
+    request.max_bytes = request.max_bytes.min(throttle.fetch_allowance().await);
+    let mut reply = throttle.timing(read_in_session(broker, context, request)).await;
+    let partitions = reply.response.responses.iter().flat_map(|topic| &topic.partitions);
+    let size_bytes =
+        partitions.filter_map(|partition| partition.records.as_ref()).map(Records::size_bytes).sum();
+    throttle.count_bytes(QuotaKind::ConsumerByteRate, size_bytes);
+    reply.response.throttle_time_ms = throttle.finish();
+    reply
+}
+
+async fn read_in_session(broker: &BrokerState, context: &RequestContext, mut request: FetchRequest) -> Reply {
     let by_id = context.version >= TOPIC_IDS_SINCE;
     let sessions = &broker.fetch_sessions;
     match sessions.begin(broker.clock.now().monotonic, &mut request, by_id) {
@@ -76,8 +91,9 @@ pub(super) async fn handle(
 
 /// Reads all requested partitions, waiting for `min_bytes` if necessary.
 async fn read(broker: &BrokerState, context: &RequestContext, request: &FetchRequest) -> Reply {
+    let is_follower = request.replica_id >= 0 || request.replica_state.replica_id >= 0;
     let topics: Vec<(&FetchTopic, Vec<Target<'_>>)> =
-        request.topics.iter().map(|topic| (topic, resolve(broker, context, topic))).collect();
+        request.topics.iter().map(|topic| (topic, resolve(broker, context, topic, is_follower))).collect();
     let waiter = FetchWaiter::new();
     let deadline = tokio::time::Instant::now() + milliseconds(request.max_wait_ms);
     let min_bytes = u64::try_from(request.min_bytes).unwrap_or(0);
@@ -124,7 +140,12 @@ fn count(broker: &BrokerState, topics: &[(&FetchTopic, Vec<Target<'_>>)], respon
     }
 }
 
-fn resolve<'a>(broker: &BrokerState, context: &RequestContext, topic: &'a FetchTopic) -> Vec<Target<'a>> {
+fn resolve<'a>(
+    broker: &BrokerState,
+    context: &RequestContext,
+    topic: &'a FetchTopic,
+    is_follower: bool,
+) -> Vec<Target<'a>> {
     let image = broker.metadata.image();
     let by_id = context.version >= TOPIC_IDS_SINCE;
     let (found, unknown) = if by_id {
@@ -132,7 +153,15 @@ fn resolve<'a>(broker: &BrokerState, context: &RequestContext, topic: &'a FetchT
     } else {
         (image.topic(&topic.topic), ErrorCode::UnknownTopicOrPartition)
     };
-    let topic_id: Result<Uuid, ErrorCode> = found.map(|topic| topic.id).ok_or(unknown);
+    let allowed = match found {
+        _ if is_follower => context
+            .authorize_cluster(AclOperation::ClusterAction)
+            .map_err(|_| ErrorCode::TopicAuthorizationFailed),
+        Some(found) => context.authorize_topic(AclOperation::Read, &found.name),
+        None if by_id => Ok(()),
+        None => context.authorize_topic(AclOperation::Read, &topic.topic),
+    };
+    let topic_id: Result<Uuid, ErrorCode> = allowed.and(found.map(|topic| topic.id).ok_or(unknown));
     let partition_of = |index| {
         let id = PartitionId { topic_id: topic_id?, index };
         broker.partitions.get(id).ok_or(ErrorCode::UnknownTopicOrPartition)

@@ -3,6 +3,7 @@
 //! The first group lookup creates `__consumer_offsets`, and the first transactional id lookup creates
 //! `__transaction_state`.
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse};
 
@@ -18,9 +19,17 @@ pub(super) async fn handle(
 ) -> FindCoordinatorResponse {
     find_coordinator::handle(request, context.version, |kind, key| {
         match kind {
-            CoordinatorKind::Group => tokio::task::block_in_place(|| broker.ensure_groups())?,
-            CoordinatorKind::Transaction if key.is_empty() => return Err(ErrorCode::InvalidRequest),
-            CoordinatorKind::Transaction => tokio::task::block_in_place(|| broker.ensure_transactions())?,
+            CoordinatorKind::Group => {
+                context.authorize_group(AclOperation::Describe, key)?;
+                tokio::task::block_in_place(|| broker.ensure_groups())?;
+            }
+            CoordinatorKind::Transaction => {
+                context.authorize_transaction(AclOperation::Describe, key)?;
+                if key.is_empty() {
+                    return Err(ErrorCode::InvalidRequest);
+                }
+                tokio::task::block_in_place(|| broker.ensure_transactions())?;
+            }
         }
         let advertised = broker.advertised(&context.endpoint);
         Ok(Endpoint { node_id: broker.node_id, host: advertised.host, port: advertised.port })

@@ -2,13 +2,15 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse,
 };
 
 use super::RequestContext;
-use super::configs::{self, Target};
+use super::configs::Target;
+use super::refusal::code_and_message;
 use crate::broker_state::BrokerState;
 use crate::config::alter::{self, Alteration};
 use crate::config::describe::BrokerResource;
@@ -17,20 +19,21 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 0..=1;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
     let validate_only = request.validate_only;
     let responses = request
         .resources
         .into_iter()
-        .map(|resource| tokio::task::block_in_place(|| alter(broker, resource, validate_only)))
+        .map(|resource| tokio::task::block_in_place(|| alter(broker, context, resource, validate_only)))
         .collect();
     IncrementalAlterConfigsResponse { responses, ..IncrementalAlterConfigsResponse::default() }
 }
 
 fn alter(
     broker: &BrokerState,
+    context: &RequestContext,
     resource: AlterConfigsResource,
     validate_only: bool,
 ) -> AlterConfigsResourceResponse {
@@ -43,7 +46,13 @@ fn alter(
             value: config.value,
         })
         .collect();
-    let target = Target::parse(broker, resource.resource_type, &resource.resource_name);
+    let target = Target::authorized(
+        broker,
+        context,
+        AclOperation::AlterConfigs,
+        resource.resource_type,
+        &resource.resource_name,
+    );
     let result = target.and_then(|target| {
         target.change(broker, validate_only, |target, current, layers| match target {
             Target::Topic(_) => alter::alter_topic(current, &alterations, layers),
@@ -53,7 +62,7 @@ fn alter(
             }
         })
     });
-    let (error_code, error_message) = configs::code_and_message(result);
+    let (error_code, error_message) = code_and_message(result);
     AlterConfigsResourceResponse {
         error_code,
         error_message,

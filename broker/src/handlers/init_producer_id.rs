@@ -6,6 +6,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::{AclOperation, ResourceType};
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
@@ -23,7 +24,7 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: InitProducerIdRequest,
 ) -> InitProducerIdResponse {
-    match initialize(broker, request).await {
+    match initialize(broker, context, request).await {
         Ok(Producer { id, epoch }) => InitProducerIdResponse {
             producer_id: id,
             producer_epoch: epoch,
@@ -37,7 +38,16 @@ pub(super) async fn handle(
     }
 }
 
-async fn initialize(broker: &BrokerState, request: InitProducerIdRequest) -> Result<Producer, ErrorCode> {
+async fn initialize(
+    broker: &BrokerState,
+    context: &RequestContext,
+    request: InitProducerIdRequest,
+) -> Result<Producer, ErrorCode> {
+    match &request.transactional_id {
+        Some(id) => context.authorize_transaction(AclOperation::Write, id)?,
+        None if context.permissions.allows_any(AclOperation::Write, ResourceType::Topic) => {}
+        None => context.authorize_cluster(AclOperation::IdempotentWrite)?,
+    }
     let named = Producer { id: request.producer_id, epoch: request.producer_epoch };
     let current = match named {
         Producer::NONE => None,

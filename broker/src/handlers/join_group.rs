@@ -1,8 +1,10 @@
 //! JoinGroup: delegates to the group coordinator (`group::api::join_group`).
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::messages::join_group::{JoinGroupRequest, JoinGroupResponse};
 
 use super::RequestContext;
+use super::group_access::AuthorizedGroups;
 use crate::broker_state::BrokerState;
 use crate::group::api::join_group;
 use crate::group::api::join_group::ClientIdentity;
@@ -18,5 +20,11 @@ pub(super) async fn handle(
         client_id: context.client_id.as_deref().unwrap_or_default().to_owned(),
         host: format!("/{}", context.peer.ip()),
     };
-    join_group::handle(&broker.groups, request, context.version, client).await
+    join_group::handle(
+        &AuthorizedGroups::new(broker, context, AclOperation::Read),
+        request,
+        context.version,
+        client,
+    )
+    .await
 }

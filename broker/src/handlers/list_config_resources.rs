@@ -5,20 +5,18 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::list_config_resources::{
     ConfigResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
 use super::RequestContext;
+use super::configs::{BROKER, BROKER_LOGGER, GROUP, TOPIC};
 use crate::broker_state::BrokerState;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=1;
-const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
-const BROKER_LOGGER: i8 = 8;
 const CLIENT_METRICS: i8 = 16;
-const GROUP: i8 = 32;
 const KINDS: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
 pub(super) async fn handle(
@@ -26,6 +24,12 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: ListConfigResourcesRequest,
 ) -> ListConfigResourcesResponse {
+    if let Err(error) = context.authorize_cluster(AclOperation::DescribeConfigs) {
+        return ListConfigResourcesResponse {
+            error_code: error.code(),
+            ..ListConfigResourcesResponse::default()
+        };
+    }
     let known: &[i8] = if context.version == 0 { &[CLIENT_METRICS] } else { &KINDS };
     if context.version > 0 && request.resource_types.iter().any(|kind| !known.contains(kind)) {
         return ListConfigResourcesResponse {

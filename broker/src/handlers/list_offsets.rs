@@ -7,6 +7,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_log::ReadError;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::list_offsets::{
@@ -51,9 +52,10 @@ pub(super) async fn handle(
             .topics
             .into_iter()
             .map(|topic| {
+                let allowed = context.authorize_topic(AclOperation::Describe, &topic.name);
                 let answer = |wanted: &ListOffsetsPartition| {
-                    let found = broker
-                        .partition_by_name(&topic.name, wanted.partition_index)
+                    let found = allowed
+                        .and_then(|()| broker.partition_by_name(&topic.name, wanted.partition_index))
                         .and_then(|partition| find(&partition, wanted, committed, context.version));
                     partition_response(wanted.partition_index, context.version, found)
                 };

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 
 use regex::Regex;
+use tidemill_access::ResourceType;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::list_transactions::{
     ListTransactionsRequest, ListTransactionsResponse, TransactionState as ListedState,
@@ -17,12 +18,12 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 0..=2;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: ListTransactionsRequest,
 ) -> ListTransactionsResponse {
     let unknown_state_filters = request.state_filters.iter().filter(|name| !TransactionState::is_name(name));
     let unknown_state_filters = unknown_state_filters.cloned().collect();
-    match list(broker, request).await {
+    match list(broker, context, request).await {
         Ok(transaction_states) => ListTransactionsResponse {
             unknown_state_filters,
             transaction_states,
@@ -34,7 +35,11 @@ pub(super) async fn handle(
     }
 }
 
-async fn list(broker: &BrokerState, request: ListTransactionsRequest) -> Result<Vec<ListedState>, ErrorCode> {
+async fn list(
+    broker: &BrokerState,
+    context: &RequestContext,
+    request: ListTransactionsRequest,
+) -> Result<Vec<ListedState>, ErrorCode> {
     let pattern = request.transactional_id_pattern.filter(|pattern| !pattern.is_empty());
     // The whole id must match.
     let pattern = pattern.map(|pattern| Regex::new(&format!("^(?:{pattern})$"))).transpose();
@@ -47,7 +52,10 @@ async fn list(broker: &BrokerState, request: ListTransactionsRequest) -> Result<
     let mut states = Vec::new();
     for reply in broker.transactions.ask_all(TransactionRequest::List(filter)).await {
         let TransactionReply::Listed(listed) = reply? else { continue };
-        let matching = |id: &str| pattern.as_ref().is_none_or(|pattern| pattern.is_match(id));
+        let matching = |id: &str| {
+            pattern.as_ref().is_none_or(|pattern| pattern.is_match(id))
+                && context.may_describe(ResourceType::TransactionalId, id)
+        };
         states.extend(listed.into_iter().filter(|listed| matching(&listed.transactional_id)).map(|listed| {
             ListedState {
                 transactional_id: listed.transactional_id,

@@ -5,6 +5,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::{AclOperation, ResourceType};
 use tidemill_protocol::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
     MetadataResponsePartition, MetadataResponseTopic,
@@ -17,10 +18,6 @@ use crate::catalog::image::{MetadataImage, TopicImage};
 use crate::catalog::topics::{self, NewTopic, TopicError};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=13;
-/// Every operation of the resource is allowed: there is no access control.
-pub(super) const ALL_TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
-/// As [`ALL_TOPIC_OPERATIONS`], for the cluster.
-pub(super) const ALL_CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
 
 pub(super) async fn handle(
     broker: &BrokerState,
@@ -33,13 +30,20 @@ pub(super) async fn handle(
     };
     let allow_creation = request.allow_auto_topic_creation || context.version < 4;
     let mut topics = if all {
-        broker.metadata.image().topics().map(|topic| describe(broker, topic)).collect()
+        let image = broker.metadata.image();
+        let visible = image.topics().filter(|topic| context.may_describe(ResourceType::Topic, &topic.name));
+        visible.map(|topic| describe(broker, topic)).collect()
     } else {
         named(broker, context, request.topics.unwrap_or_default(), allow_creation)
     };
     if request.include_topic_authorized_operations {
-        for topic in topics.iter_mut().filter(|topic| topic.error_code == 0) {
-            topic.topic_authorized_operations = ALL_TOPIC_OPERATIONS;
+        for topic in
+            topics.iter_mut().filter(|topic| topic.error_code != ErrorCode::TopicAuthorizationFailed.code())
+        {
+            if let Some(name) = &topic.name {
+                topic.topic_authorized_operations =
+                    context.permissions.authorized_operations(ResourceType::Topic, name);
+            }
         }
     }
     let advertised = broker.advertised(&context.endpoint);
@@ -56,7 +60,7 @@ pub(super) async fn handle(
         ..MetadataResponse::default()
     };
     if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = ALL_CLUSTER_OPERATIONS;
+        response.cluster_authorized_operations = context.cluster_operations();
     }
     response
 }
@@ -67,50 +71,53 @@ fn named(
     wanted: Vec<MetadataRequestTopic>,
     allow_creation: bool,
 ) -> Vec<MetadataResponseTopic> {
-    let mut answers = Vec::with_capacity(wanted.len());
-    for topic in wanted {
+    let answer = |wanted: MetadataRequestTopic| {
         let image = broker.metadata.image();
-        let answer = match topic.name {
-            Some(name) => match image.topic(&name) {
-                Some(found) => describe(broker, found),
-                None => unknown(broker, &name, allow_creation),
-            },
-            None => match image.topic_by_id(topic.topic_id) {
-                Some(found) => describe(broker, found),
-                None => MetadataResponseTopic {
-                    error_code: ErrorCode::UnknownTopicId.code(),
+        let Some(name) = &wanted.name else {
+            let found = image.topic_by_id(wanted.topic_id).ok_or(ErrorCode::UnknownTopicId);
+            return match found.and_then(|topic| {
+                context.authorize_topic(AclOperation::Describe, &topic.name).map(|()| topic)
+            }) {
+                Ok(topic) => describe(broker, topic),
+                Err(error) => MetadataResponseTopic {
+                    error_code: error.code(),
                     // The name is not nullable before version 12.
                     name: (context.version < 12).then(String::new),
-                    topic_id: topic.topic_id,
+                    topic_id: wanted.topic_id,
                     ..MetadataResponseTopic::default()
                 },
-            },
+            };
         };
-        answers.push(answer);
-    }
-    answers
+        let described =
+            context.authorize_topic(AclOperation::Describe, name).and_then(|()| match image.topic(name) {
+                Some(topic) => Ok(describe(broker, topic)),
+                None => create_missing(broker, context, name, allow_creation),
+            });
+        described.unwrap_or_else(|error| MetadataResponseTopic {
+            error_code: error.code(),
+            name: wanted.name,
+            topic_id: Uuid::ZERO,
+            ..MetadataResponseTopic::default()
+        })
+    };
+    wanted.into_iter().map(answer).collect()
 }
 
-fn unknown(broker: &BrokerState, name: &str, allow_creation: bool) -> MetadataResponseTopic {
-    let error = if topics::check_name(name).is_err() {
-        ErrorCode::InvalidTopicException
-    } else if allow_creation && broker.config.topics.auto_create {
-        match create(broker, name) {
-            Ok(image) if image.topic(name).is_some() => {
-                return image.topic(name).map(|topic| describe(broker, topic)).unwrap_or_default();
-            }
-            Ok(_) => ErrorCode::UnknownTopicOrPartition,
-            Err(error) => error,
-        }
-    } else {
-        ErrorCode::UnknownTopicOrPartition
-    };
-    MetadataResponseTopic {
-        error_code: error.code(),
-        name: Some(name.to_owned()),
-        topic_id: Uuid::ZERO,
-        ..MetadataResponseTopic::default()
+fn create_missing(
+    broker: &BrokerState,
+    context: &RequestContext,
+    name: &str,
+    allow_creation: bool,
+) -> Result<MetadataResponseTopic, ErrorCode> {
+    let creates = allow_creation && broker.config.topics.auto_create;
+    if creates {
+        context.authorize_cluster_or_topic(AclOperation::Create, name)?;
     }
+    topics::check_name(name).map_err(|_| ErrorCode::InvalidTopicException)?;
+    let image = if creates { Some(create(broker, name)?) } else { None };
+    let topic =
+        image.as_ref().and_then(|image| image.topic(name)).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    Ok(describe(broker, topic))
 }
 
 /// Creates a topic with the broker's defaults. Succeeds if it was created concurrently.

@@ -1,30 +1,33 @@
 //! Request handlers, one file per Kafka API. The `registry!` table dispatches requests and defines what
-//! ApiVersions advertises. `configs` and `errors` hold shared code.
+//! ApiVersions advertises. `call`, `context`, `group_access`, `throttle`, `refusal`, `configs` and `errors` hold shared code.
 //!
-//! A handler takes a decoded request and returns a response. It works through partitions, metadata and
+//! A handler takes a decoded request, authorizes it as Kafka does, and returns a response. It works through partitions, metadata and
 //! coordinators, and never uses sockets or files directly. Most errors are returned in the response;
 //! [`RequestError`] covers the cases in which Kafka closes the connection.
 
-use std::net::SocketAddr;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 
 use bytes::Bytes;
-use tidemill_protocol::{
-    ApiKey, DecodeError, EncodeError, Message, Reader, Request, RequestHeader, ResponseHeader, frame,
-};
+use tidemill_protocol::ApiKey;
 
-use crate::broker_state::{BrokerState, Endpoint};
+use self::call::Call;
+use self::throttle::Throttle;
+use crate::broker_state::BrokerState;
+use crate::catalog::security::QuotaKind;
 use crate::network::connection::{Outcome, Pending};
 use crate::network::response_writer::EncodedResponse;
 
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
+mod alter_client_quotas;
 mod alter_configs;
 mod alter_partition_reassignments;
 mod alter_replica_log_dirs;
-mod api_versions;
+mod alter_user_scram_credentials;
+pub(crate) mod api_versions;
+pub(crate) mod call;
 mod configs;
+mod context;
 mod create_acls;
 mod create_partitions;
 mod create_topics;
@@ -48,6 +51,7 @@ mod end_txn;
 pub(crate) mod errors;
 mod fetch;
 mod find_coordinator;
+mod group_access;
 mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
@@ -64,49 +68,20 @@ mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
 mod produce;
+mod refusal;
+mod sasl_authenticate;
+mod sasl_handshake;
 mod sync_group;
+mod throttle;
 mod txn_offset_commit;
 mod write_txn_markers;
 
-/// Connection and request details passed to a handler.
-#[derive(Debug, Clone)]
-pub(crate) struct RequestContext {
-    pub(crate) peer: SocketAddr,
-    pub(crate) endpoint: Endpoint,
-    pub(crate) client_id: Option<Arc<str>>,
-    pub(crate) version: i16,
-}
+pub(crate) use call::RequestError;
+pub(crate) use context::RequestContext;
 
-impl RequestContext {
-    /// Creates the context of a new connection.
-    pub(crate) fn new(peer: SocketAddr, endpoint: Endpoint) -> Self {
-        Self { peer, endpoint, client_id: None, version: 0 }
-    }
-}
-
-/// A request failure that has no protocol response. As in Kafka, the connection is closed.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum RequestError {
-    /// The frame does not begin with a request header of an API that exists.
-    #[error("cannot decode the request header")]
-    Header(#[source] DecodeError),
-    /// The API or version is not supported.
-    #[error("api key {api_key} version {api_version} is not supported")]
-    Unsupported { api_key: i16, api_version: i16 },
-    /// The body is malformed.
-    #[error("cannot decode {api:?} version {version}")]
-    Decode { api: ApiKey, version: i16, source: DecodeError },
-    /// The response cannot be encoded in the request's version. This is a handler bug.
-    #[error("cannot encode the response to {api:?} version {version}")]
-    Encode { api: ApiKey, version: i16, source: EncodeError },
-    /// A Produce request with acks=0 failed. Closing the connection is the only way to signal it.
-    #[error("produce with acks=0 failed")]
-    UnacknowledgedProduce,
-}
-
-/// Declares the supported APIs and the module that handles each.
+/// Declares the supported APIs and the module that handles each. The responses of the second list have no throttle time.
 macro_rules! registry {
-    ($($api:ident => $module:path),* $(,)?) => {
+    ($($api:ident => $module:path),*; $($free_api:ident => $free_module:path),* $(,)?) => {
         /// Returns the APIs and versions that ApiVersions advertises.
         pub(crate) fn served() -> Vec<(ApiKey, RangeInclusive<i16>)> {
             let mut served = vec![
@@ -115,6 +90,7 @@ macro_rules! registry {
                 (ApiKey::ApiVersions, api_versions::VERSIONS),
             ];
             $({ use $module as module; served.push((ApiKey::$api, module::VERSIONS)); })*
+            $({ use $free_module as module; served.push((ApiKey::$free_api, module::VERSIONS)); })*
             served.sort_by_key(|(key, _)| key.code());
             served
         }
@@ -122,15 +98,21 @@ macro_rules! registry {
         async fn answer(broker: &BrokerState, context: &RequestContext, call: Call) -> Result<EncodedResponse, RequestError> {
             match call.api {
                 ApiKey::Fetch => {
-                    let request = call.decode()?;
-                    let reply = fetch::handle(broker, context, request).await;
+                    let reply = fetch::handle(broker, context, call.decode()?).await;
                     call.encode(&reply.response, reply.fillings)
                 }
                 $(ApiKey::$api => {
                     use $module as module;
                     let request = call.decode_in(&module::VERSIONS)?;
-                    let response = module::handle(broker, context, request).await;
+                    let mut throttle = Throttle::new(broker, context);
+                    let mut response = throttle.timing(module::handle(broker, context, request)).await;
+                    response.throttle_time_ms = throttle.finish();
                     call.encode(&response, Vec::new())
+                })*
+                $(ApiKey::$free_api => {
+                    use $free_module as module;
+                    let request = call.decode_in(&module::VERSIONS)?;
+                    call.encode(&module::handle(broker, context, request).await, Vec::new())
                 })*
                 _ => Err(call.unsupported()),
             }
@@ -166,13 +148,14 @@ registry! {
     DescribeGroups => describe_groups,
     ListGroups => list_groups,
     DeleteGroups => delete_groups,
+    AlterClientQuotas => alter_client_quotas,
+    AlterUserScramCredentials => alter_user_scram_credentials,
     AlterPartitionReassignments => alter_partition_reassignments,
     AlterReplicaLogDirs => alter_replica_log_dirs,
     CreateAcls => create_acls,
     DeleteAcls => delete_acls,
     DescribeAcls => describe_acls,
     DescribeClientQuotas => describe_client_quotas,
-    DescribeQuorum => describe_quorum,
     DescribeUserScramCredentials => describe_user_scram_credentials,
     ElectLeaders => elect_leaders,
     ListConfigResources => list_config_resources,
@@ -180,15 +163,17 @@ registry! {
     AddPartitionsToTxn => add_partitions_to_txn,
     AddOffsetsToTxn => add_offsets_to_txn,
     EndTxn => end_txn,
-    WriteTxnMarkers => write_txn_markers,
     DescribeTransactions => describe_transactions,
-    ListTransactions => list_transactions,
+    ListTransactions => list_transactions;
+    DescribeQuorum => describe_quorum,
+    WriteTxnMarkers => write_txn_markers,
+    SaslHandshake => sasl_handshake,
+    SaslAuthenticate => sasl_authenticate,
 }
 
-/// Returns whether the request in `frame` may be pipelined with others of its type (see
-/// `network::connection`).
-pub(crate) fn overlaps(frame: &Bytes) -> bool {
-    frame.first_chunk::<2>().is_some_and(|key| i16::from_be_bytes(*key) == ApiKey::Produce.code())
+/// Returns whether `frame` is a request of `api`.
+pub(crate) fn is_request_of(api: ApiKey, frame: &Bytes) -> bool {
+    frame.first_chunk::<2>().is_some_and(|key| i16::from_be_bytes(*key) == api.code())
 }
 
 /// Starts the request in `frame`.
@@ -200,24 +185,25 @@ pub(crate) async fn start<'a>(
     context: &mut RequestContext,
     frame: Bytes,
 ) -> Result<Pending<'a>, RequestError> {
+    let size_bytes = frame.len();
     let mut call = Call::read(frame)?;
     #[cfg(test)]
-    assert!(call.header.client_id.as_deref() != Some("planted"), "a bug, planted by a test");
-    context.version = call.version;
-    if context.client_id.as_deref() != call.header.client_id.as_deref() {
-        context.client_id = call.header.client_id.as_deref().map(Arc::from);
-    }
+    assert!(call.client_id() != Some("planted"), "a bug, planted by a test");
+    context.begin(broker, &call);
     match call.api {
         ApiKey::ApiVersions => {
-            let response = api_versions::answer(broker, call);
+            let response = api_versions::answer(call);
             Ok(Box::pin(async move { outcome(response) }))
         }
         ApiKey::Produce => {
             let request = call.decode()?;
-            let submitted = produce::submit(broker, call.version, request).await;
+            let mut throttle = Throttle::new(broker, context);
+            let submitted = throttle.timing(produce::submit(broker, context, request)).await;
+            throttle.count_bytes(QuotaKind::ProducerByteRate, size_bytes);
+            let throttle_time_ms = throttle.finish();
             call.forget_body();
             Ok(Box::pin(async move {
-                match submitted.answer(broker).await {
+                match submitted.answer(broker, throttle_time_ms).await {
                     produce::Answer::Respond(response) => outcome(call.encode(&response, Vec::new())),
                     produce::Answer::Silence => Outcome::Silence,
                     produce::Answer::Close => Outcome::Close(RequestError::UnacknowledgedProduce),
@@ -235,67 +221,5 @@ fn outcome(response: Result<EncodedResponse, RequestError>) -> Outcome {
     match response {
         Ok(response) => Outcome::Respond(response),
         Err(error) => Outcome::Close(error),
-    }
-}
-
-/// A request whose header was read.
-struct Call {
-    api: ApiKey,
-    version: i16,
-    header: RequestHeader,
-    body: Reader,
-}
-
-impl Call {
-    fn read(frame: Bytes) -> Result<Self, RequestError> {
-        let mut body = Reader::new(frame);
-        let header = RequestHeader::decode(&mut body).map_err(RequestError::Header)?;
-        Ok(Self { api: header.api_key, version: header.api_version, header, body })
-    }
-
-    /// Releases the request body, so that the connection can reuse its buffer once the batches are written.
-    fn forget_body(&mut self) {
-        self.body = Reader::new(Bytes::new());
-    }
-
-    fn decode<R: Request>(&self) -> Result<R, RequestError> {
-        self.decode_in::<R>(&R::VERSIONS)
-    }
-
-    fn decode_in<R: Request>(&self, served: &RangeInclusive<i16>) -> Result<R, RequestError> {
-        if !served.contains(&self.version) {
-            return Err(self.unsupported());
-        }
-        let mut reader = self.body.clone();
-        // Trailing bytes are ignored, as in Kafka. librdkafka sends some with Metadata version 13.
-        R::decode(&mut reader, self.version).map_err(|source| RequestError::Decode {
-            api: self.api,
-            version: self.version,
-            source,
-        })
-    }
-
-    fn encode<R: Message>(
-        &self,
-        response: &R,
-        fillings: Vec<Vec<tidemill_log::Chunk>>,
-    ) -> Result<EncodedResponse, RequestError> {
-        self.encode_as(response, self.version, fillings)
-    }
-
-    fn encode_as<R: Message>(
-        &self,
-        response: &R,
-        version: i16,
-        fillings: Vec<Vec<tidemill_log::Chunk>>,
-    ) -> Result<EncodedResponse, RequestError> {
-        let header = ResponseHeader { correlation_id: self.header.correlation_id };
-        let frame = frame::encode_response(header, self.api, version, response)
-            .map_err(|source| RequestError::Encode { api: self.api, version, source })?;
-        Ok(EncodedResponse { frame, fillings })
-    }
-
-    fn unsupported(&self) -> RequestError {
-        RequestError::Unsupported { api_key: self.api.code(), api_version: self.version }
     }
 }

@@ -1,8 +1,10 @@
 //! OffsetCommit: delegates to the group coordinator (`group::api::offset_commit`).
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::messages::offset_commit::{OffsetCommitRequest, OffsetCommitResponse};
 
 use super::RequestContext;
+use super::group_access::AuthorizedTopics;
 use crate::broker_state::BrokerState;
 use crate::group::api::offset_commit;
 
@@ -13,5 +15,7 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: OffsetCommitRequest,
 ) -> OffsetCommitResponse {
-    offset_commit::handle(&broker.groups, &*broker.metadata.image(), request, context.version).await
+    let allowed = context.authorize_group(AclOperation::Read, &request.group_id);
+    let topics = AuthorizedTopics::new(broker, context, AclOperation::Read).within(allowed);
+    offset_commit::handle(&broker.groups, &topics, request, context.version).await
 }

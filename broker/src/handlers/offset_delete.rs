@@ -1,8 +1,10 @@
 //! OffsetDelete: delegates to the group coordinator (`group::api::offset_delete`).
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::messages::offset_delete::{OffsetDeleteRequest, OffsetDeleteResponse};
 
 use super::RequestContext;
+use super::group_access::{AuthorizedGroups, AuthorizedTopics};
 use crate::broker_state::BrokerState;
 use crate::group::api::offset_delete;
 
@@ -10,8 +12,10 @@ pub(super) use crate::group::api::offset_delete::VERSIONS;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: OffsetDeleteRequest,
 ) -> OffsetDeleteResponse {
-    offset_delete::handle(&broker.groups, &*broker.metadata.image(), request).await
+    let topics = AuthorizedTopics::new(broker, context, AclOperation::Read);
+    offset_delete::handle(&AuthorizedGroups::new(broker, context, AclOperation::Delete), &topics, request)
+        .await
 }

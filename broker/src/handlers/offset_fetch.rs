@@ -1,8 +1,10 @@
 //! OffsetFetch: delegates to the group coordinator (`group::api::offset_fetch`).
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchResponse};
 
 use super::RequestContext;
+use super::group_access::{AuthorizedGroups, AuthorizedTopics};
 use crate::broker_state::BrokerState;
 use crate::group::api::offset_fetch;
 
@@ -13,5 +15,12 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: OffsetFetchRequest,
 ) -> OffsetFetchResponse {
-    offset_fetch::handle(&broker.groups, &*broker.metadata.image(), request, context.version).await
+    let topics = AuthorizedTopics::new(broker, context, AclOperation::Describe);
+    offset_fetch::handle(
+        &AuthorizedGroups::new(broker, context, AclOperation::Describe),
+        &topics,
+        request,
+        context.version,
+    )
+    .await
 }

@@ -3,6 +3,7 @@
 
 use std::ops::RangeInclusive;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,
@@ -16,24 +17,34 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 2..=4;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: OffsetForLeaderEpochRequest,
 ) -> OffsetForLeaderEpochResponse {
     let topics = request
         .topics
         .into_iter()
         .map(|topic| {
-            let partitions =
-                topic.partitions.iter().map(|wanted| find(broker, &topic.topic, wanted)).collect();
+            let allowed = match context.cluster_allows(AclOperation::ClusterAction) {
+                true => Ok(topic.topic.as_str()),
+                false => context
+                    .authorize_topic(AclOperation::Describe, &topic.topic)
+                    .map(|()| topic.topic.as_str()),
+            };
+            let partitions = topic.partitions.iter().map(|wanted| find(broker, allowed, wanted)).collect();
             OffsetForLeaderTopicResult { topic: topic.topic, partitions }
         })
         .collect();
     OffsetForLeaderEpochResponse { topics, ..OffsetForLeaderEpochResponse::default() }
 }
 
-fn find(broker: &BrokerState, topic: &str, wanted: &OffsetForLeaderPartition) -> EpochEndOffset {
+fn find(
+    broker: &BrokerState,
+    topic: Result<&str, ErrorCode>,
+    wanted: &OffsetForLeaderPartition,
+) -> EpochEndOffset {
     let mut answer = EpochEndOffset { partition: wanted.partition, ..EpochEndOffset::default() };
-    let found = broker.partition_by_name(topic, wanted.partition).and_then(|partition| {
+    let found = topic.and_then(|topic| {
+        let partition = broker.partition_by_name(topic, wanted.partition)?;
         fetch::check_leader_epoch(&partition, wanted.current_leader_epoch)?;
         Ok(partition.with_log(|log| log.end_offset_for_epoch(wanted.leader_epoch)))
     });

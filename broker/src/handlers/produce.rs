@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tidemill_access::AclOperation;
 use tidemill_log::{AppendError, AppendOptions, AppendOrigin, AppendedInfo, ValidationError};
 use tidemill_protocol::messages::produce::{
     BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest,
@@ -21,7 +22,7 @@ use tidemill_protocol::records::{Compression, RecordBatch};
 use tidemill_protocol::{ErrorCode, Records, Uuid};
 use tokio::sync::oneshot;
 
-use super::errors;
+use super::{RequestContext, errors};
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
 use crate::catalog::topics;
@@ -107,7 +108,13 @@ impl From<ErrorCode> for Refusal {
 }
 
 /// Submits every batch to its partition. Transactional batches are first verified with the coordinator.
-pub(super) async fn submit(broker: &BrokerState, version: i16, request: ProduceRequest) -> Submitted {
+pub(super) async fn submit(
+    broker: &BrokerState,
+    context: &RequestContext,
+    request: ProduceRequest,
+) -> Submitted {
+    let version = context.version;
+    let may_transact = authorize_transaction(context, &request);
     let acks = match request.acks {
         0 => Ok(Acks::None),
         1 => Ok(Acks::Leader),
@@ -119,7 +126,9 @@ pub(super) async fn submit(broker: &BrokerState, version: i16, request: ProduceR
     {
         let image = broker.metadata.image();
         for topic in request.topic_data {
-            let id = acks.and(find_topic(&image, &topic, version));
+            let id = may_transact
+                .and_then(|()| find_topic(&image, context, &topic))
+                .and_then(|id| acks.map(|_| id));
             let mut partitions = Vec::with_capacity(topic.partition_data.len());
             for data in topic.partition_data {
                 let index = data.index;
@@ -155,6 +164,19 @@ pub(super) async fn submit(broker: &BrokerState, version: i16, request: ProduceR
     Submitted { acks: acks.unwrap_or(Acks::Leader), timeout, topics }
 }
 
+/// Authorizes the transactional id if any batch is transactional.
+fn authorize_transaction(context: &RequestContext, request: &ProduceRequest) -> Result<(), ErrorCode> {
+    let is_transactional = |data: &PartitionProduceData| {
+        matches!(&data.records, Some(Records::Inline(records))
+            if RecordBatch::peek_header(records).is_ok_and(|header| header.attributes.is_transactional()))
+    };
+    if !request.topic_data.iter().flat_map(|topic| &topic.partition_data).any(is_transactional) {
+        return Ok(());
+    }
+    let id = request.transactional_id.as_deref().ok_or(ErrorCode::TransactionalIdAuthorizationFailed)?;
+    context.authorize_transaction(AclOperation::Write, id)
+}
+
 /// Registers a transactional batch for verification. Other batches pass through unchanged.
 fn note_transaction(
     target: Target,
@@ -182,10 +204,17 @@ async fn append(broker: &BrokerState, target: Target, origin: AppendOrigin) -> A
 }
 
 /// Returns the topic's id, or the reason why clients may not write to it.
-fn find_topic(image: &MetadataImage, topic: &TopicProduceData, version: i16) -> Result<Uuid, ErrorCode> {
-    let found = if version >= TOPIC_IDS_SINCE {
-        image.topic_by_id(topic.topic_id).ok_or(ErrorCode::UnknownTopicId)?
+fn find_topic(
+    image: &MetadataImage,
+    context: &RequestContext,
+    topic: &TopicProduceData,
+) -> Result<Uuid, ErrorCode> {
+    let found = if context.version >= TOPIC_IDS_SINCE {
+        let found = image.topic_by_id(topic.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+        context.authorize_topic(AclOperation::Write, &found.name)?;
+        found
     } else {
+        context.authorize_topic(AclOperation::Write, &topic.name)?;
         topics::check_name(&topic.name).map_err(|_| ErrorCode::InvalidTopicException)?;
         image.topic(&topic.name).ok_or(ErrorCode::UnknownTopicOrPartition)?
     };
@@ -215,7 +244,7 @@ fn find_partition(
 
 impl Submitted {
     /// Waits as `acks` requires and builds the response.
-    pub(super) async fn answer(self, broker: &BrokerState) -> Answer {
+    pub(super) async fn answer(self, broker: &BrokerState, throttle_time_ms: i32) -> Answer {
         let deadline = tokio::time::Instant::now() + self.timeout;
         let mut failed = false;
         let mut responses = Vec::with_capacity(self.topics.len());
@@ -248,7 +277,7 @@ impl Submitted {
             Acks::None if failed => Answer::Close,
             Acks::None => Answer::Silence,
             Acks::Leader | Acks::All => {
-                Answer::Respond(ProduceResponse { responses, ..ProduceResponse::default() })
+                Answer::Respond(ProduceResponse { responses, throttle_time_ms, ..ProduceResponse::default() })
             }
         }
     }

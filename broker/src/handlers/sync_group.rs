@@ -1,8 +1,10 @@
 //! SyncGroup: delegates to the group coordinator (`group::api::sync_group`).
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 use super::RequestContext;
+use super::group_access::AuthorizedGroups;
 use crate::broker_state::BrokerState;
 use crate::group::api::sync_group;
 
@@ -10,8 +12,8 @@ pub(super) use crate::group::api::sync_group::VERSIONS;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: SyncGroupRequest,
 ) -> SyncGroupResponse {
-    sync_group::handle(&broker.groups, request).await
+    sync_group::handle(&AuthorizedGroups::new(broker, context, AclOperation::Read), request).await
 }

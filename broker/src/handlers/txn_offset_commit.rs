@@ -1,10 +1,12 @@
 //! TxnOffsetCommit: checks with the transaction coordinator, then delegates to
 //! `group::api::txn_offset_commit`.
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::txn_offset_commit::{TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 
 use super::RequestContext;
+use super::group_access::AuthorizedTopics;
 use crate::broker_state::BrokerState;
 use crate::group::api::txn_offset_commit;
 use crate::transaction::service::{Admission, AdmissionMode};
@@ -22,9 +24,15 @@ pub(super) async fn handle(
     request: TxnOffsetCommitRequest,
 ) -> TxnOffsetCommitResponse {
     let version = context.version;
-    let admitted = admit(broker, &request, version).await.map_err(|error| error_for(error, version));
-    let image = broker.metadata.image();
-    txn_offset_commit::handle(&broker.groups, &*image, request, version, admitted).await
+    let allowed = context
+        .authorize_transaction(AclOperation::Write, &request.transactional_id)
+        .and_then(|()| context.authorize_group(AclOperation::Read, &request.group_id));
+    let admitted = match allowed {
+        Ok(()) => admit(broker, &request, version).await.map_err(|error| error_for(error, version)),
+        Err(error) => Err(error),
+    };
+    let topics = AuthorizedTopics::new(broker, context, AclOperation::Read).within(allowed);
+    txn_offset_commit::handle(&broker.groups, &topics, request, version, admitted).await
 }
 
 async fn admit(

@@ -4,6 +4,7 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use tidemill_access::AclOperation;
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult,
@@ -19,17 +20,25 @@ pub(super) const VERSIONS: RangeInclusive<i16> = 1..=2;
 
 pub(super) async fn handle(
     broker: &BrokerState,
-    _context: &RequestContext,
+    context: &RequestContext,
     request: WriteTxnMarkersRequest,
 ) -> WriteTxnMarkersResponse {
+    let allowed = match context.cluster_allows(AclOperation::Alter) {
+        true => Ok(()),
+        false => context.authorize_cluster(AclOperation::ClusterAction),
+    };
     let mut markers = Vec::with_capacity(request.markers.len());
     for marker in request.markers {
-        markers.push(write(broker, marker).await);
+        markers.push(write(broker, marker, allowed).await);
     }
     WriteTxnMarkersResponse { markers }
 }
 
-async fn write(broker: &BrokerState, request: WritableTxnMarker) -> WritableTxnMarkerResult {
+async fn write(
+    broker: &BrokerState,
+    request: WritableTxnMarker,
+    allowed: Result<(), ErrorCode>,
+) -> WritableTxnMarkerResult {
     let marker = Marker {
         producer: Producer { id: request.producer_id, epoch: request.producer_epoch },
         committed: request.transaction_result,
@@ -41,7 +50,9 @@ async fn write(broker: &BrokerState, request: WritableTxnMarker) -> WritableTxnM
         let name: Arc<str> = topic.name.into();
         let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
         for index in topic.partition_indexes {
-            let submitted = if marker.coordinator_epoch > broker.metadata_leader_epoch() {
+            let submitted = if let Err(error) = allowed {
+                MarkerInFlight::Failed(error)
+            } else if marker.coordinator_epoch > broker.metadata_leader_epoch() {
                 // A future epoch would fence the current coordinator and leave its transactions open.
                 MarkerInFlight::Failed(ErrorCode::InvalidRequest)
             } else {

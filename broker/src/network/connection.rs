@@ -8,6 +8,8 @@
 //! each is submitted to its partitions before the next starts, and only the waits for durability overlap, so
 //! that one fsync covers many requests. Any other request starts only after all earlier ones have completed.
 //!
+//! No request starts while a quota mutes the connection.
+//!
 //! A panic in a handler ends only this connection's task.
 
 use std::collections::VecDeque;
@@ -20,14 +22,18 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tidemill_protocol::ApiKey;
 use tokio::net::TcpStream;
-use tokio::net::tcp::ReadHalf;
 use tokio::sync::{OwnedSemaphorePermit, watch};
+use tokio::time::Instant;
 
-use super::frame_reader::{FrameError, FrameReader};
+use super::authentication::{self, AuthenticationError, Authenticator};
+use super::frame_reader::{FrameError, FrameLimit, FrameReader};
 use super::response_writer::{EncodedResponse, ResponseWriter};
+use super::transport::Transport;
 use crate::broker_state::{BrokerState, Endpoint};
 use crate::handlers::{self, RequestContext, RequestError};
+use crate::security::listeners::ListenerSecurity;
 
 #[cfg(test)]
 mod tests;
@@ -57,6 +63,12 @@ pub(crate) enum ConnectionError {
     /// A request failed in a way that has no protocol response.
     #[error(transparent)]
     Request(#[from] RequestError),
+    /// The client is not authenticated.
+    #[error(transparent)]
+    Authentication(#[from] AuthenticationError),
+    /// The client left without authenticating, as a TCP health check does.
+    #[error("the client disconnected before it authenticated")]
+    Abandoned,
     /// A response could not be sent.
     #[error("cannot write to the socket")]
     Write(#[source] io::Error),
@@ -68,83 +80,155 @@ pub(crate) enum ConnectionError {
 /// The parameters of a connection.
 pub(crate) struct ConnectionOptions {
     pub(crate) broker: Arc<BrokerState>,
+    pub(crate) security: Arc<ListenerSecurity>,
     pub(crate) peer: SocketAddr,
     pub(crate) endpoint: Endpoint,
     /// Becomes true at shutdown. In-flight requests complete, but no new ones are read.
     pub(crate) stopping: watch::Receiver<bool>,
 }
 
+/// An authenticated connection.
+struct Connection<'a> {
+    broker: &'a BrokerState,
+    security: &'a ListenerSecurity,
+    transport: Transport,
+    frames: FrameReader<'a>,
+    responses: ResponseWriter,
+    context: RequestContext,
+    /// The end of the SASL session, if it is limited.
+    expires: Option<Instant>,
+}
+
 /// Serves one connection until the peer closes it, an error occurs or the broker shuts down.
-pub(crate) async fn serve(mut stream: TcpStream, options: ConnectionOptions) -> Result<(), ConnectionError> {
-    let (mut incoming, outgoing) = stream.split();
-    let mut responses = ResponseWriter::new(outgoing.as_ref());
-    let ended = serve_frames(&mut incoming, &mut responses, options).await;
+pub(crate) async fn serve(stream: TcpStream, options: ConnectionOptions) -> Result<(), ConnectionError> {
+    let ConnectionOptions { broker, security, peer, endpoint, mut stopping } = options;
+    let opening = Box::pin(Connection::open(stream, &broker, &security, RequestContext::new(peer, endpoint)));
+    let mut connection = tokio::select! {
+        opened = authentication::in_time(&security, opening) => opened?,
+        _ = stopping.wait_for(|stopping| *stopping) => return Ok(()),
+    };
+    let ended = connection.serve_frames(stopping).await;
     match ended {
         Err(ConnectionError::Write(_)) => {}
         // Still send the responses that were completed before the error.
-        _ => responses.flush().await.map_err(ConnectionError::Write)?,
+        _ => connection.flush().await?,
     }
     ended
 }
 
-async fn serve_frames(
-    incoming: &mut ReadHalf<'_>,
-    responses: &mut ResponseWriter<'_>,
-    options: ConnectionOptions,
-) -> Result<(), ConnectionError> {
-    let ConnectionOptions { broker, peer, endpoint, mut stopping } = options;
-    let mut context = RequestContext::new(peer, endpoint);
-    let mut frames = FrameReader::new(
-        broker.config.network.request_max_bytes,
-        &broker.frame_buffers,
-        &broker.request_memory,
-    );
-    let idle_limit = broker.config.network.connection_max_idle;
-    let mut in_flight: VecDeque<InFlight<'_>> = VecDeque::new();
-    let mut held: Option<Bytes> = None;
-    loop {
-        if held.is_none() && !*stopping.borrow() {
-            held = frames.take_buffered()?;
-        }
-        if let Some(frame) = held.take_if(|frame| may_start(frame, &in_flight)) {
-            let overlaps = handlers::overlaps(&frame);
-            let future = handlers::start(&broker, &mut context, frame).await?;
-            in_flight.push_back(InFlight { overlaps, future, _memory: frames.take_reservation() });
-            // Do not flush while buffered frames complete immediately, so that one system call sends all
-            // responses.
-            if let Some(outcome) = poll_once(&mut in_flight).await {
-                in_flight.pop_front();
-                answer(responses, outcome).await?;
+impl<'a> Connection<'a> {
+    /// Performs the TLS handshake and the SASL exchange, if the listener has them.
+    async fn open(
+        stream: TcpStream,
+        broker: &'a BrokerState,
+        security: &'a ListenerSecurity,
+        mut context: RequestContext,
+    ) -> Result<Self, ConnectionError> {
+        let transport = match &security.tls {
+            Some(tls) => {
+                let stream = authentication::accept_tls(stream, tls).await?;
+                if let (None, Some(user)) = (&security.sasl, authentication::certificate_user(&stream, tls)) {
+                    context.set_user(&user?);
+                }
+                Transport::Tls(Box::new(stream))
             }
-            continue;
-        }
-        responses.flush().await.map_err(ConnectionError::Write)?;
-        let answering = !in_flight.is_empty();
-        let reading = held.is_none() && !*stopping.borrow();
-        if !answering && !reading {
-            return Ok(());
-        }
-        tokio::select! {
-            biased;
-            outcome = oldest(&mut in_flight), if answering => {
-                in_flight.pop_front();
-                answer(responses, outcome).await?;
+            None => Transport::Plaintext(stream),
+        };
+        let limit =
+            FrameLimit { bytes: broker.config.network.request_max_bytes, key: "socket.request.max.bytes" };
+        let frames = FrameReader::new(limit, &broker.frame_buffers, &broker.request_memory);
+        let responses = ResponseWriter::default();
+        let mut connection = Self { broker, security, transport, frames, responses, context, expires: None };
+        connection.authenticate(None).await?;
+        Ok(connection)
+    }
+
+    /// Runs the SASL exchange. A re-authentication starts with its `handshake` frame.
+    async fn authenticate(&mut self, handshake: Option<Bytes>) -> Result<(), ConnectionError> {
+        let Some(mechanisms) = &self.security.sasl else { return Ok(()) };
+        let mut authenticator = Authenticator {
+            broker: self.broker,
+            security: self.security,
+            transport: &mut self.transport,
+            frames: &mut self.frames,
+            current_user: handshake.as_ref().map(|_| self.context.permissions.identity().user()),
+        };
+        let session = authenticator.run(mechanisms, handshake).await?;
+        self.context.set_user(&session.user);
+        self.expires = session.expires;
+        Ok(())
+    }
+
+    async fn serve_frames(&mut self, mut stopping: watch::Receiver<bool>) -> Result<(), ConnectionError> {
+        let idle_limit = self.broker.config.network.connection_max_idle;
+        let mut in_flight: VecDeque<InFlight<'_>> = VecDeque::new();
+        let mut held: Option<Bytes> = None;
+        loop {
+            let is_stopping = *stopping.borrow();
+            if held.is_none() && !is_stopping {
+                held = self.frames.take_buffered()?;
             }
-            frame = frames.next(incoming), if reading => match frame? {
-                Some(frame) => held = Some(frame),
-                None => return Ok(()),
-            },
-            () = sleep(idle_limit), if !answering => return Err(ConnectionError::Idle),
-            _ = stopping.changed(), if reading => {}
+            let pause = held.as_ref().and_then(|_| self.context.mute.remaining(&*self.broker.clock));
+            if let Some(frame) = held.take_if(|frame| pause.is_none() && may_start(frame, &in_flight)) {
+                in_flight.extend(self.start(frame).await?);
+                // Do not flush while buffered frames complete immediately, so that one system call sends all
+                // responses.
+                if let Some(outcome) = poll_once(&mut in_flight).await {
+                    in_flight.pop_front();
+                    self.answer(outcome).await?;
+                }
+                continue;
+            }
+            self.flush().await?;
+            let answering = !in_flight.is_empty();
+            if !answering && is_stopping {
+                return Ok(());
+            }
+            tokio::select! {
+                biased;
+                outcome = oldest(&mut in_flight), if answering => {
+                    in_flight.pop_front();
+                    self.answer(outcome).await?;
+                }
+                frame = self.frames.next(&mut self.transport), if held.is_none() && !is_stopping => match frame? {
+                    Some(frame) => held = Some(frame),
+                    None => return Ok(()),
+                },
+                () = sleep(pause) => {}
+                () = sleep(idle_limit), if !answering => return Err(ConnectionError::Idle),
+                _ = stopping.changed(), if !is_stopping => {}
+            }
         }
     }
-}
 
-async fn answer(responses: &mut ResponseWriter<'_>, outcome: Outcome) -> Result<(), ConnectionError> {
-    match outcome {
-        Outcome::Respond(response) => responses.write(response).await.map_err(ConnectionError::Write),
-        Outcome::Silence => Ok(()),
-        Outcome::Close(error) => Err(error.into()),
+    /// Starts a request. Returns `None` after a re-authentication, which completes here.
+    async fn start(&mut self, frame: Bytes) -> Result<Option<InFlight<'a>>, ConnectionError> {
+        let _memory = self.frames.take_reservation();
+        if self.security.sasl.is_some() && handlers::is_request_of(ApiKey::SaslHandshake, &frame) {
+            self.flush().await?;
+            authentication::in_time(self.security, Box::pin(self.authenticate(Some(frame)))).await?;
+            return Ok(None);
+        }
+        if self.expires.is_some_and(|expires| Instant::now() >= expires) {
+            return Err(AuthenticationError::Expired.into());
+        }
+        let overlaps = overlaps(&frame);
+        let future = handlers::start(self.broker, &mut self.context, frame).await?;
+        Ok(Some(InFlight { overlaps, future, _memory }))
+    }
+
+    async fn answer(&mut self, outcome: Outcome) -> Result<(), ConnectionError> {
+        match outcome {
+            Outcome::Respond(response) => {
+                self.responses.write(&mut self.transport, response).await.map_err(ConnectionError::Write)
+            }
+            Outcome::Silence => Ok(()),
+            Outcome::Close(error) => Err(error.into()),
+        }
+    }
+
+    async fn flush(&mut self) -> Result<(), ConnectionError> {
+        self.responses.flush(&mut self.transport).await.map_err(ConnectionError::Write)
     }
 }
 
@@ -178,10 +262,15 @@ async fn oldest(in_flight: &mut VecDeque<InFlight<'_>>) -> Outcome {
     }
 }
 
+/// Returns whether the request in `frame` may be pipelined with others of its type.
+fn overlaps(frame: &Bytes) -> bool {
+    handlers::is_request_of(ApiKey::Produce, frame)
+}
+
 /// Returns whether the request in `frame` may start while the others are in flight.
 fn may_start(frame: &Bytes, in_flight: &VecDeque<InFlight<'_>>) -> bool {
     in_flight.is_empty()
-        || (handlers::overlaps(frame)
+        || (overlaps(frame)
             && in_flight.len() < MAX_REQUESTS_IN_FLIGHT
             && in_flight.iter().all(|request| request.overlaps))
 }

@@ -7,20 +7,16 @@
 //! A frame larger than one buffer first waits for a [`RequestMemory`] reservation. A connection with no
 //! partial frame holds no buffer.
 
-use std::future::poll_fn;
 use std::io;
-use std::pin::pin;
-use std::task::Poll;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use tidemill_protocol::frame::{FrameSizeError, SIZE_PREFIX_BYTES, frame_size};
-use tokio::io::AsyncReadExt;
-use tokio::net::tcp::ReadHalf;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::frame_buffers::{BUFFER_BYTES, FrameBuffers};
 use super::request_memory::{LARGE_REQUEST_BYTES, RequestMemory};
+use super::transport::Transport;
 
 /// Minimum free space for a read, so that one read can return many small frames.
 const MIN_READ_BYTES: usize = 32 * 1024;
@@ -30,9 +26,14 @@ const STALL_LIMIT: Duration = Duration::from_secs(30);
 /// An error reading a frame. All of these are fatal to the connection.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FrameError {
-    /// The size prefix is negative or above `socket.request.max.bytes`.
-    #[error("{0} (socket.request.max.bytes)")]
-    Size(#[source] FrameSizeError),
+    /// The size prefix is negative or above the limit.
+    #[error("{error} ({key})")]
+    Size { error: FrameSizeError, key: &'static str },
+    /// The size prefix is the start of a TLS handshake.
+    #[error(
+        "the client uses TLS, but the listener does not; check the port and the client's security.protocol"
+    )]
+    UnexpectedTls,
     /// The peer closed the connection inside a frame.
     #[error("peer closed the connection {received} bytes into a frame")]
     Torn { received: usize },
@@ -44,12 +45,19 @@ pub(crate) enum FrameError {
     Io(#[source] io::Error),
 }
 
+/// The maximum size of a frame, and the key that sets it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FrameLimit {
+    pub(crate) bytes: usize,
+    pub(crate) key: &'static str,
+}
+
 /// Reads frames from one connection. Dropping a pending [`FrameReader::next`] loses no byte.
 pub(crate) struct FrameReader<'a> {
     buffer: BytesMut,
     /// The peak size of the buffer.
     buffer_bytes: usize,
-    limit: usize,
+    limit: FrameLimit,
     buffers: &'a FrameBuffers,
     memory: &'a RequestMemory,
     /// The memory reservation of the frame being read, or of the last one returned.
@@ -57,13 +65,18 @@ pub(crate) struct FrameReader<'a> {
 }
 
 impl<'a> FrameReader<'a> {
-    /// Creates a reader that rejects frames above `limit` bytes and takes its buffers from `buffers`.
-    pub(crate) fn new(limit: usize, buffers: &'a FrameBuffers, memory: &'a RequestMemory) -> Self {
+    /// Creates a reader that rejects frames above `limit` and takes its buffers from `buffers`.
+    pub(crate) fn new(limit: FrameLimit, buffers: &'a FrameBuffers, memory: &'a RequestMemory) -> Self {
         Self { buffer: BytesMut::new(), buffer_bytes: 0, limit, buffers, memory, reservation: None }
     }
 
+    /// Sets the limit for the following frames, and returns the previous one.
+    pub(crate) fn replace_limit(&mut self, limit: FrameLimit) -> FrameLimit {
+        std::mem::replace(&mut self.limit, limit)
+    }
+
     /// Returns the next whole frame without its size prefix, or `None` when the peer closed between frames.
-    pub(crate) async fn next(&mut self, stream: &mut ReadHalf<'_>) -> Result<Option<Bytes>, FrameError> {
+    pub(crate) async fn next(&mut self, stream: &mut Transport) -> Result<Option<Bytes>, FrameError> {
         loop {
             if let Some(frame) = self.take_buffered()? {
                 return Ok(Some(frame));
@@ -73,7 +86,7 @@ impl<'a> FrameReader<'a> {
             }
             self.wait_until_readable(stream).await?;
             self.make_room()?;
-            match read_once(stream, &mut self.buffer).await {
+            match stream.read_once(&mut self.buffer).await {
                 Some(Ok(0)) if self.buffer.is_empty() => return Ok(None),
                 Some(Ok(0)) => return Err(FrameError::Torn { received: self.buffer.len() }),
                 Some(Ok(_)) => {}
@@ -96,7 +109,7 @@ impl<'a> FrameReader<'a> {
     }
 
     /// Waits for the memory of the frame being read, then for more of its bytes.
-    async fn wait_until_readable(&mut self, stream: &ReadHalf<'_>) -> Result<(), FrameError> {
+    async fn wait_until_readable(&mut self, stream: &mut Transport) -> Result<(), FrameError> {
         let Some(size_bytes) = self.frame_bytes()?.filter(|size_bytes| *size_bytes > BUFFER_BYTES) else {
             return stream.readable().await.map_err(FrameError::Io);
         };
@@ -131,7 +144,10 @@ impl<'a> FrameReader<'a> {
         let Some(prefix) = self.buffer.first_chunk::<SIZE_PREFIX_BYTES>() else {
             return Ok(None);
         };
-        let size = frame_size(*prefix, self.limit).map_err(FrameError::Size)?;
+        let size = frame_size(*prefix, self.limit.bytes).map_err(|error| match prefix {
+            [0x16, 0x03, ..] => FrameError::UnexpectedTls,
+            _ => FrameError::Size { error, key: self.limit.key },
+        })?;
         Ok(Some(size + SIZE_PREFIX_BYTES))
     }
 
@@ -163,27 +179,17 @@ impl Drop for FrameReader<'_> {
     }
 }
 
-/// Reads without waiting; returns `None` if no data is available. A short read clears the runtime's readiness
-/// flag, which saves a system call that would return `EAGAIN`.
-async fn read_once(stream: &mut ReadHalf<'_>, buffer: &mut BytesMut) -> Option<io::Result<usize>> {
-    let mut reading = pin!(stream.read_buf(buffer));
-    poll_fn(|context| match reading.as_mut().poll(context) {
-        Poll::Ready(result) => Poll::Ready(Some(result)),
-        Poll::Pending => Poll::Ready(None),
-    })
-    .await
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::LazyLock;
 
     use super::*;
 
+    const LIMIT: FrameLimit = FrameLimit { bytes: 100, key: "limit" };
     static MEMORY: LazyLock<RequestMemory> = LazyLock::new(|| RequestMemory::with_limit(usize::MAX));
 
     fn reader_holding<'a>(bytes: &[u8], buffers: &'a FrameBuffers) -> FrameReader<'a> {
-        let mut reader = FrameReader::new(100, buffers, &MEMORY);
+        let mut reader = FrameReader::new(LIMIT, buffers, &MEMORY);
         reader.buffer = BytesMut::from(bytes);
         reader
     }
@@ -216,8 +222,8 @@ mod tests {
             let mut reader = reader_holding(&prefix.to_be_bytes(), &buffers);
             let capacity = reader.buffer.capacity();
             let error = reader.take_buffered().unwrap_err();
-            assert!(matches!(error, FrameError::Size(_)), "{error}");
-            assert!(matches!(reader.make_room(), Err(FrameError::Size(_))));
+            assert!(matches!(error, FrameError::Size { .. }), "{error}");
+            assert!(matches!(reader.make_room(), Err(FrameError::Size { .. })));
             assert_eq!(reader.buffer.capacity(), capacity);
         }
     }
@@ -226,7 +232,7 @@ mod tests {
     fn a_large_size_prefix_reserves_only_one_step() {
         let buffers = FrameBuffers::default();
         let mut reader = reader_holding(&(90 * 1024 * 1024_i32).to_be_bytes(), &buffers);
-        reader.limit = 100 * 1024 * 1024;
+        reader.limit.bytes = 100 * 1024 * 1024;
         assert!(reader.take_buffered().unwrap().is_none());
         reader.make_room().unwrap();
         assert!(reader.buffer.capacity() <= 2 * BUFFER_BYTES);
@@ -255,7 +261,7 @@ mod tests {
     async fn read_with_no_budget_left() -> Bytes {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = tokio::net::TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let (mut server, _) = listener.accept().await.unwrap();
+        let (server, _) = listener.accept().await.unwrap();
         tokio::io::AsyncWriteExt::write_all(&mut client, b"\0\0\0\x01a").await.unwrap();
         server.readable().await.unwrap();
         while tokio::task::coop::has_budget_remaining() {
@@ -264,7 +270,7 @@ mod tests {
             received.await.unwrap();
         }
         let buffers = FrameBuffers::default();
-        let frame = FrameReader::new(100, &buffers, &MEMORY).next(&mut server.split().0).await;
+        let frame = FrameReader::new(LIMIT, &buffers, &MEMORY).next(&mut Transport::Plaintext(server)).await;
         frame.unwrap().unwrap()
     }
 }

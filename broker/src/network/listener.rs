@@ -9,17 +9,18 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
-use super::connection::{self, ConnectionOptions};
+use super::connection::{self, ConnectionError, ConnectionOptions};
 use super::connections_by_address::override_for;
 use crate::broker_state::{BrokerState, Endpoint};
 use crate::error_chain::chain;
+use crate::security::listeners::SecuredListener;
 
 /// Accepts on `listener` until `stopping` turns true, then waits for the connections to finish.
 ///
 /// Above `max.connections`, new connections wait in the kernel's queue.
 pub(crate) async fn run(
     listener: TcpListener,
-    name: Arc<str>,
+    secured: Arc<SecuredListener>,
     broker: Arc<BrokerState>,
     mut stopping: watch::Receiver<bool>,
 ) {
@@ -34,7 +35,7 @@ pub(crate) async fn run(
                         continue;
                     };
                     let Some(place) = broker.connection_limit.acquire(&broker).await else { break };
-                    let served = serve(stream, peer, Arc::clone(&name), Arc::clone(&broker), stopping.clone());
+                    let served = serve(stream, peer, Arc::clone(&secured), Arc::clone(&broker), stopping.clone());
                     connections.spawn(async move { served.await; drop((place, admitted)) });
                 }
                 Err(error) => {
@@ -86,22 +87,25 @@ fn prepare(stream: &TcpStream, send_buffer_bytes: Option<usize>) -> io::Result<S
 async fn serve(
     stream: TcpStream,
     peer: SocketAddr,
-    listener: Arc<str>,
+    listener: Arc<SecuredListener>,
     broker: Arc<BrokerState>,
     stopping: watch::Receiver<bool>,
 ) {
     let span = tracing::debug_span!("connection", %peer);
     async move {
         let endpoint = match prepare(&stream, broker.config.network.send_buffer_bytes) {
-            Ok(address) => Endpoint { listener, address },
+            Ok(address) => Endpoint { listener: listener.config.name.as_str().into(), address },
             Err(error) => return tracing::debug!(%error, "connection ended before its first request"),
         };
         broker.metrics.connections.inc();
         let _open = broker.metrics.count_open_connection();
-        let options = ConnectionOptions { broker, peer, endpoint, stopping };
+        let options = ConnectionOptions { broker, security: listener.current(), peer, endpoint, stopping };
         match connection::serve(stream, options).await {
-            Ok(()) => tracing::debug!("connection closed"),
-            Err(error) => tracing::info!(error = %chain(&error), "connection closed by the broker"),
+            Ok(()) | Err(ConnectionError::Abandoned) => tracing::debug!("connection closed"),
+            Err(ConnectionError::Authentication(error)) => {
+                tracing::info!(%peer, listener = listener.config.name, "authentication failed: {error}");
+            }
+            Err(error) => tracing::info!(%peer, error = %chain(&error), "connection closed by the broker"),
         }
     }
     .instrument(span)

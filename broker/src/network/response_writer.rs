@@ -1,4 +1,4 @@
-//! Writes responses to a socket. Record data goes from the page cache to the socket by `sendfile`.
+//! Writes responses to a socket. Without TLS, record data goes from the page cache to the socket by `sendfile`.
 //!
 //! ```text
 //! size: i32 | bytes ... [hole 0: region 0] ... bytes ... [hole 1: region 1] ... bytes
@@ -12,10 +12,14 @@ use rustix::net::SendFlags;
 use tidemill_log::{Chunk, FileRegion};
 use tidemill_protocol::frame::{EncodedFrame, FramePart};
 use tokio::io::Interest;
-use tokio::net::TcpStream;
+
+use super::transport::Transport;
 
 /// Maximum bytes per `sendfile` call, so that a fast peer cannot monopolize a network thread.
 const SENDFILE_STEP_BYTES: u64 = 256 * 1024;
+
+/// The size of the buffer through which record data is encrypted: four TLS records, which fit in the send buffer of rustls.
+const COPY_STEP_BYTES: u32 = 64 * 1024;
 
 /// Responses up to this size are coalesced in one buffer. Larger ones are sent without copying.
 const MAX_PENDING_BYTES: usize = 32 * 1024;
@@ -33,20 +37,27 @@ pub(crate) struct EncodedResponse {
 }
 
 /// Sends responses over one connection, coalescing small ones.
-pub(crate) struct ResponseWriter<'a> {
-    stream: &'a TcpStream,
+#[derive(Default)]
+pub(crate) struct ResponseWriter {
     /// Buffered bytes that have not been sent yet.
     pending: Vec<u8>,
 }
 
-impl<'a> ResponseWriter<'a> {
-    pub(crate) fn new(stream: &'a TcpStream) -> Self {
-        Self { stream, pending: Vec::new() }
+impl ResponseWriter {
+    /// Sends one response completely.
+    pub(crate) async fn send(transport: &mut Transport, response: EncodedResponse) -> io::Result<()> {
+        let mut writer = Self::default();
+        writer.write(transport, response).await?;
+        writer.flush(transport).await
     }
 
     /// Writes `response`. Its last bytes may stay buffered until [`ResponseWriter::flush`]. Not
     /// cancellation-safe: drop the future only to close the connection.
-    pub(crate) async fn write(&mut self, response: EncodedResponse) -> io::Result<()> {
+    pub(crate) async fn write(
+        &mut self,
+        transport: &mut Transport,
+        response: EncodedResponse,
+    ) -> io::Result<()> {
         let mut fillings = response.fillings.into_iter();
         for part in response.frame.into_parts() {
             match part {
@@ -54,17 +65,15 @@ impl<'a> ResponseWriter<'a> {
                     self.pending.extend_from_slice(&bytes);
                 }
                 FramePart::Bytes(bytes) => {
-                    self.send_pending(SendFlags::MORE).await?;
-                    send_bytes(self.stream, &bytes, SendFlags::empty()).await?;
+                    self.send_pending(transport, SendFlags::MORE).await?;
+                    transport.send(&bytes, SendFlags::empty()).await?;
                 }
                 FramePart::Deferred(_) => {
                     for chunk in fillings.next().unwrap_or_default() {
-                        self.send_pending(SendFlags::MORE).await?;
+                        self.send_pending(transport, SendFlags::MORE).await?;
                         match chunk {
-                            Chunk::Bytes(bytes) => {
-                                send_bytes(self.stream, &bytes, SendFlags::empty()).await?;
-                            }
-                            Chunk::FileRegion(region) => send_region(self.stream, &region).await?,
+                            Chunk::Bytes(bytes) => transport.send(&bytes, SendFlags::empty()).await?,
+                            Chunk::FileRegion(region) => send_region(transport, &region).await?,
                         }
                     }
                 }
@@ -74,15 +83,15 @@ impl<'a> ResponseWriter<'a> {
     }
 
     /// Sends the buffered bytes.
-    pub(crate) async fn flush(&mut self) -> io::Result<()> {
-        self.send_pending(SendFlags::empty()).await
+    pub(crate) async fn flush(&mut self, transport: &mut Transport) -> io::Result<()> {
+        self.send_pending(transport, SendFlags::empty()).await
     }
 
-    async fn send_pending(&mut self, flags: SendFlags) -> io::Result<()> {
+    async fn send_pending(&mut self, transport: &mut Transport, flags: SendFlags) -> io::Result<()> {
         if self.pending.is_empty() {
             return Ok(());
         }
-        send_bytes(self.stream, &self.pending, flags).await?;
+        transport.send(&self.pending, flags).await?;
         self.pending.clear();
         // Keep the memory of idle connections small.
         self.pending.shrink_to(KEPT_BYTES);
@@ -90,23 +99,23 @@ impl<'a> ResponseWriter<'a> {
     }
 }
 
-/// Sends bytes. [`SendFlags::MORE`] lets the kernel put them in the same packet as the data that follows.
-async fn send_bytes(stream: &TcpStream, mut bytes: &[u8], flags: SendFlags) -> io::Result<()> {
-    while !bytes.is_empty() {
-        let send = || Ok(rustix::net::send(stream, bytes, flags | SendFlags::NOSIGNAL)?);
-        match stream.async_io(Interest::WRITABLE, send).await? {
-            0 => return Err(io::ErrorKind::WriteZero.into()),
-            sent => bytes = &bytes[sent..],
-        }
+/// Sends a region of a log file through a bounded buffer.
+async fn copy_region(transport: &mut Transport, region: &FileRegion) -> io::Result<()> {
+    let mut buffer = vec![0; region.len.min(COPY_STEP_BYTES) as usize];
+    for start in (0..region.len).step_by(COPY_STEP_BYTES as usize) {
+        let (position, len) = (region.position + u64::from(start), (region.len - start).min(COPY_STEP_BYTES));
+        load_into_page_cache(region, position, len.into()).await?;
+        let step = &mut buffer[..len as usize];
+        region.file.read_exact_at(step, position).map_err(io::Error::other)?;
+        transport.send(step, SendFlags::empty()).await?;
     }
     Ok(())
 }
 
-/// Sends a region of a log file without copying it into this process.
-async fn send_region(stream: &TcpStream, region: &FileRegion) -> io::Result<()> {
-    let Some(file) = region.file.as_fd() else {
-        let bytes = region.read().map_err(io::Error::other)?;
-        return send_bytes(stream, &bytes, SendFlags::empty()).await;
+/// Sends a region of a log file, without copying it into this process unless it must be encrypted.
+async fn send_region(transport: &mut Transport, region: &FileRegion) -> io::Result<()> {
+    let (Transport::Plaintext(stream), Some(file)) = (&*transport, region.file.as_fd()) else {
+        return copy_region(transport, region).await;
     };
     let end = region.position + u64::from(region.len);
     let mut position = region.position;

@@ -1,14 +1,15 @@
 //! A client for the Kafka Connect REST API.
 
-use std::net::SocketAddr;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use clap::Args;
 use serde_json::Value as Json;
-use tidemill_http::{Client, StatusCode};
+use tidemill_http::{Client, StatusCode, Timeouts};
 
 use crate::hint::Unreachable;
+use crate::rest_access::RestAccess;
 
 /// Kafka Connect's request timeout. A worker may contact external systems before it responds.
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -19,12 +20,20 @@ pub(super) struct Worker {
     /// URL of the worker's REST API
     #[arg(long, env = "TIDEMILL_CONNECT_URL", default_value = "http://127.0.0.1:8083", value_name = "URL")]
     connect_url: String,
+    #[command(flatten)]
+    access: RestAccess,
+    #[arg(skip)]
+    client: OnceLock<Client>,
 }
 
 impl Worker {
-    /// Returns a client for the worker at `address`.
-    pub(super) fn at(address: SocketAddr) -> Self {
-        Self { connect_url: format!("http://{address}") }
+    /// Returns a client for a worker in this process.
+    pub(super) fn local(worker: &tidemill_connect::Worker) -> Self {
+        Self {
+            connect_url: worker.url(),
+            access: RestAccess::default(),
+            client: worker.local_client().clone().into(),
+        }
     }
 
     /// Sends a request and returns the response body, or null if it is empty.
@@ -59,7 +68,14 @@ impl Worker {
 
     fn send(&self, method: &str, path: &str, body: Option<&Json>) -> anyhow::Result<(StatusCode, Json)> {
         let url = format!("{}{path}", self.connect_url.trim_end_matches('/'));
-        let request = Client::with_timeout(TIMEOUT).request(method.parse()?, &url);
+        let client = match self.client.get() {
+            Some(client) => client,
+            None => {
+                let client = self.access.client(&self.connect_url)?;
+                self.client.get_or_init(|| client)
+            }
+        };
+        let request = client.with_timeouts(Timeouts::total(TIMEOUT)).request(method.parse()?, &url);
         let request = request.body("application/json", body.map(ToString::to_string).unwrap_or_default());
         let unreachable = || Unreachable::ConnectWorker(self.connect_url.clone());
         let mut answer = request.send().with_context(unreachable)?;

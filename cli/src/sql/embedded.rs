@@ -5,35 +5,44 @@
 //! broker/     topics; locked by the broker
 //! state/      state stores of the queries
 //! history     shell history
+//! security/   certificates and the admin's client file of `tidemill dev --secure`
 //! begun       exists while `tidemill dev` creates the samples
 //! ```
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, ensure};
 use tidemill_broker::{Broker, BrokerConfig, DataDirError, StartError};
+use tidemill_client::Properties;
 use tidemill_sql::{SqlServer, SqlServerConfig};
-
-use crate::arguments::Pair;
 
 /// The default data directory.
 pub(crate) const FOLDER: &str = ".tidemill";
+/// The subdirectory whose presence marks a data directory as secured.
+pub(crate) const SECURITY_FOLDER: &str = "security";
 
 /// Starts a broker with its data under `folder`.
 ///
 /// # Errors
 /// Fails if the broker cannot start, typically because another process has locked the directory.
-pub(crate) fn start_broker(folder: &Path, listen: &str) -> anyhow::Result<Broker> {
+pub(crate) fn start_broker(folder: &Path, listen: &str, security: Properties) -> anyhow::Result<Broker> {
+    ensure!(
+        !security.is_empty() || !folder.join(SECURITY_FOLDER).exists(),
+        "{} belongs to `tidemill dev --secure` and would be served without authentication: run that command, or use \
+         another directory",
+        folder.display()
+    );
     let listener = format!("PLAINTEXT://{listen}");
-    let config = BrokerConfig::from_properties(properties([
+    let mut keys = properties([
         ("listeners", &*listener),
         ("log.dirs", path(&folder.join("broker"))?),
         ("group.initial.rebalance.delay.ms", "0"),
         ("offsets.topic.num.partitions", "1"),
         ("transaction.state.log.num.partitions", "1"),
-    ]))?;
-    Broker::start(config).map_err(|error| match error {
+    ]);
+    keys.extend(security);
+    Broker::start(BrokerConfig::from_properties(keys)?).map_err(|error| match error {
         StartError::DataDir(DataDirError::Locked { .. }) => anyhow!(
             "{} is in use by another `tidemill dev` or `tidemill sql`: connect to its server with \
              `tidemill sql --server URL`, or run in another directory",
@@ -51,14 +60,14 @@ pub(crate) fn start_sql(
     bootstrap_servers: &str,
     folder: &Path,
     listen: &str,
-    more: &[Pair],
+    more: Properties,
 ) -> anyhow::Result<SqlServer> {
     let mut properties = properties([
         ("bootstrap.servers", bootstrap_servers),
         ("listeners", listen),
         ("ksql.streams.state.dir", path(&folder.join("state"))?),
     ]);
-    properties.extend(more.iter().cloned());
+    properties.extend(more);
     SqlServer::start(SqlServerConfig::from_properties(&properties)?).context("cannot start the SQL server")
 }
 
@@ -67,6 +76,7 @@ pub(crate) fn properties<const N: usize>(pairs: [(&str, &str); N]) -> BTreeMap<S
     pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
 }
 
-fn path(path: &Path) -> anyhow::Result<&str> {
+/// Converts a path for use as a configuration value.
+pub(crate) fn path(path: &Path) -> anyhow::Result<&str> {
     path.to_str().with_context(|| format!("{} is not UTF-8", path.display()))
 }

@@ -85,10 +85,24 @@ impl Settings {
 impl Service {
     /// Returns a client for the server at a URL or `HOST:PORT`.
     pub(crate) fn at(address: &str) -> Self {
+        Self::with_client(address, &Client::new(Timeouts::default()))
+    }
+
+    /// Like [`at`](Self::at), with the credentials and TLS settings of `client`.
+    pub(crate) fn with_client(address: &str, client: &Client) -> Self {
         let protocol = if address.contains("://") { "" } else { "http://" };
         let mut timeouts = Timeouts::default();
         timeouts.connect = Some(CONNECT_TIMEOUT);
-        Self { url: format!("{protocol}{}", address.trim_end_matches('/')), client: Client::new(timeouts) }
+        Self {
+            url: format!("{protocol}{}", address.trim_end_matches('/')),
+            client: client.with_timeouts(timeouts),
+        }
+    }
+
+    /// Returns a client for another server, with the same credentials unless they would lose their encryption.
+    pub(super) fn switched_to(&self, address: &str) -> Self {
+        let is_downgrade = self.url.starts_with("https://") && !address.starts_with("https://");
+        if is_downgrade { Self::at(address) } else { Self::with_client(address, &self.client) }
     }
 
     pub(super) fn url(&self) -> &str {

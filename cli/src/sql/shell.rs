@@ -259,7 +259,7 @@ impl Shell {
             }
             "server" if operand.is_empty() => self.print(&format!("{}\n", self.service.url()))?,
             "server" => {
-                self.service = Service::at(&operand);
+                self.service = self.service.switched_to(&operand);
                 self.settings.last_command = None;
                 self.names.invalidate(&self.service);
             }
@@ -312,8 +312,10 @@ mod tests {
     fn replacing_a_query_needs_confirmation_only_when_interactive() {
         const EPHEMERAL_ADDRESS: &str = "127.0.0.1:0";
         let folder = tempfile::tempdir().unwrap();
-        let broker = start_broker(folder.path(), EPHEMERAL_ADDRESS).unwrap();
-        let server = start_sql(&broker.bootstrap_servers(), folder.path(), EPHEMERAL_ADDRESS, &[]).unwrap();
+        let broker = start_broker(folder.path(), EPHEMERAL_ADDRESS, Default::default()).unwrap();
+        let server =
+            start_sql(&broker.bootstrap_servers(), folder.path(), EPHEMERAL_ADDRESS, Default::default())
+                .unwrap();
         let service = Service::at(&server.address().to_string());
         let mut shell = Shell::new(service, OutputFormat::Table, Interrupt::default());
         let select = "STREAM o AS SELECT * FROM s WHERE v >";

@@ -12,7 +12,7 @@ const MARKER: &str =
     "<!-- Generated from here on: UPDATE_DOCS=1 cargo test --workspace --test cli configuration_page -->\n";
 
 fn generated() -> String {
-    let sections: [(&str, &Catalog); 11] = [
+    let sections: [(&str, &Catalog); 12] = [
         ("Broker", &registry::BROKER),
         ("Topic", &registry::TOPIC),
         ("Client connection", &keys::CONNECTION),
@@ -23,6 +23,7 @@ fn generated() -> String {
         ("SQL server", &tidemill_sql::CONFIG_KEYS),
         ("Connect worker", &tidemill_connect::CONFIG_KEYS),
         ("HTTP listeners", &tidemill_http::KEYS),
+        ("REST API security", &tidemill_http_server::KEYS),
         ("Connectors", &Catalog::new("")),
     ];
     let mut page = String::new();

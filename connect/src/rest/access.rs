@@ -5,18 +5,26 @@ use std::sync::Arc;
 
 use axum::RequestExt;
 use axum::extract::{FromRequest, RawPathParams, Request, State};
-use axum::http::{HeaderMap, Method, header};
+use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde_json::Value as Json;
 use tidemill_access::{Access, Operation, Resource};
+use tidemill_connect_api::Config;
+use tidemill_http_server::Caller;
 
 use super::connectors::name_in;
 use super::response::ErrorResponse;
+use super::topic_access;
 use crate::worker::Herder;
 
 /// Middleware that rejects unauthorized requests with 403.
-pub(super) async fn check(State(herder): State<Arc<Herder>>, mut request: Request, next: Next) -> Response {
+pub(super) async fn check(
+    State(herder): State<Arc<Herder>>,
+    caller: Caller,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let changes = !matches!(*request.method(), Method::GET | Method::HEAD);
     let params = request.extract_parts::<RawPathParams>().await.ok();
     let named = params.as_ref().and_then(|params| params.iter().find(|(key, _)| *key == "name"));
@@ -34,24 +42,50 @@ pub(super) async fn check(State(herder): State<Arc<Herder>>, mut request: Reques
     }
     let operation = if changes { Operation::Alter } else { Operation::Describe };
     let resource = connector.as_deref().map_or(Resource::Server, Resource::Connector);
-    match authorize(&herder, request.headers(), operation, resource) {
+    match authorize(&herder, &caller, operation, resource) {
         Ok(()) => next.run(request).await,
         Err(refused) => refused.into_response(),
     }
 }
 
-/// Returns whether the caller with these headers may see a connector in listings.
-pub(super) fn may_describe(herder: &Herder, headers: &HeaderMap, connector: &str) -> bool {
-    authorize(herder, headers, Operation::Describe, Resource::Connector(connector)).is_ok()
+/// Returns whether the caller may see a connector in listings.
+pub(super) fn may_describe(herder: &Herder, caller: &Caller, connector: &str) -> bool {
+    let (operation, resource) = (Operation::Describe, Resource::Connector(connector));
+    caller.may_describe(&server_name(herder), resource)
+        && herder
+            .authorizer
+            .check(&Access { authorization: caller.authorization(), operation, resource })
+            .is_ok()
+}
+
+/// Checks that the caller may use the topics of a new configuration, and logs the caller as the connector's owner.
+pub(super) fn authorize_config(
+    herder: &Herder,
+    caller: &Caller,
+    config: &Config,
+) -> Result<(), ErrorResponse> {
+    // Validation rejects an unknown class.
+    let Some(connector) = config.get("connector.class").and_then(|class| herder.plugins().find(class)) else {
+        return Ok(());
+    };
+    let checked = topic_access::check(caller.permissions(), connector.as_ref(), config);
+    checked.map_err(|denial| ErrorResponse::forbidden(denial.to_string()))?;
+    let (principal, name) = (caller.permissions().identity().principal(), config.get("name"));
+    tracing::info!(target: "tidemill::authorizer", ?principal, connector = ?name, "authorized a connector configuration");
+    Ok(())
 }
 
 fn authorize(
     herder: &Herder,
-    headers: &HeaderMap,
+    caller: &Caller,
     operation: Operation,
     resource: Resource<'_>,
 ) -> Result<(), ErrorResponse> {
-    let authorization = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let checked = herder.authorizer.check(&Access { authorization, operation, resource });
+    let checked = caller.authorize(&herder.authorizer, &server_name(herder), operation, resource);
     checked.map_err(ErrorResponse::forbidden)
+}
+
+/// Returns the group name that stands for this Connect cluster in ACLs.
+fn server_name(herder: &Herder) -> String {
+    format!("tidemill:connect:{}", herder.config().identity())
 }

@@ -4,12 +4,13 @@
 use std::sync::Arc;
 
 use axum::extract::{Path, RawQuery, State};
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value as Json, json};
 use tidemill_connect_api::Config;
+use tidemill_http_server::Caller;
 
-use super::access::may_describe;
+use super::access::{authorize_config, may_describe};
 use super::response::{ErrorResponse, RestResult, empty, ok, parse, with_status};
 use crate::plugins::is_sink;
 use crate::storage::{Status, StoredConnector, TargetState, TaskState};
@@ -102,11 +103,11 @@ async fn created(herder: &Herder, name: &str, connector: &StoredConnector) -> Re
 }
 
 /// Lists the connectors that the caller may describe.
-pub(super) async fn list(State(herder): Worker, headers: HeaderMap, RawQuery(query): RawQuery) -> RestResult {
+pub(super) async fn list(State(herder): Worker, caller: Caller, RawQuery(query): RawQuery) -> RestResult {
     let query = query.unwrap_or_default();
     let expands = |what: &str| query.split('&').any(|part| part == format!("expand={what}"));
     let mut connectors = herder.connectors();
-    connectors.retain(|name, _| may_describe(&herder, &headers, name));
+    connectors.retain(|name, _| may_describe(&herder, &caller, name));
     if !query.contains("expand=") {
         return ok(&json!(connectors.keys().collect::<Vec<_>>()));
     }
@@ -129,7 +130,7 @@ pub(super) fn name_in(request: &Json) -> &str {
     request["name"].as_str().or_else(|| request["config"]["name"].as_str()).unwrap_or_default().trim()
 }
 
-pub(super) async fn create(State(herder): Worker, body: String) -> RestResult {
+pub(super) async fn create(State(herder): Worker, caller: Caller, body: String) -> RestResult {
     let request = parse(&body)?;
     let name = name_in(&request);
     let target = match request["initial_state"].as_str().map(str::to_uppercase).as_deref() {
@@ -141,6 +142,7 @@ pub(super) async fn create(State(herder): Worker, body: String) -> RestResult {
         }
     };
     let config = named(name, config_of(&request["config"])?)?;
+    authorize_config(&herder, &caller, &config)?;
     let connector = herder.create(name, config, target).await?;
     Ok(created(&herder, name, &connector).await)
 }
@@ -158,18 +160,36 @@ pub(super) async fn config(State(herder): Worker, Path(name): Path<String>) -> R
     ok(&json!(herder.shown(&herder.connector(&name)?.config)))
 }
 
-pub(super) async fn put_config(State(herder): Worker, Path(name): Path<String>, body: String) -> RestResult {
+pub(super) async fn put_config(
+    State(herder): Worker,
+    caller: Caller,
+    Path(name): Path<String>,
+    body: String,
+) -> RestResult {
     let config = named(&name, config_of(&parse(&body)?)?)?;
-    let (connector, is_new) = herder.put(&name, config).await?;
+    let (connector, is_new) = put(&herder, &caller, &name, config).await?;
     if is_new {
         return Ok(created(&herder, &name, &connector).await);
     }
     ok(&configured(&herder, &name, &connector).await)
 }
 
+/// Authorizes and stores a configuration, and returns the connector with whether it is new.
+async fn put(
+    herder: &Herder,
+    caller: &Caller,
+    name: &str,
+    config: Config,
+) -> Result<(StoredConnector, bool), ErrorResponse> {
+    let config = herder.with_stored_secrets(name, config);
+    authorize_config(herder, caller, &config)?;
+    Ok(herder.put(name, config).await?)
+}
+
 /// Merges a patch into the configuration; null removes a key (KIP-477).
 pub(super) async fn patch_config(
     State(herder): Worker,
+    caller: Caller,
     Path(name): Path<String>,
     body: String,
 ) -> RestResult {
@@ -184,7 +204,7 @@ pub(super) async fn patch_config(
         });
     }
     config.extend(config_of(&patch)?);
-    let (connector, _) = herder.put(&name, named(&name, config)?).await?;
+    let (connector, _) = put(&herder, &caller, &name, named(&name, config)?).await?;
     ok(&configured(&herder, &name, &connector).await)
 }
 

@@ -2,7 +2,7 @@
 //!
 //! `connectors`, `offsets`, `plugins` and `loggers` contain the handlers, and `response` builds their
 //! responses. Every request is first authorized in `access`; `forward` then sends connector changes to the
-//! leader.
+//! leader, which authorizes their topics in `topic_access`.
 
 mod access;
 mod connectors;
@@ -11,13 +11,14 @@ mod loggers;
 mod offsets;
 mod plugins;
 mod response;
+mod topic_access;
 mod warnings;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{DefaultBodyLimit, Request, State};
+use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
@@ -29,6 +30,8 @@ use self::response::{ErrorResponse, RestResult, ok, with_json_errors, with_statu
 use crate::metrics;
 use crate::worker::Herder;
 
+/// The size limit for a request body.
+pub(crate) const MAX_BODY_BYTES: usize = 1024 * 1024;
 /// The health check fails if a connector change blocks the worker for longer than this (KIP-1017).
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -69,7 +72,6 @@ fn routes(herder: Arc<Herder>) -> Router {
         .fallback(response::not_found)
         .layer(from_fn_with_state(Arc::clone(&herder), forward::to_leader))
         .layer(from_fn_with_state(Arc::clone(&herder), access::check))
-        .layer(DefaultBodyLimit::max(forward::MAX_BODY_BYTES))
         .layer(from_fn(run_to_completion))
         .with_state(herder)
 }

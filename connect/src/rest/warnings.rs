@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use tidemill_client::Admin;
 use tidemill_config::list_elements;
 use tidemill_connect_api::Config;
 
@@ -26,8 +25,7 @@ pub(super) async fn collect(herder: &Herder, config: &Config, is_valid: bool) ->
 /// and a sink that subscribes to the lower-case name would run without ever receiving a record.
 async fn similar_topics(herder: &Herder, config: &Config) -> Option<Vec<String>> {
     let subscribed: Vec<&str> = list_elements(config.get("topics")?);
-    let admin = herder.config().admin(&Config::new()).and_then(Admin::connect).ok()?;
-    let topics = admin.list_topics().await.ok()?;
+    let topics = herder.admin.list_topics().await.ok()?;
     let others = topics.iter().map(|topic| &*topic.name).filter(|name| !subscribed.contains(name));
     let warning = |other: &str| {
         let topic = subscribed.iter().find(|topic| topic.eq_ignore_ascii_case(other))?;

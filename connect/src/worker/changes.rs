@@ -32,21 +32,25 @@ impl Herder {
         self.connector(name)
     }
 
+    /// Replaces each masked value that a client has sent back by the stored secret.
+    pub(crate) fn with_stored_secrets(&self, name: &str, mut config: Config) -> Config {
+        let stored = self.shared.configs.get(name).unwrap_or_default().config;
+        for (key, value) in config.iter_mut().filter(|(_, value)| *value == HIDDEN) {
+            if let Some(secret) = stored.get(key) {
+                value.clone_from(secret);
+            }
+        }
+        config
+    }
+
     /// Creates or reconfigures a connector, and returns it with whether it is new. An unchanged configuration
     /// is not written.
     pub(crate) async fn put(
         &self,
         name: &str,
-        mut config: Config,
+        config: Config,
     ) -> Result<(StoredConnector, bool), RequestError> {
         let configs = &self.shared.configs;
-        let shown = configs.get(name).unwrap_or_default();
-        for (key, value) in config.iter_mut().filter(|(_, value)| *value == HIDDEN) {
-            // A client that sends back the masked placeholder keeps the stored secret.
-            if let Some(stored) = shown.config.get(key) {
-                value.clone_from(stored);
-            }
-        }
         self.check(&config).await?;
         let _change = self.change().await?;
         let before = configs.get(name);

@@ -46,6 +46,8 @@ pub(crate) struct Herder {
     /// `None` if the worker is not in a group.
     member: Option<Member>,
     pub(crate) loggers: Loggers,
+    /// The worker's own admin client, without any connector's overrides.
+    pub(crate) admin: Admin,
     /// Authorizes REST requests.
     pub(crate) authorizer: Authorizer,
     /// The config topic offset up to which cluster-wide log levels have been applied.
@@ -87,6 +89,7 @@ impl Herder {
             tasks: RunningTasks::new(Arc::clone(&shared)),
             member: member.transpose()?,
             loggers,
+            admin,
             authorizer,
             levels_until: AtomicI64::new(shared.configs.end()),
             changes: Mutex::default(),

@@ -1,6 +1,5 @@
 //! The HTTP client for Elasticsearch and OpenSearch, with failover between nodes.
 
-use std::error::Error;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -59,15 +58,6 @@ impl RequestError {
 /// Returns whether an HTTP status indicates overload or temporary unavailability.
 pub(super) fn is_temporary(status: u16) -> bool {
     matches!(status, 408 | 429 | 500 | 502..=504)
-}
-
-/// Returns the message of the innermost error, such as "connection refused".
-pub(super) fn root_cause(error: &dyn Error) -> String {
-    let mut cause = error;
-    while let Some(next) = cause.source() {
-        cause = next;
-    }
-    cause.to_string()
 }
 
 /// Formats the type and reason of a response's `error` object.

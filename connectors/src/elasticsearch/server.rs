@@ -4,8 +4,9 @@
 use reqwest::Method;
 use serde_json::{Value as Json, json};
 use tidemill_connect_api::ConfigProblem;
+use tidemill_text::root_cause;
 
-use super::client::{RequestError, SearchClient, root_cause};
+use super::client::{RequestError, SearchClient};
 
 /// How long an unused PIT stays open.
 const KEEP_ALIVE: &str = "5m";

@@ -1,4 +1,4 @@
-//! Parses the value of `sasl.jaas.config`: one login module with its options.
+//! Parses JAAS files, and the value of `sasl.jaas.config`: one login module with its options.
 //!
 //! ```text
 //! org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password='a "b"';
@@ -39,26 +39,35 @@ impl JaasEntry {
     /// # Errors
     /// [`JaasError`] unless the text is exactly one entry that ends with a semicolon.
     pub fn parse(text: &str) -> Result<Self, JaasError> {
-        const FLAG: &str = "required, requisite, sufficient or optional";
         let mut parser = Parser { text, rest: text };
-        let module = parser.word("the name of a login module")?;
-        let flag = parser.word(FLAG)?.to_ascii_lowercase();
-        if !["required", "requisite", "sufficient", "optional"].contains(&flag.as_str()) {
-            return Err(parser.error(FLAG));
-        }
-        let mut options = BTreeMap::new();
-        while !parser.take(';') {
-            let name = parser.word("an option or a semicolon")?;
-            if !parser.take('=') {
-                return Err(parser.error("= (quote values that contain special characters)"));
-            }
-            options.insert(name, parser.value()?);
-        }
+        let entry = parser.entry()?;
         parser.skip_space();
         if !parser.rest.is_empty() {
             return Err(parser.error("the end, after a single login module"));
         }
-        Ok(Self { module, options })
+        Ok(entry)
+    }
+
+    /// Parses a JAAS file, a sequence of `Name { entries };`, and returns the entries of each section.
+    ///
+    /// # Errors
+    /// [`JaasError`] if the file is malformed.
+    pub fn parse_file(text: &str) -> Result<BTreeMap<String, Vec<Self>>, JaasError> {
+        let mut parser = Parser { text, rest: text };
+        let mut sections: BTreeMap<String, Vec<Self>> = BTreeMap::new();
+        parser.skip_space();
+        while !parser.rest.is_empty() {
+            let entries = sections.entry(parser.value()?).or_default();
+            if !parser.take('{') {
+                return Err(parser.error("{ after the name of a section"));
+            }
+            while !parser.take('}') {
+                entries.push(parser.entry()?);
+            }
+            parser.take(';');
+            parser.skip_space();
+        }
+        Ok(sections)
     }
 }
 
@@ -69,6 +78,24 @@ impl fmt::Debug for JaasEntry {
 }
 
 impl Parser<'_> {
+    fn entry(&mut self) -> Result<JaasEntry, JaasError> {
+        const FLAG: &str = "required, requisite, sufficient or optional";
+        let module = self.word("the name of a login module")?;
+        let flag = self.word(FLAG)?.to_ascii_lowercase();
+        if !["required", "requisite", "sufficient", "optional"].contains(&flag.as_str()) {
+            return Err(self.error(FLAG));
+        }
+        let mut options = BTreeMap::new();
+        while !self.take(';') {
+            let name = self.word("an option or a semicolon")?;
+            if !self.take('=') {
+                return Err(self.error("= (quote values that contain special characters)"));
+            }
+            options.insert(name, self.value()?);
+        }
+        Ok(JaasEntry { module, options })
+    }
+
     fn error(&self, expected: &'static str) -> JaasError {
         JaasError { expected, position: self.text.chars().count() - self.rest.chars().count() + 1 }
     }
@@ -154,6 +181,16 @@ mod tests {
         let entry = JaasEntry::parse(text).unwrap();
         assert_eq!(entry.module, "a.b.Module");
         assert_eq!(Vec::from_iter(entry.options.values()), ["", "a \"b\";//'\\A", "alice"]);
+    }
+
+    #[test]
+    fn a_file_has_sections_with_several_modules() {
+        let text =
+            "// users\nsasl_ssl.KafkaServer {\n A required user_a=\"};\";\n B required;\n};\nClient {};";
+        let sections = JaasEntry::parse_file(text).unwrap();
+        assert_eq!(sections["sasl_ssl.KafkaServer"][0].options["user_a"], "};");
+        assert_eq!((sections["sasl_ssl.KafkaServer"].len(), sections["Client"].len()), (2, 0));
+        assert!(JaasEntry::parse_file("KafkaServer { A required;").is_err());
     }
 
     #[test]

@@ -3,7 +3,9 @@
 mod json_text;
 mod nearest;
 mod number_text;
+mod root_cause;
 
 pub use json_text::plain_json_length;
 pub use nearest::nearest;
 pub use number_text::NumberText;
+pub use root_cause::root_cause;

@@ -3,24 +3,31 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
-use axum::http::{HeaderMap, header};
+use axum::extract::{FromRequestParts, Request, State};
+use axum::http::StatusCode;
+use axum::http::request::Parts;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use tidemill_access::{Operation, Resource};
 
 use crate::server::{Caller, Instance};
 
-/// Returns the caller that the `Authorization` header identifies.
-pub(super) fn caller(headers: &HeaderMap) -> Caller {
-    let authorization = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-    Caller::Client(authorization.map(str::to_owned))
+impl<S: Sync> FromRequestParts<S> for Caller {
+    type Rejection = StatusCode;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, StatusCode> {
+        tidemill_http_server::Caller::from_request_parts(parts, state).await.map(Self::Client)
+    }
 }
 
 /// Rejects a request whose caller may not describe the server.
-pub(super) async fn check(State(instance): State<Arc<Instance>>, request: Request, next: Next) -> Response {
-    match instance.context.access.authorize(&caller(request.headers()), Operation::Describe, Resource::Server)
-    {
+pub(super) async fn check(
+    State(instance): State<Arc<Instance>>,
+    caller: Caller,
+    request: Request,
+    next: Next,
+) -> Response {
+    match instance.context.access.authorize(&caller, Operation::Describe, Resource::Server) {
         Ok(()) => next.run(request).await,
         Err(refused) => refused.into_response(),
     }

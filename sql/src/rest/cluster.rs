@@ -6,9 +6,8 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use serde_json::{Value as Json, json};
 
-use super::access::caller;
 use super::response::{HandlerResult, blocking, ok};
-use crate::server::{Instance, RequestError};
+use crate::server::{Caller, Instance, RequestError};
 
 type Server = State<Arc<Instance>>;
 
@@ -17,8 +16,7 @@ fn read(body: &str) -> Result<Json, RequestError> {
         .map_err(|error| RequestError::BadRequest(format!("Could not parse the request: {error}")))
 }
 
-pub(super) async fn status(State(instance): Server, headers: HeaderMap) -> HandlerResult {
-    let caller = caller(&headers);
+pub(super) async fn status(State(instance): Server, caller: Caller, headers: HeaderMap) -> HandlerResult {
     let status = blocking(move || Ok(instance.cluster.cluster_status(&caller))).await?;
     ok(&headers, &json!({ "clusterStatus": status }))
 }
@@ -35,11 +33,15 @@ pub(super) async fn lag(headers: HeaderMap, body: String) -> HandlerResult {
     ok(&headers, &json!({ "isOk": true }))
 }
 
-pub(super) async fn terminate(State(instance): Server, headers: HeaderMap, body: String) -> HandlerResult {
+pub(super) async fn terminate(
+    State(instance): Server,
+    caller: Caller,
+    headers: HeaderMap,
+    body: String,
+) -> HandlerResult {
     let request = read(&body)?;
     let patterns = request["deleteTopicList"].as_array().into_iter().flatten();
     let patterns: Vec<String> = patterns.filter_map(Json::as_str).map(str::to_owned).collect();
-    let caller = caller(&headers);
     let terminated = blocking(move || instance.cluster.terminate_cluster(&caller, &patterns)).await?;
     ok(&headers, &json!([terminated]))
 }

@@ -21,12 +21,12 @@ use futures_util::{StreamExt, stream};
 use serde_json::{Value as Json, json};
 
 use super::MAX_BODY_BYTES;
-use super::access::caller;
 use super::response::{HandlerResult, JSON, accepted, blocking, codes};
 use crate::server::{Caller, Instance, RequestError};
 
 pub(super) async fn insert(
     State(instance): State<Arc<Instance>>,
+    caller: Caller,
     headers: HeaderMap,
     body: Body,
 ) -> HandlerResult {
@@ -44,7 +44,7 @@ pub(super) async fn insert(
     instance.inserts.check_target(&target)?;
     let is_array = accepted(&headers).contains(JSON);
     let media_type = if is_array { JSON } else { "application/vnd.ksqlapi.delimited.v1" };
-    let (caller, waiting) = (caller(&headers), first.collect());
+    let waiting = first.collect();
     let inserts = Inserts { instance, caller, target, lines, waiting, sequence: 0, is_array };
     let acknowledged = stream::unfold(Some(inserts), |inserts| async move {
         let mut inserts = inserts?;

@@ -23,7 +23,6 @@ mod web_socket;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::DefaultBodyLimit;
 use axum::middleware::from_fn_with_state;
 use axum::routing::{any, get, post};
 
@@ -31,7 +30,7 @@ use crate::server::Instance;
 pub(crate) use connections::Connections;
 
 /// The maximum size of a request body, or of one line of `/inserts-stream`.
-const MAX_BODY_BYTES: usize = 10 << 20;
+pub(crate) const MAX_BODY_BYTES: usize = 10 << 20;
 
 /// Builds the router. A headless server has only the information and cluster status routes.
 pub(crate) fn router(instance: Arc<Instance>) -> Router {
@@ -61,7 +60,6 @@ pub(crate) fn router(instance: Arc<Instance>) -> Router {
     }
     router
         .fallback(response::not_found)
-        .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
         .layer(from_fn_with_state(Arc::clone(&instance), access::check))
         .with_state(instance)
 }

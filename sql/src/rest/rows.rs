@@ -11,13 +11,12 @@ use serde_json::{Value as Json, json};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
 
-use super::access::caller;
 use super::chunks::body;
 use super::notices::{INTERVAL, Notices};
 use super::response::{HandlerResult, JSON, KSQL_JSON, accepted, blocking, media_type, ok, with_warnings};
 use super::row_text::{Form, RowText};
 use crate::engine::AnswerRow;
-use crate::server::{self, Instance, QueryOutput, Request, RequestError, ResponseEnd};
+use crate::server::{self, Caller, Instance, QueryOutput, Request, RequestError, ResponseEnd};
 
 type Server = State<Arc<Instance>>;
 
@@ -26,7 +25,12 @@ const MESSAGES: &str = "application/vnd.ksql.v1+protobuf";
 /// The maximum number of rows in a chunk.
 pub(super) const ROWS_PER_CHUNK: usize = 100;
 
-pub(super) async fn query(State(instance): Server, headers: HeaderMap, body: String) -> HandlerResult {
+pub(super) async fn query(
+    State(instance): Server,
+    caller: Caller,
+    headers: HeaderMap,
+    body: String,
+) -> HandlerResult {
     let accepted = accepted(&headers);
     let form = if accepted.contains(MESSAGES) {
         Form::Messages
@@ -35,10 +39,15 @@ pub(super) async fn query(State(instance): Server, headers: HeaderMap, body: Str
     } else {
         Form::Objects
     };
-    answer(instance, &headers, &body, form).await
+    answer(instance, caller, &headers, &body, form).await
 }
 
-pub(super) async fn query_stream(State(instance): Server, headers: HeaderMap, body: String) -> HandlerResult {
+pub(super) async fn query_stream(
+    State(instance): Server,
+    caller: Caller,
+    headers: HeaderMap,
+    body: String,
+) -> HandlerResult {
     let accepted = accepted(&headers);
     let form = if accepted.contains(MESSAGES) {
         Form::Messages
@@ -49,16 +58,22 @@ pub(super) async fn query_stream(State(instance): Server, headers: HeaderMap, bo
     } else {
         Form::Lines
     };
-    answer(instance, &headers, &body, form).await
+    answer(instance, caller, &headers, &body, form).await
 }
 
-async fn answer(instance: Arc<Instance>, headers: &HeaderMap, body: &str, form: Form) -> HandlerResult {
+async fn answer(
+    instance: Arc<Instance>,
+    caller: Caller,
+    headers: &HeaderMap,
+    body: &str,
+    form: Form,
+) -> HandlerResult {
     // Dropped with this future when the client disconnects.
     let client_token = Arc::new(());
     let mut request = Request {
         is_protobuf: form == Form::Messages,
         client_token: Some(Arc::downgrade(&client_token)),
-        ..Request::read(body, caller(headers))?
+        ..Request::read(body, caller)?
     };
     let media_type = match form {
         Form::Messages => MESSAGES,
@@ -80,10 +95,15 @@ async fn answer(instance: Arc<Instance>, headers: &HeaderMap, body: &str, form: 
     Ok(with_warnings(response, &warnings))
 }
 
-pub(super) async fn close(State(instance): Server, headers: HeaderMap, body: String) -> HandlerResult {
+pub(super) async fn close(
+    State(instance): Server,
+    caller: Caller,
+    headers: HeaderMap,
+    body: String,
+) -> HandlerResult {
     let json: Json = serde_json::from_str(&body).unwrap_or_default();
     let id = json["queryId"].as_str().unwrap_or_default();
-    if !instance.open_queries.close_query(&caller(&headers), id)? {
+    if !instance.open_queries.close_query(&caller, id)? {
         return Err(RequestError::BadRequest(format!("No query with id {id}")));
     }
     ok(&headers, &json!({}))

@@ -6,16 +6,16 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use serde_json::{Value as Json, json};
 
-use super::access::caller;
 use super::response::{HandlerResult, blocking, ok, with_warnings};
-use crate::server::{Instance, Request};
+use crate::server::{Caller, Instance, Request};
 
 pub(super) async fn execute(
     State(instance): State<Arc<Instance>>,
+    caller: Caller,
     headers: HeaderMap,
     body: String,
 ) -> HandlerResult {
-    let request = Request::read(&body, caller(&headers))?;
+    let request = Request::read(&body, caller)?;
     let mut executed = blocking(move || instance.statements.execute(&request)).await?;
     if let Some(Json::Array(listed)) =
         executed.entities.first_mut().and_then(|first| first.get_mut("warnings"))

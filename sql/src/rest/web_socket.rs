@@ -14,12 +14,10 @@ use std::sync::Arc;
 
 use axum::extract::ws::{CloseFrame, Message, WebSocket};
 use axum::extract::{RawQuery, State, WebSocketUpgrade};
-use axum::http::HeaderMap;
 use axum::response::Response;
 use serde_json::{Value as Json, json};
 use tokio::sync::mpsc;
 
-use super::access::caller;
 use super::response::blocking;
 use super::row_text::{Form, RowText, fields};
 use super::rows::{ROWS_PER_CHUNK, Rows};
@@ -34,12 +32,12 @@ const MAX_REASON_BYTES: usize = 123;
 
 pub(super) async fn query(
     State(instance): State<Arc<Instance>>,
-    headers: HeaderMap,
+    caller: Caller,
     RawQuery(query): RawQuery,
     upgrade: WebSocketUpgrade,
 ) -> Response {
     upgrade.on_upgrade(move |mut socket| async move {
-        let (code, reason) = match frames(instance, caller(&headers), &query.unwrap_or_default()).await {
+        let (code, reason) = match frames(instance, caller, &query.unwrap_or_default()).await {
             Ok(frames) => {
                 if !send(frames, &mut socket).await {
                     return;

@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use tidemill_client::keys::{ADMIN, CONNECTION, CONSUMER, PRODUCER};
 use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, IsolationLevel, ProducerConfig, Properties};
-use tidemill_config::{Warning, resolve_references};
-use tidemill_http::{RequestGuard, listen_address};
+use tidemill_config::{InvalidSetting, Warning, resolve_references};
+use tidemill_http_server::{Endpoint, ServerConfig};
 
 use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query};
 use crate::batch::BatchLimits;
+
+const ADVERTISED: &str = "ksql.advertised.listener";
 
 /// The configuration of a server. `docs/configuration.md` describes the keys.
 #[derive(Clone)]
@@ -34,6 +36,7 @@ pub struct SqlServerConfig {
     pub(crate) batch_limits: BatchLimits,
     pub(crate) query_threads: usize,
     pub(crate) state_memory_bytes: usize,
+    pub(crate) http: ServerConfig,
     /// The keys that were set and take effect, under their full names.
     properties: Properties,
     warnings: Vec<String>,
@@ -75,14 +78,27 @@ impl SqlServerConfig {
             let is_wanted = settings.boolean(&format!("ksql.logging.processing.{part}.auto.create"));
             is_wanted.then(|| name.map_or(default, str::to_owned))
         };
-        let mut address = |key: &str| listen_address(key, settings.text(key), &mut warnings);
-        let advertised = settings.optional("ksql.advertised.listener");
+        let mut endpoint = |key: &str| Endpoint::first_of(key, settings.text(key), &mut warnings);
+        let listener = endpoint("listeners")?;
+        let advertised = settings.optional(ADVERTISED).map(|_| endpoint(ADVERTISED)).transpose()?;
+        if advertised.as_ref().is_some_and(|advertised| advertised.is_https != listener.is_https) {
+            return Err(InvalidSetting::new(
+                ADVERTISED,
+                settings.text(ADVERTISED),
+                "the scheme of listeners",
+            )
+            .into());
+        }
+        let kafka = CONNECTION.select(&keys::of_streams(settings.values()), &["", "admin."]);
+        let http = ServerConfig::read(settings.values(), kafka, listener.is_https)?;
+        warnings.extend_from_slice(http.warnings());
         let replicas = settings.integer("ksql.internal.topic.replicas");
         let log_replicas = settings.optional_integer("ksql.logging.processing.topic.replication.factor");
         let max_idle_seconds: u32 = settings.integer("ksql.idle.connection.timeout.seconds");
         Ok(Self {
-            listen: address("listeners")?,
-            advertised: advertised.map(|_| address("ksql.advertised.listener")).transpose()?,
+            listen: listener.address,
+            http,
+            advertised: advertised.map(|advertised| advertised.address),
             replicas,
             min_in_sync_replicas: settings.optional_integer("ksql.internal.topic.min.insync.replicas"),
             connect_url: settings.text("ksql.connect.url").to_owned(),
@@ -125,7 +141,7 @@ impl SqlServerConfig {
         let mut all = keys::defaults();
         all.extend(self.properties.clone());
         all.insert("ksql.service.id".to_owned(), self.service_id.clone());
-        all.insert("listeners".to_owned(), format!("http://{}", self.listen));
+        all.insert("listeners".to_owned(), self.http.url(&self.listen));
         all
     }
 
@@ -141,10 +157,10 @@ impl SqlServerConfig {
         value.is_none_or(|value| !value.trim().eq_ignore_ascii_case("false"))
     }
 
-    /// Returns the guard of the REST API.
-    pub(crate) fn request_guard(&self) -> RequestGuard {
+    /// Returns the settings of the REST API, with the server's own host names allowed.
+    pub(crate) fn http_server(&self) -> ServerConfig {
         let addresses = self.advertised.iter().chain([&self.listen]);
-        addresses.fold(RequestGuard::new(&self.properties), |guard, address| guard.allowing_host(address))
+        addresses.fold(self.http.clone(), |http, address| http.allowing_host(address))
     }
 
     /// Returns the Streams keys, without their prefix, of a query with these properties.

@@ -51,7 +51,7 @@ impl ServerContext {
             problems: ProcessingLog::open(&config, &admin, &producer),
             address: config.advertised.clone().unwrap_or_else(|| address.to_string()),
             shared: Shared::new(&config),
-            access: AccessControl::new(authorizer),
+            access: AccessControl::new(authorizer, &config.service_id),
             is_stopping: AtomicBool::new(false),
             config,
             admin,

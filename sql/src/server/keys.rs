@@ -16,7 +16,7 @@ const DESERIALIZATION_HANDLER: &str = "deserialization.exception.handler";
 const CLIENT_PREFIXES: [&str; 6] =
     ["producer.", "admin.", "consumer.", "main.consumer.", "restore.consumer.", "global.consumer."];
 /// Prefixes of the Streams and client keys that only the server's file may set.
-const SERVER_ONLY: [&str; 10] = [
+const SERVER_ONLY: [&str; 12] = [
     "application.id",
     "bootstrap.",
     "state.dir",
@@ -24,6 +24,8 @@ const SERVER_ONLY: [&str; 10] = [
     "enable.ssl.",
     "sasl.",
     "security.",
+    "listeners.",
+    "super.users",
     "client.",
     "config.providers",
     "tidemill.state.memory.bytes",
@@ -31,7 +33,7 @@ const SERVER_ONLY: [&str; 10] = [
 
 /// The declarations of the SQL server's own keys. It also accepts the keys of Streams, with or without `ksql.streams.`.
 pub static SERVER_KEYS: LazyLock<Catalog> =
-    LazyLock::new(|| Catalog::new(include_str!("keys.txt")).including("", &tidemill_http::KEYS));
+    LazyLock::new(|| Catalog::new(include_str!("keys.txt")).including("", &tidemill_http_server::KEYS));
 
 /// Every key that a server accepts.
 pub(super) static KEYS: LazyLock<Catalog> = LazyLock::new(|| {

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use tidemill_access::{Access, Authorizer};
+use tidemill_http_server::RunningServer;
 use tidemill_streams::THREAD_STACK_BYTES;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
-use tokio::sync::oneshot;
 
 use super::config::SqlServerConfig;
 use super::instance::Instance;
@@ -30,7 +30,7 @@ pub enum StartError {
         /// The error of binding it.
         source: io::Error,
     },
-    /// The command topic cannot be read, or the queries file cannot be executed.
+    /// The command topic or the ACLs cannot be read, or the queries file cannot be executed.
     #[error("{reason}")]
     Statements {
         /// The error message.
@@ -47,7 +47,7 @@ pub struct SqlServerBuilder {
 
 impl SqlServerBuilder {
     /// Sets the authorizer. `allows` is called before a request has any effect and must not block. A denied
-    /// request gets HTTP status 403. By default, every request is allowed.
+    /// request gets HTTP status 403. It applies in addition to the ACLs that `authentication.method` enables.
     ///
     /// Every request needs `Describe` on the server, and statements that change the catalog or queries need
     /// `Alter`. Queries need `Read` and inserts `Write` on the underlying topics, whatever the streams and
@@ -86,7 +86,7 @@ pub struct SqlServer {
     instance: Arc<Instance>,
     address: SocketAddr,
     /// Dropping it stops the REST API.
-    stop: Option<oneshot::Sender<()>>,
+    rest: Option<RunningServer>,
     follower: Option<JoinHandle<()>>,
 }
 
@@ -129,25 +129,22 @@ impl SqlServer {
             .stack_size(THREAD_STACK_BYTES)
             .spawn(move || following.follow(&mut reader));
         let follower = follower.map_err(StartError::Threads)?;
-        let (stop, stopped) = oneshot::channel::<()>();
-        let router =
-            instance.context.config.request_guard().protect(rest::router(Arc::clone(&instance)), address);
-        let connections = Connections::new(listener, instance.context.config.max_idle);
-        runtime.spawn(async move {
-            let stopped = async move { drop(stopped.await) };
-            if let Err(error) = axum::serve(connections, router).with_graceful_shutdown(stopped).await {
-                tracing::error!(%error, "the REST API has stopped");
-            }
-        });
+        let handle = runtime.handle().clone();
         // If a later step fails, dropping the server stops what is already running.
-        let server = Self {
+        let mut server = Self {
             runtime: Some(runtime),
             batch_runtime: Some(batch_runtime),
             instance,
             address,
-            stop: Some(stop),
+            rest: None,
             follower: Some(follower),
         };
+        let (config, router) = (&server.instance.context.config, rest::router(Arc::clone(&server.instance)));
+        let http = config.http_server();
+        let serving = http.serve(Connections::new(listener, config.max_idle), router, rest::MAX_BODY_BYTES);
+        let served =
+            handle.block_on(serving).map_err(|error| StartError::Statements { reason: error.to_string() });
+        server.rest = Some(served?);
         let watching = Arc::clone(&server.instance);
         // The thread exits when the server stops.
         let watcher = std::thread::Builder::new().name("rebuilds".to_owned()).stack_size(THREAD_STACK_BYTES);
@@ -163,13 +160,19 @@ impl SqlServer {
         self.address
     }
 
+    /// Returns the URL of the REST API.
+    #[must_use]
+    pub fn url(&self) -> String {
+        self.instance.context.config.http.url(&self.address.to_string())
+    }
+
     /// Shuts the server down, and waits for its queries to commit and close.
     pub fn shutdown(mut self) {
         self.close();
     }
 
     fn close(&mut self) {
-        drop(self.stop.take());
+        drop(self.rest.take());
         self.instance.stop();
         if let Some(follower) = self.follower.take()
             && follower.join().is_err()

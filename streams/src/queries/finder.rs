@@ -12,7 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
-use tidemill_http::{Client, Method};
+use tidemill_http::{Client, Method, Timeouts, path_segment};
+use tidemill_http_server::{Caller, ServerConfig};
 use tidemill_recovery::{Recoverable, Recovery};
 
 use super::location::{KeyLocation, Locations};
@@ -93,30 +94,35 @@ impl FoundEntry {
 pub(crate) struct Finder {
     published: Arc<PublishedState>,
     locations: Locations,
+    pub(super) http: ServerConfig,
     client: Client,
 }
 
 impl Finder {
-    pub(crate) fn new(published: Arc<PublishedState>, locations: Locations) -> Self {
-        Self { published, locations, client: Client::with_timeout(TIMEOUT) }
+    pub(crate) fn new(published: Arc<PublishedState>, locations: Locations, http: ServerConfig) -> Self {
+        Self { published, locations, client: http.peer_client(Timeouts::total(TIMEOUT)), http }
     }
 
     pub(crate) fn locations(&self) -> &Locations {
         &self.locations
     }
 
-    /// Looks up a serialized key in `store`; `partitioning_part` determines its partition.
+    /// Looks up a serialized key in `store`; `partitioning_part` determines its partition. Without a `caller`, another
+    /// instance is asked with the application's own credentials.
     pub(super) fn find(
         &self,
         store: &str,
         span: &KeySpan<'_>,
         partitioning_part: &[u8],
+        caller: Option<&Caller>,
     ) -> Result<Found, QueryError> {
         let KeyLocation { partition, host, .. } = self.locations.of_key(store, partitioning_part)?;
         match self.find_here(store, span, partition) {
             Err(QueryError::State(StateError::NotOpen { .. })) => {
                 let no_host = || QueryError::NoHost { store: store.to_owned(), partition };
-                self.ask(&host.ok_or_else(no_host)?, store, span, partition)
+                let client =
+                    caller.map_or_else(|| self.client.clone(), |caller| caller.client(self.client.clone()));
+                ask(&client, &self.http.url(&host.ok_or_else(no_host)?), store, span, partition)
             }
             found => found,
         }
@@ -149,24 +155,31 @@ impl Finder {
         };
         Ok(Found { partition, entries })
     }
+}
 
-    fn ask(&self, host: &str, store: &str, span: &KeySpan<'_>, partition: i32) -> Result<Found, QueryError> {
-        let failed =
-            |reason: String| QueryError::Remote { host: host.to_owned(), store: store.to_owned(), reason };
-        let key = if span.key.is_empty() { EMPTY_KEY.to_owned() } else { hex::encode(span.key) };
-        let KeySpan { min_ms, last_ms, limit, .. } = span;
-        let url = format!(
-            "http://{host}/stores/{store}/hex/{key}?partition={partition}&from={min_ms}&to={last_ms}&limit={limit}"
-        );
-        let mut answer =
-            self.client.request(Method::GET, &url).send().map_err(|error| failed(error.to_string()))?;
-        let text = answer.text_up_to(MAX_RESPONSE_BYTES);
-        let text = text.map_err(|error| failed(error.to_string()))?;
-        match answer.status.as_u16() {
-            200 => read_response(&text).ok_or_else(|| failed(format!("malformed response: {text}"))),
-            NOT_FOUND => Ok(Found { partition, entries: Vec::new() }),
-            status => Err(failed(format!("{status} {}", text.trim_end()))),
-        }
+/// Queries the instance at the URL `origin`.
+fn ask(
+    client: &Client,
+    origin: &str,
+    store: &str,
+    span: &KeySpan<'_>,
+    partition: i32,
+) -> Result<Found, QueryError> {
+    let (host, segment) = (origin.split_once("://").map_or(origin, |(_, host)| host), path_segment(store));
+    let failed =
+        |reason: String| QueryError::Remote { host: host.to_owned(), store: store.to_owned(), reason };
+    let key = if span.key.is_empty() { EMPTY_KEY.to_owned() } else { hex::encode(span.key) };
+    let KeySpan { min_ms, last_ms, limit, .. } = span;
+    let url = format!(
+        "{origin}/stores/{segment}/hex/{key}?partition={partition}&from={min_ms}&to={last_ms}&limit={limit}"
+    );
+    let mut answer = client.request(Method::GET, &url).send().map_err(|error| failed(error.to_string()))?;
+    let text = answer.text_up_to(MAX_RESPONSE_BYTES);
+    let text = text.map_err(|error| failed(error.to_string()))?;
+    match answer.status.as_u16() {
+        200 => read_response(&text).ok_or_else(|| failed(format!("malformed response: {text}"))),
+        NOT_FOUND => Ok(Found { partition, entries: Vec::new() }),
+        status => Err(failed(format!("{status} {}", text.trim_end()))),
     }
 }
 

@@ -3,14 +3,17 @@
 use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
+use std::sync::mpsc::sync_channel;
 
-use axum::Router;
-use axum::extract::{Path, RawQuery, State};
+use axum::extract::{Path, RawPathParams, RawQuery, Request, State};
 use axum::http::{StatusCode, header};
-use axum::response::IntoResponse;
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use axum::{RequestExt, Router};
+use tidemill_access::{Operation, Resource};
+use tidemill_http_server::{Caller, RunningServer};
 use tidemill_recovery::{Recoverable, Recovery};
-use tokio::sync::oneshot;
 
 use super::finder::{EMPTY_KEY, Finder, QueryError, write_response};
 use crate::async_runtime::async_runtime;
@@ -35,19 +38,21 @@ pub(super) const MAX_ENTRIES: usize = 1_000;
 ///
 /// A response is JSON: `{"partition":1,"entries":[{"timestamp":17,"value":"<hexadecimal>"}]}`. Windows and
 /// sessions also have `start` and `end`; `limit` caps their number, at most 1000. The server rejects foreign
-/// web origins (see `access.control.allow.origin`) but has no authentication: listen on loopback, or behind a
-/// proxy.
+/// web origins (see `access.control.allow.origin`).
+///
+/// It uses TLS if `listeners.https.ssl.keystore.location` is set. With `authentication.method`, a caller needs `Read` on a
+/// store's changelog topic, and `DescribeConfigs` on the group `tidemill:streams:<application.id>` for the other routes.
 pub struct QueryServer {
     address: SocketAddr,
     /// Dropping it stops the server.
-    _stop: oneshot::Sender<()>,
+    _server: RunningServer,
 }
 
 impl QueryServer {
     /// Starts serving `application` on `listen`, a `host:port`. Port 0 picks a free port.
     ///
     /// # Errors
-    /// If the address cannot be bound.
+    /// If the address cannot be bound, or if authentication is enabled and the cluster's ACLs cannot be read.
     pub fn start(application: &Application, listen: &str) -> io::Result<Self> {
         let runtime = async_runtime()?;
         let listener = TcpListener::bind(listen)?;
@@ -56,20 +61,20 @@ impl QueryServer {
         let entered = runtime.enter();
         let listener = tokio::net::TcpListener::from_std(listener)?;
         drop(entered);
+        let (finder, collector) = (application.finder(), application.metrics_collector());
+        let http = finder.http.clone().allowing_host(listen);
+        let id: Arc<str> = collector.application_id.as_str().into();
         let router = Router::new()
             .route("/stores/{store}/{form}/{key}", get(value))
             .route("/hosts", get(hosts))
-            .with_state(application.finder())
-            .merge(Router::new().route("/metrics", get(metrics)).with_state(application.metrics_collector()));
-        let router = application.guard().allowing_host(listen).protect(router, address);
-        let (stop, stopped) = oneshot::channel::<()>();
-        let stopped = async move { drop(stopped.await) };
-        runtime.spawn(async move {
-            if let Err(error) = axum::serve(listener, router).with_graceful_shutdown(stopped).await {
-                tracing::error!(%error, "query server failed");
-            }
-        });
-        Ok(Self { address, _stop: stop })
+            .with_state(finder)
+            .merge(Router::new().route("/metrics", get(metrics)).with_state(collector))
+            .layer(from_fn_with_state(id, authorize));
+        // The caller may itself be on a runtime's thread, where `block_on` would panic.
+        let (started, result) = sync_channel(1);
+        runtime.spawn(async move { drop(started.send(http.serve(listener, router, 0).await)) });
+        let server = result.recv().map_err(io::Error::other)?.map_err(io::Error::other)?;
+        Ok(Self { address, _server: server })
     }
 
     /// Returns the bound address.
@@ -107,7 +112,33 @@ impl Parameters {
     }
 }
 
+/// Middleware that rejects unauthorized requests with 403.
+async fn authorize(
+    State(application_id): State<Arc<str>>,
+    caller: Caller,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let server = format!("tidemill:streams:{application_id}");
+    let parameters = request.extract_parts::<RawPathParams>().await.ok();
+    let allowed =
+        match parameters.as_ref().and_then(|parameters| parameters.iter().find(|(name, _)| *name == "store"))
+        {
+            Some((_, store)) => caller.check(
+                &server,
+                Operation::Read,
+                Resource::Topic(&format!("{application_id}-{store}-changelog")),
+            ),
+            None => caller.check(&server, Operation::Describe, Resource::Server),
+        };
+    match allowed {
+        Ok(()) => next.run(request).await,
+        Err(denial) => (StatusCode::FORBIDDEN, format!("{denial}\n")).into_response(),
+    }
+}
+
 async fn value(
+    caller: Caller,
     State(finder): State<Arc<Finder>>,
     Path((store, form, key)): Path<(String, String, String)>,
     RawQuery(query): RawQuery,
@@ -137,7 +168,7 @@ async fn value(
         match partition {
             // A forwarded request names the partition and is not forwarded again.
             Some(partition) => finder.find_here(&store, &span, partition),
-            None => finder.find(&store, &span, &key),
+            None => finder.find(&store, &span, &key, Some(&caller)),
         }
     };
     // The lookup blocks on RocksDB or on another instance.

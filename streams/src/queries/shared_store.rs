@@ -49,7 +49,7 @@ impl<K: Data, V: Data> SharedStore<K, V> {
     ) -> Result<Vec<(Option<Window>, V, i64)>, QueryError> {
         let key = self.serialize(key)?;
         let span = KeySpan { key: &key, min_ms, last_ms, limit: limit.min(MAX_ENTRIES) };
-        let found = self.finder.find(&self.name, &span, self.serdes.key.partitioning_part(&key))?;
+        let found = self.finder.find(&self.name, &span, self.serdes.key.partitioning_part(&key), None)?;
         let entry = |entry: super::finder::FoundEntry| {
             let value = self.serdes.value.deserialize(Some(&entry.value)).map_err(self.serde_error())?;
             Ok((entry.window, value, entry.timestamp))

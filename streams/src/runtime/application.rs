@@ -7,11 +7,12 @@ use std::thread;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tidemill_client::keys::CONNECTION;
 use tidemill_client::{Admin, BlockingAdmin, Consumer};
 use tidemill_config::Settings;
 use tidemill_config::warn;
 use tidemill_environment::SystemClock;
-use tidemill_http::RequestGuard;
+use tidemill_http_server::ServerConfig;
 
 use super::TopicPlan;
 use super::alignment::AlignmentPlan;
@@ -66,7 +67,6 @@ pub struct Application {
     published: Arc<PublishedState>,
     finder: Arc<Finder>,
     collector: Arc<MetricsCollector>,
-    guard: RequestGuard,
     /// `None` after `close`, which releases the lock on the state directory.
     threads: Mutex<Option<Arc<StreamThreads>>>,
     running: Mutex<Vec<RunningThread>>,
@@ -121,7 +121,7 @@ impl Application {
         });
         let group = Arc::new(GroupView::new(config.application_server.as_deref()));
         let locations = Locations::new(topology, &plan, Arc::clone(&group));
-        let finder = Arc::new(Finder::new(Arc::clone(&published), locations));
+        let finder = Arc::new(Finder::new(Arc::clone(&published), locations, http_config(config)?));
         let task_timeout = settings.millis("task.timeout.ms");
         let threads =
             StreamThreads { config: config.clone(), context, admin: admin.clone(), group, task_timeout };
@@ -138,7 +138,6 @@ impl Application {
             published,
             finder,
             collector: Arc::new(collector),
-            guard: request_guard(config),
             threads: Mutex::new(Some(Arc::new(threads))),
             running: Mutex::default(),
         };
@@ -336,11 +335,6 @@ impl Application {
         Arc::clone(&self.collector)
     }
 
-    /// Returns the allow-lists for its HTTP endpoints.
-    pub(crate) fn guard(&self) -> RequestGuard {
-        self.guard.clone()
-    }
-
     /// Returns the store lookup for interactive queries.
     pub(crate) fn finder(&self) -> Arc<Finder> {
         Arc::clone(&self.finder)
@@ -362,9 +356,14 @@ impl Drop for Application {
     }
 }
 
-fn request_guard(config: &StreamsConfig) -> RequestGuard {
-    let advertised = config.application_server.as_deref().unwrap_or_default();
-    RequestGuard::new(&config.client_properties).allowing_host(advertised)
+/// Reads the settings of the query server, which requests to other instances also use.
+fn http_config(config: &StreamsConfig) -> Result<ServerConfig, StartError> {
+    let properties = &config.client_properties;
+    let kafka = CONNECTION.select(properties, &["", "admin."]);
+    let http = ServerConfig::read(properties, kafka, ServerConfig::has_key_store(properties))
+        .map_err(StartError::Config)?;
+    http.warnings().iter().for_each(|warning| tidemill_config::warn(warning));
+    Ok(http.allowing_host(config.application_server.as_deref().unwrap_or_default()))
 }
 
 /// Finds the source topics, and creates or checks the internal ones.

@@ -22,7 +22,7 @@ use crate::state::{Emission, StateMemory};
 /// The declarations of the keys of an application, including those of its clients.
 pub static KEYS: LazyLock<Catalog> = LazyLock::new(|| {
     Catalog::new(include_str!("config/keys.txt"))
-        .including("", &tidemill_http::KEYS)
+        .including("", &tidemill_http_server::KEYS)
         .including("", &keys::ANY_CLIENT)
         .including("producer.", &keys::PRODUCER)
         .including("admin.", &keys::ADMIN)

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use tidemill_access::{AclBinding, AclFilter};
+use tidemill_credentials::{SaltedPassword, ScramHash};
+
 use super::{
     Admin, AdminError, ClusterDescription, ConfigAlteration, ConfigDescription, ConfigResource,
     CreateTopicsOptions, CreatedTopic, GroupDescription, GroupListing, HangingTransaction, ItemResults,
-    LogDirDescription, NewPartitions, NewTopic, OffsetSpec, ProducerDescription, TransactionDescription,
-    TransactionFilter, TransactionListing,
+    LogDirDescription, NewPartitions, NewTopic, OffsetSpec, ProducerDescription, QuotaEntity,
+    ScramCredentialListing, TransactionDescription, TransactionFilter, TransactionListing,
 };
 use crate::cluster::TopicMetadata;
 use crate::network::block_on;
@@ -257,5 +260,73 @@ impl BlockingAdmin {
     /// The same as for the async method.
     pub fn abort_transaction(&self, hanging: &HangingTransaction) -> Result<(), AdminError> {
         block_on(self.admin.abort_transaction(hanging))
+    }
+
+    /// See [`Admin::create_acls`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn create_acls(&self, acls: Vec<AclBinding>) -> Result<ItemResults<AclBinding, ()>, AdminError> {
+        block_on(self.admin.create_acls(acls))
+    }
+
+    /// See [`Admin::describe_acls`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn describe_acls(&self, filter: &AclFilter) -> Result<Vec<AclBinding>, AdminError> {
+        block_on(self.admin.describe_acls(filter))
+    }
+
+    /// See [`Admin::delete_acls`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn delete_acls(&self, filters: &[AclFilter]) -> Result<Vec<AclBinding>, AdminError> {
+        block_on(self.admin.delete_acls(filters))
+    }
+
+    /// See [`Admin::list_scram_credentials`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn list_scram_credentials(&self) -> Result<Vec<ScramCredentialListing>, AdminError> {
+        block_on(self.admin.list_scram_credentials())
+    }
+
+    /// See [`Admin::set_scram_credential`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn set_scram_credential(&self, user: &str, password: &SaltedPassword) -> Result<(), AdminError> {
+        block_on(self.admin.set_scram_credential(user, password))
+    }
+
+    /// See [`Admin::delete_scram_credential`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn delete_scram_credential(&self, user: &str, mechanism: ScramHash) -> Result<(), AdminError> {
+        block_on(self.admin.delete_scram_credential(user, mechanism))
+    }
+
+    /// See [`Admin::list_client_quotas`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn list_client_quotas(&self) -> Result<BTreeMap<QuotaEntity, BTreeMap<String, f64>>, AdminError> {
+        block_on(self.admin.list_client_quotas())
+    }
+
+    /// See [`Admin::alter_client_quotas`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn alter_client_quotas(
+        &self,
+        entity: &QuotaEntity,
+        quotas: &BTreeMap<String, Option<f64>>,
+    ) -> Result<(), AdminError> {
+        block_on(self.admin.alter_client_quotas(entity, quotas))
     }
 }

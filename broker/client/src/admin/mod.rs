@@ -1,9 +1,10 @@
-//! The admin client: topics, configurations, groups, offsets and transactions.
+//! The admin client: topics, configurations, groups, offsets, transactions, ACLs, users and quotas.
 //!
 //! `handle` holds the client and routes requests, `retry` bounds retries, `errors` defines the error type and
 //! `blocking` is the blocking wrapper. The calls are grouped by subject in `topics`, `configs`, `brokers`,
-//! `groups`, `group_offsets`, `offsets` and `transactions`.
+//! `groups`, `group_offsets`, `offsets`, `transactions`, `acls`, `users` and `quotas`.
 
+mod acls;
 mod blocking;
 mod brokers;
 mod configs;
@@ -12,9 +13,11 @@ mod group_offsets;
 mod groups;
 mod handle;
 mod offsets;
+mod quotas;
 mod retry;
 mod topics;
 mod transactions;
+mod users;
 
 pub use blocking::BlockingAdmin;
 pub use brokers::{ClusterDescription, LogDirDescription, ReplicaSize};
@@ -26,7 +29,9 @@ pub use errors::AdminError;
 pub use groups::{GroupDescription, GroupListing, GroupMember};
 pub use handle::{Admin, ItemResults};
 pub use offsets::OffsetSpec;
+pub use quotas::QuotaEntity;
 pub use topics::{CreateTopicsOptions, CreatedTopic, NewPartitions, NewTopic};
 pub use transactions::{
     HangingTransaction, ProducerDescription, TransactionDescription, TransactionFilter, TransactionListing,
 };
+pub use users::ScramCredentialListing;

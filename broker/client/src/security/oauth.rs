@@ -13,9 +13,9 @@ use parking_lot::Mutex;
 use reqwest::{Certificate, StatusCode, Url};
 use serde_json::Value as Json;
 use tidemill_config::Settings;
+use tidemill_credentials::TlsKeys;
 
 use super::settings::unusable;
-use super::tls;
 use crate::config::ConfigError;
 use crate::connection::CallError;
 use crate::network;
@@ -76,11 +76,8 @@ impl TokenError {
         }
     }
 
-    fn unavailable(mut error: &dyn Error) -> Self {
-        while let Some(source) = error.source() {
-            error = source;
-        }
-        Self::Unavailable(error.to_string())
+    fn unavailable(error: &dyn Error) -> Self {
+        Self::Unavailable(tidemill_text::root_cause(error))
     }
 }
 
@@ -241,7 +238,7 @@ impl Endpoint {
             let own = tidemill_credentials::read_certificates(&bytes, password);
             roots = own.map_err(|error| unusable(ENDPOINT, format!("cannot use {path}: {error}")))?;
         } else if url.scheme() == "https" {
-            roots.extend(tls::trusted(settings)?);
+            roots.extend(TlsKeys(settings.values()).trusted_or_system()?);
         }
         let roots = roots.iter().filter_map(|root| Certificate::from_der(root).ok());
         // A redirect would send the client secret elsewhere.

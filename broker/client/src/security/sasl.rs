@@ -1,4 +1,4 @@
-//! Authenticates a connection with SASL PLAIN, SCRAM or OAUTHBEARER (KIP-43, KIP-84,  KIP-255).
+//! Authenticates a connection with SASL PLAIN, SCRAM or OAUTHBEARER (KIP-43, KIP-84, KIP-255).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -55,8 +55,7 @@ impl Sasl {
     fn mechanism(&self) -> &'static str {
         match self {
             Self::Plain(_) => "PLAIN",
-            Self::Scram(ScramHash::Sha256, _) => "SCRAM-SHA-256",
-            Self::Scram(..) => "SCRAM-SHA-512",
+            Self::Scram(hash, _) => hash.mechanism(),
             Self::OAuthBearer(_) => "OAUTHBEARER",
         }
     }

@@ -10,8 +10,9 @@ use std::time::SystemTime;
 
 use parking_lot::Mutex;
 use tidemill_config::{Properties, Settings, Warning};
+use tidemill_credentials::{TlsKeys, UnusableKey, VERIFY_CERTIFICATE, client_config};
 
-use super::{Sasl, tls};
+use super::Sasl;
 use crate::config::ConfigError;
 
 /// The values of `security.protocol` other than `PLAINTEXT`.
@@ -58,7 +59,10 @@ impl Security {
         if let Some(known) = known.find(|known| known.protocol == protocol && known.source == source) {
             return Ok(Some(known));
         }
-        let tls = has("SSL").then(|| tls::client_config(settings).map(Arc::new)).transpose()?;
+        if has("SSL") && !settings.boolean(VERIFY_CERTIFICATE) {
+            warn_once(&format!("{VERIFY_CERTIFICATE}=false lets any server impersonate the brokers"));
+        }
+        let tls = has("SSL").then(|| client_config(TlsKeys(settings.values())).map(Arc::new)).transpose()?;
         let sasl = has("SASL").then(|| Sasl::read(settings)).transpose()?;
         let security = Arc::new(Self { protocol, tls, sasl, source });
         in_use.push(Arc::downgrade(&security));
@@ -77,7 +81,7 @@ fn layer_of(key: &str) -> Option<&'static str> {
     if key.starts_with("sasl.") {
         Some("SASL")
     } else {
-        (key.starts_with("ssl.") || key == tls::VERIFY_CERTIFICATE).then_some("SSL")
+        (key.starts_with("ssl.") || key == VERIFY_CERTIFICATE).then_some("SSL")
     }
 }
 
@@ -91,4 +95,10 @@ pub(super) fn warn_once(message: &str) {
 /// Creates an error that names a key without showing its value.
 pub(super) fn unusable(key: &'static str, reason: impl fmt::Display) -> ConfigError {
     ConfigError::Conflict { key, conflict: reason.to_string() }
+}
+
+impl From<UnusableKey> for ConfigError {
+    fn from(error: UnusableKey) -> Self {
+        unusable(error.key, error.reason)
+    }
 }

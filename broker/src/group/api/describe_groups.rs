@@ -15,7 +15,7 @@ use crate::group::turn::Reply;
 pub const VERSIONS: RangeInclusive<i16> = 0..=6;
 /// First version that returns GROUP_ID_NOT_FOUND for an unknown group (KIP-1043).
 const NOT_FOUND_SINCE: i16 = 6;
-/// READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS and ALTER_CONFIGS, as bits of their ACL codes: there is no access control.
+/// READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS and ALTER_CONFIGS, as bits of their ACL codes. The broker narrows them to the client's.
 const ALL_GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// Handles a request.

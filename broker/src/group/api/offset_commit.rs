@@ -10,7 +10,7 @@ use tidemill_protocol::messages::offset_commit::{
 };
 
 use super::coordinator::Coordinator;
-use super::topics::TopicView;
+use super::topics::{TopicView, partition_error};
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
@@ -80,24 +80,21 @@ fn separate(
     mut topic: OffsetCommitRequestTopic,
     version: i16,
 ) -> (Option<OffsetCommitRequestTopic>, OffsetCommitResponseTopic) {
-    let unknown = if version >= TOPIC_IDS_SINCE {
+    if version >= TOPIC_IDS_SINCE {
         topic.name = topics.name_of(topic.topic_id).unwrap_or_default();
-        ErrorCode::UnknownTopicId
+    }
+    let allowed = if version >= TOPIC_IDS_SINCE && topic.name.is_empty() {
+        topics.authorize(None).and(Err(ErrorCode::UnknownTopicId))
     } else {
-        ErrorCode::UnknownTopicOrPartition
+        topics.authorize(Some(&topic.name))
     };
-    let exists = topics.id_of(&topic.name).is_some();
     let mut answered = OffsetCommitResponseTopic {
         name: topic.name.clone(),
         topic_id: topic.topic_id,
         partitions: Vec::with_capacity(topic.partitions.len()),
     };
     topic.partitions.retain(|partition| {
-        let error = match (exists, topics.has_partition(&topic.name, partition.partition_index)) {
-            (false, _) => unknown,
-            (true, false) => ErrorCode::UnknownTopicOrPartition,
-            (true, true) => ErrorCode::None,
-        };
+        let error = partition_error(topics, allowed, &topic.name, partition.partition_index);
         answered.partitions.push(OffsetCommitResponsePartition {
             partition_index: partition.partition_index,
             error_code: error.code(),

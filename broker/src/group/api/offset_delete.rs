@@ -8,7 +8,7 @@ use tidemill_protocol::messages::offset_delete::{
 };
 
 use super::coordinator::Coordinator;
-use super::topics::TopicView;
+use super::topics::{TopicView, partition_error};
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
@@ -23,16 +23,17 @@ pub async fn handle(
 ) -> OffsetDeleteResponse {
     let mut refused = Vec::new();
     for topic in &mut request.topics {
+        let allowed = topics.authorize(Some(&topic.name));
         let mut partitions = Vec::new();
         topic.partitions.retain(|partition| {
-            let exists = topics.has_partition(&topic.name, partition.partition_index);
-            if !exists {
+            let error = partition_error(topics, allowed, &topic.name, partition.partition_index);
+            if error != ErrorCode::None {
                 partitions.push(OffsetDeleteResponsePartition {
                     partition_index: partition.partition_index,
-                    error_code: ErrorCode::UnknownTopicOrPartition.code(),
+                    error_code: error.code(),
                 });
             }
-            exists
+            error == ErrorCode::None
         });
         if !partitions.is_empty() {
             refused.push(OffsetDeleteResponseTopic { name: topic.name.clone(), partitions });

@@ -38,17 +38,20 @@ pub async fn handle(
 ) -> OffsetFetchResponse {
     let require_stable = request.require_stable;
     if version < GROUPS_SINCE {
-        let group = fetch_group(groups, group_of(request), require_stable).await;
-        return single(group, version);
+        let group = fetch_group(groups, topics, group_of(request), require_stable).await;
+        return single(
+            if version >= GROUP_ERROR_SINCE { without_denied_topics(group) } else { group },
+            version,
+        );
     }
     let mut response = OffsetFetchResponse::default();
     for group in request.groups {
         let fetched = if version >= TOPIC_IDS_SINCE {
             fetch_by_id(groups, topics, group, require_stable).await
         } else {
-            fetch_group(groups, group, require_stable).await
+            fetch_group(groups, topics, group, require_stable).await
         };
-        response.groups.push(fetched);
+        response.groups.push(without_denied_topics(fetched));
     }
     response
 }
@@ -57,12 +60,27 @@ pub async fn handle(
 /// offsets.
 async fn fetch_group(
     groups: &impl Coordinator,
+    view: &impl TopicView,
     group: OffsetFetchRequestGroup,
     require_stable: bool,
 ) -> OffsetFetchResponseGroup {
     let (group_id, topics) = (group.group_id.clone(), group.topics.clone());
     match groups.ask(&group_id, GroupRequest::FetchOffsets { group, require_stable }).await {
-        Ok(Reply::OffsetFetch(fetched)) => fetched,
+        Ok(Reply::OffsetFetch(mut fetched)) if topics.is_none() => {
+            fetched.topics.retain(|topic| view.is_listed(&topic.name));
+            fetched
+        }
+        Ok(Reply::OffsetFetch(mut fetched)) => {
+            for topic in &mut fetched.topics {
+                if let Err(error) = view.authorize(Some(&topic.name)) {
+                    topic
+                        .partitions
+                        .iter_mut()
+                        .for_each(|one| *one = without_offset(one.partition_index, error));
+                }
+            }
+            fetched
+        }
         Ok(other) => unreachable!("unexpected reply to offset fetch: {other:?}"),
         Err(error) => OffsetFetchResponseGroup {
             group_id,
@@ -92,7 +110,7 @@ async fn fetch_by_id(
         }
         group.topics = Some(known);
     }
-    let mut fetched = fetch_group(groups, group, require_stable).await;
+    let mut fetched = fetch_group(groups, topics, group, require_stable).await;
     // Omit deleted topics, which no longer have an id.
     fetched.topics.retain_mut(|topic| match topics.id_of(&topic.name) {
         Some(id) => {
@@ -140,14 +158,25 @@ fn single(group: OffsetFetchResponseGroup, version: i16) -> OffsetFetchResponse 
     }
 }
 
+/// As in Kafka, a group that the client may not describe has its error only at the group level.
+fn without_denied_topics(mut group: OffsetFetchResponseGroup) -> OffsetFetchResponseGroup {
+    if group.error_code == ErrorCode::GroupAuthorizationFailed.code() {
+        group.topics.clear();
+    }
+    group
+}
+
 fn without_offsets(topic: OffsetFetchRequestTopics, error: ErrorCode) -> OffsetFetchResponseTopics {
-    let partition = |partition_index: &i32| OffsetFetchResponsePartitions {
-        partition_index: *partition_index,
+    let partitions = topic.partition_indexes.iter().map(|index| without_offset(*index, error)).collect();
+    OffsetFetchResponseTopics { name: topic.name, topic_id: topic.topic_id, partitions }
+}
+
+fn without_offset(partition_index: i32, error: ErrorCode) -> OffsetFetchResponsePartitions {
+    OffsetFetchResponsePartitions {
+        partition_index,
         committed_offset: NO_OFFSET,
         committed_leader_epoch: -1,
         metadata: Some(String::new()),
         error_code: error.code(),
-    };
-    let partitions = topic.partition_indexes.iter().map(partition).collect();
-    OffsetFetchResponseTopics { name: topic.name, topic_id: topic.topic_id, partitions }
+    }
 }

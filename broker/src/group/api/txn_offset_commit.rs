@@ -14,7 +14,7 @@ use tidemill_protocol::messages::txn_offset_commit::{
 };
 
 use super::coordinator::Coordinator;
-use super::topics::TopicView;
+use super::topics::{TopicView, partition_error};
 use crate::group::coordinator::GroupRequest;
 use crate::group::turn::Reply;
 
@@ -76,17 +76,14 @@ fn check_identity(request: &TxnOffsetCommitRequest) -> Result<(), ErrorCode> {
     }
 }
 
-/// Builds a response with errors for unknown partitions and no error for the rest.
+/// Builds a response with errors for unauthorized and unknown partitions, and no error for the rest.
 fn answer_of_topics(topics: &impl TopicView, request: &TxnOffsetCommitRequest) -> TxnOffsetCommitResponse {
     let mut response = TxnOffsetCommitResponse::default();
     for topic in &request.topics {
+        let allowed = topics.authorize(Some(&topic.name));
         let partition = |partition_index: i32| TxnOffsetCommitResponsePartition {
             partition_index,
-            error_code: if topics.has_partition(&topic.name, partition_index) {
-                ErrorCode::None.code()
-            } else {
-                ErrorCode::UnknownTopicOrPartition.code()
-            },
+            error_code: partition_error(topics, allowed, &topic.name, partition_index).code(),
         };
         let partitions = topic.partitions.iter().map(|wanted| partition(wanted.partition_index)).collect();
         response.topics.push(TxnOffsetCommitResponseTopic { name: topic.name.clone(), partitions });

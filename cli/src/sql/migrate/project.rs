@@ -10,9 +10,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use md5::{Digest, Md5};
+use tidemill_http::{Client, basic_authorization};
 
 /// Name of the project configuration file.
 pub(super) const CONFIG_FILE: &str = "ksql-migrations.properties";
@@ -26,6 +25,8 @@ pub(super) struct Project {
     properties: BTreeMap<String, String>,
     /// The migrations directory.
     folder: PathBuf,
+    /// Has the trust store and key store of the `ssl.` keys.
+    pub(super) client: Client,
     /// HTTP headers for each request.
     pub(super) headers: BTreeMap<String, String>,
 }
@@ -63,10 +64,11 @@ impl Project {
         let mut headers = BTreeMap::new();
         if let Some(name) = properties.get("ksql.auth.basic.username") {
             let password = properties.get("ksql.auth.basic.password").map_or("", String::as_str);
-            let credentials = STANDARD.encode(format!("{name}:{password}"));
-            headers.insert("Authorization".to_owned(), format!("Basic {credentials}"));
+            headers.insert("Authorization".to_owned(), basic_authorization(&format!("{name}:{password}")));
         }
-        Ok(Self { properties, folder, headers })
+        let mut tls = properties.clone();
+        tls.retain(|key, _| key.starts_with("ssl."));
+        Ok(Self { client: crate::rest_access::client_of(&tls)?, properties, folder, headers })
     }
 
     /// Adds the headers of a file to each request.

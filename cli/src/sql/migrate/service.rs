@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use serde_json::{Value as Json, json};
-use tidemill_http::{Client, Method};
+use tidemill_http::{Client, Method, Timeouts};
 
 use super::project::Project;
 use crate::arguments::Pair;
@@ -29,7 +29,7 @@ impl Service {
         Self {
             url: project.server_url().trim_end_matches('/').to_owned(),
             headers: project.headers.clone(),
-            client: Client::with_timeout(TIMEOUT),
+            client: project.client.with_timeouts(Timeouts::total(TIMEOUT)),
         }
     }
 

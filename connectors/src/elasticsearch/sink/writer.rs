@@ -12,6 +12,7 @@ use std::time::Duration;
 use reqwest::Method;
 use tidemill_connect_api::ConnectorError;
 use tidemill_environment::SeededRandom;
+use tidemill_text::root_cause;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::{JoinError, JoinSet};
 
@@ -21,7 +22,7 @@ use super::bulk;
 use super::config::{BulkConfig, OnBadRecord};
 use super::document::Operation;
 use super::lane::{Lane, Progress};
-use crate::elasticsearch::client::{RequestError, SearchClient, root_cause};
+use crate::elasticsearch::client::{RequestError, SearchClient};
 
 /// An operation takes one more permit for each multiple of this size.
 const PERMIT_BYTES: usize = 16 * 1024;

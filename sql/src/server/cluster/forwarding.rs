@@ -8,7 +8,8 @@ use std::io::{BufRead, BufReader};
 use std::time::Duration;
 
 use serde_json::{Map, Value as Json, json};
-use tidemill_http::{Client, Method, Timeouts};
+use tidemill_http::{Method, Timeouts};
+use tidemill_http_server::ServerConfig;
 
 use crate::engine::{AnswerRow, Pages, QueryError};
 use crate::server::access::Caller;
@@ -43,15 +44,6 @@ pub(crate) fn forwarded_partitions(request: &Request, name: &str) -> BTreeSet<i3
     partitions.filter_map(|partition| partition.parse().ok()).collect()
 }
 
-/// Builds a request to another server with the caller's credentials.
-fn post(client: &Client, url: &str, caller: &Caller, body: &Json) -> tidemill_http::Request {
-    let request = client.request(Method::POST, url).body("application/json", body.to_string());
-    match caller {
-        Caller::Client(Some(authorization)) => request.header("Authorization", authorization),
-        _ => request,
-    }
-}
-
 /// Parses a line of another server's response: a JSON array, or an object with a Protobuf message.
 fn row(line: &str, is_protobuf: bool) -> Option<AnswerRow> {
     if !is_protobuf {
@@ -66,6 +58,7 @@ fn row(line: &str, is_protobuf: bool) -> Option<AnswerRow> {
 /// Forwards a pull query over the table in `topic` to `host`, and returns the rows of the given partitions.
 /// `name` is [`PARTITIONS`] or [`STANDBY_PARTITIONS`].
 pub(crate) fn rows(
+    http: &ServerConfig,
     host: &str,
     request: &Request,
     topic: &str,
@@ -80,14 +73,18 @@ pub(crate) fn rows(
         json!({ "sql": request.text, "properties": properties, "sessionVariables": request.variables });
     let is_protobuf = request.is_protobuf;
     let form = if is_protobuf { "vnd.ksql.v1+protobuf" } else { "vnd.ksqlapi.delimited.v1" };
-    let url = format!("http://{host}/query-stream");
+    let url = http.url(host) + "/query-stream";
     let host = host.to_owned();
     let failed = move |reason: String| QueryError::RemoteServer { host: host.clone(), reason };
     let mut timeouts = Timeouts::default();
     timeouts.connect = Some(CONNECT_TIMEOUT);
     timeouts.response = Some(TIMEOUT);
     timeouts.read = Some(ROW_TIMEOUT);
-    let mut answer = post(&Client::new(timeouts), &url, &request.caller, &body)
+    let mut answer = request
+        .caller
+        .client(http, timeouts)
+        .request(Method::POST, &url)
+        .body("application/json", body.to_string())
         .header("Accept", format!("application/{form}"))
         .send()
         .map_err(|error| failed(error.to_string()))?;
@@ -111,10 +108,18 @@ pub(crate) fn rows(
 }
 
 /// Sends a heartbeat and returns the store lags of `host`, or `None` if it does not respond.
-pub(super) fn heartbeat(host: &str, own: &str, caller: &Caller, now_ms: i64) -> Option<Json> {
+pub(super) fn heartbeat(
+    http: &ServerConfig,
+    host: &str,
+    own: &str,
+    caller: &Caller,
+    now_ms: i64,
+) -> Option<Json> {
     let body = json!({ "hostInfo": own, "timestamp": now_ms });
-    let request =
-        post(&Client::with_timeout(HEARTBEAT_TIMEOUT), &format!("http://{host}/heartbeat"), caller, &body);
+    let client = caller.client(http, Timeouts::total(HEARTBEAT_TIMEOUT));
+    let request = client
+        .request(Method::POST, &(http.url(host) + "/heartbeat"))
+        .body("application/json", body.to_string());
     let answer = request.send().ok()?.text().ok()?;
     serde_json::from_str::<Json>(&answer).ok()?.get("hostStoreLags").cloned()
 }

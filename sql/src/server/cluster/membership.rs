@@ -67,7 +67,7 @@ impl Cluster {
             if *host == own {
                 return Some(self.store_lags());
             }
-            forwarding::heartbeat(host, own, caller, now_ms)
+            forwarding::heartbeat(&self.context.config.http, host, own, caller, now_ms)
         };
         let lags: Vec<Option<Json>> = std::thread::scope(|scope| {
             let asked: Vec<_> = hosts.keys().map(|host| scope.spawn(move || lags(host))).collect();

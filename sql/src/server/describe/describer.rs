@@ -16,6 +16,7 @@ use crate::engine::{Session, SqlError};
 use crate::expressions::{AnalysisError, unknown_function};
 use crate::parser::ParsedStatement;
 use crate::schema::{Column, Namespace, SqlType};
+use crate::server::Caller;
 use crate::server::persistent::rebuilds::Rebuilds;
 use crate::server::request::RequestError;
 use crate::server::statements::assertions::TopicAssertions;
@@ -91,6 +92,7 @@ impl Describer {
     /// [`RequestError`] if the statement is invalid, or a request to Kafka or Connect fails.
     pub(crate) fn describe(
         &self,
+        caller: &Caller,
         (parsed, all): (&ParsedStatement, &str),
         session: &Session,
     ) -> Result<Json, RequestError> {
@@ -100,7 +102,7 @@ impl Describer {
         };
         let failed = |message: String| refused(AnalysisError::new(message));
         match &parsed.statement {
-            Statement::Show { what, is_extended } => self.listings.show(*what, *is_extended, session, text),
+            Statement::Show { .. } => self.listings.show(caller, parsed, session),
             Statement::Describe { source, is_extended } => {
                 let found = session.catalog().source(source);
                 let found = found.ok_or_else(|| {
@@ -149,7 +151,7 @@ impl Describer {
             Statement::CreateConnector { .. }
             | Statement::DropConnector { .. }
             | Statement::DescribeConnector(_) => {
-                self.connectors.connector_statement(&parsed.statement, session, text)
+                self.connectors.connector_statement(caller, &parsed.statement, session, text)
             }
             _ => Err(failed("This statement is not supported".to_owned())),
         }

@@ -10,9 +10,11 @@ use super::describer::{entity, kind_json, warnings};
 use super::queries::QueryDescriber;
 use super::sources::SourceDescriber;
 use super::{functions, offsets};
-use crate::ast::{Shown, SourceKind};
+use crate::ast::{Shown, SourceKind, Statement};
 use crate::catalog::Source;
 use crate::engine::{Session, describe};
+use crate::parser::ParsedStatement;
+use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::keys::{is_per_query, is_secret};
 use crate::server::persistent::rebuilds::Rebuilds;
@@ -49,16 +51,18 @@ impl Listings {
     /// [`RequestError`] if a request to Kafka or the Connect worker fails.
     pub(crate) fn show(
         &self,
-        what: Shown,
-        is_extended: bool,
+        caller: &Caller,
+        parsed: &ParsedStatement,
         session: &Session,
-        text: &str,
     ) -> Result<Json, RequestError> {
+        let (&Statement::Show { what, is_extended }, text) = (&parsed.statement, &*parsed.text) else {
+            return Err(RequestError::Failed("expected a SHOW statement".to_owned()));
+        };
         Ok(match what {
             Shown::Streams => return self.show_sources(SourceKind::Stream, is_extended, session, text),
             Shown::Tables => return self.show_sources(SourceKind::Table, is_extended, session, text),
             Shown::Topics | Shown::AllTopics => {
-                return self.show_topics(what == Shown::AllTopics, is_extended, text);
+                return self.show_topics(caller, what == Shown::AllTopics, is_extended, text);
             }
             Shown::Queries => {
                 let progress = warnings(self.rebuilds.rebuild_progress(session, None));
@@ -91,7 +95,7 @@ impl Listings {
                 entity("variables", text, json!({ "variables": variables.collect::<Vec<_>>() }))
             }
             Shown::Connectors | Shown::SourceConnectors | Shown::SinkConnectors | Shown::ConnectorPlugins => {
-                return self.connectors.show_connectors(what, text);
+                return self.connectors.show_connectors(caller, what, text);
             }
         })
     }
@@ -112,20 +116,30 @@ impl Listings {
         Ok(entity(name, text, json!({ name: found.map(|source| listed(source)).collect::<Vec<_>>() })))
     }
 
-    fn show_topics(&self, shows_all: bool, is_extended: bool, text: &str) -> Result<Json, RequestError> {
+    fn show_topics(
+        &self,
+        caller: &Caller,
+        shows_all: bool,
+        is_extended: bool,
+        text: &str,
+    ) -> Result<Json, RequestError> {
         let readers = if is_extended { offsets::readers(&self.context.admin)? } else { BTreeMap::new() };
         let is_shown = |name: &str| shows_all || !(name.starts_with('_') || HIDDEN.contains(&name));
         let topics = self.context.admin.list_topics()?;
-        let described = topics.iter().filter(|topic| is_shown(&topic.name)).map(|topic| {
-            let replicas = vec![replicas(topic); topic.partitions.len()];
-            let mut described = json!({ "name": topic.name, "replicaInfo": replicas });
-            if is_extended {
-                let readers = readers.get(&*topic.name);
-                described["consumerCount"] = readers.map_or(0, |readers| readers.consumers).into();
-                described["consumerGroupCount"] = readers.map_or(0, |readers| readers.groups.len()).into();
-            }
-            described
-        });
+        let described = topics
+            .iter()
+            .filter(|topic| is_shown(&topic.name) && caller.may_describe(&topic.name))
+            .map(|topic| {
+                let replicas = vec![replicas(topic); topic.partitions.len()];
+                let mut described = json!({ "name": topic.name, "replicaInfo": replicas });
+                if is_extended {
+                    let readers = readers.get(&*topic.name);
+                    described["consumerCount"] = readers.map_or(0, |readers| readers.consumers).into();
+                    described["consumerGroupCount"] =
+                        readers.map_or(0, |readers| readers.groups.len()).into();
+                }
+                described
+            });
         let kind = if is_extended { "kafka_topics_extended" } else { "kafka_topics" };
         Ok(entity(kind, text, json!({ "topics": described.collect::<Vec<_>>() })))
     }

@@ -13,6 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use tidemill_http_server::ServerConfig;
 use tidemill_streams::{Application, ApplicationState, KeyLocation};
 use tokio::task::block_in_place;
 
@@ -41,6 +42,7 @@ pub(super) struct SharedTable<'a> {
     pub(crate) rules: PullRules,
     /// The address at which other servers reach this one.
     pub(crate) own: &'a str,
+    pub(crate) http: &'a ServerConfig,
 }
 
 impl SharedTable<'_> {
@@ -112,7 +114,7 @@ impl SharedTable<'_> {
             let pages = if host == self.own {
                 self.read_assigned(partitions)
             } else {
-                forwarding::rows(host, self.request, self.topic, (PARTITIONS, partitions))
+                forwarding::rows(self.http, host, self.request, self.topic, (PARTITIONS, partitions))
             };
             pages.and_then(begin).or_else(|reason| self.read_from_standbys(partitions, reason, locations))
         };
@@ -176,8 +178,13 @@ impl SharedTable<'_> {
         }
         let mut begun = if here.is_empty() { StartedRead::default() } else { self.read_standbys(&here)? };
         for (follower, partitions) in elsewhere {
-            let pages =
-                forwarding::rows(follower, self.request, self.topic, (STANDBY_PARTITIONS, &partitions))?;
+            let pages = forwarding::rows(
+                self.http,
+                follower,
+                self.request,
+                self.topic,
+                (STANDBY_PARTITIONS, &partitions),
+            )?;
             begun.add(StartedRead::of(pages)?);
         }
         Ok(begun)

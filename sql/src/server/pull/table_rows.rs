@@ -195,6 +195,7 @@ impl PullQueries {
             topic: &source.topic.name,
             rules,
             own: self.context.advertised_address(),
+            http: &self.context.config.http,
         };
         let begun = table.begin()?;
         // If a rebuild cut over meanwhile, the old query has stopped and its rows may be incomplete.

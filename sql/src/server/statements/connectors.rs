@@ -9,10 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Map, Value as Json, json};
-use tidemill_http::{Client, Method, path_segment};
+use tidemill_http::{Client, Method, Timeouts, path_segment};
 
 use crate::ast::{ExpressionKind, Properties, Shown, Statement};
 use crate::engine::Session;
+use crate::server::Caller;
 use crate::server::context::ServerContext;
 use crate::server::describe::describer::{entity, warnings};
 use crate::server::describe::sources::SourceDescriber;
@@ -28,6 +29,8 @@ const UNREACHABLE: u16 = 500;
 /// The worker at `ksql.connect.url`.
 struct Worker<'a> {
     url: &'a str,
+    /// Sends the caller's credentials.
+    client: Client,
 }
 
 /// The HTTP status and message of a failed request to the worker.
@@ -51,7 +54,7 @@ impl Worker<'_> {
             message: format!("cannot reach the Connect worker at {} (ksql.connect.url): {reason}", self.url),
         };
         let url = format!("{}{path}", self.url.trim_end_matches('/'));
-        let request = Client::with_timeout(TIMEOUT).request(method, &url);
+        let request = self.client.request(method, &url);
         let request = request.body("application/json", body.map(ToString::to_string).unwrap_or_default());
         let mut answer = request.send().map_err(|error| unreachable(&error))?;
         let text = answer.text().map_err(|error| unreachable(&error))?;
@@ -119,19 +122,20 @@ pub(crate) struct ConnectorStatements {
 }
 
 impl ConnectorStatements {
-    fn worker(&self) -> Worker<'_> {
-        Worker { url: &self.context.config.connect_url }
+    fn worker(&self, caller: &Caller) -> Worker<'_> {
+        let config = &self.context.config;
+        Worker { url: &config.connect_url, client: caller.client(&config.http, Timeouts::total(TIMEOUT)) }
     }
 
     /// Validates a `CREATE CONNECTOR` with the worker, before any statement of the request is executed.
     ///
     /// # Errors
     /// [`RequestError`] if the connector already exists or its configuration is invalid.
-    pub(crate) fn check_connector(&self, statement: &Statement) -> Result<(), RequestError> {
+    pub(crate) fn check_connector(&self, caller: &Caller, statement: &Statement) -> Result<(), RequestError> {
         let Statement::CreateConnector { name, if_not_exists, properties, .. } = statement else {
             return Ok(());
         };
-        let worker = self.worker();
+        let worker = self.worker(caller);
         if worker.has(name)? {
             let message = format!("Connector {name} already exists");
             return if *if_not_exists {
@@ -163,11 +167,12 @@ impl ConnectorStatements {
     /// [`RequestError`] with the status and the message of the worker.
     pub(crate) fn connector_statement(
         &self,
+        caller: &Caller,
         statement: &Statement,
         session: &Session,
         text: &str,
     ) -> Result<Json, RequestError> {
-        let worker = self.worker();
+        let worker = self.worker(caller);
         let warning =
             |text: &str, message: String| Ok(entity("warning_entity", text, json!({ "message": message })));
         match statement {
@@ -198,13 +203,18 @@ impl ConnectorStatements {
                     Err(error) => Err(error.of("Failed to drop connector")),
                 }
             }
-            Statement::DescribeConnector(name) => self.describe_connector(name, session, text),
+            Statement::DescribeConnector(name) => self.describe_connector(&worker, name, session, text),
             _ => Err(RequestError::Failed("expected a connector statement".to_owned())),
         }
     }
 
-    fn describe_connector(&self, name: &str, session: &Session, text: &str) -> Result<Json, RequestError> {
-        let worker = self.worker();
+    fn describe_connector(
+        &self,
+        worker: &Worker<'_>,
+        name: &str,
+        session: &Session,
+        text: &str,
+    ) -> Result<Json, RequestError> {
         let path = format!("/connectors/{}", path_segment(name));
         let request = |part: &str, what: &str| {
             let answer = worker.request(Method::GET, &format!("{path}{part}"), None);
@@ -229,8 +239,13 @@ impl ConnectorStatements {
     ///
     /// # Errors
     /// As [`connector_statement`](Self::connector_statement).
-    pub(crate) fn show_connectors(&self, what: Shown, text: &str) -> Result<Json, RequestError> {
-        let worker = self.worker();
+    pub(crate) fn show_connectors(
+        &self,
+        caller: &Caller,
+        what: Shown,
+        text: &str,
+    ) -> Result<Json, RequestError> {
+        let worker = self.worker(caller);
         if what == Shown::ConnectorPlugins {
             let plugins = worker.request(Method::GET, "/connector-plugins", None);
             let plugins = plugins.map_err(|error| error.of("Failed to list connector plugins"))?;

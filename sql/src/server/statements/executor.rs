@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
-use tidemill_access::{Operation, Resource};
+use tidemill_access::{AclOperation, Operation, Resource};
 
 use super::connectors::ConnectorStatements;
 use super::guarantee::with_default_guarantee;
@@ -163,7 +163,7 @@ impl StatementExecutor {
                 _ => {
                     let step = self.step(parsed, &mut session, &text, &properties)?;
                     self.authorize_step(&request.caller, &parsed.statement, &step, &session)?;
-                    self.connectors.check_connector(&parsed.statement)?;
+                    self.connectors.check_connector(&request.caller, &parsed.statement)?;
                     steps.push((parsed, step));
                     continue;
                 }
@@ -174,10 +174,10 @@ impl StatementExecutor {
             let message = "a headless server (ksql.queries.file) does not support rebuilds, which would rerun at each start";
             return Err(RequestError::BadRequest(message.to_owned()));
         }
-        self.check_topics(&steps, &text)?;
+        self.check_topics(&request.caller, &steps, &text)?;
         let mut answers = Vec::new();
         for (parsed, step) in steps {
-            answers.extend(self.execute_step(parsed, step, &text)?);
+            answers.extend(self.execute_step(&request.caller, parsed, step, &text)?);
         }
         Ok(Executed { entities: answers, warnings })
     }
@@ -254,8 +254,11 @@ impl StatementExecutor {
         session: &Session,
     ) -> Result<(), RequestError> {
         match step {
-            Step::Log { deleted, .. } => {
+            Step::Log { topic, deleted, .. } => {
                 self.context.access.authorize(caller, Operation::Alter, Resource::Server)?;
+                if let (Some(topic), Statement::CreateSource(_)) = (topic, statement) {
+                    caller.check_acl(AclOperation::Read, topic.name())?;
+                }
                 if let Some(topic) = deleted {
                     self.context.access.authorize(caller, Operation::Alter, Resource::Topic(topic))?;
                 }
@@ -283,6 +286,7 @@ impl StatementExecutor {
             Statement::CreateConnector { name, .. } | Statement::DropConnector { name, .. } => {
                 self.context.access.authorize(caller, Operation::Alter, Resource::Connector(name))
             }
+            Statement::AssertTopic(assert) => caller.check_acl(AclOperation::Describe, &assert.topic),
             Statement::DescribeConnector(name) => {
                 self.context.access.authorize(caller, Operation::Describe, Resource::Connector(name))
             }
@@ -292,7 +296,12 @@ impl StatementExecutor {
 
     /// Checks that the command log is readable and that every needed topic exists or can be created, so that
     /// a request does not fail halfway.
-    fn check_topics(&self, steps: &[(&ParsedStatement, Step)], text: &str) -> Result<(), RequestError> {
+    fn check_topics(
+        &self,
+        caller: &Caller,
+        steps: &[(&ParsedStatement, Step)],
+        text: &str,
+    ) -> Result<(), RequestError> {
         // Topics that an earlier statement creates or deletes, whose current state is therefore irrelevant.
         let mut changed: BTreeSet<&str> = BTreeSet::new();
         for (parsed, step) in steps {
@@ -303,7 +312,9 @@ impl StatementExecutor {
             {
                 let span = topic.span().unwrap_or(parsed.subject);
                 let checked = topic.check_exists(&self.context.admin, &parsed.text);
-                checked.map_err(|error| error.at(span, text, &parsed.text))?;
+                if !checked.map_err(|error| error.at(span, text, &parsed.text))? {
+                    caller.check_acl(AclOperation::Create, topic.name())?;
+                }
             }
             changed.extend(deleted.as_deref());
         }
@@ -312,6 +323,7 @@ impl StatementExecutor {
 
     fn execute_step(
         &self,
+        caller: &Caller,
         parsed: &ParsedStatement,
         step: Step,
         text: &str,
@@ -320,12 +332,13 @@ impl StatementExecutor {
             Step::Nothing => Ok(None),
             Step::Respond(answer) => Ok(Some(answer)),
             Step::Insert(record) => self.inserts.insert(record).map(|()| None),
-            Step::Describe(session) => self.describer.describe((parsed, text), &session).map(Some),
+            Step::Describe(session) => self.describer.describe(caller, (parsed, text), &session).map(Some),
             Step::Log { id, command, topic, deleted, consequence } => {
                 if let Some(topic) = topic {
                     topic.create_if_missing(&self.context.admin, &parsed.text)?;
                 }
                 let offset = self.commands.submit(&id, &command)?;
+                tracing::info!(target: "tidemill::authorizer", principal = ?caller.principal(), command = ?id, "submitted a statement");
                 if let Some(topic) = deleted {
                     for (_, deleted) in self.context.admin.delete_topics(&[&topic])? {
                         deleted?;

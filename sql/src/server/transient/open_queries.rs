@@ -179,7 +179,7 @@ impl OpenQueries {
     pub(crate) fn close_query(&self, caller: &Caller, id: &str) -> Result<bool, RequestError> {
         let query = self.open.lock().get(id).cloned();
         let Some(query) = query else { return Ok(false) };
-        if query.caller != *caller {
+        if !query.caller.is_same_as(caller) {
             self.context.access.authorize(caller, Operation::Alter, Resource::Server)?;
         }
         query.closed.notify_one();

@@ -8,25 +8,32 @@ use super::tree;
 const SHARED: [&str; 5] =
     ["tidemill-environment", "tidemill-config", "tidemill-access", "tidemill-recovery", "tidemill-text"];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 23] = [
+const ALLOWED: [(&str, &[&str]); 24] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
     ("tidemill-environment", &[]),
     ("tidemill-config", &[]),
-    ("tidemill-http", &[]),
+    ("tidemill-http", &["tidemill-credentials"]),
+    ("tidemill-http-server", &["tidemill-http", "tidemill-client", "tidemill-credentials"]),
     ("tidemill-protocol", &[]),
     ("tidemill-protocol-generator", &[]),
     ("tidemill-log", &["tidemill-protocol"]),
     ("tidemill-credentials", &[]),
     ("tidemill-client", &["tidemill-protocol", "tidemill-credentials"]),
-    ("tidemill-broker", &["tidemill-protocol", "tidemill-log", "tidemill-http"]),
-    ("tidemill-streams", &["tidemill-client", "tidemill-http"]),
+    ("tidemill-broker", &["tidemill-protocol", "tidemill-log", "tidemill-http", "tidemill-credentials"]),
+    ("tidemill-streams", &["tidemill-client", "tidemill-http", "tidemill-http-server"]),
     ("tidemill-connect-api", &[]),
     ("tidemill-date-format", &[]),
     (
         "tidemill-connect",
-        &["tidemill-connect-api", "tidemill-date-format", "tidemill-client", "tidemill-http"],
+        &[
+            "tidemill-connect-api",
+            "tidemill-date-format",
+            "tidemill-client",
+            "tidemill-http",
+            "tidemill-http-server",
+        ],
     ),
     ("tidemill-connectors", &["tidemill-connect-api"]),
     (
@@ -37,6 +44,7 @@ const ALLOWED: [(&str, &[&str]); 23] = [
             "tidemill-streams",
             "tidemill-client",
             "tidemill-http",
+            "tidemill-http-server",
         ],
     ),
     ("tidemill-examples", &["tidemill-streams", "tidemill-client"]),
@@ -50,6 +58,7 @@ const ALLOWED: [(&str, &[&str]); 23] = [
             "tidemill-connectors",
             "tidemill-sql",
             "tidemill-examples",
+            "tidemill-credentials",
             "tidemill-http",
         ],
     ),
@@ -167,4 +176,23 @@ fn streams_modules_import_only_from_lower_layers() {
         findings.extend(imported.map(|module| format!("{path} imports {module}")));
     }
     tree::assert_none(&findings, "move the shared items into a lower layer");
+}
+
+/// `tests/broker-security` compares the checks themselves with Apache Kafka's.
+#[test]
+fn every_api_handler_checks_a_permission() {
+    const OPEN_TO_ALL: [&str; 3] = ["api_versions", "sasl_handshake", "sasl_authenticate"];
+    const CHECKS: [&str; 4] = ["AclOperation::", "may_describe(", "cluster_operations(", "authorize_"];
+    let handlers = tree::files(".rs").into_iter().filter(|path| path.starts_with("broker/src/handlers/"));
+    let handlers: Vec<String> = handlers
+        .filter(|path| tree::read(path).contains("VERSIONS") || path.ends_with("/produce.rs"))
+        .collect();
+    let is_exempt = |path: &str| {
+        ["mod", "call"].iter().chain(&OPEN_TO_ALL).any(|name| path.ends_with(&format!("/{name}.rs")))
+    };
+    let is_checked = |path: &str| CHECKS.iter().any(|check| tree::read(path).contains(check));
+    assert!(handlers.len() > 40, "{handlers:?}");
+    let findings: Vec<String> =
+        handlers.into_iter().filter(|path| !is_exempt(path) && !is_checked(path)).collect();
+    tree::assert_none(&findings, "authorize the request through its context, or add the API to OPEN_TO_ALL");
 }

@@ -9,7 +9,7 @@ use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, Error};
 
 /// Checks the validity period, and then the host name.
-pub(super) fn verify(
+pub(crate) fn verify(
     certificate: &CertificateDer<'_>,
     name: &ServerName<'_>,
     now: UnixTime,

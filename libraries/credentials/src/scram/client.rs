@@ -1,26 +1,16 @@
-//! The client side of SCRAM (RFC 5802, RFC 7677).
-//!
-//! Like Kafka, it uses no channel binding and does not apply SASLprep to names or passwords.
+//! The client side of a SCRAM exchange.
 
 use std::num::NonZeroU32;
 
-use aws_lc_rs::{digest, hmac, pbkdf2};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+
+use super::{SaltedPassword, ScramHash};
+use crate::secret::{is_same_secret, random_secret};
 
 /// Kafka accepts 4,096 to 16,384 iterations. Fewer weaken the proof, and a huge count would stall the client.
 const MIN_ITERATIONS: u32 = 4_096;
 const MAX_ITERATIONS: u32 = 1_000_000;
-
-/// The hash function of a SCRAM mechanism.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum ScramHash {
-    /// `SCRAM-SHA-256`.
-    Sha256,
-    /// `SCRAM-SHA-512`.
-    Sha512,
-}
 
 /// Why the client rejects a server's message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -46,17 +36,15 @@ pub struct ScramClient {
     hash: ScramHash,
     nonce: String,
     first_bare: String,
-    /// The server key and the signed transcript, after the final message.
-    expected: Option<(hmac::Key, String)>,
+    /// The server's signature, after the final message.
+    expected: Option<Vec<u8>>,
 }
 
 impl ScramClient {
     /// Starts an exchange with a random nonce. A delegation token logs in with its id as `username`.
     #[must_use]
     pub fn new(hash: ScramHash, username: &str, is_delegation_token: bool) -> Self {
-        let mut nonce = [0; 24];
-        aws_lc_rs::rand::fill(&mut nonce).expect("the operating system provides randomness");
-        let mut client = Self::with_nonce(hash, username, STANDARD.encode(nonce));
+        let mut client = Self::with_nonce(hash, username, random_secret());
         if is_delegation_token {
             client.first_bare.push_str(",tokenauth=true");
         }
@@ -93,22 +81,13 @@ impl ScramClient {
         if !(MIN_ITERATIONS..=MAX_ITERATIONS).contains(&iterations.get()) {
             return Err(ScramError::Iterations(iterations.get()));
         }
-        let (mac, derivation) = match self.hash {
-            ScramHash::Sha256 => (hmac::HMAC_SHA256, pbkdf2::PBKDF2_HMAC_SHA256),
-            ScramHash::Sha512 => (hmac::HMAC_SHA512, pbkdf2::PBKDF2_HMAC_SHA512),
-        };
-        let mut salted = vec![0; mac.digest_algorithm().output_len()];
-        pbkdf2::derive(derivation, iterations, &salt, password.as_bytes(), &mut salted);
-        let salted = hmac::Key::new(mac, &salted);
-        let client_key = hmac::sign(&salted, b"Client Key");
-        let stored_key = digest::digest(mac.digest_algorithm(), client_key.as_ref());
+        let salted = SaltedPassword::with_salt(self.hash, password, iterations, salt);
+        let credential = salted.credential();
         // `biws` is the GS2 header `n,,` in base64.
         let without_proof = format!("c=biws,r={nonce}");
         let transcript = format!("{},{server_first},{without_proof}", self.first_bare);
-        let signature = hmac::sign(&hmac::Key::new(mac, stored_key.as_ref()), transcript.as_bytes());
-        let proof: Vec<u8> =
-            client_key.as_ref().iter().zip(signature.as_ref()).map(|(key, mask)| key ^ mask).collect();
-        self.expected = Some((hmac::Key::new(mac, hmac::sign(&salted, b"Server Key").as_ref()), transcript));
+        let proof = self.hash.mask(&salted.client_key(), &credential.stored_key, &transcript);
+        self.expected = Some(self.hash.sign(&credential.server_key, transcript.as_bytes()));
         Ok(format!("{without_proof},p={}", STANDARD.encode(proof)))
     }
 
@@ -117,11 +96,11 @@ impl ScramClient {
     /// # Errors
     /// [`ScramError::Signature`] unless the server proves that it has the user's credential.
     pub fn verify(&self, server_final: &[u8]) -> Result<(), ScramError> {
-        let (server_key, transcript) = self.expected.as_ref().ok_or(ScramError::Signature)?;
+        let expected = self.expected.as_ref().ok_or(ScramError::Signature)?;
         let verifier =
             server_final.split(|byte| *byte == b',').next().and_then(|first| first.strip_prefix(b"v="));
         let signature = verifier.and_then(|text| STANDARD.decode(text).ok()).ok_or(ScramError::Signature)?;
-        hmac::verify(server_key, transcript.as_bytes(), &signature).map_err(|_| ScramError::Signature)
+        if is_same_secret(expected, &signature) { Ok(()) } else { Err(ScramError::Signature) }
     }
 }
 

@@ -1,0 +1,74 @@
+//! The socket of a connection, with or without TLS.
+
+use std::future::poll_fn;
+use std::io;
+use std::pin::{Pin, pin};
+use std::task::Poll;
+
+use bytes::BytesMut;
+use rustix::net::SendFlags;
+use tokio::io::{AsyncBufRead, AsyncReadExt, AsyncWriteExt, Interest};
+use tokio::net::TcpStream;
+use tokio_rustls::server::TlsStream;
+
+/// A client's socket.
+pub(crate) enum Transport {
+    Plaintext(TcpStream),
+    Tls(Box<TlsStream<TcpStream>>),
+}
+
+impl Transport {
+    /// Waits until a read may return data. It needs no buffer, so that an idle connection holds none.
+    pub(super) async fn readable(&mut self) -> io::Result<()> {
+        match self {
+            Self::Plaintext(stream) => stream.readable().await,
+            Self::Tls(stream) => {
+                let filled =
+                    poll_fn(|context| Pin::new(&mut *stream).poll_fill_buf(context).map_ok(drop)).await;
+                ignore_missing_close_notify(filled)
+            }
+        }
+    }
+
+    /// Reads without waiting; returns `None` if no data is available. A short read clears the runtime's readiness
+    /// flag, which saves a system call that would return `EAGAIN`.
+    pub(super) async fn read_once(&mut self, buffer: &mut BytesMut) -> Option<io::Result<usize>> {
+        let mut reading = pin!(async {
+            match self {
+                Self::Plaintext(stream) => stream.read_buf(buffer).await,
+                Self::Tls(stream) => ignore_missing_close_notify(stream.read_buf(buffer).await),
+            }
+        });
+        poll_fn(|context| match reading.as_mut().poll(context) {
+            Poll::Ready(result) => Poll::Ready(Some(result)),
+            Poll::Pending => Poll::Ready(None),
+        })
+        .await
+    }
+
+    /// Sends bytes. [`SendFlags::MORE`] lets the kernel put them in the same packet as the data that follows.
+    pub(super) async fn send(&mut self, mut bytes: &[u8], flags: SendFlags) -> io::Result<()> {
+        let stream = match self {
+            Self::Plaintext(stream) => &*stream,
+            Self::Tls(stream) => {
+                stream.write_all(bytes).await?;
+                return stream.flush().await;
+            }
+        };
+        while !bytes.is_empty() {
+            let send = || Ok(rustix::net::send(stream, bytes, flags | SendFlags::NOSIGNAL)?);
+            match stream.async_io(Interest::WRITABLE, send).await? {
+                0 => return Err(io::ErrorKind::WriteZero.into()),
+                sent => bytes = &bytes[sent..],
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Many clients close the socket without ending the TLS session. Frames have a length, so truncation is still detected.
+fn ignore_missing_close_notify<T: Default>(result: io::Result<T>) -> io::Result<T> {
+    result.or_else(
+        |error| if error.kind() == io::ErrorKind::UnexpectedEof { Ok(T::default()) } else { Err(error) },
+    )
+}

@@ -1,0 +1,118 @@
+//! The server side of one SASL exchange, as a state machine over the client's messages.
+
+use std::time::Duration;
+
+use tidemill_credentials::{
+    BearerRequest, PlainRequest, SaslError, ScramRequest, ScramServer, is_same_secret,
+};
+use tidemill_environment::Now;
+use tidemill_http::{TokenError, TokenValidator};
+
+use super::mechanisms::{Mechanism, Verifier};
+use crate::catalog::security::SecurityImage;
+
+/// The challenge that reports a rejected token (RFC 7628, section 3.2.2).
+const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
+
+/// Why a client is rejected. The text is for the broker's log only.
+#[derive(Debug, Clone, thiserror::Error)]
+pub(crate) enum Rejection {
+    /// The message is invalid, whichever user it names.
+    #[error(transparent)]
+    Message(#[from] SaslError),
+    /// The credentials are wrong.
+    #[error("user {user:?}: {error}")]
+    Credentials { user: String, error: SaslError },
+    /// The token is invalid.
+    #[error(transparent)]
+    Token(#[from] TokenError),
+}
+
+/// The result of one client message.
+pub(crate) enum Step {
+    /// Send this message and wait for the next.
+    Challenge(String),
+    /// Send this message; the client is authenticated.
+    Done { message: String, user: String, lifetime: Option<Duration> },
+}
+
+/// An exchange in progress.
+pub(crate) struct Exchange<'a> {
+    mechanism: &'a Mechanism,
+    state: State,
+}
+
+enum State {
+    Initial,
+    AwaitingProof(Box<ScramServer>),
+    /// The client has been sent an error challenge, and must acknowledge it.
+    Rejected(Rejection),
+}
+
+impl<'a> Exchange<'a> {
+    pub(crate) fn new(mechanism: &'a Mechanism) -> Self {
+        Self { mechanism, state: State::Initial }
+    }
+
+    /// Returns the reason if the client has already been told that it is rejected.
+    pub(crate) fn rejection(&self) -> Option<&Rejection> {
+        if let State::Rejected(rejection) = &self.state { Some(rejection) } else { None }
+    }
+
+    /// Processes a message. Blocks while an identity provider's keys are downloaded.
+    pub(crate) fn step(
+        &mut self,
+        message: &[u8],
+        image: &SecurityImage,
+        now: Now,
+    ) -> Result<Step, Rejection> {
+        let max_session = self.mechanism.max_session;
+        let done = |user: &str, message: Result<String, SaslError>| match message {
+            Ok(message) => Ok(Step::Done { message, user: user.to_owned(), lifetime: max_session }),
+            Err(error) => Err(Rejection::Credentials { user: user.chars().take(100).collect(), error }),
+        };
+        match (&self.state, &self.mechanism.verifier) {
+            (State::Rejected(rejection), _) => Err(rejection.clone()),
+            (State::AwaitingProof(server), _) => done(server.user(), server.finish(message)),
+            (State::Initial, Verifier::Plain(users)) => {
+                let PlainRequest { user, password } = PlainRequest::parse(message)?;
+                let expected = users.get(user);
+                let is_same = is_same_secret(expected.map_or(&[], String::as_bytes), password.as_bytes());
+                let error =
+                    if expected.is_some() { SaslError::WrongPassword } else { SaslError::UnknownUser };
+                done(user, is_same.then(String::new).ok_or(error))
+            }
+            (State::Initial, Verifier::Scram(hash)) => {
+                let request = ScramRequest::parse(message)?;
+                let credential = image.credentials.get(&request.user).and_then(|own| own.get(hash)).cloned();
+                let server = ScramServer::new(*hash, request, credential);
+                let challenge = server.challenge().to_owned();
+                self.state = State::AwaitingProof(Box::new(server));
+                Ok(Step::Challenge(challenge))
+            }
+            (State::Initial, Verifier::OAuthBearer(validator)) => self.check_token(validator, message, now),
+        }
+    }
+
+    fn check_token(
+        &mut self,
+        validator: &TokenValidator,
+        message: &[u8],
+        now: Now,
+    ) -> Result<Step, Rejection> {
+        let request = BearerRequest::parse(message)?;
+        let token = match validator.validate(request.token, now.monotonic) {
+            Ok(token) => token,
+            Err(error) => {
+                self.state = State::Rejected(error.into());
+                return Ok(Step::Challenge(INVALID_TOKEN.to_owned()));
+            }
+        };
+        request.check_subject(&token.subject)?;
+        // A lifetime of zero would mean that the session never expires.
+        let remaining =
+            Duration::from_millis(token.expires_ms.saturating_sub(now.wall_ms).max(1).unsigned_abs());
+        let lifetime = self.mechanism.max_session.map_or(remaining, |limit| limit.min(remaining));
+        Ok(Step::Done { message: String::new(), user: token.subject, lifetime: Some(lifetime) })
+    }
+}

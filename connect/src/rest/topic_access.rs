@@ -1,0 +1,162 @@
+//! Authorizes the topics that a connector's configuration names. The connector runs as the worker, so its creator must
+//! be allowed to read or write everything that it could.
+
+use tidemill_access::{AclOperation, Denial, Permissions, ResourceType};
+use tidemill_config::list_elements;
+use tidemill_connect_api::{Config, Connector};
+
+use crate::plugins::is_sink;
+use crate::transforms::keys_with_prefix;
+
+/// The keys of the routing transforms that hold the template of the new topic name.
+const TEMPLATES: [&str; 4] = ["replacement", "topic.replacement", "topic.format", "route.topic.replacement"];
+
+/// A set of topics.
+#[derive(Debug, PartialEq, Eq)]
+enum Topics {
+    Named(String),
+    /// The empty prefix stands for all topics.
+    Prefixed(String),
+}
+
+/// Checks that the caller may access every topic of a connector.
+pub(super) fn check(
+    permissions: &Permissions,
+    connector: &dyn Connector,
+    config: &Config,
+) -> Result<(), Denial> {
+    let require = |operation, topics: Topics| match topics {
+        Topics::Named(name) => permissions.check(operation, ResourceType::Topic, &name),
+        Topics::Prefixed(prefix) => permissions.check_prefix(operation, ResourceType::Topic, &prefix),
+    };
+    let mut written = named(config, "errors.deadletterqueue.topic.name");
+    if is_sink(connector) {
+        subscribed(config).into_iter().try_for_each(|topics| require(AclOperation::Read, topics))?;
+    } else {
+        written.extend(produced(config, |name| connector.keys().iter().any(|key| key.name == name)));
+        written.extend(routed(config));
+    }
+    written.into_iter().try_for_each(|topics| require(AclOperation::Write, topics))
+}
+
+fn value<'a>(config: &'a Config, key: &str) -> Option<&'a str> {
+    config.get(key).map(|value| value.trim()).filter(|value| !value.is_empty())
+}
+
+/// Returns the topics that a template can produce. A `$` starts a group reference or a config provider's variable.
+fn prefix_of(template: &str) -> Topics {
+    Topics::Prefixed(template.split(['$', '\\']).next().unwrap_or_default().to_owned())
+}
+
+fn named(config: &Config, key: &str) -> Vec<Topics> {
+    match value(config, key) {
+        // A variable can expand to a list.
+        Some(list) if list.contains("${") => vec![Topics::Prefixed(String::new())],
+        list => list.into_iter().flat_map(list_elements).map(|name| Topics::Named(name.to_owned())).collect(),
+    }
+}
+
+fn subscribed(config: &Config) -> Vec<Topics> {
+    let mut topics = named(config, "topics");
+    topics.extend(value(config, "topics.regex").map(|pattern| Topics::Prefixed(literal_prefix(pattern))));
+    topics
+}
+
+/// Returns text that every match of a regular expression starts with.
+fn literal_prefix(pattern: &str) -> String {
+    if pattern.contains('|') || pattern.contains("${") {
+        return String::new();
+    }
+    let mut prefix = String::new();
+    let mut characters = pattern.trim_start_matches('^').chars().peekable();
+    while let Some(character) = characters.next() {
+        match character {
+            '\\' if characters.next_if_eq(&'.').is_some() => prefix.push('.'),
+            'a'..='z' | 'A'..='Z' | '0'..='9' | '_' | '-' => prefix.push(character),
+            // These make the previous character optional, also when they follow another quantifier.
+            '?' | '*' | '{' | '+' => {
+                prefix.pop();
+                break;
+            }
+            _ => break,
+        }
+    }
+    prefix
+}
+
+/// Returns the topics of a source before its transforms. `declares` tells which keys the connector reads.
+fn produced(config: &Config, declares: impl Fn(&str) -> bool) -> Vec<Topics> {
+    let keys = ["topic", "kafka.topic"].into_iter().filter(|key| declares(key));
+    let mut topics: Vec<Topics> = keys.flat_map(|key| named(config, key)).collect();
+    if let Some(prefix) = value(config, "topic.prefix").filter(|_| declares("topic.prefix")) {
+        topics.push(prefix_of(&format!("{prefix}{}", value(config, "topic.delimiter").unwrap_or("."))));
+        topics.extend(value(config, "topic.heartbeat.prefix").map(prefix_of));
+    }
+    if topics.is_empty() { vec![Topics::Prefixed(String::new())] } else { topics }
+}
+
+/// Returns the topics to which a source's transforms can route records.
+fn routed(config: &Config) -> Vec<Topics> {
+    let aliases = config.keys().filter_map(|key| key.strip_prefix("transforms.")?.strip_suffix(".type"));
+    let of_transform = |alias: &str| {
+        let keys = keys_with_prefix(config, &format!("transforms.{alias}."));
+        let class = value(&keys, "type").unwrap_or_default();
+        if class.contains("${")
+            || (value(&keys, "route.by.field").is_some() && !class.contains("EventRouter"))
+        {
+            return Some(prefix_of(""));
+        }
+        let templates: Vec<&str> = TEMPLATES.iter().filter_map(|key| value(&keys, key)).collect();
+        // With several templates, the one that the transform reads is unknown.
+        class
+            .contains("Router")
+            .then(|| prefix_of(if let [template] = templates[..] { template } else { "" }))
+    };
+    aliases.filter_map(of_transform).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn config(pairs: &[(&str, &str)]) -> Config {
+        pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+    }
+
+    fn prefixed(prefix: &str) -> Topics {
+        Topics::Prefixed(prefix.to_owned())
+    }
+
+    #[test]
+    fn a_pattern_needs_the_prefix_that_all_its_matches_share() {
+        for (pattern, prefix) in [
+            (r"^shop\..*", "shop."),
+            ("shop.*", "shop"),
+            ("shops?x", "shop"),
+            ("shop|pay", ""),
+            ("(?i)shop", ""),
+            (r"a\d", "a"),
+        ] {
+            assert_eq!(subscribed(&config(&[("topics.regex", pattern)])), [prefixed(prefix)], "{pattern}");
+        }
+        assert_eq!(subscribed(&config(&[("topics", "own${env:MORE}")])), [prefixed("")]);
+    }
+
+    #[test]
+    fn a_key_that_the_connector_ignores_does_not_narrow_its_topics() {
+        let given = config(&[("topic", "own"), ("topic.prefix", "shop")]);
+        assert_eq!(produced(&given, |key| key == "topic.prefix"), [prefixed("shop.")]);
+        assert_eq!(produced(&given, |_| false), [prefixed("")]);
+    }
+
+    #[test]
+    fn a_router_needs_the_literal_start_of_its_template() {
+        let transform = |class, key: &str, value| {
+            routed(&config(&[("transforms.a.type", class), (&format!("transforms.a.{key}"), value)]))
+        };
+        assert_eq!(transform("RegexRouter", "replacement", "own.$1"), [prefixed("own.")]);
+        assert_eq!(transform("TimestampRouter", "timestamp.format", "yyyy"), [prefixed("")]);
+        assert_eq!(transform("ExtractNewRecordState", "route.by.field", "target"), [prefixed("")]);
+        assert_eq!(transform("MaskField$Value", "replacement", "x"), []);
+    }
+}

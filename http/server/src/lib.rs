@@ -1,0 +1,20 @@
+//! The server layer of the SQL server, the Connect worker and interactive queries.
+//!
+//! ```text
+//! listener (TLS) -> Origin and Host guard -> authentication -> body limit -> the role's routes, which ask the Caller
+//! ```
+//!
+//! Users and ACLs are the Kafka cluster's, and are reached through its public protocol. `config` reads the keys and
+//! `serve` assembles the layers. `authentication` identifies the `caller`, with `passwords` and `acls` from the cluster.
+
+mod acls;
+mod authentication;
+mod caller;
+mod config;
+mod listener;
+mod passwords;
+mod serve;
+
+pub use caller::Caller;
+pub use config::{Endpoint, KEYS, ServerConfig};
+pub use serve::{RunningServer, ServeError};

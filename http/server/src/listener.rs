@@ -1,0 +1,126 @@
+//! Accepts connections, and performs their TLS handshakes concurrently.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::connect_info::Connected;
+use axum::serve::{IncomingStream, Listener};
+use tidemill_config::Properties;
+use tidemill_credentials::{TlsKeys, UnusableKey, explain_handshake_error, server_config};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout};
+use tokio_rustls::TlsAcceptor;
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Above this number of handshakes, new connections wait in the kernel's queue.
+const MAX_HANDSHAKES: usize = 1_024;
+/// How often the stores are checked for changes.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A socket with or without TLS.
+pub(crate) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
+
+type Accepted = (Box<dyn Socket>, SocketAddr);
+
+/// The address of a request's sender.
+#[derive(Clone, Copy)]
+pub(crate) struct Peer(pub(crate) IpAddr);
+
+/// A listener that adds TLS to another, if it is configured.
+pub(crate) struct SecureListener<L> {
+    plain: L,
+    tls: Option<Tls>,
+    handshakes: JoinSet<Option<Accepted>>,
+}
+
+struct Tls {
+    keys: Properties,
+    files: Vec<Option<Vec<u8>>>,
+    checked: Instant,
+    acceptor: TlsAcceptor,
+}
+
+/// Reads the stores that the `ssl.` keys name.
+pub(crate) fn acceptor(keys: &Properties) -> Result<TlsAcceptor, UnusableKey> {
+    let mut config = server_config(TlsKeys(keys))?;
+    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    Ok(Arc::new(config).into())
+}
+
+impl<L> SecureListener<L> {
+    pub(crate) fn new(plain: L, tls_keys: Option<Properties>) -> Result<Self, UnusableKey> {
+        let tls = tls_keys.map(|keys| {
+            let files = TlsKeys(&keys).files();
+            Ok(Tls { acceptor: acceptor(&keys)?, files, checked: Instant::now(), keys })
+        });
+        Ok(Self { plain, tls: tls.transpose()?, handshakes: JoinSet::new() })
+    }
+}
+
+impl Tls {
+    /// Returns the acceptor, after reloading changed stores.
+    fn current(&mut self) -> &TlsAcceptor {
+        if self.checked.elapsed() >= RELOAD_INTERVAL {
+            self.checked = Instant::now();
+            let files = TlsKeys(&self.keys).files();
+            if files != self.files {
+                self.files = files;
+                match acceptor(&self.keys) {
+                    Ok(acceptor) => self.acceptor = acceptor,
+                    Err(error) => tracing::error!(
+                        "cannot reload listeners.https.{error}; the previous stores stay in use"
+                    ),
+                }
+            }
+        }
+        &self.acceptor
+    }
+}
+
+impl<L: Listener<Addr = SocketAddr>> Listener for SecureListener<L> {
+    type Io = Box<dyn Socket>;
+    type Addr = SocketAddr;
+
+    async fn accept(&mut self) -> Accepted {
+        loop {
+            tokio::select! {
+                (socket, peer) = self.plain.accept(), if self.handshakes.len() < MAX_HANDSHAKES => match &mut self.tls {
+                    Some(tls) => drop(self.handshakes.spawn(handshake(tls.current().clone(), socket, peer))),
+                    None => return (Box::new(socket), peer),
+                },
+                Some(ended) = self.handshakes.join_next() => if let Ok(Some(accepted)) = ended {
+                    return accepted;
+                },
+            }
+        }
+    }
+
+    fn local_addr(&self) -> io::Result<SocketAddr> {
+        self.plain.local_addr()
+    }
+}
+
+async fn handshake(
+    acceptor: TlsAcceptor,
+    socket: impl Socket + 'static,
+    peer: SocketAddr,
+) -> Option<Accepted> {
+    match timeout(HANDSHAKE_TIMEOUT, acceptor.accept(socket)).await.unwrap_or_else(|late| Err(late.into())) {
+        Ok(socket) => return Some((Box::new(socket), peer)),
+        // A TCP health check closes the connection at once.
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {}
+        Err(error) => tracing::info!(%peer, "TLS handshake failed: {}", explain_handshake_error(&error)),
+    }
+    None
+}
+
+impl<L: Listener<Addr = SocketAddr>> Connected<IncomingStream<'_, SecureListener<L>>> for Peer {
+    fn connect_info(stream: IncomingStream<'_, SecureListener<L>>) -> Self {
+        Self(stream.remote_addr().ip())
+    }
+}
