@@ -72,7 +72,8 @@ dist: release ## Writes a tarball of the optimised binary to DIST (default dist/
 .PHONY: package
 package: setup-build ## Packages every published crate and checks that each package compiles
 	@CARGO_PROFILE_DEV_DEBUG=false cargo package --workspace --locked \
-	  --exclude tidemill-benches --exclude tidemill-history --exclude tidemill-protocol-generator --exclude tidemill-tidy
+	  --exclude tidemill-benches --exclude tidemill-fuzz --exclude tidemill-history \
+	  --exclude tidemill-protocol-generator --exclude tidemill-tidy
 
 # Selecting `tidemill` as well keeps the dependency features of the whole workspace, so nothing is compiled twice.
 .PHONY: check
@@ -155,6 +156,10 @@ faults: build setup-test ## Kills, power loss, torn writes, transactions and con
 	@scripts/setup kafka
 	@$(STAGE) "full disk" scripts/full-disk-test $(TIDEMILL)
 	@ROUNDS=$(ROUNDS) SEEDS=$(SEEDS) scripts/faults
+
+.PHONY: fuzz
+fuzz: setup-build ## Fuzzes each parser of untrusted input for five minutes (FUZZ_SECONDS=, FUZZ_TARGETS=, FUZZ_JOBS=)
+	@tests/fuzz/run $(FUZZ_TARGETS)
 
 .PHONY: bench
 bench: ## Tidemill beside Apache Kafka with neutral clients (BENCH_ROWS=, BENCH_RUNS=); writes benches/RESULTS.md

@@ -16,6 +16,8 @@ use tidemill_connect_api::Connector;
 pub use datagen::Datagen;
 pub use elasticsearch::{SearchSink, SearchSource};
 pub use file::{FileSink, FileSource};
+#[cfg(any(test, fuzzing))]
+pub use postgres::fuzzing;
 pub use postgres::{PostgresSink, PostgresSource};
 
 /// Returns all built-in connectors. The file connectors are included only if `files` names the directory that

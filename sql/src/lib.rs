@@ -23,6 +23,8 @@ mod engine;
 mod expressions;
 mod formats;
 mod functions;
+#[cfg(any(test, fuzzing))]
+pub mod fuzzing;
 mod parser;
 mod plan;
 mod reference;

@@ -12,6 +12,8 @@ mod connector;
 mod events;
 #[cfg(test)]
 mod fixtures;
+#[cfg(any(test, fuzzing))]
+pub mod fuzzing;
 mod position;
 mod preflight;
 mod replication;

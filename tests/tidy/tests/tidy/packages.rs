@@ -8,7 +8,7 @@ use super::tree;
 const SHARED: [&str; 5] =
     ["tidemill-environment", "tidemill-config", "tidemill-access", "tidemill-recovery", "tidemill-text"];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 24] = [
+const ALLOWED: [(&str, &[&str]); 25] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
@@ -63,6 +63,16 @@ const ALLOWED: [(&str, &[&str]); 24] = [
         ],
     ),
     ("tidemill-benches", &["tidemill-client", "tidemill-streams"]),
+    (
+        "tidemill-fuzz",
+        &[
+            "tidemill-protocol",
+            "tidemill-protocol-generator",
+            "tidemill-credentials",
+            "tidemill-connectors",
+            "tidemill-sql",
+        ],
+    ),
     ("tidemill-history", &[]),
     ("tidemill-tidy", &[]),
 ];
@@ -77,8 +87,7 @@ struct Manifest {
 }
 
 fn manifests() -> Vec<Manifest> {
-    let paths =
-        tree::files("Cargo.toml").into_iter().filter(|path| path != "Cargo.toml" && !path.contains("/fuzz/"));
+    let paths = tree::files("Cargo.toml").into_iter().filter(|path| path != "Cargo.toml");
     paths
         .map(|path| {
             let text = tree::read(&path);
@@ -132,7 +141,7 @@ fn versions_and_features_are_declared_in_the_workspace() {
     let mut findings = Vec::new();
     for manifest in manifests() {
         for line in manifest.sections.values().flatten() {
-            if !line.replace(' ', "").ends_with(".workspace=true") {
+            if ![".workspace=true", ".optional=true"].iter().any(|end| line.replace(' ', "").ends_with(end)) {
                 findings.push(format!("{}: {line}", manifest.path));
             }
         }
