@@ -1,4 +1,6 @@
-"""Stands in for `test/service.py`, which the source package of kafka-python leaves out: a broker that is up already."""
+"""Stands in for `test/service.py`, which the source package of kafka-python leaves out."""
+
+from spawned_broker import SpawnedService
 
 
 class ExternalService:
@@ -15,10 +17,3 @@ class ExternalService:
 
     def dump_logs(self):
         """Its log is elsewhere."""
-
-
-class SpawnedService:
-    """A Kafka of the suite's own, which there is none of here."""
-
-    def __init__(self, *_arguments):
-        raise RuntimeError("this run tests the broker of KAFKA_URI and starts no other")

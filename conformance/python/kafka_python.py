@@ -4,11 +4,12 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 
 import cache
-from broker import Broker, free_address
+import kafka_home
 from outcome import FAIL, PASS, SKIP, Outcome, one_line
 
 SUITE = "kafka-python"
@@ -16,9 +17,8 @@ VERSION = "3.0.12"
 # Beside this client's table of versions: it does not ask the broker but sends what Kafka of this version knows.
 KAFKA_VERSION = "4.3"
 LIMIT_SECONDS = 900
-# As the suite's own fixture starts Kafka: node 0, and sessions as short as its tests ask for.
-BROKER_CONFIG = {"node.id": "0", "group.min.session.timeout.ms": "1000"}
 HERE = Path(__file__).resolve().parent.parent
+FIXTURES = HERE / "kafka-python"
 
 
 class Runner:
@@ -26,11 +26,12 @@ class Runner:
 
     def __init__(self, suite_name, options):
         self.suite_name, self.options = suite_name, options
-        self.folder = cache.once(f"kafka-python-{VERSION}", fill)
-        # KAFKA_ROOT must be a folder; what would start Kafka's scripts there fails and is expected to.
+        self.folder = cache.once(f"kafka-python-{VERSION}-spawned", fill)
         self.environment = os.environ | {
-            "KAFKA_VERSION": KAFKA_VERSION, "PYTHONPATH": str(self.folder / "source"), "KAFKA_ROOT": str(self.folder),
+            "KAFKA_VERSION": KAFKA_VERSION, "PYTHONPATH": f"{self.folder / 'source'}:{FIXTURES}", "KAFKA_ROOT": str(FIXTURES),
+            "PROJECT_ROOT": str(FIXTURES), "KAFKA_PATH": str(kafka_home.folder()), "TIDEMILL": os.path.abspath(options.binary),
         }
+        self.environment.pop("KAFKA_URI", None)
         self.tests = self.collect()
 
     def command(self, *arguments):
@@ -51,7 +52,7 @@ class Runner:
         return names
 
     def outcomes(self):
-        """Runs all tests against one broker; those that fail once more against another."""
+        """Runs all tests, then the failed ones once more."""
         first = self.run([])
         failed = {name: each for name, each in first.items() if self.options.expectations.surprised_by(each)}
         if failed and not self.options.quick:
@@ -66,14 +67,12 @@ class Runner:
 
     def run(self, chosen):
         """Runs tests once and reads pytest's report."""
-        address = free_address()
-        config = BROKER_CONFIG | {"advertised.listeners": f"PLAINTEXT://{address}"}
-        with Broker(self.options.binary, config, address) as broker:
-            report = Path(broker.folder) / "report.xml"
+        with tempfile.TemporaryDirectory(prefix="tidemill-conformance-") as scratch:
+            report = Path(scratch) / "report.xml"
             command = self.command(f"--junitxml={report}", "--durations=0", "--timeout=120")
             if chosen:
                 command = [each for each in command if each != "test/integration"] + chosen
-            environment = self.environment | {"KAFKA_URI": f"kafka://{broker.address}"}
+            environment = self.environment | {"TMPDIR": scratch}
             try:
                 said = subprocess.run(
                     command, cwd=self.folder / "source", env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
@@ -83,7 +82,7 @@ class Runner:
                 said = f"pytest still ran after {LIMIT_SECONDS} s"
             if self.options.logs:
                 os.makedirs(self.options.logs, exist_ok=True)
-                Path(self.options.logs, f"{self.suite_name}.log").write_text(f"{said}\n--- broker\n{broker.last_words()}", encoding="utf-8")
+                Path(self.options.logs, f"{self.suite_name}.log").write_text(said, encoding="utf-8")
             if not report.exists():
                 raise cache.SuiteMissing(f"pytest wrote no report: {said[-1500:]}")
             return {each.test: each for each in map(self.outcome, ElementTree.parse(report).iter("testcase"))}

@@ -7,8 +7,10 @@ import subprocess
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor, as_completed
+from dataclasses import replace
 
 import kafka_home
+import librdkafka_security
 import librdkafka_source
 from broker import Broker, BrokerFailed
 from outcome import FAIL, PASS, SKIP, Outcome, one_line
@@ -16,8 +18,8 @@ from outcome import FAIL, PASS, SKIP, Outcome, one_line
 SUITE, RF1_SUITE = "librdkafka", "librdkafka-rf1"
 KAFKA_VERSION = "4.1.0"
 LIMIT_SECONDS = 400
-# Twenty-five scenarios, some with a minute of waiting.
-LONG_LIMIT_SECONDS = {"0113": 1200}
+# 0113 has twenty-five scenarios, some with a minute of waiting; 0081 takes over four minutes.
+LONG_LIMIT_SECONDS = {"0113": 1200, "0081": 800}
 BROKER_CONFIG = {
     "default": {"auto.create.topics.enable": "true"},
     "noautocreate": {"auto.create.topics.enable": "false"},
@@ -32,15 +34,11 @@ TEST_BROKER_CONFIG = {
     "0102": {"group.initial.rebalance.delay.ms": "1000"},
     "0113": {"group.initial.rebalance.delay.ms": "1000"},
 }
-TEST_KAFKA_VERSION = {
-    # Told an old version, the test leaves out its parts with kafka-acls (half of its eight) instead of failing in them.
-    "0109": "2.0.0",
-}
 # Kafka 4's kafka-topics refuses by itself what brokers of Kafka 3 took and this one takes: segments below 1 MiB.
 OWN_TOPICS_COMMAND = ("0077",)
 NOTES = {
     "0077": "the topic is made with tidemill topic create, since Kafka 4's kafka-topics refuses segments below 1 MiB itself",
-    "0109": "the four parts that forbid a topic with kafka-acls leave themselves out",
+    "0097": "with ssl.client.auth=requested; with required, the test accepts only the alert bad_certificate, and the broker sends certificate_required",
 }
 TOPICS_SCRIPT = """#!/bin/sh
 while [ $# -gt 0 ]; do
@@ -66,6 +64,8 @@ class Runner:
         if suite_name == RF1_SUITE:
             self.folder = librdkafka_source.rf1_tests(source, options.build_jobs)
             tests = [test for test in tests if test.number in librdkafka_source.RF1_NUMBERS]
+            second = librdkafka_security.SECOND_MECHANISM
+            tests += [replace(test, mechanism=second[test.number]) for test in tests if test.number in second]
         else:
             self.folder = source / "tests"
         self.libraries = f"{source}/src:{source}/src-cpp"
@@ -77,7 +77,7 @@ class Runner:
         # Entries that share number and scenario can only be selected together; the suite then runs one after the other.
         groups = {}
         for test in self.tests:
-            groups.setdefault((test.number, test.scenario), []).append(test)
+            groups.setdefault((test.number, test.scenario, test.mechanism), []).append(test)
         # The longest first, so that no lane is left alone with it at the end.
         order = sorted(groups.values(), key=lambda group: group[0].number not in LONG_LIMIT_SECONDS)
         failed = []
@@ -104,8 +104,11 @@ class Runner:
         """Runs tests of one number once."""
         started = time.monotonic()
         try:
-            with Broker(self.options.binary, BROKER_CONFIG[group[0].scenario] | TEST_BROKER_CONFIG.get(group[0].number, {})) as broker:
-                text = self.process(group[0], broker)
+            with (
+                librdkafka_security.configure(group[0].number, group[0].mechanism) as security,
+                Broker(self.options.binary, BROKER_CONFIG[group[0].scenario] | TEST_BROKER_CONFIG.get(group[0].number, {}) | security.broker, security.listen) as broker,
+            ):
+                text = self.process(group[0], broker, security)
                 reason = broker.ended()
                 self.keep(group[0], text, broker)
         except BrokerFailed as problem:
@@ -118,7 +121,8 @@ class Runner:
             if result == PASS and "ALL TESTS PASSED" not in text:
                 result, note = FAIL, last_words(text)
             note = NOTES.get(test.number) or skipped_parts(text) if result == PASS else note
-            outcomes.append(Outcome(self.suite_name, test.name, result, seconds, one_line(reason or note)))
+            name = f"{test.name} with {test.mechanism}" if test.mechanism else test.name
+            outcomes.append(Outcome(self.suite_name, name, result, seconds, one_line(reason or note)))
         return outcomes
 
     def kafka_path(self, test, broker):
@@ -132,15 +136,16 @@ class Runner:
         os.chmod(script, 0o755)
         return broker.folder
 
-    def process(self, test, broker):
+    def process(self, test, broker, security):
         """Runs test-runner and returns all that it said."""
         configuration = os.path.join(broker.folder, "test.conf")
         with open(configuration, "w", encoding="ascii") as file:
             file.write(f"bootstrap.servers={broker.address}\n")
+            file.writelines(f"{key}={value}\n" for key, value in security.client.items())
         environment = {key: value for key, value in os.environ.items() if not key.startswith(("TEST", "CI", "SUBTESTS"))}
-        environment |= {
+        environment |= security.environment | {
             "LD_LIBRARY_PATH": self.libraries, "RDKAFKA_TEST_CONF": configuration, "TESTS": test.number,
-            "TEST_KAFKA_VERSION": TEST_KAFKA_VERSION.get(test.number, KAFKA_VERSION), "BROKERS": broker.address, "KAFKA_PATH": self.kafka_path(test, broker), "TEST_LEVEL": "2",
+            "TEST_KAFKA_VERSION": KAFKA_VERSION, "BROKERS": broker.address, "KAFKA_PATH": self.kafka_path(test, broker), "TEST_LEVEL": "2",
         }
         command = ["./test-runner", "-p1", "-L", "-E", "-s", test.scenario] + (["-Q"] if self.options.quick else [])
         limit = LONG_LIMIT_SECONDS.get(test.number, LIMIT_SECONDS)
@@ -163,7 +168,7 @@ class Runner:
         """Keeps what test and broker said, if the run was asked to."""
         if self.options.logs:
             os.makedirs(self.options.logs, exist_ok=True)
-            path = os.path.join(self.options.logs, f"{self.suite_name}-{test.number}-{test.scenario}")
+            path = os.path.join(self.options.logs, f"{self.suite_name}-{test.number}-{test.scenario}{test.mechanism}")
             with open(f"{path}.log", "w", encoding="utf-8") as file, open(broker.log_path, encoding="utf-8") as log:
                 file.write(f"{text}\n--- broker\n{log.read()}")
 

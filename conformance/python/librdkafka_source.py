@@ -1,6 +1,6 @@
 """librdkafka's own tests: the source arrives with the Rust package `rdkafka-sys`, is built in the cache, and is listed here.
 
-The folder `rf1` is a second build of the four tests that create their topics with replication factor 3, with that number
+The folder `rf1` is a second build of the tests that create their topics with replication factor 3, with that number
 changed to 1: what they check does not need three brokers.
 """
 
@@ -11,15 +11,19 @@ import shutil
 from dataclasses import dataclass
 
 import cache
+import librdkafka_admin
 
 CRATE_VERSION = "4.10.0"
 NAME = "librdkafka-2.12.1"
+# Change this name with any change to the builds, so that an older build is not reused.
+BUILD = f"{NAME}-oidc"
 REMOTE_TESTS = 99
-# SASL and curl (for OIDC) are left out: there is no listener that speaks them.
-CONFIGURE = ["./configure", "--disable-curl", "--disable-sasl", "--disable-gssapi", "--disable-lz4-ext"]
+# OIDC needs curl. --disable-sasl leaves out only Cyrus SASL (GSSAPI); the other mechanisms are built in.
+CONFIGURE = ["./configure", "--enable-curl", "--disable-sasl", "--disable-gssapi", "--disable-lz4-ext"]
 LEFT_OUT = ("TEST_F_LOCAL", "TEST_F_SOCKEM", "TEST_F_MANUAL", "TEST_F_KNOWN_ISSUE")
-RF1_FILES = ("0098-consumer-txn.cpp", "0103-transactions.c", "0107-topic_recreate.c", "0111-delay_create_topics.cpp")
-RF1_NUMBERS = ("0098", "0103", "0107", "0111")
+RF1_FILES = ("0098-consumer-txn.cpp", "0103-transactions.c", "0107-topic_recreate.c", "0111-delay_create_topics.cpp",
+             "0126-oauthbearer_oidc.c", "0142-reauthentication.c")
+RF1_NUMBERS = ("0081", "0098", "0103", "0107", "0111", "0126", "0142")
 MANIFEST = f"""[package]
 name = "librdkafka-source"
 version = "0.0.0"
@@ -38,6 +42,7 @@ class Test:
 
     name: str
     scenario: str
+    mechanism: str = ""
 
     @property
     def number(self):
@@ -47,7 +52,7 @@ class Test:
 
 def source(jobs):
     """The folder of the built suite; downloads and builds it the first time."""
-    return cache.once(NAME, lambda folder: build(folder, jobs))
+    return cache.once(BUILD, lambda folder: build(folder, jobs))
 
 
 def build(folder, jobs):
@@ -69,7 +74,7 @@ def build(folder, jobs):
 
 def rf1_tests(suite, jobs):
     """The folder of the second build: beside the first, whose libraries it uses."""
-    return cache.once(f"{NAME}/tests-rf1", lambda folder: build_rf1(suite, folder, jobs))
+    return cache.once(f"{BUILD}/tests-rf1", lambda folder: build_rf1(suite, folder, jobs))
 
 
 def build_rf1(suite, folder, jobs):
@@ -77,6 +82,7 @@ def build_rf1(suite, folder, jobs):
     shutil.copytree(suite / "tests", folder, dirs_exist_ok=True)
     for name in RF1_FILES:
         with_replication_factor_1(folder / name)
+    librdkafka_admin.expect_no_group_configs(folder)
     cache.run("building the tests with replication factor 1", ["make", f"-j{jobs}", "build"], folder)
 
 

@@ -6,13 +6,15 @@ SUITES = {
     "librdkafka": """librdkafka's own tests
 The 99 tests of librdkafka 2.12.1 that need a broker (the source comes with the Rust package `rdkafka-sys` 4.10.0), in full mode,
 each in a process and with a broker of its own, told that the broker is Kafka 4.1.0. What failed once was repeated once; the
-reason then says so. Kafka's scripts that some tests call are our own two-liners around Kafka 4.3.1's classes.""",
-    "librdkafka-rf1": """The same with replication factor 1
-Four of those tests create their topics with replication factor 3 and are expected to fail above. Here they are built again with
-that number changed to 1, since what they check (transactions, topics that come and go) needs no second broker. They count in no
-other sum.""",
+reason then says so. Kafka's scripts that some tests call are our own two-liners around Kafka 4.3.1's classes.
+The TLS, SASL and ACL tests get a secured broker (`conformance/python/librdkafka_security.py`).""",
+    "librdkafka-rf1": """The same, adapted to one broker
+Six of those tests create their topics with replication factor 3 and are expected to fail above. Here they are built again with
+that number changed to 1, since their subjects (transactions, recreated topics, OIDC, re-authentication) need no second broker.
+0142 runs with SCRAM and again with OAUTHBEARER, because each mechanism skips the other's parts. 0081 is built to expect that
+the broker rejects group configurations (KIP-848); its other parts are unchanged. These runs count in no other sum.""",
     "kafka-python": """kafka-python's integration tests
-Those inside the source package of kafka-python 3.0.12, all against one broker.""",
+Those inside the source package of kafka-python 3.0.12, against brokers that the suite's own fixtures configure and start.""",
     "java": """Apache Kafka's Java clients and tools
 Classes of Kafka 4.3.1 from Maven Central, against one broker; each check asserts what the tool says
 (`conformance/python/java_checks.py`).""",

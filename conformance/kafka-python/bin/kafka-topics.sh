@@ -1,0 +1,2 @@
+#!/bin/sh
+exec "${KAFKA_PATH:?}/bin/kafka-topics.sh" "$@"
