@@ -33,6 +33,7 @@ use crate::partition::group_commit::{GroupCommit, GroupCommitOptions};
 use crate::partition::partitions::{LogConfigOf, OpenPartitionError, Partitions, PartitionsOptions};
 use crate::partition::strays;
 use crate::security::listeners::SecuredListener;
+use crate::security::mechanisms::Mechanisms;
 use crate::security::quotas::Quotas;
 use crate::security::{authorizer, initial_users};
 use crate::transaction::service::TransactionService;
@@ -69,6 +70,7 @@ pub(crate) fn open(
     metadata
         .commit(clock.now(), |image| (changes_at_start(image, clean, initial_users), ()), None)
         .map_err(|error: CommitError| metadata_error(error.into()))?;
+    warn_without_users(&listeners, &metadata.image());
     let partitions = Partitions::new(PartitionsOptions {
         node_id: config.node_id,
         storage,
@@ -130,6 +132,18 @@ fn secure_listeners(
         })
     });
     secured.collect()
+}
+
+fn warn_without_users(listeners: &[Arc<SecuredListener>], image: &MetadataImage) {
+    for listener in listeners.iter().filter(|_| image.security().credentials.is_empty()) {
+        if listener.current().sasl.as_ref().is_some_and(Mechanisms::has_only_scram) {
+            let name = &listener.config.name;
+            tracing::warn!(
+                "no client can log in to listener {name}, as there is no SCRAM user; set sasl.scram.initial.credentials, or run \
+                 `tidemill user set` on another listener"
+            );
+        }
+    }
 }
 
 /// Returns the time whose quota an idle client may use at once. As in Kafka, the current sample does not count.

@@ -53,7 +53,7 @@ impl StatementError {
 /// Returns the hint for an error, if it has one.
 pub(crate) fn for_error(error: &anyhow::Error) -> Option<&'static str> {
     if let Some(server) = error.downcast_ref::<Unreachable>() {
-        return Some(for_unreachable(server));
+        return Some(for_tls(&error.root_cause().to_string()).unwrap_or_else(|| for_unreachable(server)));
     }
     if let Some(StatementError { kind: Some(kind), .. }) = error.downcast_ref() {
         return Some(for_statement(*kind));
@@ -61,6 +61,23 @@ pub(crate) fn for_error(error: &anyhow::Error) -> Option<&'static str> {
     // A Kafka error may arrive through a REST response, where only its protocol name identifies it.
     let message = format!("{error:#}");
     KAFKA_HINTS.iter().find(|(code, _)| message.contains(code.name())).map(|(_, hint)| *hint)
+}
+
+/// The HTTP client reports the cause of a TLS failure only as text.
+fn for_tls(cause: &str) -> Option<&'static str> {
+    let hints = [
+        (
+            "invalid peer certificate",
+            "--client-config must name a file whose ssl.truststore.location has the server's CA, and the URL a host of its certificate",
+        ),
+        ("invalid HTTP version", "the server seems to use TLS; use an https URL"),
+        ("received corrupt message", "the server does not seem to use TLS; use an http URL"),
+        (
+            "CertificateRequired",
+            "the server requires a client certificate; set ssl.keystore.location in the file of --client-config",
+        ),
+    ];
+    hints.into_iter().find(|(text, _)| cause.contains(text)).map(|(_, hint)| hint)
 }
 
 fn for_unreachable(server: &Unreachable) -> &'static str {

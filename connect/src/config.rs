@@ -364,7 +364,7 @@ mod tests {
         assert_eq!((config.identity(), config.warnings.len()), ("connect-cluster", 0));
         let error =
             WorkerConfig::from_properties(&properties(&[("listeners", "https://:8083")])).unwrap_err();
-        assert!(error.to_string().contains("http://host:port"), "{error}");
+        assert!(error.to_string().contains("listeners.https.ssl.keystore.location"), "{error}");
     }
 
     #[test]

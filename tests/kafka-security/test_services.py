@@ -1,4 +1,4 @@
-"""Streams and the CDC pipeline run over SASL_SSL with exactly the ACLs of docs/security.md."""
+"""Streams and the CDC pipeline run over SASL_SSL with exactly the ACLs of docs/client-security.md."""
 
 import json
 import os
@@ -22,7 +22,7 @@ class Services(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.kafka = cluster()
-        page = (ROOT / "docs" / "security.md").read_text().replace("\\\n", " ")
+        page = (ROOT / "docs" / "client-security.md").read_text().replace("\\\n", " ")
         grants = re.findall(r"^allow (.*)$", page, re.MULTILINE)
         assert len(grants) > 5, grants
         for grant in grants:

@@ -176,6 +176,7 @@ impl BrokerConfig {
             fixed.insert("listeners".to_owned(), derived);
         }
         let ClientListeners { listeners, advertised_listeners } = ClientListeners::new(&fixed)?;
+        unused_keys::check_spelling(&fixed, &listeners)?;
         warnings.extend(unused_keys::warnings(&fixed, &listeners));
         authorizer::policy(&fixed)?;
         initial_users::changes(&fixed)?;

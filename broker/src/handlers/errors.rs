@@ -5,6 +5,7 @@ use tidemill_protocol::ErrorCode;
 use tidemill_protocol::records::BatchError;
 
 use crate::catalog::metadata::CommitError;
+use crate::catalog::metadata_log::MetadataLogError;
 use crate::catalog::topics::TopicError;
 use crate::partition::group_commit::AppendFailure;
 use crate::partition::waiters::Closed;
@@ -29,6 +30,10 @@ pub(crate) fn of_commit(error: &CommitError) -> ErrorCode {
     tracing::error!(error = crate::error_chain::chain(error), "metadata change failed");
     match error {
         CommitError::Apply(_) => ErrorCode::UnknownServerError,
+        // Kafka's code for a request that needs too many metadata records.
+        CommitError::Log(MetadataLogError::Append(AppendError::Invalid(ValidationError::TooLarge {
+            ..
+        }))) => ErrorCode::PolicyViolation,
         CommitError::Log(_) | CommitError::Partition(_) => ErrorCode::KafkaStorageError,
     }
 }

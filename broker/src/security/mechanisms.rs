@@ -59,6 +59,11 @@ impl Mechanisms {
             usize::try_from(general.integer::<i32>("sasl.server.max.receive.size")).unwrap_or(0);
         Ok(Self { by_name, max_frame_bytes })
     }
+
+    /// Returns whether clients can log in only with SCRAM.
+    pub(crate) fn has_only_scram(&self) -> bool {
+        self.by_name.values().all(|mechanism| matches!(mechanism.verifier, Verifier::Scram(_)))
+    }
 }
 
 impl Mechanism {

@@ -1,10 +1,42 @@
 //! Finds the security keys that are set although no listener or authorizer uses them.
 
-use tidemill_config::Warning;
+use tidemill_config::{InvalidSetting, Warning};
+use tidemill_text::nearest;
 
+use crate::config::error::ConfigError;
 use crate::config::listeners::{Listener, SecurityProtocol};
 use crate::config::properties::Properties;
 use crate::config::registry;
+
+/// Rejects a misspelt key whose intended form would restrict access. A broker with only plaintext listeners merely
+/// warns, as it does for any unknown key.
+pub(crate) fn check_spelling(fixed: &Properties, listeners: &[Listener]) -> Result<(), ConfigError> {
+    if listeners.iter().all(|listener| listener.protocol == SecurityProtocol::Plaintext) {
+        return Ok(());
+    }
+    let addresses = fixed.get("listeners").into_iter().flat_map(|list| list.split(','));
+    let prefixes =
+        addresses.filter_map(|address| Some(registry::listener_prefix(address.split_once("://")?.0.trim())));
+    let mut valid: Vec<String> =
+        prefixes.chain([String::new()]).map(|prefix| prefix + "ssl.client.auth").collect();
+    valid.push("authorizer.class.name".to_owned());
+    for (name, value) in fixed.iter().filter(|(name, _)| !valid.contains(name)) {
+        let is_misspelt = match registry::BROKER.find(name) {
+            Some(_) => false,
+            None if name.ends_with("ssl.client.auth") => value.trim() == "required",
+            None => nearest(name, registry::BROKER.names(), String::as_str)
+                .is_some_and(|meant| valid.contains(&meant)),
+        };
+        if is_misspelt {
+            let expected = format!(
+                "one of the keys {}; ignoring this one could leave the broker open",
+                valid.join(", ")
+            );
+            return Err(InvalidSetting::new(name, value, expected).into());
+        }
+    }
+    Ok(())
+}
 
 /// Returns one warning for each unused key.
 pub(crate) fn warnings(fixed: &Properties, listeners: &[Listener]) -> Vec<String> {
@@ -39,5 +71,29 @@ fn unused_listener_key(name: &str, listeners: &[Listener]) -> Option<&'static st
             (!any("SSL") && !any("SASL")).then_some("It does not apply to PLAINTEXT.")
         }
         _ => (!any("SASL")).then_some("It applies only to listeners with SASL."),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::BrokerConfig;
+
+    #[test]
+    fn a_misspelt_restriction_stops_a_secured_broker() {
+        let read = |protocol: &str, key: &str| {
+            let pairs = [("listeners", format!("{protocol}://:0")), (key, "required".to_owned())];
+            BrokerConfig::from_properties(pairs.map(|(key, value)| (key.to_owned(), value)).into())
+        };
+        assert_eq!(read("SASL_SSL", "listener.name.sasl_ssl.ssl.client.auth").unwrap().warnings, [""; 0]);
+        for key in [
+            "listener.name.sasl_sll.ssl.client.auth",
+            "listener.name.SASL_SSL.ssl.client.auth",
+            "listeners.name.sasl_ssl.ssl.client.auth",
+            "ssl.client.auht",
+            "authoriser.class.name",
+        ] {
+            assert!(read("SASL_SSL", key).unwrap_err().to_string().contains(key));
+            assert_eq!(read("PLAINTEXT", key).unwrap().warnings.len(), 1, "{key}");
+        }
     }
 }

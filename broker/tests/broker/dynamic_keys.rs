@@ -70,8 +70,11 @@ const CASES: &[Case] = &[
 ];
 
 /// The dynamic keys without a case, and the reason.
-const WITHOUT_CASE: [(&str, &str); 6] = [
+const WITHOUT_CASE: [(&str, &str); 9] = [
     ("max.connections", "`limits` and `configs` observe the connection limits"),
+    ("ssl.", "`tests/broker-security` replaces a listener's key store"),
+    ("sasl.", "the client's `secured_broker` tests change a listener's mechanisms"),
+    ("principal.builder.class", "it has one valid value"),
     ("flush.", "a sync cannot be observed through the protocol"),
     ("log.cleaner.dedupe.buffer.size", "it changes only the number of cleaner passes"),
     ("log.cleaner.io.buffer.", "it changes only the cleaner's memory"),

@@ -286,7 +286,10 @@ fn a_batch_of_a_transaction_that_its_coordinator_does_not_know_never_reaches_the
     let stranger = produce_of(Producer { id: producer.id + 1_000, ..producer }, 0, "x");
     assert_eq!(produce(&mut wire, PRODUCE_V2, &stranger), code(ErrorCode::InvalidProducerIdMapping));
     let anonymous = ProduceRequest { transactional_id: None, ..request };
-    assert_eq!(produce(&mut wire, PRODUCE_V2, &anonymous), code(ErrorCode::InvalidRequest));
+    assert_eq!(
+        produce(&mut wire, PRODUCE_V2, &anonymous),
+        code(ErrorCode::TransactionalIdAuthorizationFailed)
+    );
     assert_eq!(read(&mut wire, false).high_watermark, 0);
 }
 

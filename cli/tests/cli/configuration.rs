@@ -6,7 +6,7 @@ use super::process::{Broker, run, tidemill};
 fn a_broker_rejects_settings_whose_guarantee_it_cannot_give() {
     let dir = tempfile::tempdir().unwrap();
     for setting in [
-        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "authorizer.class.name=com.example.Authorizer",
         "controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093",
         "process.roles=broker",
         "create.topic.policy.class.name=com.example.Policy",

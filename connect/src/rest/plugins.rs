@@ -6,7 +6,9 @@ use std::sync::Arc;
 use axum::extract::{Path, RawQuery, State};
 use serde_json::{Value as Json, json};
 use tidemill_connect_api::{Config, ConfigKey, ConfigType, Connector, DefaultValue, Importance};
+use tidemill_http_server::Caller;
 
+use super::access::authorize_config;
 use super::connectors::{config_of, with_warnings};
 use super::response::{ErrorResponse, RestResult, ok, parse};
 use crate::converters;
@@ -106,11 +108,13 @@ fn config_for(
 /// defaults to 10.
 pub(super) async fn preview(
     State(herder): Worker,
+    caller: Caller,
     Path(class): Path<String>,
     RawQuery(query): RawQuery,
     body: String,
 ) -> RestResult {
     let (_, config) = config_for(&herder, &class, &body)?;
+    authorize_config(&herder, &caller, &config)?;
     let limit = query.as_deref().and_then(|query| query.strip_prefix("limit="));
     let limit = limit.map_or(Ok(10), str::parse);
     let limit = limit.map_err(|_| ErrorResponse::bad_request("limit must be a non-negative integer"))?;

@@ -1,6 +1,7 @@
 //! Authorizes the topics that a connector's configuration names. The connector runs as the worker, so its creator must
 //! be allowed to read or write everything that it could.
 
+use regex::Regex;
 use tidemill_access::{AclOperation, Denial, Permissions, ResourceType};
 use tidemill_config::list_elements;
 use tidemill_connect_api::{Config, Connector};
@@ -8,8 +9,12 @@ use tidemill_connect_api::{Config, Connector};
 use crate::plugins::is_sink;
 use crate::transforms::keys_with_prefix;
 
-/// The keys of the routing transforms that hold the template of the new topic name.
-const TEMPLATES: [&str; 4] = ["replacement", "topic.replacement", "topic.format", "route.topic.replacement"];
+/// The routing transforms whose new topic name always starts like a template, and the key of that template.
+const TEMPLATES: [(&str, &str); 3] = [
+    ("RegexRouter", "replacement"),
+    ("TimestampRouter", "topic.format"),
+    ("ByLogicalTableRouter", "topic.replacement"),
+];
 
 /// A set of topics.
 #[derive(Debug, PartialEq, Eq)]
@@ -31,6 +36,12 @@ pub(super) fn check(
     };
     let mut written = named(config, "errors.deadletterqueue.topic.name");
     if is_sink(connector) {
+        if let Some(group) = value(config, "consumer.override.group.id") {
+            match group.contains("${") {
+                true => permissions.check_prefix(AclOperation::Read, ResourceType::Group, ""),
+                false => permissions.check(AclOperation::Read, ResourceType::Group, group),
+            }?;
+        }
         subscribed(config).into_iter().try_for_each(|topics| require(AclOperation::Read, topics))?;
     } else {
         written.extend(produced(config, |name| connector.keys().iter().any(|key| key.name == name)));
@@ -64,7 +75,8 @@ fn subscribed(config: &Config) -> Vec<Topics> {
 
 /// Returns text that every match of a regular expression starts with.
 fn literal_prefix(pattern: &str) -> String {
-    if pattern.contains('|') || pattern.contains("${") {
+    // An invalid pattern could close the group that anchors it.
+    if pattern.contains('|') || pattern.contains("${") || Regex::new(pattern).is_err() {
         return String::new();
     }
     let mut prefix = String::new();
@@ -89,8 +101,14 @@ fn produced(config: &Config, declares: impl Fn(&str) -> bool) -> Vec<Topics> {
     let keys = ["topic", "kafka.topic"].into_iter().filter(|key| declares(key));
     let mut topics: Vec<Topics> = keys.flat_map(|key| named(config, key)).collect();
     if let Some(prefix) = value(config, "topic.prefix").filter(|_| declares("topic.prefix")) {
-        topics.push(prefix_of(&format!("{prefix}{}", value(config, "topic.delimiter").unwrap_or("."))));
-        topics.extend(value(config, "topic.heartbeat.prefix").map(prefix_of));
+        let or_default = |key: &str, default| config.get(key).map_or(default, |value| value.trim());
+        let delimiter = if declares("topic.delimiter") { or_default("topic.delimiter", ".") } else { "" };
+        topics.push(prefix_of(&format!("{prefix}{delimiter}")));
+        if value(config, "heartbeat.interval.ms").is_some_and(|interval| interval != "0") {
+            let heartbeat = or_default("topic.heartbeat.prefix", "__debezium-heartbeat");
+            let name = format!("{heartbeat}{delimiter}{prefix}");
+            topics.push(if name.contains('$') { prefix_of(&name) } else { Topics::Named(name) });
+        }
     }
     if topics.is_empty() { vec![Topics::Prefixed(String::new())] } else { topics }
 }
@@ -101,16 +119,12 @@ fn routed(config: &Config) -> Vec<Topics> {
     let of_transform = |alias: &str| {
         let keys = keys_with_prefix(config, &format!("transforms.{alias}."));
         let class = value(&keys, "type").unwrap_or_default();
-        if class.contains("${")
-            || (value(&keys, "route.by.field").is_some() && !class.contains("EventRouter"))
-        {
+        if class.contains("${") || value(&keys, "route.by.field").is_some() {
             return Some(prefix_of(""));
         }
-        let templates: Vec<&str> = TEMPLATES.iter().filter_map(|key| value(&keys, key)).collect();
-        // With several templates, the one that the transform reads is unknown.
-        class
-            .contains("Router")
-            .then(|| prefix_of(if let [template] = templates[..] { template } else { "" }))
+        let key =
+            TEMPLATES.iter().find(|(name, _)| class.rsplit('.').next() == Some(name)).map(|(_, key)| key);
+        class.contains("Router").then(|| prefix_of(key.and_then(|key| value(&keys, key)).unwrap_or_default()))
     };
     aliases.filter_map(of_transform).collect()
 }
@@ -134,6 +148,7 @@ mod tests {
             ("shop.*", "shop"),
             ("shops?x", "shop"),
             ("shop|pay", ""),
+            ("shop)?(.*", ""),
             ("(?i)shop", ""),
             (r"a\d", "a"),
         ] {
@@ -145,7 +160,8 @@ mod tests {
     #[test]
     fn a_key_that_the_connector_ignores_does_not_narrow_its_topics() {
         let given = config(&[("topic", "own"), ("topic.prefix", "shop")]);
-        assert_eq!(produced(&given, |key| key == "topic.prefix"), [prefixed("shop.")]);
+        assert_eq!(produced(&given, |key| key != "topic"), [prefixed("shop.")]);
+        assert_eq!(produced(&given, |key| key == "topic.prefix"), [prefixed("shop")]);
         assert_eq!(produced(&given, |_| false), [prefixed("")]);
     }
 
@@ -155,7 +171,8 @@ mod tests {
             routed(&config(&[("transforms.a.type", class), (&format!("transforms.a.{key}"), value)]))
         };
         assert_eq!(transform("RegexRouter", "replacement", "own.$1"), [prefixed("own.")]);
-        assert_eq!(transform("TimestampRouter", "timestamp.format", "yyyy"), [prefixed("")]);
+        assert_eq!(transform("TimestampRouter", "replacement", "own."), [prefixed("")]);
+        assert_eq!(transform("EventRouter", "route.topic.replacement", "own."), [prefixed("")]);
         assert_eq!(transform("ExtractNewRecordState", "route.by.field", "target"), [prefixed("")]);
         assert_eq!(transform("MaskField$Value", "replacement", "x"), []);
     }

@@ -174,11 +174,12 @@ impl Identity {
 impl Policy {
     /// Reads the values of `super.users`, which is separated by semicolons, and `allow.everyone.if.no.acl.found`.
     ///
-    /// Returns `None` if a super user lacks its type.
+    /// Returns `None` if a super user lacks its type, or if two are separated by anything else.
     #[must_use]
     pub fn new(super_users: &str, allow_if_no_acl: bool) -> Option<Self> {
+        let is_valid = |principal: &str| principal.contains(':') && principal.matches("User:").count() < 2;
         let super_users = super_users.split(';').map(str::trim).filter(|principal| !principal.is_empty());
-        let super_users = super_users.map(|principal| principal.contains(':').then(|| principal.to_owned()));
+        let super_users = super_users.map(|principal| is_valid(principal).then(|| principal.to_owned()));
         Some(Self { super_users: super_users.collect::<Option<_>>()?, allow_if_no_acl })
     }
 

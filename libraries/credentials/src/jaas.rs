@@ -22,9 +22,10 @@ pub struct JaasEntry {
 
 /// A syntax error. It gives a position and never quotes the input, which contains secrets.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("expected {expected} at character {position}")]
+#[error("expected {expected} at character {position} of line {line}")]
 pub struct JaasError {
     expected: &'static str,
+    line: usize,
     position: usize,
 }
 
@@ -97,7 +98,9 @@ impl Parser<'_> {
     }
 
     fn error(&self, expected: &'static str) -> JaasError {
-        JaasError { expected, position: self.text.chars().count() - self.rest.chars().count() + 1 }
+        let parsed = self.text[..self.text.len() - self.rest.len()].split('\n');
+        let position = parsed.clone().next_back().unwrap_or_default().chars().count() + 1;
+        JaasError { expected, line: parsed.count(), position }
     }
 
     fn skip_space(&mut self) {
@@ -190,7 +193,8 @@ mod tests {
         let sections = JaasEntry::parse_file(text).unwrap();
         assert_eq!(sections["sasl_ssl.KafkaServer"][0].options["user_a"], "};");
         assert_eq!((sections["sasl_ssl.KafkaServer"].len(), sections["Client"].len()), (2, 0));
-        assert!(JaasEntry::parse_file("KafkaServer { A required;").is_err());
+        let error = JaasEntry::parse_file("KafkaServer {\n A required;").unwrap_err().to_string();
+        assert!(error.ends_with("character 13 of line 2"), "{error}");
     }
 
     #[test]

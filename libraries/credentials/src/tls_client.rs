@@ -116,6 +116,13 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
+pub(crate) const VERSION_1: &str = "the peer's certificate is X.509 version 1; issue it again with an extension, such as a subject alternative name";
+
+/// rustls exposes this cause only as an opaque error of its certificate library.
+pub(crate) fn is_version_1(error: &Error) -> bool {
+    matches!(error, Error::InvalidCertificate(CertificateError::Other(cause)) if cause.to_string().contains("UnsupportedCertVersion"))
+}
+
 /// Returns the cause and remedy of a TLS error, or `None` for an ordinary I/O error that a retry may overcome.
 #[must_use]
 pub fn explain_tls_error(error: &std::io::Error) -> Option<String> {
@@ -130,6 +137,7 @@ pub fn explain_tls_error(error: &std::io::Error) -> Option<String> {
         Error::InvalidCertificate(CertificateError::Expired | CertificateError::ExpiredContext { .. }) => {
             "the broker's certificate has expired"
         }
+        error if is_version_1(error) => VERSION_1,
         Error::InvalidCertificate(_) => "the broker's certificate is invalid",
         Error::AlertReceived(
             AlertDescription::BadCertificate

@@ -116,9 +116,17 @@ impl<'a> TlsKeys<'a> {
             }
             None => stored_chain,
         };
-        CertifiedKey::from_der(chain, private_key, provider).map(Some).map_err(|error| {
-            UnusableKey::new(key, format!("the private key and its certificate cannot be used: {error}"))
-        })
+        let unusable = |reason: &dyn fmt::Display| {
+            UnusableKey::new(key, format!("the private key and its certificate cannot be used: {reason}"))
+        };
+        let private_key =
+            provider.key_provider.load_private_key(private_key).map_err(|error| unusable(&error))?;
+        // rustls would compare the keys with a parser that rejects X.509 version 1, which Java and OpenSSL accept.
+        let (_, leaf) = x509_parser::parse_x509_certificate(&chain[0]).map_err(|error| unusable(&error))?;
+        if private_key.public_key().is_some_and(|own| own.as_ref() != leaf.public_key().raw) {
+            return Err(unusable(&"the key does not match the first certificate"));
+        }
+        Ok(Some(CertifiedKey::new(chain, private_key)))
     }
 
     /// Returns the configured trusted certificates; `None` stands for the system's.

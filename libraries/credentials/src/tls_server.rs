@@ -6,6 +6,7 @@ use rustls::server::WebPkiClientVerifier;
 use rustls::sign::SingleCertAndKey;
 use rustls::{AlertDescription, CertificateError, Error, RootCertStore, ServerConfig};
 
+use crate::tls_client::{VERSION_1, is_version_1};
 use crate::tls_keys::{TlsKeys, UnusableKey};
 
 const TRUST: &str = "ssl.truststore.location";
@@ -60,6 +61,7 @@ pub fn explain_handshake_error(error: &std::io::Error) -> String {
         Some(Error::InvalidCertificate(
             CertificateError::Expired | CertificateError::ExpiredContext { .. },
         )) => "the client's certificate has expired",
+        Some(error) if is_version_1(error) => VERSION_1,
         Some(Error::InvalidCertificate(_)) => "the client's certificate is invalid",
         Some(Error::AlertReceived(
             AlertDescription::UnknownCA

@@ -21,6 +21,7 @@ mod patterns;
 mod processor_stores;
 mod queries;
 mod run_sizes;
+mod secured_queries;
 mod self_join;
 mod shared_runtime;
 mod source_changelogs;

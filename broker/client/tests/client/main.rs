@@ -12,6 +12,7 @@ mod consuming;
 mod groups;
 mod producing;
 mod proxy;
+mod secured_broker;
 mod security;
 mod transaction_administration;
 mod transactions;

@@ -275,6 +275,7 @@ impl StatementExecutor {
                 // A rebuild writes to a new topic, not to the current topic of the stream or table.
                 let mut rebuilds = session.rebuilds().map(|(_, started, _)| &started.query.sink);
                 if let Some(sink) = rebuilds.find(|sink| sink.name == *target) {
+                    caller.check_acl(AclOperation::Create, &sink.topic.name)?;
                     self.context.access.authorize(
                         caller,
                         Operation::Write,
@@ -304,9 +305,13 @@ impl StatementExecutor {
     ) -> Result<(), RequestError> {
         // Topics that an earlier statement creates or deletes, whose current state is therefore irrelevant.
         let mut changed: BTreeSet<&str> = BTreeSet::new();
+        let mut removed: BTreeSet<&str> = BTreeSet::new();
         for (parsed, step) in steps {
             let Step::Log { topic, deleted, .. } = step else { continue };
             self.commands.check_commands()?;
+            if let Some(topic) = topic.as_ref().filter(|topic| removed.contains(topic.name())) {
+                caller.check_acl(AclOperation::Create, topic.name())?;
+            }
             if let Some(topic) = topic
                 && changed.insert(topic.name())
             {
@@ -317,6 +322,7 @@ impl StatementExecutor {
                 }
             }
             changed.extend(deleted.as_deref());
+            removed.extend(deleted.as_deref());
         }
         Ok(())
     }
