@@ -280,7 +280,16 @@ impl Bench {
 impl<'a> Load<'a> {
     /// Creates a load with one partition, acks=all and no compression. The caller sets the sizes.
     pub(crate) fn new(address: &'a str, topic: &'a str) -> Self {
-        Self { address, topic, partitions: 1, records: 0, record_bytes: 0, acks: "all", codec: "none" }
+        Self {
+            address,
+            topic,
+            partitions: 1,
+            records: 0,
+            record_bytes: 0,
+            acks: "all",
+            codec: "none",
+            properties: &[],
+        }
     }
 }
 

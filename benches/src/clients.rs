@@ -68,6 +68,8 @@ pub(crate) struct Load<'a> {
     pub(crate) record_bytes: usize,
     pub(crate) acks: &'a str,
     pub(crate) codec: &'a str,
+    /// Extra `KEY=VALUE` properties for `rdkafka_performance`.
+    pub(crate) properties: &'a [&'a str],
 }
 
 /// An application run: the program's arguments, in order.
@@ -90,6 +92,7 @@ impl Programs {
         command.args(["-P", "-q", "-t", load.topic, "-b", load.address, "-a", load.acks, "-z", load.codec]);
         // Use librdkafka's default; the tool's own default of one second would be added to each run.
         command.args(["-X", "linger.ms=5"]);
+        command.args(load.properties.iter().flat_map(|property| ["-X", property]));
         command.args(["-c", &load.records.to_string(), "-s", &load.record_bytes.to_string()]);
         if load.partitions == 1 {
             command.args(["-p", "0"]);
@@ -105,6 +108,7 @@ impl Programs {
             let mut command = Command::new(&self.performance);
             command.args(["-C", "-q", "-t", load.topic, "-b", load.address, "-o", "beginning"]);
             command.args(["-c", &load.records.to_string()]);
+            command.args(load.properties.iter().flat_map(|property| ["-X", property]));
             for partition in 0..load.partitions {
                 command.args(["-p", &partition.to_string()]);
             }

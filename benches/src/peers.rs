@@ -66,23 +66,35 @@ pub(crate) struct Peer {
     durability: Durability,
     dir: PathBuf,
     port: u16,
+    properties: Vec<String>,
     child: Option<Child>,
 }
 
 impl Peer {
     /// Prepares a new broker in `dir`, which must not exist; it does not run yet.
     pub(crate) fn create(side: Side, durability: Durability, dir: PathBuf) -> anyhow::Result<Self> {
+        Self::create_with(side, durability, dir, |_| Vec::new())
+    }
+
+    /// Like [`Self::create`], with extra `KEY=VALUE` properties that may depend on the plaintext address.
+    pub(crate) fn create_with(
+        side: Side,
+        durability: Durability,
+        dir: PathBuf,
+        properties: impl FnOnce(&str) -> Vec<String>,
+    ) -> anyhow::Result<Self> {
         let port = free_port()?;
+        let properties = properties(&format!("127.0.0.1:{port}"));
         std::fs::create_dir_all(&dir)?;
         if side == Side::Kafka {
             let mut command = Command::new("scripts/kafka");
-            command.arg("format").arg(&dir).arg(port.to_string()).arg(DELETE_DELAY);
+            command.arg("format").arg(&dir).arg(port.to_string()).arg(DELETE_DELAY).args(&properties);
             if durability == Durability::Synced {
                 command.arg("log.flush.interval.messages=1");
             }
             ensure!(command.status().context("scripts/kafka")?.success(), "Kafka's folder was not formatted");
         }
-        Ok(Self { side, durability, dir, port, child: None })
+        Ok(Self { side, durability, dir, port, properties, child: None })
     }
 
     /// Prepares and starts a broker.
@@ -98,11 +110,19 @@ impl Peer {
         let mut command = match self.side {
             Side::Tidemill => {
                 let mut command = tidemill()?;
-                command.args(["broker", "--listen", &self.address(), "-X", DELETE_DELAY, "-X"]);
+                command.args([
+                    "broker",
+                    "-X",
+                    &format!("listeners=PLAINTEXT://{}", self.address()),
+                    "-X",
+                    DELETE_DELAY,
+                    "-X",
+                ]);
                 command.arg(match self.durability {
                     Durability::PageCache => "log.flush.before.ack=never",
                     Durability::Synced => "log.flush.before.ack=all",
                 });
+                command.args(self.properties.iter().flat_map(|property| ["-X", property]));
                 command.arg("--data-dir").arg(self.data_dir());
                 command
             }

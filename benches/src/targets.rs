@@ -48,6 +48,8 @@ const THROUGHPUT_OF_KERNEL: Limit =
     at_least("throughput, of Kafka's; sendfile is the limit", 1.0 - NOISE).reported();
 const P99: Limit = at_most("p99, of Kafka's", 0.5).reported();
 pub(crate) const RESIDENT: Limit = at_most("resident memory, of Kafka's", 0.1);
+pub(crate) const SECURED_CPU: Limit = PRODUCE_CPU;
+pub(crate) const SECURED_RESIDENT: Limit = at_most("resident MB", 100.0);
 pub(crate) const START: Limit = at_most("start time, of Kafka's", 0.05);
 
 // The best Rust broker known (krabka, 1 KiB records into the page cache).

@@ -8,6 +8,7 @@ mod many;
 mod native;
 mod paced;
 mod produce;
+mod secured;
 mod sendfile;
 mod sink;
 mod source;
@@ -29,6 +30,7 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("life", life::measure),
     ("produce", produce::measure),
     ("fetch", fetch::measure),
+    ("secured", secured::measure),
     ("paced", paced::measure),
     ("many", many::measure),
     ("native", native::measure),
