@@ -47,8 +47,8 @@ impl fmt::Display for ParseError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         const LABEL: &str = "Statement: ";
         let Self { message, line, hint, .. } = self;
-        let width = LABEL.len() + self.column + 1;
-        let caret = format!("{:>width$} {hint}", '^');
+        // Not a format width, which panics above 65,535.
+        let caret = format!("{}^ {hint}", " ".repeat(LABEL.len() + self.column));
         write!(formatter, "{message}\n{LABEL}{line}\n{}", caret.trim_end())
     }
 }

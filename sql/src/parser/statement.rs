@@ -12,7 +12,7 @@ use crate::ast::{
 };
 
 /// Maximum input size. It bounds memory, since the syntax tree is many times larger than the text.
-const MAX_TEXT_BYTES: usize = 1 << 20;
+pub(super) const MAX_TEXT_BYTES: usize = 1 << 20;
 
 /// The keywords that start a statement.
 const COMMANDS: [&str; 18] = [
@@ -52,8 +52,7 @@ pub(crate) struct ParsedStatement {
 /// Returns the first [`ParseError`].
 pub(crate) fn parse(text: &str, types: TypeLookup<'_>) -> Result<Vec<ParsedStatement>, ParseError> {
     if text.len() > MAX_TEXT_BYTES {
-        let message = format_args!("the SQL text is longer than the limit of {MAX_TEXT_BYTES} bytes");
-        return Err(ParseError::invalid("", Span::default(), message));
+        return Err(too_long());
     }
     let mut parser = Parser::new(text, types);
     let mut statements = Vec::new();
@@ -66,6 +65,11 @@ pub(crate) fn parse(text: &str, types: TypeLookup<'_>) -> Result<Vec<ParsedState
         statements.push(ParsedStatement { statement, text: text[start..end].into(), subject });
     }
     Ok(statements)
+}
+
+pub(super) fn too_long() -> ParseError {
+    let message = format_args!("the SQL text is longer than the limit of {MAX_TEXT_BYTES} bytes");
+    ParseError::invalid("", Span::default(), message)
 }
 
 /// Parses `text` as a single expression.

@@ -5,12 +5,14 @@ use std::collections::HashMap;
 use super::cursor::unquoted;
 use super::error::{ParseError, line_and_column};
 use super::lexer::{Token, TokenKind, tokens};
+use super::statement::{MAX_TEXT_BYTES, too_long};
 
 /// Substitutes `variables`, and those defined earlier in `text`. Unknown variables are left unchanged.
 ///
 /// # Errors
 /// Returns [`ParseError`] if a value used outside quotes is not a single identifier, number or string. This
-/// prevents SQL injection.
+/// prevents SQL injection. Also fails as soon as the result exceeds the size limit, because variables that are defined
+/// by other variables can grow exponentially.
 pub(crate) fn substitute(text: &str, variables: &HashMap<String, String>) -> Result<String, ParseError> {
     if !text.contains("${") {
         return Ok(text.to_owned());
@@ -31,7 +33,7 @@ pub(crate) fn substitute(text: &str, variables: &HashMap<String, String>) -> Res
                 }
                 None => continue,
             },
-            TokenKind::String => in_text(written, &variables),
+            TokenKind::String => in_text(written, &variables)?,
             _ => continue,
         };
         if let Some([define, name, _]) = tokens[..index].last_chunk()
@@ -42,6 +44,9 @@ pub(crate) fn substitute(text: &str, variables: &HashMap<String, String>) -> Res
         result.push_str(&text[copied..token.span.start]);
         result.push_str(&value);
         copied = token.span.end;
+        if result.len() > MAX_TEXT_BYTES {
+            return Err(too_long());
+        }
     }
     result.push_str(&text[copied..]);
     Ok(result)
@@ -57,7 +62,7 @@ fn is_single(value: &str) -> bool {
     is_whole && !matches!(first.kind, TokenKind::Symbol | TokenKind::End | TokenKind::Variable)
 }
 
-fn in_text(quoted: &str, variables: &HashMap<String, String>) -> String {
+fn in_text(quoted: &str, variables: &HashMap<String, String>) -> Result<String, ParseError> {
     let mut parts = quoted.split("${");
     let mut result = parts.next().unwrap_or_default().to_owned();
     for part in parts {
@@ -66,8 +71,11 @@ fn in_text(quoted: &str, variables: &HashMap<String, String>) -> String {
             Some((value, rest)) => result.extend([&value.replace('\'', "''"), rest]),
             None => result.extend(["${", part]),
         }
+        if result.len() > MAX_TEXT_BYTES {
+            return Err(too_long());
+        }
     }
-    result
+    Ok(result)
 }
 
 #[cfg(test)]
@@ -96,5 +104,14 @@ mod tests {
     fn a_value_cannot_be_another_statement() {
         assert!(replaced("DROP STREAM ${evil};").unwrap_err().contains("Got: 'a; DROP STREAM b'"));
         assert_eq!(replaced("PRINT '${evil}';").unwrap(), "PRINT 'a; DROP STREAM b';");
+    }
+
+    #[test]
+    fn substitution_stops_at_the_size_limit() {
+        let doubled = |count| format!("DEFINE a = 'x';{}", "DEFINE a = '${a}${a}';".repeat(count));
+        assert!(replaced(&doubled(18)).is_ok());
+        for text in [doubled(21), doubled(18) + &" ${a}".repeat(5), doubled(18) + "'${a}${a}${a}${a}${a}'"] {
+            assert!(replaced(&text).is_err_and(|error| error.contains("longer than the limit")));
+        }
     }
 }

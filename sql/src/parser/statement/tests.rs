@@ -199,3 +199,9 @@ fn error_messages_match_ksqldb() {
 fn oversized_input_is_rejected() {
     assert!(error(&" ".repeat(MAX_TEXT_BYTES + 1)).contains("is longer than"));
 }
+
+#[test]
+fn an_error_far_into_a_line_has_its_caret() {
+    let indent = " ".repeat(70_000);
+    assert!(error(&format!("{indent}?")).contains(&format!("\n{indent}           ^")));
+}
