@@ -30,14 +30,15 @@ impl Expression {
             ExpressionKind::Integer(value) => value.to_string(),
             ExpressionKind::Bigint(value) => value.to_string(),
             ExpressionKind::Double(value) => format!("{value:E}"),
+            ExpressionKind::Decimal(value) if value.scale() == 0 => format!("{value}."),
             ExpressionKind::Decimal(value) => value.to_string(),
-            ExpressionKind::String(value) => format!("'{}'", value.replace('\'', "''")),
+            ExpressionKind::String(value) => string_literal(value),
             ExpressionKind::IntervalUnit(unit) => unit.text().to_owned(),
             ExpressionKind::Column { source: Some(source), name: column } => {
                 format!("{}.{}", name(source), name(column))
             }
             ExpressionKind::Column { source: None, name: column } => name(column),
-            ExpressionKind::LambdaParameter(parameter) => parameter.to_string(),
+            ExpressionKind::LambdaParameter(parameter) => name(parameter),
             ExpressionKind::Cast { operand, target } => {
                 format!("CAST({} AS {})", text(operand), target.text(name))
             }
@@ -46,14 +47,22 @@ impl Expression {
             {
                 "COUNT(*)".to_owned()
             }
+            // Unquoted, these two names begin a constructor.
+            ExpressionKind::Call { function, arguments } if ["MAP", "STRUCT"].contains(&&**function) => {
+                format!("`{function}`({})", list(arguments))
+            }
             ExpressionKind::Call { function, arguments } => {
                 format!("{}({})", name(function), list(arguments))
             }
             ExpressionKind::Lambda { parameters, body } => {
-                format!("({}) => {}", parameters.join(", "), text(body))
+                format!("({}) => {}", join(parameters, ", ", |parameter| name(parameter)), text(body))
             }
-            ExpressionKind::Subscript { base, index } => format!("{}[{}]", text(base), text(index)),
-            ExpressionKind::Dereference { base, field } => format!("{}->{}", text(base), name(field)),
+            ExpressionKind::Subscript { base, index } => {
+                format!("{}[{}]", base.text_before_suffix(name), text(index))
+            }
+            ExpressionKind::Dereference { base, field } => {
+                format!("{}->{}", base.text_before_suffix(name), name(field))
+            }
             ExpressionKind::Array(items) => format!("ARRAY[{}]", list(items)),
             ExpressionKind::Map(entries) => {
                 format!(
@@ -71,6 +80,16 @@ impl Expression {
         }
     }
 
+    /// Adds parentheses if a following `[index]` or `->field` would not apply to the whole expression.
+    fn text_before_suffix(&self, name: fn(&str) -> String) -> String {
+        let text = self.text(name);
+        if matches!(self.kind, ExpressionKind::Signed { .. }) || text == "ARRAY" {
+            format!("({text})")
+        } else {
+            text
+        }
+    }
+
     fn operation(&self, name: fn(&str) -> String) -> String {
         let text = |expression: &Self| expression.text(name);
         match &self.kind {
@@ -78,8 +97,15 @@ impl Expression {
                 format!("({} {} {})", text(left), operator.text(), text(right))
             }
             ExpressionKind::Signed { is_negative: false, operand } => format!("+{}", text(operand)),
-            // Two signs would begin a comment.
-            ExpressionKind::Signed { operand, .. } => format!("-{}", text(operand)).replacen("--", "- -", 1),
+            ExpressionKind::Signed { operand, .. } => match text(operand) {
+                // Two signs would begin a comment.
+                operand if operand.starts_with('-') => format!("- {operand}"),
+                // The sign would become part of the literal.
+                operand if operand.starts_with(|first: char| first.is_ascii_digit()) => {
+                    format!("-({operand})")
+                }
+                operand => format!("-{operand}"),
+            },
             ExpressionKind::Comparison { operator, left, right } => {
                 format!("({} {} {})", text(left), operator.text(), text(right))
             }
@@ -97,7 +123,8 @@ impl Expression {
                 format!("({} IN ({}))", text(operand), join(items, ", ", text))
             }
             ExpressionKind::Like { operand, pattern, escape } => {
-                let escape = escape.map(|escape| format!(" ESCAPE '{escape}'")).unwrap_or_default();
+                let escape = escape.map(|escape| format!(" ESCAPE {}", string_literal(&escape.to_string())));
+                let escape = escape.unwrap_or_default();
                 format!("({} LIKE {}{escape})", text(operand), text(pattern))
             }
             ExpressionKind::Case { operand, whens, default } => {
@@ -117,6 +144,10 @@ impl Expression {
             _ => String::new(),
         }
     }
+}
+
+fn string_literal(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
 }
 
 pub(super) fn join<T>(items: &[T], separator: &str, text: impl Fn(&T) -> String) -> String {

@@ -127,3 +127,25 @@ fn parse_deep_expressions() {
     assert!(expression(&format!("a{}", " + a".repeat(longest))).unwrap().to_string().len() > longest);
     assert!(expression(&format!("{}1{}", "(".repeat(most), ")".repeat(most))).is_ok());
 }
+
+#[test]
+fn printed_sql_parses_to_the_same_expression() {
+    let texts = [
+        "-f('a--b')",
+        "-(5)",
+        "(-a)[1]",
+        "(+a)->b",
+        "1.",
+        "a like b escape ''''",
+        "f(a, `x y` => `x y`)",
+        "`MAP`(a)",
+        "`STRUCT`(a)",
+        "(array)[1]",
+        "(s.array)[1]",
+    ];
+    let differs = |text: &&str| {
+        let parsed = expression(text).unwrap();
+        expression(&parsed.sql()) != Ok(parsed)
+    };
+    assert_eq!(texts.into_iter().filter(differs).collect::<Vec<_>>(), [""; 0]);
+}
