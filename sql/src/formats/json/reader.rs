@@ -144,13 +144,7 @@ impl<'a> Reader<'a> {
             Some(b't') => '\t',
             Some(b'u') => {
                 let first = self.code_unit()?;
-                let second =
-                    if matches!(first, 0xD800..0xDC00) && self.text[self.position..].starts_with("\\u") {
-                        self.position += 2;
-                        Some(self.code_unit()?)
-                    } else {
-                        None
-                    };
+                let second = if matches!(first, 0xD800..0xDC00) { self.low_surrogate() } else { None };
                 // An unpaired surrogate becomes U+FFFD.
                 let mut characters = char::decode_utf16(std::iter::once(first).chain(second));
                 characters.next().and_then(Result::ok).unwrap_or(char::REPLACEMENT_CHARACTER)
@@ -160,6 +154,18 @@ impl<'a> Reader<'a> {
                 return Err(self.unexpected());
             }
         })
+    }
+
+    /// Consumes the next escape only if it is the second half of a surrogate pair.
+    fn low_surrogate(&mut self) -> Option<u16> {
+        let start = self.position;
+        if self.take_text("\\u")
+            && let Ok(unit @ 0xDC00..0xE000) = self.code_unit()
+        {
+            return Some(unit);
+        }
+        self.return_to(start);
+        None
     }
 
     fn code_unit(&mut self) -> Result<u16, Problem> {
@@ -292,5 +298,11 @@ mod tests {
     fn deep_nesting_is_an_error() {
         assert!(Reader::new(&"[".repeat(100_000)).skip().is_err());
         assert!(Reader::new(&"{\"a\":".repeat(100_000)).skip().is_err());
+    }
+
+    #[test]
+    fn the_escape_after_an_unpaired_surrogate_is_kept() {
+        let text = r#""\ud83d\u0041\ud83d\ud83d\ude00""#;
+        assert_eq!(Reader::new(text).string().unwrap(), "\u{fffd}A\u{fffd}😀");
     }
 }
