@@ -12,6 +12,8 @@ use tidemill_connect_api::{date_of_days, days_of_date};
 
 pub(super) const MICROS_PER_SECOND: i64 = 1_000_000;
 pub(super) const MICROS_PER_DAY: i64 = 86_400 * MICROS_PER_SECOND;
+/// The exclusive end of a time of day. Postgres allows hour 24.
+const END_MICROS: i64 = 25 * 3600 * MICROS_PER_SECOND;
 
 /// A parsed date, time or timestamp.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -44,18 +46,7 @@ impl ParsedTime {
     pub(crate) fn time(text: &str) -> Option<Self> {
         let zone = text.find(['+', '-']).unwrap_or(text.len());
         let (time, zone) = text.split_at(zone);
-        let mut parts = time.split(':');
-        let mut next = || parts.next();
-        let (hours, minutes, seconds): (i64, i64, &str) =
-            (next()?.parse().ok()?, next()?.parse().ok()?, next()?);
-        let (whole, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
-        let mut micros = 0;
-        for place in 0..6 {
-            let digit = fraction.as_bytes().get(place).copied().unwrap_or(b'0');
-            micros = micros * 10 + i64::from(char::from(digit).to_digit(10)?);
-        }
-        let seconds = (hours * 60 + minutes) * 60 + whole.parse::<i64>().ok()?;
-        let micros = seconds * MICROS_PER_SECOND + micros;
+        let micros = i64::try_from(clock_micros(time)?).ok().filter(|micros| *micros < END_MICROS)?;
         Some(Self { micros, offset_seconds: offset(zone)?, ..Self::default() })
     }
 
@@ -78,6 +69,21 @@ impl ParsedTime {
     }
 }
 
+/// Parses `HH:MM:SS` with an optional fraction. The hours may exceed a day, as in an interval.
+pub(super) fn clock_micros(text: &str) -> Option<i128> {
+    let mut parts = text.split(':');
+    let mut next = || parts.next();
+    let (hours, minutes, seconds): (u32, u8, &str) = (next()?.parse().ok()?, next()?.parse().ok()?, next()?);
+    let (whole, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
+    let mut micros =
+        (i128::from(hours) * 60 + i128::from(minutes)) * 60 + i128::from(whole.parse::<u8>().ok()?);
+    for place in 0..6 {
+        let digit = fraction.as_bytes().get(place).copied().unwrap_or(b'0');
+        micros = micros * 10 + i128::from(char::from(digit).to_digit(10)?);
+    }
+    Some(micros)
+}
+
 fn without_era(text: &str) -> (&str, bool) {
     text.strip_suffix(" BC").map_or((text, false), |text| (text, true))
 }
@@ -98,7 +104,7 @@ fn offset(zone: &str) -> Option<i64> {
     let (sign, parts) = zone.split_at(1);
     let mut seconds = 0;
     for (part, unit) in parts.split(':').zip([3600, 60, 1]) {
-        seconds += part.parse::<i64>().ok()? * unit;
+        seconds += i64::from(part.parse::<u8>().ok()?) * unit;
     }
     Some(if sign == "-" { -seconds } else { seconds })
 }
@@ -215,6 +221,15 @@ mod tests {
             assert_eq!(ParsedTime::date(text), None, "{text}");
         }
         for text in ["", "1:2", "1:2:x", "1:2:3.x", "1:2:3+x"] {
+            assert_eq!(ParsedTime::time(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn oversized_time_fields_are_rejected() {
+        for text in
+            ["9999999999999:0:0", "0:9999999999999:0", "0:0:9999999999999", "0:0:0+9999999999999", "25:00:00"]
+        {
             assert_eq!(ParsedTime::time(text), None, "{text}");
         }
     }

@@ -16,7 +16,7 @@ pub(crate) fn money(text: &str, scale: u32, new_scale: u32) -> Option<i128> {
         Some(more) => amount.checked_mul(10_i128.checked_pow(more)?)?,
         None => {
             let unit = 10_i128.checked_pow(scale - new_scale)?;
-            (amount + unit / 2) / unit
+            amount.checked_add(unit / 2)? / unit
         }
     };
     Some(if text.contains(['-', '(']) { -amount } else { amount })
@@ -32,5 +32,10 @@ mod tests {
         assert_eq!(money("-$1,234.11", 2, 2), Some(-123_411));
         assert_eq!(money("1.234,15 €", 2, 1), Some(12_342));
         assert_eq!(money("¥1,234", 0, 2), Some(123_400));
+    }
+
+    #[test]
+    fn money_that_overflows_when_rounded_is_rejected() {
+        assert_eq!(money(&i128::MAX.to_string(), 2, 0), None);
     }
 }

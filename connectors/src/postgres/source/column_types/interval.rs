@@ -1,7 +1,7 @@
 //! Parses intervals such as `1 year 2 mons 3 days 04:05:06.78` (`IntervalStyle` postgres) and formats them as
 //! Debezium does.
 
-use super::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, ParsedTime};
+use super::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, clock_micros};
 
 /// An interval. Each part may be negative.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -20,8 +20,8 @@ impl Interval {
         while let Some(word) = words.next() {
             if word.contains(':') {
                 let time = word.trim_start_matches(['+', '-']);
-                let micros = ParsedTime::time(time)?.micros;
-                interval.micros = if word.starts_with('-') { -micros } else { micros };
+                let micros = clock_micros(time)?;
+                interval.micros = i64::try_from(if word.starts_with('-') { -micros } else { micros }).ok()?;
                 continue;
             }
             let count = word.parse().ok()?;
@@ -91,5 +91,13 @@ mod tests {
         assert_eq!(both("-00:00:00.5"), (-500_000, "P0Y0M0DT0H0M-0.5S".to_owned()));
         assert_eq!(both("00:00:00"), (0, "P0Y0M0DT0H0M0S".to_owned()));
         assert_eq!(Interval::read("1 fortnight"), None);
+    }
+
+    #[test]
+    fn the_time_part_has_the_range_of_postgres() {
+        let micros = |text| Interval::read(text).map(|interval| interval.micros);
+        assert_eq!(micros("2562047788:00:54.775807"), Some(i64::MAX));
+        assert_eq!(micros("-2562047788:00:54.775808"), Some(i64::MIN));
+        assert_eq!(micros("2562047788:00:54.775808"), None);
     }
 }
