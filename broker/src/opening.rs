@@ -16,6 +16,7 @@ use crate::catalog::image::{MetadataImage, TopicImage};
 use crate::catalog::metadata::{CommitError, Metadata};
 use crate::catalog::metadata_log::{MetadataLog, MetadataLogError};
 use crate::catalog::producer_ids::ProducerIds;
+use crate::catalog::security::SecurityImage;
 use crate::catalog::topics::RESERVED_NAME;
 use crate::config::broker_config::BrokerConfig;
 use crate::config::flush_policy::FlushPolicy;
@@ -70,7 +71,7 @@ pub(crate) fn open(
     metadata
         .commit(clock.now(), |image| (changes_at_start(image, clean, initial_users), ()), None)
         .map_err(|error: CommitError| metadata_error(error.into()))?;
-    warn_without_users(&listeners, &metadata.image());
+    warn_about_stored_security(&listeners, policy.is_some(), metadata.image().security());
     let partitions = Partitions::new(PartitionsOptions {
         node_id: config.node_id,
         storage,
@@ -134,8 +135,23 @@ fn secure_listeners(
     secured.collect()
 }
 
-fn warn_without_users(listeners: &[Arc<SecuredListener>], image: &MetadataImage) {
-    for listener in listeners.iter().filter(|_| image.security().credentials.is_empty()) {
+/// Warns if the stored ACLs and users do not fit the configuration.
+fn warn_about_stored_security(
+    listeners: &[Arc<SecuredListener>],
+    has_authorizer: bool,
+    stored: &SecurityImage,
+) {
+    if !has_authorizer && stored.acls.iter().next().is_some() {
+        tidemill_config::warn(
+            &"*** INSECURE: the stored ACLs are not enforced, as authorizer.class.name is not set ***",
+        );
+    }
+    if !stored.credentials.is_empty() && listeners.iter().all(|listener| listener.current().sasl.is_none()) {
+        tidemill_config::warn(
+            &"*** INSECURE: the data directory has SCRAM users, but no listener uses SASL ***",
+        );
+    }
+    for listener in listeners.iter().filter(|_| stored.credentials.is_empty()) {
         if listener.current().sasl.as_ref().is_some_and(Mechanisms::has_only_scram) {
             let name = &listener.config.name;
             tracing::warn!(

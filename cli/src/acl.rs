@@ -165,6 +165,13 @@ impl Rules {
                 "the prefix {} would match a literal *; remove the *",
                 pattern.name
             );
+            ensure!(
+                pattern.resource_type != ResourceType::Topic
+                    || pattern.name == WILDCARD
+                    || !pattern.name.contains(WILDCARD),
+                "no topic is named {}; for a prefix, remove the * and add --resource-pattern-type prefixed",
+                pattern.name
+            );
             for &operation in &self.operation {
                 ensure!(
                     operation == AclOperation::All || pattern.resource_type.operations().contains(&operation),

@@ -1,6 +1,7 @@
 //! Arguments that several subcommands share: server options, output formats and `KEY=VALUE` pairs.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::Path;
 
 use clap::{Args, ValueEnum};
@@ -77,6 +78,40 @@ impl ServerOptions {
     }
 }
 
+/// Reports the variables with which Confluent's images configure a server, as only files and options are read.
+///
+/// # Errors
+/// Fails if a variable asks for protection that `properties` do not have.
+pub(crate) fn check_image_variables(
+    prefix: &str,
+    variables: impl Iterator<Item = (OsString, OsString)>,
+    properties: &BTreeMap<String, String>,
+) -> anyhow::Result<()> {
+    const PROTECTING: [&str; 5] = [
+        "authentication.method",
+        "authentication.plugin.class",
+        "extension.class",
+        "client.auth",
+        "security.protocol",
+    ];
+    for (name, value) in variables {
+        let (name, value) = (name.to_string_lossy(), value.to_string_lossy());
+        let Some(key) = name.strip_prefix(prefix).map(|rest| rest.to_lowercase().replace('_', ".")) else {
+            continue;
+        };
+        if properties.get(&key).is_some_and(|given| *given == value) {
+            continue;
+        }
+        let is_off = ["", "none", "false", "plaintext"].contains(&value.to_lowercase().as_str());
+        let protects = (PROTECTING.iter().any(|part| key.contains(part)) && !is_off)
+            || (key == "listeners" && value.contains("https:"));
+        let message = format!("{name} has no effect; set {key} in the configuration file or with -X");
+        anyhow::ensure!(!protects || properties.contains_key(&key), "{message}");
+        crate::output::warn(&message);
+    }
+    Ok(())
+}
+
 /// Splits a `KEY=VALUE` argument at its first equals sign.
 pub(crate) fn pair(argument: &str) -> Result<Pair, String> {
     match argument.split_once('=') {
@@ -100,6 +135,23 @@ mod tests {
         assert_eq!(pair(" k = v"), Ok(("k".to_owned(), " v".to_owned())));
         assert!(pair("novalue").is_err());
         assert!(pair("=v").is_err());
+    }
+
+    #[test]
+    fn an_ignored_variable_that_asks_for_protection_is_an_error() {
+        let check = |name: &str, value: &str| {
+            check_image_variables("KSQL_", [(name.into(), value.into())].into_iter(), &BTreeMap::new())
+        };
+        assert!(
+            check("KSQL_AUTHENTICATION_METHOD", "BASIC")
+                .unwrap_err()
+                .to_string()
+                .contains("authentication.method")
+        );
+        assert!(check("KSQL_LISTENERS", "https://:8088").is_err());
+        assert!(
+            check("KSQL_AUTHENTICATION_METHOD", "NONE").is_ok() && check("KSQL_HEAP_OPTS", "-Xmx1G").is_ok()
+        );
     }
 
     #[test]

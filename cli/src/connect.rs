@@ -7,7 +7,7 @@ use anyhow::Context;
 use clap::Args;
 use tidemill_connect::{Worker, WorkerConfig};
 
-use crate::arguments::ServerOptions;
+use crate::arguments::{ServerOptions, check_image_variables};
 use crate::connector;
 use crate::interrupt::Termination;
 use crate::logging;
@@ -39,6 +39,7 @@ pub(crate) struct ConnectArguments {
 pub(crate) fn run(arguments: &ConnectArguments) -> anyhow::Result<ExitCode> {
     let file = arguments.standalone.as_deref().or(arguments.config.as_deref());
     let properties = arguments.options.merged_with(file)?;
+    check_image_variables("CONNECT_", std::env::vars_os(), &properties)?;
     let config = match arguments.standalone {
         Some(_) => WorkerConfig::standalone(&properties),
         None => WorkerConfig::from_properties(&properties),

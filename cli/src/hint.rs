@@ -115,7 +115,11 @@ fn for_statement(kind: StatementErrorKind) -> &'static str {
 }
 
 const STOP_MEMBERS: &str = "stop the members of the group first; `tidemill group describe NAME` lists them";
-const KAFKA_HINTS: [(ErrorCode, &str); 7] = [
+const DENIED: &str = "the broker's log names the principal and the operation; for a SQL server or a worker, it is the server's own Kafka user";
+const KAFKA_HINTS: [(ErrorCode, &str); 10] = [
+    (ErrorCode::TopicAuthorizationFailed, DENIED),
+    (ErrorCode::GroupAuthorizationFailed, DENIED),
+    (ErrorCode::ClusterAuthorizationFailed, DENIED),
     (
         ErrorCode::UnknownTopicOrPartition,
         "`tidemill topic list` shows the topics, `tidemill topic create NAME` creates one",

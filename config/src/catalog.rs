@@ -17,7 +17,8 @@ use crate::{Key, Kind, Properties, Settings, Status, providers};
 /// * `accepts` is `>=min`, `min..max`, `min..max|or`, `one-of:a,b`, `any-case:a,b`, `non-empty` or `throttled-replicas`.
 /// * `status` is `honoured`, `ignored` or `unsupported` (see [`Status`]).
 /// * The flag `alias:new.name` marks a deprecated name, `allow:a|b` lists harmless values of an unsupported key, and
-///   `internal` hides a key from the reference. Roles may define other flags.
+///   `internal` hides a key from the reference. A misspelling of a key with the flag `restricts` is an error, because
+///   ignoring it would leave a server open. Roles may define other flags.
 ///
 /// ```
 /// use tidemill_config::{Catalog, Properties};
@@ -187,6 +188,7 @@ impl Catalog {
         let (mut values, mut warnings) = (Properties::new(), Vec::new());
         for (name, value) in properties {
             let Some(Found { key, prefix, empty_is_unset }) = self.look_up(name) else {
+                self.reject_misspelt_restriction(name, value)?;
                 warnings.push(Warning::unknown(name, self.names()));
                 continue;
             };
@@ -208,6 +210,17 @@ impl Catalog {
             }
         }
         Ok(Settings::new(self, values, warnings))
+    }
+
+    fn reject_misspelt_restriction(&self, name: &str, value: &str) -> Result<(), InvalidSetting> {
+        let meant =
+            nearest(name, self.names(), String::as_str).filter(|meant| meant.len().abs_diff(name.len()) < 2);
+        match meant.filter(|meant| self.find(meant).is_some_and(|key| key.has_flag("restricts"))) {
+            Some(meant) => {
+                Err(InvalidSetting::new(name, value, format!("the key {meant}; this one is unknown")))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Picks this catalog's keys out of a larger configuration, except for ignored ones.

@@ -147,6 +147,11 @@ impl WorkerConfig {
             warnings
                 .push(Warning::no_effect(OFFSET_FILE, "Only a standalone worker keeps offsets in a file."));
         }
+        overrides::check_policy(settings.text(overrides::POLICY), &Properties::new())?;
+        if resolved.get("admin.listeners").is_some_and(|listeners| listeners.trim().is_empty()) {
+            let reason = "The admin endpoints stay enabled; restrict them with authentication.method.";
+            warnings.push(Warning::no_effect("admin.listeners", reason));
+        }
         for converter in nested_keys::CONVERTERS {
             let class = settings.text(converter);
             warnings.extend(nested_keys::of_converter(settings.values(), converter, class));
@@ -284,7 +289,12 @@ impl WorkerConfig {
     ) -> Result<Properties, ConfigError> {
         let mut properties = keys::CONNECTION.select(&self.properties, &[""]);
         properties.extend(client.select(&self.properties, &[prefix]));
-        overrides::apply(properties, client.select(connector, &[&format!("{prefix}override.")]))
+        let given = client.select(connector, &[&format!("{prefix}override.")]);
+        overrides::check_policy(
+            self.properties.get(overrides::POLICY).map_or("All", String::as_str),
+            &given,
+        )?;
+        overrides::apply(properties, given)
     }
 }
 
@@ -383,7 +393,7 @@ mod tests {
         for (key, value) in [
             ("exactly.once.source.support", "true"),
             ("rest.extension.classes", "BasicAuthSecurityRestExtension"),
-            ("connector.client.config.override.policy", "None"),
+            ("connector.client.config.override.policy", "com.example.Policy"),
             ("consumer.ssl.crl.location", "revoked.pem"),
             ("listeners", "http://:8083,https://:8443"),
         ] {

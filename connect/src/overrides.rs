@@ -4,7 +4,9 @@
 //! another host, or to read a local file as an OAuth token (CVE-2025-27817).
 
 use tidemill_client::{ConfigError, Properties};
+use tidemill_config::InvalidSetting;
 
+pub(crate) const POLICY: &str = "connector.client.config.override.policy";
 const TOKEN_ENDPOINT: &str = "sasl.oauthbearer.token.endpoint.url";
 const TOKEN_CALLBACK: &str = "sasl.login.callback.handler.class";
 /// Prefixes of the keys that decide where credentials are sent, and who can read them on the way.
@@ -23,6 +25,24 @@ const IDENTITIES: [&[&str]; 2] = [
     &["sasl.jaas.config", "sasl.username", "sasl.password", "sasl.oauthbearer.client.", TOKEN_CALLBACK],
     &["ssl.keystore.", "ssl.key.", "ssl.certificate."],
 ];
+
+/// Rejects the overrides that the worker's policy forbids (KIP-458). `policy` is a short name or Kafka's class name.
+pub(crate) fn check_policy(policy: &str, overrides: &Properties) -> Result<(), ConfigError> {
+    let name =
+        policy.rsplit('.').next().unwrap_or_default().trim_end_matches("ConnectorClientConfigOverridePolicy");
+    let allowed: &[&str] = match name.to_ascii_lowercase().as_str() {
+        "all" => return Ok(()),
+        "principal" => &["security.protocol", "sasl.jaas.config", "sasl.mechanism"],
+        "none" => &[],
+        _ => return Err(InvalidSetting::new(POLICY, policy, "All, None or Principal").into()),
+    };
+    match overrides.keys().find(|key| !allowed.contains(&key.as_str())) {
+        Some(key) => {
+            Err(ConfigError::Conflict { key: POLICY, conflict: format!("{policy} forbids overriding {key}") })
+        }
+        None => Ok(()),
+    }
+}
 
 /// Returns the properties of a connector's client.
 ///
@@ -110,6 +130,14 @@ mod tests {
             assert!(!merged.contains("canary") && !merged.contains("worker.p12"), "{key}: {merged}");
         }
         assert!(!merged(&[("sasl.mechanism", "PLAIN")]).unwrap().contains("canary"));
+    }
+
+    #[test]
+    fn the_policy_limits_the_keys() {
+        let allows =
+            |policy, key: &str| check_policy(policy, &[(key.to_owned(), String::new())].into()).is_ok();
+        assert!(allows("All", "linger.ms") && allows("Principal", "sasl.jaas.config"));
+        assert!(!allows("Principal", "linger.ms") && !allows("None", "sasl.jaas.config"));
     }
 
     #[test]

@@ -39,7 +39,11 @@ pub(super) enum Verifier {
 
 /// Returns the validated settings of a listener. Keys under `prefix` take precedence.
 pub(super) fn settings(keys: &Properties, prefix: &str) -> Settings<'static> {
-    let selected = registry::BROKER.select(keys, &["", prefix]);
+    let mut selected = registry::BROKER.select(keys, &["", prefix]);
+    // Other keys have no effect under a listener's prefix, and are not validated there.
+    selected.retain(|name, _| {
+        registry::BROKER.find(name).is_some_and(|key| key.has_flag(registry::PER_LISTENER))
+    });
     registry::BROKER.read(&selected).expect("static and dynamic values are validated when they are set")
 }
 

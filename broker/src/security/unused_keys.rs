@@ -1,41 +1,31 @@
 //! Finds the security keys that are set although no listener or authorizer uses them.
 
 use tidemill_config::{InvalidSetting, Warning};
-use tidemill_text::nearest;
 
 use crate::config::error::ConfigError;
 use crate::config::listeners::{Listener, SecurityProtocol};
 use crate::config::properties::Properties;
 use crate::config::registry;
 
-/// Rejects a misspelt key whose intended form would restrict access. A broker with only plaintext listeners merely
-/// warns, as it does for any unknown key.
+/// Rejects a demand for client certificates whose prefix names no listener. A broker without TLS merely warns.
 pub(crate) fn check_spelling(fixed: &Properties, listeners: &[Listener]) -> Result<(), ConfigError> {
-    if listeners.iter().all(|listener| listener.protocol == SecurityProtocol::Plaintext) {
+    const KEY: &str = "ssl.client.auth";
+    if !listeners.iter().any(|listener| listener.protocol.name().contains("SSL")) {
         return Ok(());
     }
     let addresses = fixed.get("listeners").into_iter().flat_map(|list| list.split(','));
     let prefixes =
         addresses.filter_map(|address| Some(registry::listener_prefix(address.split_once("://")?.0.trim())));
-    let mut valid: Vec<String> =
-        prefixes.chain([String::new()]).map(|prefix| prefix + "ssl.client.auth").collect();
-    valid.push("authorizer.class.name".to_owned());
-    for (name, value) in fixed.iter().filter(|(name, _)| !valid.contains(name)) {
-        let is_misspelt = match registry::BROKER.find(name) {
-            Some(_) => false,
-            None if name.ends_with("ssl.client.auth") => value.trim() == "required",
-            None => nearest(name, registry::BROKER.names(), String::as_str)
-                .is_some_and(|meant| valid.contains(&meant)),
-        };
-        if is_misspelt {
-            let expected = format!(
-                "one of the keys {}; ignoring this one could leave the broker open",
-                valid.join(", ")
-            );
-            return Err(InvalidSetting::new(name, value, expected).into());
+    let valid: Vec<String> = prefixes.chain([String::new()]).map(|prefix| prefix + KEY).collect();
+    match fixed
+        .iter()
+        .find(|(name, value)| name.ends_with(KEY) && value.trim() == "required" && !valid.contains(name))
+    {
+        Some((name, value)) => {
+            Err(InvalidSetting::new(name, value, format!("one of the keys {}", valid.join(", "))).into())
         }
+        None => Ok(()),
     }
-    Ok(())
 }
 
 /// Returns one warning for each unused key.
@@ -93,7 +83,7 @@ mod tests {
             "authoriser.class.name",
         ] {
             assert!(read("SASL_SSL", key).unwrap_err().to_string().contains(key));
-            assert_eq!(read("PLAINTEXT", key).unwrap().warnings.len(), 1, "{key}");
         }
+        assert_eq!(read("PLAINTEXT", "listener.name.other.ssl.client.auth").unwrap().warnings.len(), 1);
     }
 }

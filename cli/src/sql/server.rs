@@ -6,11 +6,13 @@ use anyhow::Context;
 use tidemill_sql::{SqlServer, SqlServerConfig};
 
 use super::SqlArguments;
+use crate::arguments::check_image_variables;
 use crate::interrupt::Termination;
 use crate::output;
 
 pub(super) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
     let properties = arguments.options.merged_with(arguments.config.as_deref())?;
+    check_image_variables("KSQL_", std::env::vars_os(), &properties)?;
     let config = SqlServerConfig::from_properties(&properties)?;
     let termination = Termination::watch()?;
     let server = SqlServer::start(config).context("cannot start the SQL server")?;

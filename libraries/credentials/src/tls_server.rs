@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rustls::server::WebPkiClientVerifier;
 use rustls::sign::SingleCertAndKey;
 use rustls::{AlertDescription, CertificateError, Error, RootCertStore, ServerConfig};
+use x509_parser::x509::X509Version;
 
 use crate::tls_client::{VERSION_1, is_version_1};
 use crate::tls_keys::{TlsKeys, UnusableKey};
@@ -23,6 +24,12 @@ pub fn server_config(keys: TlsKeys<'_>) -> Result<ServerConfig, UnusableKey> {
             "a TLS listener needs a key store with its key and certificate",
         )
     })?;
+    let leaf = x509_parser::parse_x509_certificate(&identity.cert[0]);
+    if leaf.is_ok_and(|(_, leaf)| leaf.version() == X509Version::V1) {
+        tidemill_config::warn(
+            &"the key store's certificate is X.509 version 1, which Tidemill's clients reject; issue it again with a subject alternative name",
+        );
+    }
     let verifier = match keys.get("ssl.client.auth").filter(|mode| !mode.eq_ignore_ascii_case("none")) {
         None => WebPkiClientVerifier::no_client_auth(),
         Some(mode) => {

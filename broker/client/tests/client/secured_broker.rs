@@ -45,9 +45,10 @@ impl Secured {
             ),
             ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
             ("super.users", "User:admin"),
+            ("listener.name.sasl_ssl.num.partitions", "has no effect here"),
         ]));
         let config = BrokerConfig::from_properties(fixed).unwrap();
-        assert_eq!(config.warnings, [""; 0]);
+        assert_eq!(config.warnings.len(), 1, "{:?}", config.warnings);
         Self { broker: Broker::start(config).unwrap(), folder }
     }
 
