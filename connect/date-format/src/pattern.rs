@@ -6,6 +6,9 @@ use jiff::tz::TimeZone;
 use crate::fields::Fields;
 use crate::{read, write};
 
+/// Bounds the recursion over optional sections and the width of a field.
+const MAX_PATTERN_CHARS: usize = 1_000;
+
 /// The Java class whose rules a pattern follows. Most letters have the same meaning in both, but parsing
 /// differs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,8 +49,14 @@ impl DateFormat {
     /// Compiles a pattern.
     ///
     /// # Errors
-    /// [`PatternError`] if the pattern has an unsupported letter, an unclosed quote or an unmatched bracket.
+    /// [`PatternError`] if the pattern has an unsupported letter, an unclosed quote, an unmatched bracket or more
+    /// than 1,000 characters.
     pub fn new(pattern: &str, dialect: Dialect) -> Result<Self, PatternError> {
+        if pattern.chars().nth(MAX_PATTERN_CHARS).is_some() {
+            let pattern = pattern.chars().take(40).chain("...".chars()).collect();
+            let reason = format!("longer than {MAX_PATTERN_CHARS} characters");
+            return Err(PatternError { pattern, dialect, reason });
+        }
         let error = |reason| PatternError { pattern: pattern.to_owned(), dialect, reason };
         let (elements, rest) = compile(pattern, dialect).map_err(error)?;
         if !rest.is_empty() {
