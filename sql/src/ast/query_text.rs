@@ -10,7 +10,7 @@ use super::query::{
 use super::statement::{
     ColumnConstraint, ColumnDefinition, CreateSource, CreateSourceAs, Properties, SourceKind,
 };
-use super::text::join;
+use super::text::{join, string_literal};
 
 impl fmt::Display for Query {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -155,7 +155,9 @@ impl fmt::Display for ColumnDefinition {
             Some(ColumnConstraint::Key) => write!(formatter, " KEY"),
             Some(ColumnConstraint::PrimaryKey) => write!(formatter, " PRIMARY KEY"),
             Some(ColumnConstraint::Headers) => write!(formatter, " HEADERS"),
-            Some(ColumnConstraint::Header(header)) => write!(formatter, " HEADER('{header}')"),
+            Some(ColumnConstraint::Header(header)) => {
+                write!(formatter, " HEADER({})", string_literal(header))
+            }
         }
     }
 }

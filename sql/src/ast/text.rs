@@ -146,7 +146,7 @@ impl Expression {
     }
 }
 
-fn string_literal(text: &str) -> String {
+pub(super) fn string_literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 

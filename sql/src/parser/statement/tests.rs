@@ -86,6 +86,10 @@ fn statements_that_make_sources_print_as_ksqldb_describes_them() {
              H BYTES HEADER('x')) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='JSON');",
         ),
         (
+            "create stream s (h bytes header('it''s')) with (kafka_topic='t');",
+            "CREATE STREAM S (H BYTES HEADER('it''s')) WITH (KAFKA_TOPIC='t');",
+        ),
+        (
             "create stream a with (partitions=2) as select * from b where c;",
             "CREATE STREAM A WITH (PARTITIONS=2) AS SELECT *\nFROM B B\nWHERE C\nEMIT CHANGES",
         ),
