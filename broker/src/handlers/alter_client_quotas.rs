@@ -30,8 +30,13 @@ pub(super) async fn handle(
     for entity in request.entries.iter().filter_map(|entry| entity(&entry.entity).ok()) {
         *mentions.entry(entity).or_default() += 1;
     }
-    let mut answered = BTreeSet::new();
-    request.entries.retain(|entry| entity(&entry.entity).ok().is_none_or(|entity| answered.insert(entity)));
+    // Kafka returns one result per entity, but one denial per entry.
+    if allowed.is_ok() {
+        let mut answered = BTreeSet::new();
+        request
+            .entries
+            .retain(|entry| entity(&entry.entity).ok().is_none_or(|entity| answered.insert(entity)));
+    }
     let altered = commit_entries(broker, &request.entries, |_, entry| {
         allowed?;
         let entity = entity(&entry.entity)?;
