@@ -10,14 +10,14 @@ use tidemill_credentials::{UnusableKey, explain_handshake_error};
 use tidemill_protocol::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use tidemill_protocol::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use tidemill_protocol::{ApiKey, ErrorCode, Message};
+use tokio::io::BufReader;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
-use tokio_rustls::server::TlsStream;
 
 use super::connection::ConnectionError;
 use super::frame_reader::{FrameLimit, FrameReader};
 use super::response_writer::ResponseWriter;
-use super::transport::Transport;
+use super::transport::{TLS_READ_BYTES, TlsSocket, Transport};
 use crate::broker_state::BrokerState;
 use crate::handlers::api_versions;
 use crate::handlers::call::Call;
@@ -72,10 +72,8 @@ pub(super) async fn in_time<T>(
 }
 
 /// Performs the TLS handshake.
-pub(super) async fn accept_tls(
-    stream: TcpStream,
-    tls: &Tls,
-) -> Result<TlsStream<TcpStream>, ConnectionError> {
+pub(super) async fn accept_tls(stream: TcpStream, tls: &Tls) -> Result<TlsSocket, ConnectionError> {
+    let stream = BufReader::with_capacity(TLS_READ_BYTES, stream);
     tls.acceptor.accept(stream).await.map_err(|error| match error.kind() {
         std::io::ErrorKind::UnexpectedEof => ConnectionError::Abandoned,
         _ => AuthenticationError::Handshake(explain_handshake_error(&error)).into(),
@@ -83,10 +81,7 @@ pub(super) async fn accept_tls(
 }
 
 /// Returns the user that the client's certificate names, if the client has sent one.
-pub(super) fn certificate_user(
-    stream: &TlsStream<TcpStream>,
-    tls: &Tls,
-) -> Option<Result<String, AuthenticationError>> {
+pub(super) fn certificate_user(stream: &TlsSocket, tls: &Tls) -> Option<Result<String, AuthenticationError>> {
     let certificate = stream.get_ref().1.peer_certificates()?.first()?;
     Some(tls.rules.user_of(certificate).map_err(AuthenticationError::Principal))
 }

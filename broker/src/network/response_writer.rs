@@ -21,6 +21,10 @@ const SENDFILE_STEP_BYTES: u64 = 256 * 1024;
 /// The size of the buffer through which record data is encrypted: four TLS records, which fit in the send buffer of rustls.
 const COPY_STEP_BYTES: u32 = 64 * 1024;
 
+/// Unused bytes at the start of that buffer. rustls copies each record to 5 bytes after a page boundary, and on AMD processors
+/// `memcpy` is 16 times slower when the destination's offset in its page is just above the source's.
+const COPY_PADDING_BYTES: usize = 2048;
+
 /// Responses up to this size are coalesced in one buffer. Larger ones are sent without copying.
 const MAX_PENDING_BYTES: usize = 32 * 1024;
 
@@ -101,11 +105,11 @@ impl ResponseWriter {
 
 /// Sends a region of a log file through a bounded buffer.
 async fn copy_region(transport: &mut Transport, region: &FileRegion) -> io::Result<()> {
-    let mut buffer = vec![0; region.len.min(COPY_STEP_BYTES) as usize];
+    let mut buffer = vec![0; COPY_PADDING_BYTES + region.len.min(COPY_STEP_BYTES) as usize];
     for start in (0..region.len).step_by(COPY_STEP_BYTES as usize) {
         let (position, len) = (region.position + u64::from(start), (region.len - start).min(COPY_STEP_BYTES));
         load_into_page_cache(region, position, len.into()).await?;
-        let step = &mut buffer[..len as usize];
+        let step = &mut buffer[COPY_PADDING_BYTES..][..len as usize];
         region.file.read_exact_at(step, position).map_err(io::Error::other)?;
         transport.send(step, SendFlags::empty()).await?;
     }

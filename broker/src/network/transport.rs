@@ -7,14 +7,20 @@ use std::task::Poll;
 
 use bytes::BytesMut;
 use rustix::net::SendFlags;
-use tokio::io::{AsyncBufRead, AsyncReadExt, AsyncWriteExt, Interest};
+use tokio::io::{AsyncBufRead, AsyncReadExt, AsyncWriteExt, BufReader, Interest};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
+
+/// A TLS session. rustls reads 4 KiB at a time, so a buffer saves most system calls.
+pub(super) type TlsSocket = TlsStream<BufReader<TcpStream>>;
+
+/// The size of the read buffer of a [`TlsSocket`].
+pub(super) const TLS_READ_BYTES: usize = 32 * 1024;
 
 /// A client's socket.
 pub(crate) enum Transport {
     Plaintext(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
+    Tls(Box<TlsSocket>),
 }
 
 impl Transport {
