@@ -99,7 +99,11 @@ fn stored(connect: &Connect) -> String {
         for batch in consumer.poll(Duration::from_secs(1)).unwrap().batches() {
             text.push_str(&String::from_utf8_lossy(batch.payload()));
         }
-        let is_complete = text.contains("commit-literal") && text.matches("FAILED").count() == 2;
+        // The worker may write the same status twice.
+        let has_failed = |name: &str| {
+            text.split("status-task-").any(|status| status.starts_with(name) && status.contains("FAILED"))
+        };
+        let is_complete = text.contains("commit-literal") && has_failed("referring") && has_failed("literal");
         if is_complete { Ok(()) } else { Err(text.clone()) }
     });
     text

@@ -207,11 +207,8 @@ fn task_is_reassigned_if_its_owner_fails_before_revoking_it() {
     produce(&cluster);
     eventually("a record at the gate", || gate.lock().unwrap().is_none(), |is_there| *is_there);
     let third = Application::start(&counting(|| {}), &config("three")).unwrap();
-    let members = || {
-        let described = cluster.admin().describe_groups(&["visits"]).unwrap().remove(0).1.unwrap();
-        (described.members.len(), described.state.clone())
-    };
-    eventually("a group of three", members, |(count, state)| *count == 3 && state == "Stable");
+    // The group is stable only briefly: this revocation starts another rebalance, which waits for the blocked thread.
+    eventually("an assignment for three", || first.open_partitions("counts").len(), |count| *count == 2);
     open.send(()).unwrap();
     wait_for_counts(&[&first, &second, &third], 2);
     produce(&cluster);
