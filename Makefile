@@ -119,10 +119,11 @@ compare-debezium: build setup-test ## Debezium's connector for Postgres beside o
 	@python3 conformance/debezium/compare.py $(TIDEMILL)
 
 .PHONY: conformance-cases
-conformance-cases: setup-build ## Expectations of other projects' tests, read from CASES= (joins of Kafka Streams, ksqlDB)
+conformance-cases: setup-build ## Expectations of other projects' tests, read from CASES= (joins of Kafka Streams, ksqlDB, schema compatibility)
 	@TIDEMILL_JOIN_CASES=$(abspath $(CASES))/streams-joins/joins.json \
 	  cargo test --quiet --workspace --test join_cases
-	@cargo build --quiet --workspace --example ksql_cases
+	@cargo build --quiet --workspace --example ksql_cases --example schema_cases
+	@$(CARGO_TARGET_DIR)/debug/examples/schema_cases $(CASES)/schema-cases.jsonl
 	@# On the engine: record by record, then with queued inputs; then over HTTP, each with a broker and a server.
 	@$(KSQL_CASES) --suite qtt
 	@$(KSQL_CASES) --suite qtt --queued 1

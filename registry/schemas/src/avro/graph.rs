@@ -1,0 +1,176 @@
+//! An Avro schema as a graph of types, in which a named type exists once.
+
+use super::{parser, printer, resolution};
+use crate::{Dependency, Incompatibility, InvalidSchema, Json};
+
+/// Identifies a type within its schema.
+pub type NodeId = usize;
+
+/// A validated Avro schema.
+#[derive(Debug)]
+pub struct AvroSchema {
+    pub(super) graph: Graph,
+    native: apache_avro::Schema,
+}
+
+#[derive(Debug)]
+pub(super) struct Graph {
+    pub(super) nodes: Vec<Node>,
+    pub(super) root: NodeId,
+    /// The nodes before this one come from referenced schemas.
+    pub(super) first_own: NodeId,
+}
+
+/// One type.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Node {
+    /// The structure of its values.
+    pub kind: Kind,
+    /// The full name of a record, enum or fixed type.
+    pub name: Option<String>,
+    /// The full names of its aliases.
+    pub aliases: Vec<String>,
+    /// An object with all other attributes, such as `doc`, `logicalType` and an enum's `default`.
+    pub attributes: Json,
+}
+
+/// The types of the Avro specification.
+#[derive(Debug)]
+#[expect(missing_docs, reason = "the names are those of the specification")]
+pub enum Kind {
+    Null,
+    Boolean,
+    Int,
+    Long,
+    Float,
+    Double,
+    Bytes,
+    String,
+    Array(NodeId),
+    Map(NodeId),
+    Union(Vec<NodeId>),
+    Record(Vec<Field>),
+    Enum(Vec<String>),
+    Fixed(usize),
+}
+
+/// A field of a record.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Field {
+    /// The field name.
+    pub name: String,
+    /// The field's type.
+    pub node: NodeId,
+    /// Earlier names of the field.
+    pub aliases: Vec<String>,
+    /// An object with all other attributes, such as `doc` and `default`.
+    pub attributes: Json,
+}
+
+impl Kind {
+    /// Returns the name of the type in a schema.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Null => "null",
+            Self::Boolean => "boolean",
+            Self::Int => "int",
+            Self::Long => "long",
+            Self::Float => "float",
+            Self::Double => "double",
+            Self::Bytes => "bytes",
+            Self::String => "string",
+            Self::Array(_) => "array",
+            Self::Map(_) => "map",
+            Self::Union(_) => "union",
+            Self::Record(_) => "record",
+            Self::Enum(_) => "enum",
+            Self::Fixed(_) => "fixed",
+        }
+    }
+}
+
+impl Node {
+    /// Returns the full name, or else the name of the type. It identifies a branch of a union.
+    #[must_use]
+    pub fn full_name(&self) -> &str {
+        self.name.as_deref().unwrap_or(self.kind.name())
+    }
+
+    /// Returns [`full_name`](Self::full_name) without the namespace.
+    #[must_use]
+    pub fn simple_name(&self) -> &str {
+        split_name(self.full_name()).1
+    }
+
+    /// Returns the value of `logicalType`.
+    #[must_use]
+    pub fn logical_type(&self) -> Option<&str> {
+        self.attributes.text("logicalType")
+    }
+
+    /// Returns the scale, if this is a decimal.
+    #[must_use]
+    pub fn decimal_scale(&self) -> Option<i16> {
+        let is_decimal =
+            matches!(self.kind, Kind::Bytes | Kind::Fixed(_)) && self.logical_type() == Some("decimal");
+        self.attributes.get("scale").map_or(Some(0), Json::as_number).filter(|_| is_decimal)
+    }
+}
+
+/// Splits a full name into its namespace, which may be empty, and its simple name.
+pub(super) fn split_name(full_name: &str) -> (&str, &str) {
+    full_name.rsplit_once('.').unwrap_or(("", full_name))
+}
+
+impl AvroSchema {
+    /// Parses a schema.
+    ///
+    /// As in Confluent's registry, a default that does not match its field's type is tolerated.
+    ///
+    /// # Errors
+    /// [`InvalidSchema`] if the schema violates the specification.
+    pub fn parse(text: &str, dependencies: &[Dependency]) -> Result<Self, InvalidSchema> {
+        let graph = parser::parse(text, dependencies)?;
+        let native = |has_defaults| -> Result<_, InvalidSchema> {
+            let standalone = printer::standalone(&graph, has_defaults)?;
+            apache_avro::Schema::parse(standalone.to_serde()).map_err(InvalidSchema::new)
+        };
+        let native = native(true).or_else(|_| native(false))?;
+        Ok(Self { graph, native })
+    }
+
+    /// Returns the type of a whole payload.
+    #[must_use]
+    pub fn root(&self) -> NodeId {
+        self.graph.root
+    }
+
+    /// Returns a type of this schema.
+    #[must_use]
+    pub fn node(&self, id: NodeId) -> &Node {
+        &self.graph.nodes[id]
+    }
+
+    /// Returns the schema for `apache-avro`, with the referenced types inlined.
+    #[must_use]
+    pub fn native(&self) -> &apache_avro::Schema {
+        &self.native
+    }
+
+    /// Returns the schema with each referenced type defined at its first use.
+    #[must_use]
+    pub fn standalone(&self) -> Json {
+        printer::standalone(&self.graph, true).unwrap_or_default()
+    }
+
+    pub(crate) fn canonical(&self, is_normalized: bool) -> Json {
+        printer::canonical(&self.graph, is_normalized)
+    }
+
+    pub(crate) fn incompatibilities(&self, writer: &Self) -> Vec<Incompatibility> {
+        resolution::incompatibilities(&self.graph, &writer.graph)
+    }
+}

@@ -1,0 +1,21 @@
+//! Avro schemas and Avro's binary encoding.
+//!
+//! `apache-avro` validates a schema and serializes Rust types. `graph` also keeps the attributes that it discards,
+//! which carry Connect's metadata; `parser` builds the graph and `printer` prints it. `resolution` checks
+//! compatibility, and `transcoding` resolves a payload.
+//! `binary` reads and writes primitive values, and `json_values` converts whole payloads.
+
+mod binary;
+mod graph;
+mod json_values;
+mod parser;
+mod printer;
+mod resolution;
+mod transcoding;
+
+pub use apache_avro;
+pub use binary::{Reader, write_bytes, write_long};
+pub use graph::{AvroSchema, Field, Kind, Node, NodeId};
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,67 @@
+//! Limits on schemas and on decoded records.
+
+use crate::InvalidData;
+
+/// The maximum length of a schema's text.
+pub const MAX_SCHEMA_BYTES: usize = 1 << 20;
+/// The maximum number of schemas that one schema references, directly or indirectly.
+pub const MAX_DEPENDENCIES: usize = 100;
+/// The maximum total length of those schemas.
+pub const MAX_DEPENDENCY_BYTES: usize = 8 << 20;
+/// The maximum nesting depth of a schema or a record.
+pub const MAX_DEPTH: usize = 128;
+/// The maximum number of pairs of types that one compatibility check compares.
+pub const MAX_COMPARISONS: usize = 1_000_000;
+/// A record may decode to this many values, plus one for each of its bytes.
+pub const MAX_VALUES: usize = 1_000_000;
+
+/// Counts the values and the depth of one record. Avro's nulls take no bytes, so the length alone is no bound.
+#[derive(Debug)]
+pub struct Budget {
+    values: usize,
+    depth: usize,
+}
+
+impl Budget {
+    /// Creates the budget of a payload of this length.
+    #[must_use]
+    pub fn new(payload_bytes: usize) -> Self {
+        Self { values: MAX_VALUES.saturating_add(payload_bytes), depth: MAX_DEPTH }
+    }
+
+    /// Accounts for a container of `count` values.
+    ///
+    /// # Errors
+    /// [`InvalidData`] if the record exceeds [`MAX_VALUES`].
+    #[inline]
+    pub fn spend(&mut self, count: usize) -> Result<(), InvalidData> {
+        let left = self.values.checked_sub(count);
+        self.values = left.ok_or_else(|| {
+            InvalidData::new(format!("the record decodes to more than {MAX_VALUES} values beyond its length"))
+        })?;
+        Ok(())
+    }
+
+    /// Descends one level. Call [`leave`](Self::leave) afterwards.
+    ///
+    /// # Errors
+    /// [`InvalidData`] if the record exceeds [`MAX_DEPTH`].
+    #[inline]
+    pub fn enter(&mut self) -> Result<(), InvalidData> {
+        let left = self.depth.checked_sub(1);
+        self.depth = left.ok_or_else(|| InvalidData::new(too_deep("record")))?;
+        Ok(())
+    }
+
+    /// Ascends one level.
+    #[inline]
+    pub fn leave(&mut self) {
+        self.depth += 1;
+    }
+}
+
+/// Returns the message for a schema or record that exceeds [`MAX_DEPTH`].
+#[must_use]
+pub fn too_deep(subject: &str) -> String {
+    format!("the {subject} is nested more than {MAX_DEPTH} levels deep")
+}

@@ -1,0 +1,19 @@
+//! Protobuf schemas in proto2 and proto3 syntax.
+//!
+//! `file` compiles a schema with `protox`, which finds the standard imports in `built_in`. `printer` and `options`
+//! print the canonical text, `comparison` checks compatibility, and `payload` encodes messages.
+
+mod built_in;
+mod comparison;
+mod file;
+mod options;
+mod payload;
+mod printer;
+
+pub use file::ProtobufSchema;
+pub use payload::{decode_message, encode, message_indexes};
+pub(crate) use payload::{from_json, to_json};
+pub use prost_reflect;
+
+#[cfg(test)]
+mod tests;
