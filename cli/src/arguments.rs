@@ -38,7 +38,7 @@ pub(crate) struct Output {
     pub(crate) format: OutputFormat,
 }
 
-/// Options of the servers that run against a Kafka cluster: the Connect worker and the SQL server.
+/// Options of the servers that run against a Kafka cluster: the Connect worker, the SQL server and the registry.
 #[derive(Debug, Args)]
 pub(crate) struct ServerOptions {
     /// Bootstrap brokers (bootstrap.servers)

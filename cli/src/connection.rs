@@ -9,6 +9,7 @@ use anyhow::{anyhow, ensure};
 use clap::Args;
 use tidemill_client::{Admin, AdminConfig, BlockingAdmin, Properties, keys};
 use tidemill_config::{Catalog, Warning, read_properties, resolve_references};
+use tidemill_registry_client::CLIENT_KEYS;
 
 use crate::arguments::{Pair, pair};
 use crate::hint::Unreachable;
@@ -29,7 +30,7 @@ pub(crate) struct Connection {
     #[arg(short = 'b', long, env = "TIDEMILL_BOOTSTRAP_SERVER", value_name = "HOST:PORT")]
     bootstrap_server: Option<String>,
     #[command(flatten)]
-    files: ClientFiles,
+    pub(crate) files: ClientFiles,
     /// A client property, for example -X request.timeout.ms=5000
     #[arg(short = 'X', long = "property", value_name = "KEY=VALUE", value_parser = pair)]
     properties: Vec<Pair>,
@@ -94,13 +95,19 @@ impl Connection {
 }
 
 impl ClientFiles {
-    /// Reads the profile and the properties file, and returns the keys of `client`. They may hold keys of every kind of client.
-    pub(crate) fn properties(&self, client: &Catalog) -> anyhow::Result<Properties> {
+    /// Reads the profile and the properties file.
+    pub(crate) fn all_properties(&self) -> anyhow::Result<Properties> {
         let mut properties = Properties::new();
         for file in self.profile_file()?.iter().chain(&self.client_config) {
             properties.extend(resolve_references(&read_properties(file)?)?);
         }
-        properties.retain(|key, _| !key.starts_with("config.providers"));
+        Ok(properties)
+    }
+
+    /// Returns the keys of `client`. The files may hold keys of every kind of client.
+    pub(crate) fn properties(&self, client: &Catalog) -> anyhow::Result<Properties> {
+        let mut properties = self.all_properties()?;
+        properties.retain(|key, _| !key.starts_with("config.providers") && CLIENT_KEYS.find(key).is_none());
         let mut warnings = keys::ANY_CLIENT.read(&properties)?.warnings().to_vec();
         let mut values = client.read(&properties)?.values().clone();
         for key in CHOSEN_BY_OPTIONS {

@@ -1,5 +1,6 @@
 //! `tidemill consume`: prints the records of a topic.
 
+mod decoding;
 mod reading;
 mod record_row;
 mod template;
@@ -8,6 +9,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 
+use self::decoding::{DecodeOptions, Decoder};
 use self::template::Template;
 use crate::arguments::{Output, point_in_time};
 use crate::connection::Connection;
@@ -45,6 +47,8 @@ pub(crate) struct ConsumeArguments {
     #[arg(long = "format", value_name = "TEMPLATE", value_parser = Template::parse, conflicts_with = "format")]
     template: Option<Template>,
     #[command(flatten)]
+    decoding: DecodeOptions,
+    #[command(flatten)]
     output: Output,
     #[command(flatten)]
     connection: Connection,
@@ -70,6 +74,7 @@ pub(crate) fn run(arguments: &ConsumeArguments) -> anyhow::Result<ExitCode> {
     let mut reading = reading::Reading::start(arguments)?;
     let template = if arguments.raw { Some(Template::values()) } else { arguments.template.clone() };
     let mut printer = record_row::Printer::new(arguments.output.format).with_template(template);
+    printer.decoder = Decoder::new(&arguments.decoding, &arguments.connection.files)?;
     let mut left = arguments.count.unwrap_or(u64::MAX);
     while left > 0 && !interrupt.is_set() && (arguments.follow || !reading.at_end()) {
         let printed = reading.poll(left, &mut printer)?;
@@ -77,8 +82,16 @@ pub(crate) fn run(arguments: &ConsumeArguments) -> anyhow::Result<ExitCode> {
         reading.commit()?;
         left -= printed;
     }
+    let (failures, has_schema_ids) = (printer.decoder.failures, printer.has_schema_ids);
     output::write(&printer.finish())?;
     reading.close();
     eprintln!("read {}", output::counted(arguments.count.unwrap_or(u64::MAX) - left, "record"));
+    anyhow::ensure!(
+        failures == 0,
+        "{failures} of the keys and values could not be decoded, and were printed as they are"
+    );
+    if has_schema_ids {
+        eprintln!("hint: the values appear to start with a schema id; --decode prints them as JSON");
+    }
     Ok(ExitCode::SUCCESS)
 }

@@ -1,5 +1,5 @@
-//! `tidemill dev`: runs a broker, a Connect worker and a SQL server in one process, with generated sample
-//! data.
+//! `tidemill dev`: runs a broker, a Schema Registry, a Connect worker and a SQL server in one process, with
+//! generated sample data.
 
 mod secure;
 
@@ -21,7 +21,7 @@ use crate::interrupt::Termination;
 use crate::logging;
 use crate::output;
 use crate::rest_access::client_of;
-use crate::sql::embedded::{self, FOLDER, start_broker, start_sql};
+use crate::sql::embedded::{self, FOLDER, start_broker, start_registry, start_sql};
 use crate::sql::{Service, Settings};
 
 /// Declares the streams and the table over the sample topics.
@@ -63,6 +63,9 @@ pub(crate) struct DevArguments {
     /// Listen address of the SQL REST API
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8088")]
     sql_listen: String,
+    /// Listen address of the Schema Registry [default: 127.0.0.1:8081, or a free port if that is in use]
+    #[arg(long, value_name = "HOST:PORT")]
+    registry_listen: Option<String>,
     /// Do not create the sample streams orders and pageviews and the table users
     #[arg(long)]
     no_samples: bool,
@@ -82,10 +85,8 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     check_free(kafka_listen, "--kafka-listen")?;
     check_free(connect_listen, "--connect-listen")?;
     check_free(sql_listen, "--sql-listen")?;
-    let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    for name in variables.filter(|name| !environment::read([(name.as_str(), "")]).properties.is_empty()) {
-        output::warn(&format_args!("{name} has no effect on `tidemill dev`; `tidemill broker` reads it"));
-    }
+    arguments.registry_listen.iter().try_for_each(|address| check_free(address, "--registry-listen"))?;
+    warn_about_variables();
     let secured = arguments.secure.then(|| Secured::open(data_dir, arguments.host_names())).transpose()?;
     let server_keys = |listen: &str| {
         let mut keys =
@@ -101,16 +102,28 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     let broker_keys = secured.as_ref().map(|secured| secured.broker(kafka_listen)).transpose()?;
     let broker = start_broker(data_dir, kafka_listen, broker_keys.unwrap_or_default())?;
     let bootstrap_servers = local(&broker.bootstrap_servers());
-    let worker = start_worker(&bootstrap_servers, connect_listen, server_keys(connect_listen)?)?;
+    let registry_listen = arguments.registry_address();
+    let registry = start_registry(&bootstrap_servers, registry_listen, server_keys(registry_listen)?);
+    let mut registry_keys = Properties::new();
+    if let Some(registry) = &registry {
+        registry_keys = secured.as_ref().map(Secured::registry_client).transpose()?.unwrap_or_default();
+        registry_keys.insert("schema.registry.url".to_owned(), local(registry.url()));
+    }
+    let mut worker_keys = server_keys(connect_listen)?;
+    worker_keys.extend(registry_keys.clone());
+    let worker = start_worker(&bootstrap_servers, connect_listen, worker_keys)?;
     let mut sql_keys = server_keys(sql_listen)?;
     sql_keys.insert("ksql.connect.url".to_owned(), local(&worker.url()));
+    sql_keys.extend(registry_keys.into_iter().map(|(key, value)| (format!("ksql.{key}"), value)));
     let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, sql_keys)?;
     let admin = secured.as_ref().map(Secured::client).transpose()?.unwrap_or_default();
     let service = Service::with_client(&local(&sql.url()), &client_of(&admin)?);
     let samples = (!arguments.no_samples).then(|| create_samples(data_dir, &worker, &service));
     secured.iter().try_for_each(|secured| secured.write_client_file(&bootstrap_servers))?;
+    let more =
+        registry.as_ref().map(|registry| format!(" registry={}", registry.address())).unwrap_or_default();
     output::write(&format!(
-        "READY kafka={} connect={} sql={}\n",
+        "READY kafka={} connect={} sql={}{more}\n",
         broker.address(),
         worker.address(),
         sql.address()
@@ -134,14 +147,34 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     termination.wait();
     sql.shutdown();
     worker.shutdown();
+    drop(registry);
     broker.shutdown();
     Ok(ExitCode::SUCCESS)
 }
 
+fn warn_about_variables() {
+    let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
+    for name in variables.filter(|name| !environment::read([(name.as_str(), "")]).properties.is_empty()) {
+        output::warn(&format_args!("{name} has no effect on `tidemill dev`; `tidemill broker` reads it"));
+    }
+}
+
 impl DevArguments {
+    /// Returns the registry's listen address. Without the option, a command line must not fail because of it.
+    fn registry_address(&self) -> &str {
+        const USUAL: &str = "127.0.0.1:8081";
+        let is_taken = || {
+            [&self.connect_listen, &self.sql_listen].iter().any(|other| other.ends_with(":8081"))
+                || TcpListener::bind(USUAL).is_err()
+        };
+        self.registry_listen.as_deref().unwrap_or_else(|| if is_taken() { "127.0.0.1:0" } else { USUAL })
+    }
+
     /// Returns the names under which clients may reach the listeners.
     fn host_names(&self) -> Vec<String> {
-        let listeners = [&self.kafka_listen, &self.connect_listen, &self.sql_listen].into_iter();
+        let listeners = [&self.kafka_listen, &self.connect_listen, &self.sql_listen]
+            .into_iter()
+            .chain(&self.registry_listen);
         let listened =
             listeners.filter_map(|address| Some(address.rsplit_once(':')?.0.trim_matches(['[', ']'])));
         let names = listened.chain(self.allowed_hosts.split(',').map(str::trim));

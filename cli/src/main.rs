@@ -24,7 +24,10 @@ mod produce;
 mod quota;
 #[cfg(test)]
 mod reference;
+mod registry;
+mod registry_access;
 mod rest_access;
+mod schema;
 mod sql;
 mod streams;
 mod timestamp;
@@ -62,6 +65,10 @@ enum Command {
     Connect(connect::ConnectArguments),
     /// List, validate, apply, pause, restart and delete connectors
     Connector(connector::ConnectorArguments),
+    /// Run a Schema Registry that is compatible with Confluent's REST API
+    Registry(registry::RegistryArguments),
+    /// List, show, register, check, compare and delete schemas
+    Schema(schema::SchemaArguments),
     /// Create, list, describe, alter and delete topics
     Topic(topic::TopicArguments),
     /// Show and change the configuration of the cluster, a broker or a topic
@@ -82,7 +89,7 @@ enum Command {
     Streams(streams::StreamsArguments),
     /// Open a SQL shell, or start a ksqlDB-compatible server
     Sql(sql::SqlArguments),
-    /// Run a broker, a Connect worker and a SQL server in one process, with sample data
+    /// Run a broker, a Schema Registry, a Connect worker and a SQL server in one process, with sample data
     Dev(dev::DevArguments),
     /// Check that the cluster responds, every partition has a leader and no disk is full
     Health(health::HealthArguments),
@@ -100,7 +107,7 @@ enum Command {
 fn main() -> ExitCode {
     let cli = Cli::parse();
     let is_server = match &cli.command {
-        Command::Broker(_) | Command::Connect(_) => true,
+        Command::Broker(_) | Command::Connect(_) | Command::Registry(_) => true,
         Command::Sql(arguments) => arguments.is_server(),
         _ => false,
     };
@@ -110,6 +117,8 @@ fn main() -> ExitCode {
         Command::Broker(arguments) => broker::run(&arguments),
         Command::Connect(arguments) => connect::run(&arguments),
         Command::Connector(arguments) => connector::run(&arguments),
+        Command::Registry(arguments) => registry::run(&arguments),
+        Command::Schema(arguments) => schema::run(&arguments),
         Command::Topic(arguments) => topic::run(&arguments),
         Command::Config(arguments) => config::run(&arguments),
         Command::Produce(arguments) => produce::run(&arguments),

@@ -1,5 +1,7 @@
 //! `tidemill produce`: one record for each line of stdin, or one for `--value`.
 
+mod encoding;
+
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, IsTerminal, Read};
 use std::process::ExitCode;
@@ -16,7 +18,9 @@ use serde::Serialize;
 use tidemill_client::{
     BlockingProducer, DeliveryError, Header, Producer, ProducerConfig, ProducerRecord, RecordMetadata, keys,
 };
+use tidemill_registry_client::Side;
 
+use self::encoding::{EncodeOptions, Encoder};
 use crate::arguments::{Output, Pair, pair, point_in_time};
 use crate::connection::Connection;
 use crate::output::{self, Row};
@@ -64,6 +68,8 @@ pub(crate) struct ProduceArguments {
     /// Replicas that must acknowledge each record (acks)
     #[arg(long, value_enum)]
     acks: Option<AcksArgument>,
+    #[command(flatten)]
+    encoding: EncodeOptions,
     #[command(flatten)]
     output: Output,
     #[command(flatten)]
@@ -165,7 +171,7 @@ pub(crate) fn run(arguments: &ProduceArguments) -> anyhow::Result<ExitCode> {
         properties.extend(value.map(|value| (key.to_owned(), value)));
     }
     let producer = Producer::connect(ProducerConfig::from_properties(&properties)?)?.blocking();
-    let sending = Sending::new(arguments, producer);
+    let sending = Sending::new(arguments, producer)?;
     let sent = if arguments.value.is_some() || arguments.tombstone {
         sending.send(arguments.value.as_deref().map(|value| Bytes::from(value.to_owned())), None)
     } else {
@@ -182,6 +188,8 @@ struct Sending<'a> {
     arguments: &'a ProduceArguments,
     topic: Arc<str>,
     headers: Vec<Header>,
+    keys: Encoder,
+    values: Encoder,
     producer: BlockingProducer,
     tally: Arc<(Mutex<Tally>, Condvar)>,
     accepted: AtomicU64,
@@ -190,7 +198,8 @@ struct Sending<'a> {
 }
 
 impl<'a> Sending<'a> {
-    fn new(arguments: &'a ProduceArguments, producer: BlockingProducer) -> Self {
+    fn new(arguments: &'a ProduceArguments, producer: BlockingProducer) -> anyhow::Result<Self> {
+        let encoder = |side| arguments.encoding.encoder(&arguments.topic, side, &arguments.connection.files);
         let header =
             |(key, value): &Pair| Header { key: key.clone(), value: Some(Bytes::from(value.clone())) };
         // Hidden if stderr is not a terminal.
@@ -198,7 +207,9 @@ impl<'a> Sending<'a> {
             ProgressStyle::with_template("{spinner} {human_pos} records, {per_sec}")
                 .expect("the template is well-formed"),
         );
-        Self {
+        Ok(Self {
+            keys: encoder(Side::Key)?,
+            values: encoder(Side::Value)?,
             topic: Arc::from(arguments.topic.as_str()),
             headers: arguments.headers.iter().map(header).collect(),
             arguments,
@@ -207,7 +218,7 @@ impl<'a> Sending<'a> {
             accepted: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
             progress,
-        }
+        })
     }
 
     fn send_lines(&self, mut input: impl BufRead) -> anyhow::Result<()> {
@@ -235,12 +246,17 @@ impl<'a> Sending<'a> {
             let (key, value) = match &self.arguments.key_separator {
                 // A blank line has neither a key nor a value.
                 Some(_) if line.is_empty() => continue,
+                None if self.values.has_schema() && line.trim_ascii().is_empty() => continue,
                 Some(separator) => split(&line, separator.as_bytes()).with_context(|| {
                     format!("line {number} does not contain the key separator {separator:?}")
                 })?,
                 None => (None, line.as_slice()),
             };
-            self.send(Some(Bytes::copy_from_slice(value)), key.map(Bytes::copy_from_slice))?;
+            let sent = self.send(Some(Bytes::copy_from_slice(value)), key.map(Bytes::copy_from_slice));
+            match self.keys.has_schema() || self.values.has_schema() {
+                true => sent.with_context(|| format!("line {number}"))?,
+                false => sent?,
+            }
             if number % PROGRESS_EVERY == 0 {
                 self.progress.set_position(number);
             }
@@ -249,7 +265,8 @@ impl<'a> Sending<'a> {
     }
 
     fn send(&self, value: Option<Bytes>, key: Option<Bytes>) -> anyhow::Result<()> {
-        let key = key.or_else(|| self.arguments.key.clone().map(Bytes::from));
+        let key = self.keys.encode(key.or_else(|| self.arguments.key.clone().map(Bytes::from)))?;
+        let value = self.values.encode(value)?;
         let size = key.as_ref().map_or(0, Bytes::len) + value.as_ref().map_or(0, Bytes::len);
         self.bytes.fetch_add(size as u64, Ordering::Relaxed);
         let record = ProducerRecord {

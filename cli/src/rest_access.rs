@@ -30,6 +30,10 @@ impl fmt::Debug for RestAccess {
 }
 
 impl RestAccess {
+    pub(crate) fn new(user: Option<String>, files: ClientFiles) -> Self {
+        Self { user, token: None, files }
+    }
+
     /// Returns a client for the server at `url`.
     ///
     /// # Errors

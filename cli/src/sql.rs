@@ -102,7 +102,7 @@ pub(crate) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
         return run_shell(arguments, interrupt, url, &state_folder().join("history"));
     }
     let folder = Path::new(embedded::FOLDER);
-    // Both stop when this function returns, the SQL server first.
+    // All stop when this function returns, the SQL server first.
     let mut properties = arguments.access.files.properties(&keys::CONNECTION)?;
     let from_file = properties.remove("bootstrap.servers");
     properties.extend(arguments.options.properties.iter().cloned());
@@ -114,10 +114,16 @@ pub(crate) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
             (Some(broker), servers)
         }
     };
+    const REGISTRY_URL: &str = "ksql.schema.registry.url";
+    let has_own_registry = broker.is_some() && !properties.contains_key(REGISTRY_URL);
+    let registry = has_own_registry
+        .then(|| embedded::start_registry(&bootstrap_servers, EPHEMERAL_ADDRESS, Properties::new()))
+        .flatten();
+    properties.extend(registry.as_ref().map(|registry| (REGISTRY_URL.to_owned(), registry.url().to_owned())));
     let server = embedded::start_sql(&bootstrap_servers, folder, EPHEMERAL_ADDRESS, properties)?;
     let result = run_shell(arguments, interrupt, &server.address().to_string(), &folder.join("history"));
     server.shutdown();
-    drop(broker);
+    drop((registry, broker));
     result
 }
 

@@ -1,22 +1,26 @@
 //! Formats consumed records as table rows, a JSON array, JSON lines or with a template.
 
 use serde::Serialize;
+use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use tidemill_client::{ConsumedBatch, RecordRef};
+use tidemill_registry_client::wire::apparent_id;
 
+use super::decoding::{Decoded, Decoder};
 use super::template::Template;
 use crate::arguments::OutputFormat;
 use crate::{output, timestamp};
 
-/// A record in JSON. Keys and values are strings if they are valid UTF-8, otherwise `{"hex": ".."}`.
+/// A record in JSON. Keys and values that were not decoded are strings if they are valid UTF-8, otherwise
+/// `{"hex": ".."}`.
 #[derive(Debug, Serialize)]
 struct RecordRow<'a> {
     topic: &'a str,
     partition: i32,
     offset: i64,
     timestamp: i64,
-    key: Value,
-    value: Value,
+    key: Box<RawValue>,
+    value: Box<RawValue>,
     headers: Vec<HeaderRow>,
 }
 
@@ -35,11 +39,22 @@ pub(super) struct Printer {
     template: Option<Template>,
     templated: Vec<u8>,
     first: bool,
+    pub(super) decoder: Decoder,
+    /// Whether a value in a table was not decoded and appears to have a schema id.
+    pub(super) has_schema_ids: bool,
 }
 
 impl Printer {
     pub(super) fn new(format: OutputFormat) -> Self {
-        Self { format, text: String::new(), template: None, templated: Vec::new(), first: true }
+        Self {
+            format,
+            text: String::new(),
+            template: None,
+            templated: Vec::new(),
+            first: true,
+            decoder: Decoder::default(),
+            has_schema_ids: false,
+        }
     }
 
     pub(super) fn with_template(self, template: Option<Template>) -> Self {
@@ -48,6 +63,12 @@ impl Printer {
 
     /// Adds a record of `batch`.
     pub(super) fn add(&mut self, batch: &ConsumedBatch, record: &RecordRef<'_>) -> anyhow::Result<()> {
+        let decoded = self.decoder.decode(batch, record)?;
+        let record = &RecordRef {
+            key: decoded.key.as_ref().map(String::as_bytes).or(record.key),
+            value: decoded.value.as_ref().map(String::as_bytes).or(record.value),
+            ..record.clone()
+        };
         if let Some(template) = &self.template {
             template.write(batch, record, &mut self.templated);
             return Ok(());
@@ -55,6 +76,7 @@ impl Printer {
         let first = std::mem::take(&mut self.first);
         match self.format {
             OutputFormat::Table => {
+                self.has_schema_ids |= record.value.and_then(apparent_id).is_some();
                 if first {
                     self.text +=
                         &table_line(["PARTITION", "OFFSET", "TIMESTAMP", "KEY", "VALUE"].map(str::to_owned));
@@ -69,10 +91,10 @@ impl Printer {
             }
             OutputFormat::Json => {
                 self.text += if first { "[\n" } else { ",\n" };
-                self.text += &serde_json::to_string(&row(batch, record))?;
+                self.text += &serde_json::to_string(&row(batch, record, &decoded)?)?;
             }
             OutputFormat::Jsonl => {
-                self.text += &serde_json::to_string(&row(batch, record))?;
+                self.text += &serde_json::to_string(&row(batch, record, &decoded)?)?;
                 self.text.push('\n');
             }
         }
@@ -108,20 +130,27 @@ fn cell(bytes: Option<&[u8]>) -> String {
     bytes.map_or_else(|| "null".to_owned(), |bytes| output::printable(&String::from_utf8_lossy(bytes)))
 }
 
-fn row<'a>(batch: &'a ConsumedBatch, record: &RecordRef<'_>) -> RecordRow<'a> {
+fn row<'a>(
+    batch: &'a ConsumedBatch,
+    record: &RecordRef<'_>,
+    decoded: &Decoded,
+) -> serde_json::Result<RecordRow<'a>> {
+    let part = |json: &Option<String>, bytes| {
+        json.clone().map_or_else(|| to_raw_value(&json_of(bytes)), RawValue::from_string)
+    };
     let header = |(key, value): (&[u8], Option<&[u8]>)| HeaderRow {
         key: String::from_utf8_lossy(key).into_owned(),
         value: json_of(value),
     };
-    RecordRow {
+    Ok(RecordRow {
         topic: batch.topic(),
         partition: batch.partition(),
         offset: record.offset,
         timestamp: record.timestamp,
-        key: json_of(record.key),
-        value: json_of(record.value),
+        key: part(&decoded.key, record.key)?,
+        value: part(&decoded.value, record.value)?,
         headers: record.headers.clone().map(|found| header((found.key, found.value))).collect(),
-    }
+    })
 }
 
 fn json_of(bytes: Option<&[u8]>) -> Value {

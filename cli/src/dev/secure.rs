@@ -3,7 +3,7 @@
 //! ```text
 //! security/                readable only by its owner
 //!   ca.pem                 the CA that clients trust; its key is not kept
-//!   server.pem             the key and certificate of all three listeners
+//!   server.pem             the key and certificate of all listeners
 //!   client.properties      the admin's client file; written last
 //! ```
 
@@ -91,7 +91,15 @@ impl Secured {
         ]))
     }
 
-    /// Returns the keys of the SQL server or the Connect worker.
+    /// Returns the keys of the admin's registry clients.
+    pub(super) fn registry_client(&self) -> anyhow::Result<Properties> {
+        Ok(properties([
+            ("schema.registry.basic.auth.user.info", &format!("{ADMIN}:{}", self.password)),
+            ("schema.registry.ssl.truststore.location", path(&self.file("ca.pem"))?),
+        ]))
+    }
+
+    /// Returns the keys of the SQL server, the Connect worker or the registry.
     pub(super) fn server(&self, listen: &str) -> anyhow::Result<Properties> {
         let mut keys = self.client()?;
         keys.extend(properties([

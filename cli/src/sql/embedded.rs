@@ -1,4 +1,4 @@
-//! Starts a broker and a SQL server inside this process, for `tidemill dev` and `tidemill sql`. One directory
+//! Starts a broker, a registry and a SQL server inside this process, for `tidemill dev` and `tidemill sql`. One directory
 //! holds all their data:
 //!
 //! ```text
@@ -15,7 +15,10 @@ use std::path::Path;
 use anyhow::{Context, anyhow, ensure};
 use tidemill_broker::{Broker, BrokerConfig, DataDirError, StartError};
 use tidemill_client::Properties;
+use tidemill_registry::{Registry, RegistryConfig};
 use tidemill_sql::{SqlServer, SqlServerConfig};
+
+use crate::output;
 
 /// The default data directory.
 pub(crate) const FOLDER: &str = ".tidemill";
@@ -50,6 +53,19 @@ pub(crate) fn start_broker(folder: &Path, listen: &str, security: Properties) ->
         ),
         error => error.into(),
     })
+}
+
+/// Starts a Schema Registry. If it cannot start, the other servers run without one.
+///
+/// The directory may come from a release without a registry, and have another topic named `_schemas`.
+pub(crate) fn start_registry(bootstrap_servers: &str, listen: &str, more: Properties) -> Option<Registry> {
+    let mut properties = properties([("bootstrap.servers", bootstrap_servers), ("listeners", listen)]);
+    properties.extend(more);
+    let start = || anyhow::Ok(Registry::start(RegistryConfig::from_properties(&properties)?)?);
+    let warn = |error: &_| {
+        output::warn(&format_args!("no Schema Registry is running: {}", output::error_line(error)))
+    };
+    start().inspect_err(warn).ok()
 }
 
 /// Starts a SQL server with its state under `folder`.

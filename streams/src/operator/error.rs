@@ -8,6 +8,9 @@ use crate::serde::SerdeError;
 use crate::state::StateError;
 use crate::task_id::TaskId;
 
+const DESERIALIZATION_ADVICE: &str = "; check the source's serdes, or set deserialization.exception.handler to \
+                                      LogAndContinueExceptionHandler to skip such records";
+
 /// Why a node could not process its records.
 #[derive(Debug, thiserror::Error)]
 pub enum ProcessError {
@@ -57,9 +60,8 @@ impl ProcessError {
 pub enum TaskError {
     /// A source record cannot be deserialized.
     #[error(
-        "task {task}: cannot read the record at offset {offset} of {topic}-{partition}: {source}; check the \
-         source's serdes, or set deserialization.exception.handler to LogAndContinueExceptionHandler \
-         to skip such records"
+        "task {task}: cannot read the record at offset {offset} of {topic}-{partition}: {source}{}",
+        if .source.is_unavailable() { "" } else { DESERIALIZATION_ADVICE }
     )]
     Deserialize {
         /// The task.
@@ -121,6 +123,23 @@ pub enum TaskError {
 }
 
 impl TaskError {
+    /// Returns whether the cause is [`SerdeError::unavailable`], so that the record is not at fault.
+    pub(crate) fn is_outage(&self) -> bool {
+        match self {
+            Self::Deserialize { source, .. }
+            | Self::State { source: StateError::Serde { source, .. }, .. }
+            | Self::Process {
+                source:
+                    ProcessError::Serialize { source, .. } | ProcessError::State(StateError::Serde { source, .. }),
+                ..
+            } => source.is_unavailable(),
+            Self::Process { source: ProcessError::User(error), .. } => {
+                error.downcast_ref().is_some_and(SerdeError::is_unavailable)
+            }
+            _ => false,
+        }
+    }
+
     /// Returns the task.
     pub(crate) fn task(&self) -> TaskId {
         match self {
@@ -136,6 +155,7 @@ impl TaskError {
 impl Recoverable for TaskError {
     fn recovery(&self) -> Recovery {
         match self {
+            _ if self.is_outage() => Recovery::Retry,
             Self::Deserialize { .. } => Recovery::Corrupt,
             Self::Process { source: ProcessError::State(source), .. } | Self::State { source, .. } => {
                 source.recovery()

@@ -121,6 +121,7 @@ impl FailureHandlers {
     /// Calls the responsible handler. Errors that are not caused by a single record always fail.
     pub(crate) fn response_to(&self, error: &TaskError) -> RecordFailureResponse {
         let handler = match error {
+            _ if error.is_outage() => return RecordFailureResponse::Fail,
             TaskError::Panicked { .. } => &self.processing,
             TaskError::Process { source, .. } => match source {
                 ProcessError::Serialize { .. } => &self.production,

@@ -6,6 +6,7 @@ use std::marker::PhantomData;
 
 use ::serde::Serialize;
 use ::serde::de::DeserializeOwned;
+use tidemill_registry_client::wire::apparent_id;
 
 use super::{Presence, Serde, SerdeError, present};
 
@@ -54,10 +55,16 @@ impl<T: Serialize + DeserializeOwned + 'static> Serde<T> for Json<T> {
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<T, SerdeError> {
-        serde_json::from_slice(present(bytes, type_name::<T>())?).map_err(invalid::<T>)
+        let bytes = present(bytes, type_name::<T>())?;
+        serde_json::from_slice(bytes).map_err(|error| match apparent_id(bytes) {
+            Some(id) => invalid::<T>(format!(
+                "the record starts with the schema id {id}; read it with serde::registered"
+            )),
+            None => invalid::<T>(error),
+        })
     }
 }
 
-fn invalid<T>(error: serde_json::Error) -> SerdeError {
+fn invalid<T>(error: impl ToString) -> SerdeError {
     SerdeError::Invalid { type_name: type_name::<T>(), reason: error.to_string() }
 }

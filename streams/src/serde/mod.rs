@@ -1,13 +1,14 @@
 //! The [`Serde`] trait, and serdes for common key and value types.
 //!
 //! `numbers` and `text_and_bytes` implement Kafka's own formats (big-endian numbers, UTF-8). `nullable` maps
-//! null to `None`, `json` handles any serde type, `parsed` any type with `Display` and `FromStr`, and
-//! `windowed` the keys of windowed tables.
+//! null to `None`, `json` handles any serde type, `parsed` any type with `Display` and `FromStr`, `registry`
+//! Avro, Protobuf and JSON Schema, and `windowed` the keys of windowed tables.
 
 mod json;
 mod nullable;
 mod numbers;
 mod parsed;
+mod registry;
 mod text_and_bytes;
 mod windowed;
 
@@ -18,6 +19,7 @@ pub(crate) use nullable::NoKey;
 pub use nullable::{Nullable, nullable};
 pub use numbers::{Double, Integer, Long, f64, i32, i64};
 pub use parsed::{Parsed, parsed};
+pub use registry::{Registered, registered};
 pub use text_and_bytes::{RawBytes, Text, bytes, string};
 pub use windowed::{SessionWindowed, TimeWindowed, session_windowed, time_windowed};
 
@@ -107,6 +109,25 @@ pub enum SerdeError {
         /// A description of the problem.
         reason: String,
     },
+}
+
+/// The `type_name` that marks [`SerdeError::unavailable`]. The enum is exhaustive, so it cannot get a variant.
+const UNAVAILABLE: &str = "possible at the moment";
+
+impl SerdeError {
+    /// Reports that a service that the serde needs, such as a Schema Registry, is unavailable.
+    ///
+    /// No exception handler skips the record. The thread restarts from its last commit, and fails once the outage has
+    /// lasted `task.timeout.ms`.
+    pub fn unavailable(reason: impl ToString) -> Self {
+        Self::Invalid { type_name: UNAVAILABLE, reason: reason.to_string() }
+    }
+
+    /// Returns whether [`unavailable`](Self::unavailable) has created this error.
+    #[must_use]
+    pub fn is_unavailable(&self) -> bool {
+        matches!(self, Self::Invalid { type_name: UNAVAILABLE, .. })
+    }
 }
 
 /// Returns the bytes, or the error for a null in a non-nullable type.

@@ -201,9 +201,14 @@ impl ThreadError {
         Self::Consumer { action, reason: error.to_string() }
     }
 
-    /// Returns whether a request to the cluster timed out, so that the same work may succeed later.
-    pub(crate) fn is_cluster_timeout(&self) -> bool {
-        !matches!(self, Self::Task(_) | Self::Open { .. }) && self.recovery() == Recovery::Retry
+    /// Returns whether a request to the cluster timed out or a serde's service is down, so that the same work may
+    /// succeed later.
+    pub(crate) fn is_outage(&self) -> bool {
+        match self {
+            Self::Task(error) => error.is_outage(),
+            Self::Open { .. } => false,
+            _ => self.recovery() == Recovery::Retry,
+        }
     }
 }
 

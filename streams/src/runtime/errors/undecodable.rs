@@ -12,7 +12,7 @@ use crate::serde::SerdeError;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Undecodable {
     /// Whether the task skips the record and continues.
-    pub(crate) is_skipped: bool,
+    is_skipped: bool,
     dead_letter_topic: Option<Arc<str>>,
 }
 
@@ -28,6 +28,11 @@ impl From<&DeserializationExceptionHandler> for Undecodable {
 }
 
 impl Undecodable {
+    /// Returns whether a record with this error is skipped.
+    pub(crate) fn skips(&self, error: &SerdeError) -> bool {
+        self.is_skipped && !error.is_unavailable()
+    }
+
     /// Returns a copy of the raw record for the dead letter topic, if one is configured.
     pub(crate) fn dead_letter(
         &self,

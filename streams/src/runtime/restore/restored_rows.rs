@@ -88,7 +88,7 @@ impl SourceTable<'_> {
                     }
                     Ok(_) => {}
                     // Already reported when the record was processed.
-                    Err(QueueError::Deserialize { .. }) if self.undecodable.is_skipped => {}
+                    Err(QueueError::Deserialize { source, .. }) if self.undecodable.skips(&source) => {}
                     Err(error) => return Err(ThreadError::Task(self.failed(batch, error))),
                 }
             }

@@ -191,7 +191,7 @@ impl Task {
                 Ok(Ok(())) => Ok(()),
                 Ok(Err(QueueError::Deserialize { offset, source: error })) => {
                     let failed = rest.iter().position(|record| record.offset == offset);
-                    if let Some(failed) = failed.filter(|_| self.undecodable.is_skipped) {
+                    if let Some(failed) = failed.filter(|_| self.undecodable.skips(&error)) {
                         dropped(DropReason::Undecodable(error.to_string()), offset);
                         let letter =
                             self.undecodable.dead_letter(&source.topic, partition, &rest[failed], &error);

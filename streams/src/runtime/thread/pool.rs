@@ -135,7 +135,7 @@ impl StreamThreads {
         status.note_stopped(number, thread.take_metrics());
     }
 
-    /// Chooses the response to a failure. Cluster timeouts restart the thread until they have lasted
+    /// Chooses the response to a failure. Outages restart the thread until they have lasted
     /// `task.timeout.ms`.
     fn response_to(
         &self,
@@ -145,9 +145,7 @@ impl StreamThreads {
         let now = self.context.clock.now().monotonic;
         if matches!(failure, ThreadError::StoppedByGroup) {
             ThreadFailureResponse::ShutDownClient
-        } else if failure.is_cluster_timeout()
-            && now - *timing_out_since.get_or_insert(now) < self.task_timeout
-        {
+        } else if failure.is_outage() && now - *timing_out_since.get_or_insert(now) < self.task_timeout {
             ThreadFailureResponse::ReplaceThread
         } else {
             self.config.thread_failures.response_to(failure)

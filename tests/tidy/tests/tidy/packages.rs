@@ -8,7 +8,7 @@ use super::tree;
 const SHARED: [&str; 5] =
     ["tidemill-environment", "tidemill-config", "tidemill-access", "tidemill-recovery", "tidemill-text"];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 25] = [
+const ALLOWED: [(&str, &[&str]); 29] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
@@ -22,7 +22,17 @@ const ALLOWED: [(&str, &[&str]); 25] = [
     ("tidemill-credentials", &[]),
     ("tidemill-client", &["tidemill-protocol", "tidemill-credentials"]),
     ("tidemill-broker", &["tidemill-protocol", "tidemill-log", "tidemill-http", "tidemill-credentials"]),
-    ("tidemill-streams", &["tidemill-client", "tidemill-http", "tidemill-http-server"]),
+    ("tidemill-schemas", &[]),
+    (
+        "tidemill-registry-client",
+        &["tidemill-schemas", "tidemill-client", "tidemill-credentials", "tidemill-http"],
+    ),
+    ("tidemill-registry", &["tidemill-schemas", "tidemill-client", "tidemill-http-server"]),
+    ("tidemill-converters", &["tidemill-schemas", "tidemill-connect-api"]),
+    (
+        "tidemill-streams",
+        &["tidemill-client", "tidemill-http", "tidemill-http-server", "tidemill-registry-client"],
+    ),
     ("tidemill-connect-api", &[]),
     ("tidemill-date-format", &[]),
     (
@@ -30,17 +40,23 @@ const ALLOWED: [(&str, &[&str]); 25] = [
         &[
             "tidemill-connect-api",
             "tidemill-date-format",
+            "tidemill-converters",
+            "tidemill-schemas",
+            "tidemill-registry-client",
             "tidemill-client",
             "tidemill-http",
             "tidemill-http-server",
         ],
     ),
-    ("tidemill-connectors", &["tidemill-connect-api"]),
+    ("tidemill-connectors", &["tidemill-connect-api", "tidemill-converters", "tidemill-schemas"]),
     (
         "tidemill-sql",
         &[
             "tidemill-connect-api",
             "tidemill-date-format",
+            "tidemill-converters",
+            "tidemill-schemas",
+            "tidemill-registry-client",
             "tidemill-streams",
             "tidemill-client",
             "tidemill-http",
@@ -58,6 +74,9 @@ const ALLOWED: [(&str, &[&str]); 25] = [
             "tidemill-connectors",
             "tidemill-sql",
             "tidemill-examples",
+            "tidemill-schemas",
+            "tidemill-registry",
+            "tidemill-registry-client",
             "tidemill-credentials",
             "tidemill-http",
         ],

@@ -1,0 +1,96 @@
+//! Errors of registry requests and of serializers.
+
+use tidemill_schemas::{InvalidData, InvalidSchema, SchemaType};
+
+/// Why a request to the registry failed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum RegistryError {
+    /// No registry gave a usable response, also after retries.
+    #[error("the Schema Registry at {url} is unavailable: {reason}")]
+    Unavailable {
+        /// The last URL that was tried, without credentials.
+        url: String,
+        /// The last failure.
+        reason: String,
+    },
+    /// The registry responded with an error.
+    #[error("{message} (Schema Registry error {code})")]
+    Rejected {
+        /// The HTTP status.
+        status: u16,
+        /// The registry's `error_code`, such as 40401.
+        code: i32,
+        /// The registry's message.
+        message: String,
+    },
+    /// A schema cannot be parsed or used.
+    #[error("invalid schema: {0}")]
+    InvalidSchema(#[from] InvalidSchema),
+}
+
+impl RegistryError {
+    /// Returns whether the subject, version or schema does not exist.
+    #[must_use]
+    pub fn is_not_found(&self) -> bool {
+        matches!(self, Self::Rejected { code: 40_401..=40_403, .. })
+    }
+
+    /// Returns whether the failure is independent of the request: an outage, missing permissions or read-only mode.
+    #[must_use]
+    pub fn is_unavailable(&self) -> bool {
+        match self {
+            Self::Unavailable { .. } | Self::Rejected { code: 42_205, .. } => true,
+            Self::Rejected { status, .. } => !self.is_not_found() && ![409, 422].contains(status),
+            Self::InvalidSchema(_) => false,
+        }
+    }
+}
+
+/// Why a key or value cannot be serialized or deserialized.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum RecordError {
+    /// The bytes do not start with the magic byte and a schema id.
+    #[error("{reason}")]
+    NoHeader {
+        /// The fault.
+        reason: String,
+    },
+    /// The registry has no schema with the record's id.
+    #[error("the Schema Registry has no schema with id {id}; the record may belong to another registry")]
+    UnknownId {
+        /// The id in the record.
+        id: i32,
+    },
+    /// The record's schema has another type.
+    #[error("schema {id} has type {found}, not {expected}")]
+    WrongType {
+        /// The id in the record.
+        id: i32,
+        /// The type of that schema.
+        found: SchemaType,
+        /// The type of the deserializer.
+        expected: SchemaType,
+    },
+    /// The payload or the value does not match the schema.
+    #[error(transparent)]
+    Data(#[from] InvalidData),
+    /// A request to the registry failed.
+    #[error(transparent)]
+    Registry(#[from] RegistryError),
+}
+
+impl RecordError {
+    /// Returns whether the registry is at fault. Such a record must be retried, and never skipped.
+    #[must_use]
+    pub fn is_unavailable(&self) -> bool {
+        matches!(self, Self::Registry(error) if error.is_unavailable())
+    }
+}
+
+impl From<InvalidSchema> for RecordError {
+    fn from(error: InvalidSchema) -> Self {
+        Self::Registry(error.into())
+    }
+}

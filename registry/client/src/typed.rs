@@ -1,0 +1,251 @@
+//! Serializes Rust types with a registered schema.
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tidemill_client::{Deserializer, SerializationError, Serializer};
+use tidemill_schemas::avro::apache_avro::reader::datum::GenericDatumReader;
+use tidemill_schemas::avro::apache_avro::types::Value as AvroValue;
+use tidemill_schemas::avro::apache_avro::writer::datum::GenericDatumWriter;
+use tidemill_schemas::avro::{AvroSchema, apache_avro};
+use tidemill_schemas::protobuf::{ProtobufSchema, message_indexes};
+use tidemill_schemas::{InvalidData, Json, ParsedSchema, SchemaDefinition};
+
+use crate::{RecordError, RegisteredSchema, RegistryError, SchemaCache, SerdeConfig, Side, wire};
+
+/// The number of topics whose schema ids a serializer remembers.
+const MAX_TOPICS: usize = 1_000;
+
+type Encode<T> = fn(&SchemaSerde<T>, &ParsedSchema, &T, &mut Vec<u8>) -> Result<(), InvalidData>;
+type Decode<T> = fn(&SchemaSerde<T>, &ParsedSchema, &[u8]) -> Result<T, InvalidData>;
+
+/// Serializes and deserializes `T` with an Avro, Protobuf or JSON schema. Clones share their caches.
+///
+/// The schema is the writer's schema when serializing, and the reader's when deserializing. Avro records of other
+/// versions are resolved by the specification's rules, and Protobuf fields are matched by number.
+///
+/// With serde, a Protobuf message has the field names of the `.proto` file and the value forms of ProtoJSON: an enum
+/// is its name, and bytes are base64.
+pub struct SchemaSerde<T> {
+    config: SerdeConfig,
+    side: Side,
+    definition: Arc<SchemaDefinition>,
+    schema: ParsedSchema,
+    /// The full name of the Protobuf message, if it is not the first.
+    message: Option<String>,
+    writers: Arc<Mutex<SchemaCache<String, RegisteredSchema>>>,
+    encode: Encode<T>,
+    decode: Decode<T>,
+}
+
+impl<T> Clone for SchemaSerde<T> {
+    fn clone(&self) -> Self {
+        Self {
+            config: self.config.clone(),
+            definition: Arc::clone(&self.definition),
+            schema: self.schema.clone(),
+            message: self.message.clone(),
+            writers: Arc::clone(&self.writers),
+            ..*self
+        }
+    }
+}
+
+impl<T> fmt::Debug for SchemaSerde<T> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "SchemaSerde<{}>", std::any::type_name::<T>())
+    }
+}
+
+impl<T: Serialize + DeserializeOwned> SchemaSerde<T> {
+    /// Creates the serde of a type that implements serde's traits. The schema is registered with the first value.
+    ///
+    /// # Errors
+    /// [`RegistryError`] if the schema is invalid, or its references cannot be fetched.
+    pub fn new(config: SerdeConfig, side: Side, schema: SchemaDefinition) -> Result<Self, RegistryError> {
+        Self::with_codec(config, side, schema, Self::encode_serde, Self::decode_serde)
+    }
+
+    fn encode_serde(
+        &self,
+        writer: &ParsedSchema,
+        value: &T,
+        output: &mut Vec<u8>,
+    ) -> Result<(), InvalidData> {
+        if let ParsedSchema::Avro(writer) = writer {
+            return encode_avro(writer, apache_avro::to_value(value).map_err(InvalidData::new)?, output);
+        }
+        let json = serde_json::to_vec(value).and_then(|text| Json::parse(&text)).map_err(InvalidData::new)?;
+        writer.json_to_payload(&json, self.message.as_deref(), output)
+    }
+
+    fn decode_serde(&self, writer: &ParsedSchema, payload: &[u8]) -> Result<T, InvalidData> {
+        match (writer, &self.schema) {
+            (ParsedSchema::Avro(writer), ParsedSchema::Avro(reader)) => {
+                apache_avro::from_value(&decode_avro(writer, reader, payload)?).map_err(InvalidData::new)
+            }
+            (ParsedSchema::Protobuf(writer), ParsedSchema::Protobuf(reader)) => {
+                let own = reader.message(self.message.as_deref()).map_err(InvalidData::new)?;
+                let payload = [&message_indexes(&own), self.message_bytes(writer, payload)?].concat();
+                serde_json::from_str(&self.schema.payload_to_json(&payload)?.to_string())
+                    .map_err(InvalidData::new)
+            }
+            (ParsedSchema::Json(writer), _) if self.config.validates_json_input => {
+                let value = serde_json::from_slice(payload).map_err(InvalidData::new)?;
+                writer
+                    .validate(&value)
+                    .and_then(|()| serde_json::from_slice(payload).map_err(InvalidData::new))
+            }
+            _ => serde_json::from_slice(payload).map_err(InvalidData::new),
+        }
+    }
+}
+
+impl<T: prost::Message + Default> SchemaSerde<T> {
+    /// Creates the serde of a type that `prost` has generated from this Protobuf schema.
+    ///
+    /// # Errors
+    /// As [`new`](Self::new).
+    pub fn for_prost(
+        config: SerdeConfig,
+        side: Side,
+        schema: SchemaDefinition,
+    ) -> Result<Self, RegistryError> {
+        fn protobuf(schema: &ParsedSchema) -> Result<&ProtobufSchema, InvalidData> {
+            let ParsedSchema::Protobuf(schema) = schema else {
+                return Err(InvalidData::new("prost needs a Protobuf schema"));
+            };
+            Ok(schema)
+        }
+        let encode: Encode<T> = |serde, writer, value, output| {
+            let message = protobuf(writer)?.message(serde.message.as_deref()).map_err(InvalidData::new)?;
+            output.extend(message_indexes(&message));
+            value.encode(output).map_err(InvalidData::new)
+        };
+        let decode: Decode<T> = |serde, writer, payload| {
+            T::decode(serde.message_bytes(protobuf(writer)?, payload)?).map_err(InvalidData::new)
+        };
+        Self::with_codec(config, side, schema, encode, decode)
+    }
+}
+
+impl<T> SchemaSerde<T> {
+    fn with_codec(
+        config: SerdeConfig,
+        side: Side,
+        definition: SchemaDefinition,
+        encode: Encode<T>,
+        decode: Decode<T>,
+    ) -> Result<Self, RegistryError> {
+        let (schema, writers) =
+            (config.client.parse(&definition)?, Arc::new(Mutex::new(SchemaCache::new(MAX_TOPICS))));
+        Ok(Self {
+            config,
+            side,
+            definition: Arc::new(definition),
+            schema,
+            message: None,
+            writers,
+            encode,
+            decode,
+        })
+    }
+
+    /// Selects a Protobuf message other than the first, by its full or simple name.
+    ///
+    /// # Errors
+    /// [`RegistryError::InvalidSchema`] if the schema has no such message.
+    pub fn with_message(self, name: &str) -> Result<Self, RegistryError> {
+        let ParsedSchema::Protobuf(schema) = &self.schema else {
+            return Err(tidemill_schemas::InvalidSchema::new("only a Protobuf schema has messages").into());
+        };
+        let message = Some(schema.message(Some(name))?.full_name().to_owned());
+        Ok(Self { message, writers: Arc::new(Mutex::new(SchemaCache::new(MAX_TOPICS))), ..self })
+    }
+
+    /// Appends the key or value of a record of `topic`.
+    ///
+    /// # Errors
+    /// [`RecordError`] if the value does not match the schema, or the schema cannot be registered.
+    pub fn write(&self, topic: &str, value: &T, output: &mut Vec<u8>) -> Result<(), RecordError> {
+        let cached = self.writers.lock().get(topic);
+        let writer = cached.map_or_else(|| self.writer_for(topic), Ok)?;
+        output.extend(wire::header(writer.id));
+        Ok((self.encode)(self, &writer.schema, value, output)?)
+    }
+
+    fn writer_for(&self, topic: &str) -> Result<RegisteredSchema, RegistryError> {
+        let subject = self.config.subject(topic, self.side, self.record_name().as_deref())?;
+        let writer = self.config.writer_schema(&subject, &self.definition)?;
+        self.writers.lock().insert(topic.to_owned(), writer.clone(), writer.text_bytes);
+        Ok(writer)
+    }
+
+    /// Deserializes a key or value.
+    ///
+    /// # Errors
+    /// [`RecordError`]. If [`is_unavailable`](RecordError::is_unavailable) holds, retry the record later.
+    pub fn read(&self, bytes: &[u8]) -> Result<T, RecordError> {
+        let (writer, payload) = self.config.client.writer_of(bytes, Some(self.definition.schema_type))?;
+        Ok((self.decode)(self, &writer.schema, payload)?)
+    }
+
+    fn record_name(&self) -> Option<String> {
+        self.message.clone().or_else(|| self.schema.record_name())
+    }
+
+    /// Returns the message in a payload, if it has the expected type.
+    fn message_bytes<'a>(&self, writer: &ProtobufSchema, payload: &'a [u8]) -> Result<&'a [u8], InvalidData> {
+        let ((message, bytes), expected) = (writer.split(payload)?, self.record_name().unwrap_or_default());
+        // In a file with one message, another name is a renaming and not another type.
+        let is_only = writer.file().messages().len() == 1 && message.parent_message().is_none();
+        if is_only || expected.rsplit('.').next() == Some(message.name()) {
+            return Ok(bytes);
+        }
+        Err(InvalidData::new(format!("the record has the message {}, not {expected}", message.full_name())))
+    }
+}
+
+fn encode_avro(schema: &AvroSchema, value: AvroValue, output: &mut Vec<u8>) -> Result<(), InvalidData> {
+    match value.resolve(schema.native()).map_err(InvalidData::new)? {
+        AvroValue::Bytes(bytes) => output.extend(bytes),
+        value => {
+            let writer = GenericDatumWriter::builder(schema.native()).build();
+            writer.and_then(|writer| writer.write_value_ref(output, &value)).map_err(InvalidData::new)?;
+        }
+    }
+    Ok(())
+}
+
+fn decode_avro(writer: &AvroSchema, reader: &AvroSchema, payload: &[u8]) -> Result<AvroValue, InvalidData> {
+    if writer.is_raw_bytes() {
+        return Ok(AvroValue::Bytes(payload.to_vec()));
+    }
+    let resolved = reader.resolve_payload(writer, payload)?;
+    let decoder = GenericDatumReader::builder(reader.native()).build();
+    decoder.and_then(|decoder| decoder.read_value(&mut &resolved[..])).map_err(InvalidData::new)
+}
+
+fn client_error(topic: &str, reason: impl fmt::Display) -> SerializationError {
+    SerializationError { reason: format!("topic {topic}: {reason}") }
+}
+
+impl<T> Serializer<T> for SchemaSerde<T> {
+    fn serialize(&self, topic: &str, value: &T) -> Result<Option<Bytes>, SerializationError> {
+        let mut output = Vec::new();
+        self.write(topic, value, &mut output).map_err(|error| client_error(topic, error))?;
+        Ok(Some(output.into()))
+    }
+}
+
+impl<T> Deserializer<T> for SchemaSerde<T> {
+    fn deserialize(&self, topic: &str, bytes: Option<&[u8]>) -> Result<T, SerializationError> {
+        let bytes =
+            bytes.ok_or_else(|| client_error(topic, "unexpected null; use Nullable to accept nulls"))?;
+        self.read(bytes).map_err(|error| client_error(topic, error))
+    }
+}

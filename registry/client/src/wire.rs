@@ -1,0 +1,45 @@
+//! Confluent's wire format.
+//!
+//! ```text
+//! 0 | schema id, 32 bits, big-endian | payload
+//! ```
+
+use crate::RecordError;
+
+/// The length of the magic byte and the schema id.
+pub const HEADER_BYTES: usize = 5;
+
+/// Returns the bytes that precede a payload.
+#[must_use]
+pub fn header(id: i32) -> [u8; HEADER_BYTES] {
+    let [a, b, c, d] = id.to_be_bytes();
+    [0, a, b, c, d]
+}
+
+/// Splits a key or value into its schema id and its payload.
+///
+/// # Errors
+/// [`RecordError::NoHeader`] if the bytes do not have the wire format.
+#[inline]
+pub fn split(bytes: &[u8]) -> Result<(i32, &[u8]), RecordError> {
+    let reason = match bytes {
+        [0, a, b, c, d, payload @ ..] => return Ok((i32::from_be_bytes([*a, *b, *c, *d]), payload)),
+        [] | [0, ..] => {
+            format!("the record is truncated: it has {} of the header's {HEADER_BYTES} bytes", bytes.len())
+        }
+        [first @ (b'{' | b'[' | b'"'), ..] => {
+            format!("unknown magic byte {first:#04x}: the record looks like plain JSON without a schema id")
+        }
+        [first, ..] => {
+            format!("unknown magic byte {first:#04x}: the record was not written with a schema id")
+        }
+    };
+    Err(RecordError::NoHeader { reason })
+}
+
+/// Returns the schema id if the bytes appear to have the wire format. Text never starts with a zero byte.
+#[must_use]
+pub fn apparent_id(bytes: &[u8]) -> Option<i32> {
+    let [0, a, b, c, d, ..] = *bytes else { return None };
+    Some(i32::from_be_bytes([a, b, c, d])).filter(|id| *id > 0)
+}

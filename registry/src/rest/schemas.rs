@@ -1,0 +1,100 @@
+//! The routes under `/schemas`.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value as Json, json};
+use tidemill_schemas::ParsedSchema;
+
+use super::call::Call;
+use crate::error::ApiError;
+use crate::records::{Content, Entry};
+use crate::state::State;
+
+/// The number of schemas in one listing, as in Confluent's registry. `offset` selects the next ones.
+const MAX_LISTED: usize = 1_000;
+
+/// Returns the fields of a schema, with its text in the requested `format`.
+fn content_json(call: &Call, state: &State, content: &Content) -> Result<Json, ApiError> {
+    let mut json = json!(content);
+    if let Some(format) = call.parameter("format") {
+        match (format, state.parse(&content.definition)?) {
+            ("serialized", ParsedSchema::Protobuf(schema)) => json["schema"] = schema.serialized().into(),
+            ("resolved", ParsedSchema::Avro(schema)) => {
+                json["schema"] = schema.standalone().to_string().into()
+            }
+            _ => {}
+        }
+    }
+    Ok(json)
+}
+
+pub(super) fn entry_json(call: &Call, state: &State, entry: &Entry) -> Result<Json, ApiError> {
+    let mut json = content_json(call, state, &entry.content)?;
+    (json["subject"], json["version"], json["id"]) =
+        (entry.subject.as_str().into(), entry.version.into(), entry.id.into());
+    if entry.deleted {
+        json["deleted"] = true.into();
+    }
+    Ok(json)
+}
+
+pub(super) fn list(call: &Call) -> Result<Json, ApiError> {
+    let state = call.service.store.current()?;
+    let is_latest = |entry: &Entry| {
+        state
+            .versions(&entry.subject)
+            .rfind(|other| call.selects(other.deleted))
+            .is_some_and(|latest| latest.version == entry.version)
+    };
+    let entries =
+        state.in_scope(None).filter(|entry| call.selects(entry.deleted) && call.lists(&entry.subject));
+    let entries = entries.filter(|entry| !call.flag("latestOnly") || is_latest(entry));
+    let page = call.paged(entries).take(MAX_LISTED);
+    page.map(|entry| entry_json(call, &state, entry)).collect()
+}
+
+/// Calls `answer` with the id in the path, if the caller may describe one of its subjects.
+fn with_id(
+    call: &Call,
+    may_be_stale: bool,
+    answer: impl FnOnce(&State, i32, &Content) -> Result<Json, ApiError>,
+) -> Result<Json, ApiError> {
+    let (store, id) = (&call.service.store, call.id()?);
+    let cached = Some(store.cached()).filter(|state| may_be_stale && state.content(id).is_some());
+    let state = cached.map_or_else(|| store.current(), Ok)?;
+    let content = state.content(id).ok_or(ApiError::NoId(id))?;
+    if !state.uses(id).any(|entry| call.may_describe(&entry.subject)) {
+        let reason =
+            format!("Not authorized to read schema {id}: it needs DescribeConfigs on one of its subjects");
+        return Err(ApiError::Denied(reason));
+    }
+    answer(&state, id, content)
+}
+
+/// The content of an id never changes, so a known id needs no request to the cluster.
+pub(super) fn by_id(call: &Call) -> Result<Json, ApiError> {
+    with_id(call, true, |state, _, content| {
+        let mut json = content_json(call, state, content)?;
+        if call.flag("fetchMaxId") {
+            json["maxId"] = state.max_id().into();
+        }
+        Ok(json)
+    })
+}
+
+fn uses<'a>(call: &'a Call, state: &'a State, id: i32) -> impl Iterator<Item = &'a Entry> {
+    state.uses(id).filter(|entry| call.selects(entry.deleted) && call.may_describe(&entry.subject))
+}
+
+pub(super) fn subjects(call: &Call) -> Result<Json, ApiError> {
+    with_id(call, false, |state, id, _| {
+        Ok(call
+            .paged(BTreeSet::from_iter(uses(call, state, id).map(|entry| entry.subject.as_str())))
+            .collect())
+    })
+}
+
+pub(super) fn versions(call: &Call) -> Result<Json, ApiError> {
+    let version = |entry: &Entry| json!({ "subject": entry.subject, "version": entry.version });
+    with_id(call, false, |state, id, _| Ok(call.paged(uses(call, state, id)).map(version).collect()))
+}

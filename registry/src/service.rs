@@ -1,0 +1,101 @@
+//! Starts and stops a registry instance.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use tidemill_http_server::{RunningServer, ServeError};
+use tokio::net::TcpListener;
+use tokio::runtime::{Builder, Runtime};
+
+use crate::config::RegistryConfig;
+use crate::error::ApiError;
+use crate::rest::{self, Service};
+use crate::store::Store;
+
+/// The number of requests that are processed at once. It bounds the memory of parsed schemas.
+const MAX_CONCURRENT_REQUESTS: usize = 16;
+/// Enough for the deepest schema, also in an unoptimised build.
+const STACK_BYTES: usize = 16 << 20;
+
+/// Why a registry cannot start.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// The address cannot be bound, or no thread can be started.
+    #[error("cannot listen on {address}")]
+    Listen {
+        /// The configured address.
+        address: String,
+        /// The cause.
+        source: io::Error,
+    },
+    /// The topic cannot be created or read.
+    #[error("cannot open the schemas topic: {reason}")]
+    Topic {
+        /// The cause.
+        reason: String,
+    },
+    /// The TLS stores or the cluster's ACLs cannot be read.
+    #[error(transparent)]
+    Serve(#[from] ServeError),
+}
+
+/// A running registry instance. Dropping it stops the instance.
+pub struct Registry {
+    address: SocketAddr,
+    url: String,
+    _server: RunningServer,
+    runtime: Option<Runtime>,
+}
+
+impl Registry {
+    /// Reads the schemas topic, which it creates if necessary, and starts the REST API. Call it outside an async runtime.
+    ///
+    /// # Errors
+    /// [`StartError`].
+    pub fn start(config: RegistryConfig) -> Result<Self, StartError> {
+        config.warnings.iter().for_each(|warning| tidemill_config::warn(warning));
+        let failed = |source| StartError::Listen { address: config.listen.clone(), source };
+        let mut runtime = Builder::new_multi_thread();
+        runtime
+            .worker_threads(1)
+            .max_blocking_threads(MAX_CONCURRENT_REQUESTS)
+            .thread_stack_size(STACK_BYTES);
+        let runtime = runtime.thread_name("registry").enable_all().build().map_err(failed)?;
+        let listener = runtime.block_on(TcpListener::bind(&config.listen)).map_err(failed)?;
+        let address = listener.local_addr().map_err(failed)?;
+        let store = Store::open(&config).map_err(|error| match error {
+            ApiError::Store(reason) => StartError::Topic { reason },
+            error => StartError::Topic { reason: error.to_string() },
+        })?;
+        let router =
+            rest::router(Arc::new(Service { store, rules: config.rules, name: config.group.clone() }));
+        let server = runtime.block_on(config.http.serve(listener, router, rest::MAX_BODY_BYTES))?;
+        let url = config.http.url(&address.to_string());
+        tracing::info!(%url, topic = config.topic, "the Schema Registry is ready");
+        Ok(Self { address, url, _server: server, runtime: Some(runtime) })
+    }
+
+    /// Returns the address of the REST API.
+    #[must_use]
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// Returns the value for `schema.registry.url`.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+}
+
+impl Drop for Registry {
+    fn drop(&mut self) {
+        // A request that waits for the cluster has not been acknowledged, so it need not finish.
+        self.runtime
+            .take()
+            .into_iter()
+            .for_each(|runtime| runtime.shutdown_timeout(std::time::Duration::from_secs(1)));
+    }
+}

@@ -1,0 +1,235 @@
+//! Reads and writes the schemas topic.
+//!
+//! All instances share one `transactional.id`, so the cluster accepts only the transactions of the instance that
+//! initialised it last. An instance reads the topic to its end after that, and then decides. A decision therefore
+//! commits only if no other instance has written since; otherwise it is made again.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::time::Duration;
+
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
+use tidemill_client::{
+    Admin, AdminConfig, AutoOffsetReset, BlockingAdmin, BlockingConsumer, BlockingProducer, ConfigResource,
+    Consumer, ConsumerConfig, ErrorCode, IsolationLevel, NewTopic, OffsetSpec, Producer, ProducerConfig,
+    ProducerRecord, TopicPartition,
+};
+use tidemill_environment::{Clock, SystemClock};
+
+use crate::config::RegistryConfig;
+use crate::error::ApiError;
+use crate::records::{Change, Record};
+use crate::state::{Decision, State};
+
+const POLL: Duration = Duration::from_millis(2);
+/// A transaction that blocks reading for this long belongs to a dead instance, and is aborted.
+const MAX_STALL: Duration = Duration::from_secs(2);
+/// The longest wait of an instance that another has fenced.
+const MAX_BACKOFF_MS: u64 = 250;
+/// The largest record; a topic's default `max.message.bytes` is a little larger.
+const MAX_RECORD_BYTES: usize = 1_040_000;
+
+pub(crate) struct Store {
+    partition: TopicPartition,
+    timeout: Duration,
+    clock: SystemClock,
+    admin: BlockingAdmin,
+    state: RwLock<State>,
+    reader: Mutex<BlockingConsumer>,
+    producer_config: ProducerConfig,
+    /// The producer, while this instance believes that it was initialised last.
+    writer: Mutex<Option<BlockingProducer>>,
+    pub(crate) cluster_id: String,
+}
+
+fn failed(error: impl Display) -> ApiError {
+    ApiError::Store(error.to_string())
+}
+
+/// Creates the topic if it is missing, and rejects one that could lose or reorder schemas.
+fn prepare_topic(admin: &BlockingAdmin, config: &RegistryConfig, brokers: usize) -> Result<(), ApiError> {
+    let topic = config.topic.as_str();
+    let found =
+        admin.describe_topics(&[topic]).map_err(failed)?.into_iter().find_map(|(_, found)| found.ok());
+    let Some(found) = found else {
+        let replicas = config.replication_factor.min(i16::try_from(brokers).unwrap_or(i16::MAX));
+        let new = NewTopic::new(topic, 1).replication_factor(replicas).config("cleanup.policy", "compact");
+        let errors = admin
+            .create_topics(vec![new])
+            .map_err(failed)?
+            .into_iter()
+            .filter_map(|(_, created)| created.err());
+        return errors
+            .into_iter()
+            .find(|error| error.code() != Some(ErrorCode::TopicAlreadyExists))
+            .map_or(Ok(()), |error| Err(failed(error)));
+    };
+    for (_, described) in admin.describe_configs(&[ConfigResource::topic(topic)]).map_err(failed)? {
+        let described = described.map_err(failed)?;
+        let policy = described.value("cleanup.policy").unwrap_or_default();
+        if found.partitions.len() != 1 || policy != "compact" {
+            let count = found.partitions.len();
+            return Err(failed(format!(
+                "topic {topic} needs one partition and cleanup.policy=compact, but has {count} and {policy}"
+            )));
+        }
+    }
+    Ok(())
+}
+
+impl Store {
+    /// Connects, and reads the topic to its end.
+    pub(crate) fn open(config: &RegistryConfig) -> Result<Self, ApiError> {
+        let admin = AdminConfig::from_properties(&config.kafka)
+            .map(|admin| AdminConfig { api_timeout: config.timeout, ..admin });
+        let admin = admin.and_then(Admin::connect).map_err(failed)?.blocking();
+        let cluster = admin.describe_cluster().map_err(failed)?;
+        prepare_topic(&admin, config, cluster.brokers.len())?;
+        let mut consumer = ConsumerConfig::from_properties(&config.kafka).map_err(failed)?;
+        (consumer.isolation_level, consumer.auto_offset_reset) =
+            (IsolationLevel::ReadCommitted, AutoOffsetReset::Earliest);
+        (consumer.api_timeout, consumer.allow_auto_create_topics) = (config.timeout, false);
+        let (consumer, partition) =
+            (Consumer::connect(consumer).map_err(failed)?, TopicPartition::new(config.topic.as_str(), 0));
+        consumer.assign(vec![partition.clone()]).map_err(failed)?;
+        let mut producer_config = ProducerConfig::from_properties(&config.kafka).map_err(failed)?;
+        producer_config.transactional_id = Some(format!("tidemill-registry-{}", config.topic));
+        (producer_config.linger, producer_config.max_block) = (Duration::ZERO, config.timeout);
+        let store = Self {
+            partition,
+            timeout: config.timeout,
+            clock: SystemClock::new(),
+            admin,
+            state: RwLock::default(),
+            reader: Mutex::new(consumer.blocking()),
+            producer_config,
+            writer: Mutex::default(),
+            cluster_id: cluster.cluster_id,
+        };
+        store.catch_up()?;
+        Ok(store)
+    }
+
+    /// Returns the state as far as it has been read.
+    pub(crate) fn cached(&self) -> RwLockReadGuard<'_, State> {
+        self.state.read_recursive()
+    }
+
+    /// Returns a state that includes every change that any instance has acknowledged.
+    pub(crate) fn current(&self) -> Result<RwLockReadGuard<'_, State>, ApiError> {
+        self.catch_up().map(|()| self.cached())
+    }
+
+    fn timed_out(&self, action: &str) -> ApiError {
+        failed(format!("cannot {action} topic {} within {:?}", self.partition.topic, self.timeout))
+    }
+
+    /// Reads up to the high watermark. The last stable offset may still precede an acknowledged transaction.
+    fn catch_up(&self) -> Result<(), ApiError> {
+        let ends = self
+            .admin
+            .list_offsets(&BTreeMap::from([(self.partition.clone(), OffsetSpec::Latest)]))
+            .map_err(failed)?;
+        let end = ends
+            .into_iter()
+            .try_fold(0, |_, (_, end)| end.map(|end| end.map_or(0, |end| end.offset)))
+            .map_err(failed)?;
+        let reader = self.reader.try_lock_for(self.timeout).ok_or_else(|| self.timed_out("read"))?;
+        let (mut position, mut moved, mut has_fenced) = (-1, self.clock.now().monotonic, false);
+        loop {
+            let (reached, now) =
+                (reader.position(&self.partition).map_err(failed)?, self.clock.now().monotonic);
+            if reached >= end {
+                return Ok(());
+            }
+            if reached != position {
+                (position, moved) = (reached, now);
+            } else if now - moved > self.timeout {
+                return Err(self.timed_out("read"));
+            } else if now - moved > MAX_STALL && !std::mem::replace(&mut has_fenced, true) {
+                self.new_writer()?;
+            }
+            self.apply_next(&reader, position)?;
+        }
+    }
+
+    fn apply_next(&self, reader: &BlockingConsumer, position: i64) -> Result<(), ApiError> {
+        let mut changes = Vec::new();
+        for batch in reader.poll(POLL).map_err(failed)?.batches() {
+            for record in batch.records() {
+                // Seeking back keeps the records of this poll from being skipped.
+                let record =
+                    record.inspect_err(|_| drop(reader.seek(&self.partition, position))).map_err(failed)?;
+                match Change::parse(record.key.unwrap_or_default(), record.value) {
+                    Ok(change) => changes.extend(change),
+                    Err(error) => {
+                        tracing::warn!(partition = %self.partition, offset = record.offset, "ignored a record: {error}")
+                    }
+                }
+            }
+        }
+        if !changes.is_empty() {
+            let mut state = self.state.write();
+            changes.into_iter().for_each(|change| state.apply(change));
+        }
+        Ok(())
+    }
+
+    /// Fences all other writers, and aborts a transaction that one of them has left open.
+    fn new_writer(&self) -> Result<BlockingProducer, ApiError> {
+        let producer = Producer::connect(self.producer_config.clone()).map_err(failed)?.blocking();
+        producer.init_transactions().map_err(failed)?;
+        Ok(producer)
+    }
+
+    /// Makes a decision on the current state, and commits its changes.
+    pub(crate) fn update<T>(
+        &self,
+        decide: impl Fn(&State) -> Result<Decision<T>, ApiError>,
+    ) -> Result<T, ApiError> {
+        let deadline = self.clock.now().monotonic + self.timeout;
+        let mut writer = self.writer.try_lock_for(self.timeout).ok_or_else(|| self.timed_out("write"))?;
+        loop {
+            let Decision { changes, response } = decide(&*self.current()?)?;
+            let records: Vec<Record> = changes.iter().flat_map(Change::records).collect();
+            let size = records
+                .iter()
+                .map(|record| record.key.len() + record.value.as_ref().map_or(0, String::len))
+                .max();
+            match size {
+                None => return Ok(response),
+                Some(size) if size > MAX_RECORD_BYTES => {
+                    return Err(ApiError::TooLarge(format!(
+                        "its record has {size} bytes, and the limit is {MAX_RECORD_BYTES}"
+                    )));
+                }
+                Some(_) => {}
+            }
+            // A new writer must decide again, because another instance may have written before it was fenced.
+            let attempt = match writer.take() {
+                Some(producer) => self.commit(&producer, records).map(|()| (producer, Some(response))),
+                None => self.new_writer().map(|producer| (producer, None)),
+            };
+            match attempt {
+                Ok((producer, response)) => {
+                    *writer = Some(producer);
+                    let Some(response) = response else { continue };
+                    return Ok(response);
+                }
+                Err(error) if self.clock.now().monotonic > deadline => return Err(error),
+                Err(error) => tracing::debug!(%error, "retrying a write"),
+            }
+            std::thread::sleep(Duration::from_millis(rand::random_range(0..MAX_BACKOFF_MS)));
+        }
+    }
+
+    fn commit(&self, producer: &BlockingProducer, records: Vec<Record>) -> Result<(), ApiError> {
+        producer.begin_transaction().map_err(failed)?;
+        for Record { key, value } in records {
+            let record = ProducerRecord::new(&*self.partition.topic).key(key);
+            // The commit fails if a delivery does.
+            drop(producer.send(ProducerRecord { value: value.map(Into::into), ..record }).map_err(failed)?);
+        }
+        producer.commit_transaction().map_err(failed)
+    }
+}
