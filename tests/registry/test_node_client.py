@@ -1,0 +1,141 @@
+"""Confluent's Node.js client, @confluentinc/schemaregistry, with kafkajs as the Kafka client."""
+
+import atexit
+import base64
+import functools
+import json
+import select
+import subprocess
+from pathlib import Path
+
+import client_cases
+from checks import require
+from client_cases import Rejected
+from deployment import WAIT, Dev
+from order_schemas import AVRO, ORDER, PROTOBUF, OrderTestCase, protoc
+from processes import DIE_WITH_PARENT
+
+AUTO_REGISTER = {"autoRegisterSchemas": True}
+
+
+@functools.cache
+def agent():
+    command = [*DIE_WITH_PARENT, "node", "--no-warnings", Path(__file__).parent / "node" / "agent.js"]
+    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    atexit.register(process.kill)
+    return process
+
+
+class NodeTestCase(OrderTestCase):
+    def ask(self, action, **request):
+        context = {"url": self.server.url, "bootstrap": self.server.bootstrap, "topic": self.topic}
+        line = json.dumps({"action": action, "type": self.schemas.type, **context, **request})
+        print(line, file=agent().stdin, flush=True)
+        if not select.select([agent().stdout], [], [], WAIT)[0]:
+            agent().kill()
+            agent.cache_clear()
+            self.fail(f"no response to {action} within {WAIT} s")
+        response = json.loads(agent().stdout.readline())
+        if "errorCode" in response:
+            raise Rejected(response["status"], response["errorCode"])
+        require("error" not in response, response.get("error"))
+        return response["result"]
+
+    def call(self, method, *arguments):
+        return self.ask("call", method=method, args=arguments)
+
+    def register(self, subject, text, references=(), normalize=False):
+        schema = {"schemaType": self.schemas.type, "schema": text, "references": references}
+        return self.call("register", subject, schema, normalize)
+
+    def produce(self, values, text, references=(), latest=False):
+        """Returns the schema id of each record. The Avro and JSON serializers do not take a schema as an argument."""
+        if not latest:
+            self.register(self.subject, text, references)
+        return self.ask("produce", values=values, settings={"useLatestVersion": True})
+
+    def consume(self, count, _text=None, references=(), message=None, latest=False):
+        """The deserializers take the writer's schema, references and message type from the registry."""
+        return self.ask("consume", count=count, settings={"useLatestVersion": latest})
+
+    def assert_strategies(self, record_name, produce):
+        subjects = {"TOPIC": self.subject, "RECORD": record_name, "TOPIC_RECORD": f"{self.topic}-{record_name}"}
+        for strategy, subject in subjects.items():
+            ids = produce({**AUTO_REGISTER, "subjectNameStrategyType": strategy})
+            self.assertEqual(ids, [self.get(f"/subjects/{subject}/versions/1")["id"]])
+
+
+class InferredSchemaCases:
+    def test_schema_inferred_from_value(self):
+        # The Avro serializer infers float for an integer that exceeds 32 bits.
+        order = {**ORDER, "id": 7}
+        self.ask("produce", values=[order], settings=AUTO_REGISTER)
+        self.produce_with_command([order], "latest")
+        self.assertEqual(self.consume(2), [order, order])
+        self.assertEqual(self.consume_with_command(), [order, order])
+
+
+class AvroTest(client_cases.AvroCases, InferredSchemaCases, NodeTestCase):
+    def test_subject_name_strategies(self):
+        value = {"item": "tea"}
+        self.assert_strategies("Record1", lambda settings: self.ask("produce", values=[value], settings=settings))
+        self.assertEqual(self.consume_with_command(), [value] * 3)
+
+
+class JsonTest(client_cases.JsonCases, InferredSchemaCases, NodeTestCase):
+    """The record name strategies need a title, which the schemas that this serializer infers do not have."""
+
+
+class ProtobufTest(client_cases.ProtobufCases, NodeTestCase):
+    def produce(self, values, text, references=(), latest=False, message="shop.Order", settings=AUTO_REGISTER):
+        """The serializer registers the imports itself."""
+        descriptors = base64.b64encode(protoc(text)).decode()
+        settings = {"useLatestVersion": True} if latest else settings
+        return self.ask("produce", values=values, settings=settings, descriptors=descriptors, message=message)
+
+    def test_subject_name_strategies(self):
+        self.assert_strategies("shop.Order", lambda settings: self.produce([ORDER], PROTOBUF.old, settings=settings))
+        self.assert_orders(self.consume_with_command(), [ORDER] * 3)
+
+
+class AdminTest(NodeTestCase):
+    def setUp(self):
+        super().setUp()
+        # The lists and the global settings must not depend on other tests.
+        self.server = Dev().start()
+        self.addCleanup(self.server.kill)
+        self.ids = [self.register("orders", text) for text in [AVRO.old, AVRO.new]]
+
+    def test_reads(self):
+        new = {"schema": AVRO.new}
+        self.assertEqual(self.call("getAllSubjects"), ["orders"])
+        self.assertEqual(self.call("getAllVersions", "orders"), [1, 2])
+        self.assertEqual(self.call("getId", "orders", new, False), self.ids[1])
+        self.assertEqual(self.call("getVersion", "orders", new, False, False), 2)
+        self.assertEqual(self.call("getLatestSchemaMetadata", "orders")["id"], self.ids[1])
+        self.assertEqual(self.call("getSchemaMetadata", "orders", 1, False)["id"], self.ids[0])
+        self.assertEqual(json.loads(self.call("getBySubjectAndId", "orders", self.ids[0])["schema"])["name"], "Order")
+
+    def test_compatibility(self):
+        old, incompatible = {"schema": AVRO.old}, {"schema": AVRO.incompatible}
+        self.assertIs(self.call("testSubjectCompatibility", "orders", old), True)
+        self.assertIs(self.call("testSubjectCompatibility", "orders", incompatible), False)
+        self.assertIs(self.call("testCompatibility", "orders", 1, incompatible), False)
+        self.assertEqual(self.call("updateDefaultCompatibility", "FULL"), "FULL")
+        self.assertEqual(self.call("updateCompatibility", "orders", "NONE"), "NONE")
+        self.assertEqual(self.call("getDefaultCompatibility"), "FULL")
+        self.assertEqual(self.call("getCompatibility", "orders"), "NONE")
+        self.assertIs(self.call("testCompatibility", "orders", 1, incompatible), True)
+
+    def test_config(self):
+        self.call("updateDefaultConfig", {"compatibility": "FORWARD"})
+        self.call("updateConfig", "orders", {"compatibility": "FULL", "normalize": True})
+        self.assertEqual(self.call("getDefaultConfig")["compatibilityLevel"], "FORWARD")
+        self.assertEqual(self.call("getConfig", "orders"), {"compatibilityLevel": "FULL", "normalize": True})
+
+    def test_deletion(self):
+        for permanent in [False, True]:
+            self.assertEqual(self.call("deleteSubjectVersion", "orders", 1, permanent), 1)
+        for permanent in [False, True]:
+            self.assertEqual(self.call("deleteSubject", "orders", permanent), [2])
+        self.assertEqual(self.call("getAllSubjects"), [])
