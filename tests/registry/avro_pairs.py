@@ -51,8 +51,8 @@ class Slot:
     attributes: dict = field(default_factory=dict)
 
 
-def default_value(node, enclosing=()):
-    """Raises RecursionError for a record that has no finite default."""
+def default_value(node, enclosing):
+    """Raises RecursionError if the default contains an enclosing record, which Java's parser cannot validate."""
     if node in enclosing:
         raise RecursionError
     if node.kind == "record":
@@ -80,6 +80,7 @@ class Generator:
         self.random = random
         self.count = 0
         self.named = []
+        self.enclosing = []
 
     def pair(self):
         """Returns the texts of a schema and of its mutation."""
@@ -219,12 +220,14 @@ class Generator:
         result |= {"aliases": node.aliases} if node.aliases else {}
         result |= {"symbols": node.symbols} if node.kind == "enum" else {}
         if node.kind == "record":
+            self.enclosing.append(node)
             result["fields"] = [self.field_json(slot, node.namespace, defined) for slot in node.slots]
+            self.enclosing.pop()
         return result
 
     def field_json(self, slot, namespace, defined):
         result = {"name": slot.name, "type": self.to_json(slot.type, namespace, defined), **slot.attributes}
         try:
-            return result | ({"default": default_value(slot.type)} if slot.has_default else {})
+            return result | ({"default": default_value(slot.type, self.enclosing)} if slot.has_default else {})
         except RecursionError:
             return result
