@@ -6,8 +6,12 @@ use jiff::tz::TimeZone;
 use crate::fields::Fields;
 use crate::{read, write};
 
-/// Bounds the recursion over optional sections and the width of a field.
-const MAX_PATTERN_CHARS: usize = 1_000;
+/// Bounds the recursion over optional sections.
+const MAX_DEPTH: usize = 500;
+/// The greatest width that Rust's formatting accepts.
+const MAX_WIDTH: usize = u16::MAX as usize;
+/// An error quotes this many characters of the pattern.
+const QUOTED_CHARS: usize = 200;
 
 /// The Java class whose rules a pattern follows. Most letters have the same meaning in both, but parsing
 /// differs.
@@ -49,16 +53,12 @@ impl DateFormat {
     /// Compiles a pattern.
     ///
     /// # Errors
-    /// [`PatternError`] if the pattern has an unsupported letter, an unclosed quote, an unmatched bracket or more
-    /// than 1,000 characters.
+    /// [`PatternError`] if the pattern has an unsupported letter, an unclosed quote, an unmatched bracket, more
+    /// than 500 nested brackets or a field of more than 65,535 letters.
     pub fn new(pattern: &str, dialect: Dialect) -> Result<Self, PatternError> {
-        if pattern.chars().nth(MAX_PATTERN_CHARS).is_some() {
-            let pattern = pattern.chars().take(40).chain("...".chars()).collect();
-            let reason = format!("longer than {MAX_PATTERN_CHARS} characters");
-            return Err(PatternError { pattern, dialect, reason });
-        }
-        let error = |reason| PatternError { pattern: pattern.to_owned(), dialect, reason };
-        let (elements, rest) = compile(pattern, dialect).map_err(error)?;
+        let error =
+            |reason| PatternError { pattern: pattern.chars().take(QUOTED_CHARS).collect(), dialect, reason };
+        let (elements, rest) = compile(pattern, dialect, 0).map_err(error)?;
         if !rest.is_empty() {
             return Err(error("unmatched closing bracket".to_owned()));
         }
@@ -104,7 +104,7 @@ fn uses_any(elements: &[Element], letters: &str) -> bool {
 }
 
 /// Compiles up to the end or a closing bracket, and returns the elements with the remaining pattern.
-fn compile(pattern: &str, dialect: Dialect) -> Result<(Vec<Element>, &str), String> {
+fn compile(pattern: &str, dialect: Dialect, depth: usize) -> Result<(Vec<Element>, &str), String> {
     let (letters, has_parts) = match dialect {
         Dialect::SimpleDateFormat => ("yYMLdHhKkmsSaDEzZX", false),
         Dialect::DateTimeFormatter => ("yYuMLdHhKkmsSaDEzVZXx", true),
@@ -119,14 +119,20 @@ fn compile(pattern: &str, dialect: Dialect) -> Result<(Vec<Element>, &str), Stri
                 elements.push(Element::Text(text));
                 after
             }
+            '[' if has_parts && depth == MAX_DEPTH => {
+                return Err(format!("the limit is {MAX_DEPTH} nested brackets"));
+            }
             '[' if has_parts => {
-                let (part, after) = compile(after, dialect)?;
+                let (part, after) = compile(after, dialect, depth + 1)?;
                 elements.push(Element::Optional(part));
                 after.strip_prefix(']').ok_or("unclosed bracket")?
             }
             ']' if has_parts => break,
             _ if letters.contains(letter) => {
                 let width = rest.chars().take_while(|next| *next == letter).count();
+                if width > MAX_WIDTH {
+                    return Err(format!("the limit is {MAX_WIDTH} letters in a field"));
+                }
                 elements.push(Element::Field(letter, width));
                 &rest[width..]
             }

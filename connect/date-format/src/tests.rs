@@ -163,9 +163,12 @@ fn a_pattern_is_rejected_before_it_can_overflow_the_stack_or_a_field_width() {
     let nested = |depth: usize| format!("{}dd{}", "[".repeat(depth), "]".repeat(depth));
     for pattern in ["d".repeat(70_000), nested(100_000)] {
         let error = DateFormat::new(&pattern, DateTimeFormatter).unwrap_err().to_string();
-        assert!(error.contains("longer than 1000 characters"), "{error}");
+        assert!(error.contains("the limit is"), "{error}");
         assert!(error.len() < 300, "{error}");
     }
+    let literal = "x".repeat(5_000);
+    let long = DateFormat::new(&format!("'{literal}'dd"), DateTimeFormatter).unwrap();
+    assert_eq!(long.format(TIME_MS, &TimeZone::UTC), Some(format!("{literal}03")));
     let deepest = DateFormat::new(&nested(499), DateTimeFormatter).unwrap();
     assert_eq!(deepest.format(TIME_MS, &TimeZone::UTC).unwrap(), "03");
     assert!(deepest.parse("03").is_some());
