@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tidemill_access::{Access, Authorizer};
 use tidemill_connect_api::Connector;
 use tidemill_http::Client;
-use tidemill_http_server::RunningServer;
+use tidemill_http_server::{RunningServer, without_delay};
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
@@ -124,14 +124,16 @@ impl WorkerBuilder {
             let herder =
                 herder.map_err(|error| StartError::Storage { reason: crate::worker::explain(&error) })?;
             let http = herder.config().http();
-            let server =
-                match http.serve(listener, rest::router(Arc::clone(&herder)), rest::MAX_BODY_BYTES).await {
-                    Ok(server) => server,
-                    Err(error) => {
-                        herder.stop().await;
-                        return Err(StartError::Storage { reason: error.to_string() });
-                    }
-                };
+            let server = match http
+                .serve(without_delay(listener), rest::router(Arc::clone(&herder)), rest::MAX_BODY_BYTES)
+                .await
+            {
+                Ok(server) => server,
+                Err(error) => {
+                    herder.stop().await;
+                    return Err(StartError::Storage { reason: error.to_string() });
+                }
+            };
             let following = tokio::spawn(Arc::clone(&herder).follow());
             Ok((herder, address, (server, following)))
         })?;

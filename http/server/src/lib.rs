@@ -17,4 +17,5 @@ mod serve;
 
 pub use caller::Caller;
 pub use config::{Endpoint, KEYS, ServerConfig};
+pub use listener::without_delay;
 pub use serve::{RunningServer, ServeError};

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::connect_info::Connected;
-use axum::serve::{IncomingStream, Listener};
+use axum::serve::{IncomingStream, Listener, ListenerExt};
 use tidemill_config::Properties;
 use tidemill_credentials::{TlsKeys, UnusableKey, explain_handshake_error, server_config};
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
@@ -19,6 +20,13 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_HANDSHAKES: usize = 1_024;
 /// How often the stores are checked for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Sets `TCP_NODELAY` on accepted connections. Otherwise the first response over TLS waits for a delayed ACK.
+#[must_use]
+pub fn without_delay(listener: TcpListener) -> impl Listener<Addr = SocketAddr> {
+    // A socket that rejects the option still works.
+    listener.tap_io(|socket| drop(socket.set_nodelay(true)))
+}
 
 /// A socket with or without TLS.
 pub(crate) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}

@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{RequestExt, Router};
 use tidemill_access::{Operation, Resource};
-use tidemill_http_server::{Caller, RunningServer};
+use tidemill_http_server::{Caller, RunningServer, without_delay};
 use tidemill_recovery::{Recoverable, Recovery};
 
 use super::finder::{EMPTY_KEY, Finder, QueryError, write_response};
@@ -72,7 +72,8 @@ impl QueryServer {
             .layer(from_fn_with_state(id, authorize));
         // The caller may itself be on a runtime's thread, where `block_on` would panic.
         let (started, result) = sync_channel(1);
-        runtime.spawn(async move { drop(started.send(http.serve(listener, router, 0).await)) });
+        runtime
+            .spawn(async move { drop(started.send(http.serve(without_delay(listener), router, 0).await)) });
         let server = result.recv().map_err(io::Error::other)?.map_err(io::Error::other)?;
         Ok(Self { address, _server: server })
     }
