@@ -165,7 +165,9 @@ pub(crate) fn run(arguments: &SchemaArguments) -> anyhow::Result<ExitCode> {
         }
         SchemaCommand::Get { id: Some(id), output, target, .. } => {
             let definition = target.client()?.definition(*id)?;
-            print(&definition, &definition, output.format)?;
+            let mut details = serde_json::to_value(&definition)?;
+            details["id"] = (*id).into();
+            print(&definition, &details, output.format)?;
         }
         SchemaCommand::Get { subject, number, output, target, .. } => {
             let version = number.map_or(Version::Latest, Version::Number);

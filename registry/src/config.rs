@@ -43,6 +43,15 @@ pub(crate) struct Rules {
 }
 
 impl RegistryConfig {
+    /// Returns the default configuration for a cluster and a listen address such as `127.0.0.1:0`.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if an address is invalid.
+    pub fn new(bootstrap_servers: &str, listen: &str) -> Result<Self, ConfigError> {
+        let properties = [("bootstrap.servers", bootstrap_servers), ("listeners", listen)];
+        Self::from_properties(&properties.map(|(key, value)| (key.to_owned(), value.to_owned())).into())
+    }
+
     /// Reads the keys in [`KEYS`]. Other keys cause a warning when the registry starts.
     ///
     /// # Errors

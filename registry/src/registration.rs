@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::Value as Json;
+use tidemill_schemas::limits::MAX_SCHEMA_BYTES;
 use tidemill_schemas::{InvalidSchema, ParsedSchema, Reference, SchemaDefinition, SchemaType};
 
 use crate::config::Rules;
@@ -116,6 +117,12 @@ impl<'a> Candidate<'a> {
             references.dedup();
         }
         let text = submission.schema.as_deref().unwrap_or_default();
+        if text.len() > MAX_SCHEMA_BYTES {
+            return Err(ApiError::TooLarge(format!(
+                "it has {} bytes, and the limit is {MAX_SCHEMA_BYTES}",
+                text.len()
+            )));
+        }
         let mut definition = SchemaDefinition::new(schema_type, text).with_references(references);
         definition.schema = state.parse(&definition)?.canonical_text(is_normalized);
         // Parsing the canonical text proves that clients and later checks can read it.
@@ -163,6 +170,9 @@ impl<'a> Candidate<'a> {
         rules: Rules,
         entries: impl DoubleEndedIterator<Item = &'a Entry>,
     ) -> Result<Vec<String>, ApiError> {
+        if let ParsedSchema::Avro(schema) = &self.parsed {
+            schema.check_defaults()?;
+        }
         let level = settings::level(self.state, rules, self.subject);
         for entry in entries.rev().take(level.checked_versions()) {
             let mut reasons = level.violations(&self.parsed, &self.state.parse(&entry.content.definition)?);

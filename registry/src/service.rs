@@ -3,8 +3,9 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
-use tidemill_http_server::{RunningServer, ServeError};
+use tidemill_http_server::{RunningServer, ServeError, without_delay};
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 
@@ -15,6 +16,8 @@ use crate::store::Store;
 
 /// The number of requests that are processed at once. It bounds the memory of parsed schemas.
 const MAX_CONCURRENT_REQUESTS: usize = 16;
+/// The interval at which an idle instance applies the changes of the others.
+const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 /// Enough for the deepest schema, also in an unoptimised build.
 const STACK_BYTES: usize = 16 << 20;
 
@@ -49,6 +52,16 @@ pub struct Registry {
     runtime: Option<Runtime>,
 }
 
+async fn follow(service: Arc<Service>) {
+    loop {
+        tokio::time::sleep(FOLLOW_INTERVAL).await;
+        let service = Arc::clone(&service);
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(move || service.store.follow()).await {
+            tracing::debug!(%error, "cannot read the schemas topic");
+        }
+    }
+}
+
 impl Registry {
     /// Reads the schemas topic, which it creates if necessary, and starts the REST API. Call it outside an async runtime.
     ///
@@ -69,9 +82,11 @@ impl Registry {
             ApiError::Store(reason) => StartError::Topic { reason },
             error => StartError::Topic { reason: error.to_string() },
         })?;
-        let router =
-            rest::router(Arc::new(Service { store, rules: config.rules, name: config.group.clone() }));
-        let server = runtime.block_on(config.http.serve(listener, router, rest::MAX_BODY_BYTES))?;
+        let service = Arc::new(Service { store, rules: config.rules, name: config.group.clone() });
+        runtime.spawn(follow(Arc::clone(&service)));
+        let router = rest::router(service);
+        let server =
+            runtime.block_on(config.http.serve(without_delay(listener), router, rest::MAX_BODY_BYTES))?;
         let url = config.http.url(&address.to_string());
         tracing::info!(%url, topic = config.topic, "the Schema Registry is ready");
         Ok(Self { address, url, _server: server, runtime: Some(runtime) })
@@ -93,9 +108,6 @@ impl Registry {
 impl Drop for Registry {
     fn drop(&mut self) {
         // A request that waits for the cluster has not been acknowledged, so it need not finish.
-        self.runtime
-            .take()
-            .into_iter()
-            .for_each(|runtime| runtime.shutdown_timeout(std::time::Duration::from_secs(1)));
+        self.runtime.take().into_iter().for_each(|runtime| runtime.shutdown_timeout(Duration::from_secs(1)));
     }
 }

@@ -6,7 +6,7 @@ use tidemill_schemas::CompatibilityLevel;
 use crate::config::Rules;
 use crate::error::ApiError;
 use crate::records::{Change, SettingKind};
-use crate::state::{Decision, State};
+use crate::state::{Decision, State, check_subject};
 
 const LEVEL: &str = "compatibilityLevel";
 
@@ -134,9 +134,12 @@ pub(crate) fn set_config(
             ("normalize", Json::Bool(_)) | ("validateFields" | "validateRules", Json::Bool(false)) => {
                 (name.as_str(), value.clone())
             }
-            ("alias", Json::String(alias))
-                if subject.is_some() && alias.len() <= crate::rest::MAX_SUBJECT_BYTES =>
-            {
+            ("alias", Json::String(alias)) if subject.is_some() => {
+                // An empty alias removes the alias.
+                [alias]
+                    .into_iter()
+                    .filter(|alias| !alias.is_empty())
+                    .try_for_each(|alias| check_subject(alias))?;
                 ("alias", value.clone())
             }
             _ => {

@@ -11,8 +11,17 @@ use crate::records::{Change, Content, Entry, SettingKind};
 
 /// The number that stands for the latest version.
 pub(crate) const LATEST: i32 = -1;
+const MAX_SUBJECT_BYTES: usize = 1_000;
 /// The estimated memory of a version or a setting, without its content.
 const ENTRY_BYTES: usize = 400;
+
+/// Rejects a subject name that is empty or too long, has control characters, or names a context.
+pub(crate) fn check_subject(name: &str) -> Result<(), ApiError> {
+    let is_valid = (1..=MAX_SUBJECT_BYTES).contains(&name.len())
+        && !name.starts_with(":.")
+        && !name.contains(char::is_control);
+    if is_valid { Ok(()) } else { Err(ApiError::InvalidSubject(name.chars().take(100).collect())) }
+}
 
 /// The outcome of a request: the changes to write, and the response once they are durable.
 pub(crate) struct Decision<T> {

@@ -120,6 +120,12 @@ impl Store {
         self.catch_up().map(|()| self.cached())
     }
 
+    /// Applies the records that have already been fetched, so that requests for known ids see deletions.
+    pub(crate) fn follow(&self) -> Result<(), ApiError> {
+        let Some(reader) = self.reader.try_lock() else { return Ok(()) };
+        self.apply_next(&reader, reader.position(&self.partition).map_err(failed)?)
+    }
+
     fn timed_out(&self, action: &str) -> ApiError {
         failed(format!("cannot {action} topic {} within {:?}", self.partition.topic, self.timeout))
     }
@@ -214,6 +220,8 @@ impl Store {
                 Ok((producer, response)) => {
                     *writer = Some(producer);
                     let Some(response) = response else { continue };
+                    // The change is durable even if it cannot be read back yet.
+                    drop(self.catch_up());
                     return Ok(response);
                 }
                 Err(error) if self.clock.now().monotonic > deadline => return Err(error),

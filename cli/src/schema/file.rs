@@ -57,7 +57,9 @@ fn detect_type(extension: Option<&str>, text: &str) -> SchemaType {
         (Some("avsc" | "avro"), _) => SchemaType::Avro,
         (Some("proto"), _) => SchemaType::Protobuf,
         (_, Some(json)) if is_avro(&json) => SchemaType::Avro,
-        (_, None) if !text.trim_start().starts_with(['{', '[']) => SchemaType::Protobuf,
+        (_, None) if extension != Some("json") && !text.trim_start().starts_with(['{', '[']) => {
+            SchemaType::Protobuf
+        }
         _ => SchemaType::Json,
     }
 }

@@ -47,6 +47,14 @@ impl RegistryError {
     }
 }
 
+/// Turns the error for a missing subject, version or schema into `None`.
+///
+/// # Errors
+/// Any other error of `result`.
+pub fn found<T>(result: Result<T, RegistryError>) -> Result<Option<T>, RegistryError> {
+    result.map(Some).or_else(|error| if error.is_not_found() { Ok(None) } else { Err(error) })
+}
+
 /// Why a key or value cannot be serialized or deserialized.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]

@@ -31,7 +31,7 @@ pub mod wire;
 pub use cache::SchemaCache;
 pub use client::{RegisteredSchema, RegistryClient, SubjectVersion, Version};
 pub use config::{CLIENT_KEYS, SERDE_KEYS};
-pub use error::{RecordError, RegistryError};
+pub use error::{RecordError, RegistryError, found};
 pub use serde_config::{SerdeConfig, Side, SubjectNameStrategy};
 pub use tidemill_schemas::{CompatibilityLevel, ParsedSchema, Reference, SchemaDefinition, SchemaType};
 pub use typed::SchemaSerde;

@@ -210,7 +210,29 @@ impl<T> SchemaSerde<T> {
     }
 }
 
-fn encode_avro(schema: &AvroSchema, value: AvroValue, output: &mut Vec<u8>) -> Result<(), InvalidData> {
+/// Turns each `u64`, which `apache-avro` serializes as eight bytes, into a `long`.
+fn unsigned_to_long(value: &mut AvroValue) -> Result<(), InvalidData> {
+    match value {
+        AvroValue::Fixed(_, bytes) => {
+            let Ok(number) = bytes[..].try_into().map(u64::from_le_bytes) else { return Ok(()) };
+            let too_large = |_| InvalidData::new(format!("{number} is too large for a long"));
+            *value = AvroValue::Long(i64::try_from(number).map_err(too_large)?);
+            Ok(())
+        }
+        AvroValue::Union(_, member) => unsigned_to_long(member),
+        AvroValue::Array(values) => values.iter_mut().try_for_each(unsigned_to_long),
+        AvroValue::Map(values) => values.values_mut().try_for_each(unsigned_to_long),
+        AvroValue::Record(fields) => fields
+            .iter_mut()
+            .try_for_each(|(name, value)| unsigned_to_long(value).map_err(|error| error.in_field(name))),
+        _ => Ok(()),
+    }
+}
+
+fn encode_avro(schema: &AvroSchema, mut value: AvroValue, output: &mut Vec<u8>) -> Result<(), InvalidData> {
+    if !schema.has_fixed(size_of::<u64>()) {
+        unsigned_to_long(&mut value)?;
+    }
     match value.resolve(schema.native()).map_err(InvalidData::new)? {
         AvroValue::Bytes(bytes) => output.extend(bytes),
         value => {

@@ -17,10 +17,9 @@ use tidemill_http_server::Caller;
 
 use crate::config::Rules;
 use crate::error::ApiError;
-use crate::state::{LATEST, State};
+use crate::state::{LATEST, State, check_subject};
 use crate::store::Store;
 
-pub(crate) const MAX_SUBJECT_BYTES: usize = 1_000;
 const CONTENT_TYPE: [(header::HeaderName, &str); 1] =
     [(header::CONTENT_TYPE, "application/vnd.schemaregistry.v1+json")];
 
@@ -93,7 +92,7 @@ impl Call {
         // Consumers can fetch known schemas even while all threads wait for the cluster.
         let is_cached = self.route == "/schemas/ids/{id}"
             && self.parameter("format").is_none()
-            && self.id().is_ok_and(|id| self.service.store.cached().content(id).is_some());
+            && self.id().is_ok_and(|id| super::schemas::is_readable(&self, &self.service.store.cached(), id));
         let outcome = match is_cached {
             true => handler(&self),
             false => tokio::task::spawn_blocking(move || handler(&self))
@@ -135,14 +134,7 @@ impl Call {
     /// Returns the subject in the path, if the route has one, and authorizes the operation on it or on the registry.
     pub(super) fn scope(&self, operation: Operation) -> Result<Option<&str>, ApiError> {
         let subject = self.path.get("subject").map(|subject| subject.strip_prefix(":.:").unwrap_or(subject));
-        let is_invalid = |name: &&str| {
-            !(1..=MAX_SUBJECT_BYTES).contains(&name.len())
-                || name.starts_with(":.")
-                || name.contains(char::is_control)
-        };
-        if let Some(name) = subject.filter(is_invalid) {
-            return Err(ApiError::InvalidSubject(name.chars().take(100).collect()));
-        }
+        subject.into_iter().try_for_each(check_subject)?;
         self.authorize(subject, operation).map(|()| subject)
     }
 
@@ -177,7 +169,11 @@ impl Call {
 
     /// Returns whether the parameters `deleted` and `deletedOnly` select an item.
     pub(super) fn selects(&self, is_deleted: bool) -> bool {
-        if self.flag("deletedOnly") { is_deleted } else { !is_deleted || self.flag("deleted") }
+        if self.flag("deletedOnly") || self.flag("deleted_only") {
+            is_deleted
+        } else {
+            !is_deleted || self.flag("deleted")
+        }
     }
 
     /// Returns whether `subjectPrefix` and the caller's ACLs select a subject.

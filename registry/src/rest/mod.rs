@@ -13,7 +13,7 @@ use serde_json::{Value as Json, json};
 use tidemill_schemas::SchemaType;
 use tower_http::normalize_path::NormalizePath;
 
-pub(crate) use call::{MAX_SUBJECT_BYTES, Service};
+pub(crate) use call::Service;
 
 use self::call::{Call, Handler, respond};
 use crate::error::ApiError;

@@ -53,6 +53,11 @@ pub(super) fn list(call: &Call) -> Result<Json, ApiError> {
     page.map(|entry| entry_json(call, &state, entry)).collect()
 }
 
+/// Returns whether the id exists, and the caller may describe one of its subjects.
+pub(super) fn is_readable(call: &Call, state: &State, id: i32) -> bool {
+    state.uses(id).any(|entry| call.may_describe(&entry.subject))
+}
+
 /// Calls `answer` with the id in the path, if the caller may describe one of its subjects.
 fn with_id(
     call: &Call,
@@ -60,10 +65,10 @@ fn with_id(
     answer: impl FnOnce(&State, i32, &Content) -> Result<Json, ApiError>,
 ) -> Result<Json, ApiError> {
     let (store, id) = (&call.service.store, call.id()?);
-    let cached = Some(store.cached()).filter(|state| may_be_stale && state.content(id).is_some());
+    let cached = Some(store.cached()).filter(|state| may_be_stale && is_readable(call, state, id));
     let state = cached.map_or_else(|| store.current(), Ok)?;
     let content = state.content(id).ok_or(ApiError::NoId(id))?;
-    if !state.uses(id).any(|entry| call.may_describe(&entry.subject)) {
+    if !is_readable(call, &state, id) {
         let reason =
             format!("Not authorized to read schema {id}: it needs DescribeConfigs on one of its subjects");
         return Err(ApiError::Denied(reason));

@@ -102,7 +102,7 @@ pub enum SerdeError {
         type_name: &'static str,
     },
     /// The bytes are malformed, or the value cannot be represented in the format.
-    #[error("not {type_name}: {reason}")]
+    #[error("{}{reason}", expectation(type_name))]
     Invalid {
         /// The expected type.
         type_name: &'static str,
@@ -112,7 +112,11 @@ pub enum SerdeError {
 }
 
 /// The `type_name` that marks [`SerdeError::unavailable`]. The enum is exhaustive, so it cannot get a variant.
-const UNAVAILABLE: &str = "possible at the moment";
+const UNAVAILABLE: &str = "available";
+
+fn expectation(type_name: &str) -> String {
+    if type_name == UNAVAILABLE { String::new() } else { format!("not {type_name}: ") }
+}
 
 impl SerdeError {
     /// Reports that a service that the serde needs, such as a Schema Registry, is unavailable.

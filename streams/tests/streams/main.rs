@@ -20,6 +20,7 @@ mod outage;
 mod patterns;
 mod processor_stores;
 mod queries;
+mod registry;
 mod run_sizes;
 mod secured_queries;
 mod self_join;

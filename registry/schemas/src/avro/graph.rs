@@ -128,7 +128,7 @@ pub(super) fn split_name(full_name: &str) -> (&str, &str) {
 impl AvroSchema {
     /// Parses a schema.
     ///
-    /// As in Confluent's registry, a default that does not match its field's type is tolerated.
+    /// A default that does not match its field's type is tolerated, because older registries have accepted such schemas.
     ///
     /// # Errors
     /// [`InvalidSchema`] if the schema violates the specification.
@@ -154,6 +154,12 @@ impl AvroSchema {
         &self.graph.nodes[id]
     }
 
+    /// Returns whether the schema has a `fixed` type of this size.
+    #[must_use]
+    pub fn has_fixed(&self, size: usize) -> bool {
+        self.graph.nodes.iter().any(|node| matches!(node.kind, Kind::Fixed(known) if known == size))
+    }
+
     /// Returns the schema for `apache-avro`, with the referenced types inlined.
     #[must_use]
     pub fn native(&self) -> &apache_avro::Schema {
@@ -164,6 +170,37 @@ impl AvroSchema {
     #[must_use]
     pub fn standalone(&self) -> Json {
         printer::standalone(&self.graph, true).unwrap_or_default()
+    }
+
+    /// Checks that each default has the JSON type of its field, which a registry requires of new schemas.
+    ///
+    /// # Errors
+    /// [`InvalidSchema`] names the field.
+    pub fn check_defaults(&self) -> Result<(), InvalidSchema> {
+        let records = self.graph.nodes[self.graph.first_own..].iter();
+        let mut fields =
+            records.flat_map(|node| if let Kind::Record(fields) = &node.kind { &fields[..] } else { &[] });
+        fields.try_for_each(|field| match field.attributes.get("default") {
+            Some(default) if !self.has_json_type(field.node, default) => Err(InvalidSchema::new(format!(
+                "field {}: the default {default} does not have the field's type",
+                field.name
+            ))),
+            _ => Ok(()),
+        })
+    }
+
+    fn has_json_type(&self, id: NodeId, value: &Json) -> bool {
+        match &self.node(id).kind {
+            Kind::Union(branches) => branches.iter().any(|branch| self.has_json_type(*branch, value)),
+            Kind::Int => value.as_number::<i32>().is_some(),
+            Kind::Long => value.as_number::<i64>().is_some(),
+            Kind::Float | Kind::Double => value.as_float::<f64>().is_some(),
+            Kind::Bytes | Kind::Fixed(_) | Kind::Enum(_) => value.as_str().is_some(),
+            Kind::Map(_) | Kind::Record(_) => matches!(value, Json::Object(_)),
+            kind @ (Kind::Null | Kind::Boolean | Kind::String | Kind::Array(_)) => {
+                kind.name() == value.type_name()
+            }
+        }
     }
 
     pub(crate) fn canonical(&self, is_normalized: bool) -> Json {

@@ -36,6 +36,14 @@ impl AvroSchema {
         self.write_json(self.root(), value, output)
     }
 
+    /// Reads one value of a type as JSON.
+    ///
+    /// # Errors
+    /// [`InvalidData`] if the payload is malformed.
+    pub fn read_json(&self, id: NodeId, reader: &mut Reader<'_>) -> Result<Json, InvalidData> {
+        read(self, id, reader)
+    }
+
     /// Appends the encoding of a JSON value, such as a field's default.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost::Message as _;
 use prost_reflect::prost_types::FileDescriptorProto;
-use prost_reflect::{FileDescriptor, MessageDescriptor};
+use prost_reflect::{DynamicMessage, FileDescriptor, MessageDescriptor, ReflectMessage as _, Value};
 use protox::Compiler;
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
@@ -73,7 +73,13 @@ fn compile(text: &str, dependencies: &[Dependency]) -> Result<FileDescriptor, In
     let mut compiler = Compiler::with_file_resolver(Sources([&[own], dependencies].concat()));
     // The `Debug` form has the line and column.
     compiler.open_file(NAME).map_err(|error| {
-        let hint = if error.is_file_not_found() { "; add a reference with that name" } else { "" };
+        let hint = match error.is_file_not_found() {
+            true => "; add a reference with that name",
+            false if error.to_string().ends_with("found 'edition'") => {
+                "; editions are not supported, use proto2 or proto3"
+            }
+            false => "",
+        };
         let message = format!("{error:?}{hint}");
         InvalidSchema::new(
             message.strip_prefix("default:").map_or(message.clone(), |rest| format!("line {rest}")),
@@ -82,13 +88,42 @@ fn compile(text: &str, dependencies: &[Dependency]) -> Result<FileDescriptor, In
     compiler.descriptor_pool().get_file_by_name(NAME).ok_or_else(|| InvalidSchema::new("the schema is empty"))
 }
 
+/// Reorders the `DescriptorProto` messages under `field`, and recursively those nested in them.
+fn move_entries_last(parent: &mut DynamicMessage, field: &str) {
+    let Some(messages) = parent.get_field_by_name_mut(field).and_then(Value::as_list_mut) else { return };
+    let is_entry = |message: &Value| {
+        message
+            .as_message()?
+            .get_field_by_name("options")?
+            .as_message()?
+            .get_field_by_name("map_entry")?
+            .as_bool()
+    };
+    messages.sort_by_key(|message| is_entry(message) == Some(true));
+    messages
+        .iter_mut()
+        .filter_map(Value::as_message_mut)
+        .for_each(|message| move_entries_last(message, "nested_type"));
+}
+
 impl ProtobufSchema {
     /// Compiles a file.
     ///
     /// # Errors
     /// [`InvalidSchema`] if the file is malformed, uses editions, or imports a file that is not a dependency.
     pub fn parse(text: &str, dependencies: &[Dependency]) -> Result<Self, InvalidSchema> {
-        let file = compile(text, dependencies)?;
+        let mut file = compile(text, dependencies)?;
+        // In text, a map declares no message, so its entry must not shift the indexes of the declared ones.
+        if printer::has_leading_entries(&file)
+            && STANDARD.decode(text.trim()).is_err()
+            && !text.contains("map_entry")
+        {
+            let descriptor = FileDescriptorProto::default().descriptor();
+            let mut encoded =
+                DynamicMessage::decode(descriptor, &file.encode_to_vec()[..]).map_err(InvalidSchema::new)?;
+            move_entries_last(&mut encoded, "message_type");
+            file = compile(&STANDARD.encode(encoded.encode_to_vec()), dependencies)?;
+        }
         let verbatim = printer::is_unprintable(&file).then(|| text.to_owned());
         Ok(Self { file, verbatim })
     }

@@ -11,8 +11,8 @@ mod payload;
 mod printer;
 
 pub use file::ProtobufSchema;
-pub use payload::{decode_message, encode, message_indexes};
-pub(crate) use payload::{from_json, to_json};
+pub(crate) use payload::encode;
+pub use payload::{decode_message, from_json, message_indexes, to_json};
 pub use prost_reflect;
 
 #[cfg(test)]

@@ -5,23 +5,19 @@
 //! ```
 
 use prost::Message as _;
-use prost_reflect::{DynamicMessage, MessageDescriptor, ReflectMessage as _, SerializeOptions};
+use prost::encoding::{DecodeContext, WireType, decode_key, skip_field};
+use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage as _, SerializeOptions};
 
 use super::ProtobufSchema;
 use crate::avro::{Reader, write_long};
 use crate::limits::MAX_DEPTH;
 use crate::{InvalidData, Json};
 
-/// Map entries have no declaration in the text, so they do not count.
-fn declared(messages: impl Iterator<Item = MessageDescriptor>) -> impl Iterator<Item = MessageDescriptor> {
-    messages.filter(|message| !message.is_map_entry())
-}
-
 /// Returns the bytes that precede a message of this type.
 #[must_use]
 pub fn message_indexes(message: &MessageDescriptor) -> Vec<u8> {
     let index = |message: MessageDescriptor| match message.parent_message() {
-        Some(parent) => declared(parent.child_messages()).position(|child| child == message),
+        Some(parent) => parent.child_messages().position(|child| child == message),
         None => message.parent_file().messages().position(|known| known == message),
     };
     let enclosing = std::iter::successors(Some(message.clone()), MessageDescriptor::parent_message);
@@ -35,7 +31,7 @@ pub fn message_indexes(message: &MessageDescriptor) -> Vec<u8> {
 }
 
 /// Appends the payload of a message.
-pub fn encode(message: &DynamicMessage, output: &mut Vec<u8>) {
+pub(crate) fn encode(message: &DynamicMessage, output: &mut Vec<u8>) {
     output.extend(message_indexes(&message.descriptor()));
     output.extend(message.encode_to_vec());
 }
@@ -45,7 +41,42 @@ pub fn encode(message: &DynamicMessage, output: &mut Vec<u8>) {
 /// # Errors
 /// [`InvalidData`] if the bytes are malformed or nested more than 100 levels deep.
 pub fn decode_message(message: MessageDescriptor, bytes: &[u8]) -> Result<DynamicMessage, InvalidData> {
-    DynamicMessage::decode(message, bytes).map_err(InvalidData::new)
+    DynamicMessage::decode(message.clone(), bytes).or_else(|error| {
+        let known = without_mismatches(&message, bytes, MAX_DEPTH).ok_or_else(|| InvalidData::new(error))?;
+        DynamicMessage::decode(message, &known[..]).map_err(InvalidData::new)
+    })
+}
+
+/// Removes the fields whose wire type differs from their declaration. Google's parsers skip them as unknown fields,
+/// whereas `prost` fails.
+fn without_mismatches(message: &MessageDescriptor, mut bytes: &[u8], depth: usize) -> Option<Vec<u8>> {
+    let mut kept = Vec::new();
+    while !bytes.is_empty() {
+        let start = bytes;
+        let (number, wire_type) =
+            decode_key(&mut bytes).ok().filter(|(_, found)| *found != WireType::StartGroup)?;
+        let mut value = bytes;
+        skip_field(wire_type, number, &mut bytes, DecodeContext::default()).ok()?;
+        let Some(field) = message.get_field(number) else { continue };
+        match (field.kind(), wire_type == WireType::LengthDelimited) {
+            (Kind::Message(inner), true) => {
+                let length = prost::decode_length_delimiter(&mut value).ok()?;
+                let inner = without_mismatches(&inner, value.get(..length)?, depth.checked_sub(1)?)?;
+                prost::encoding::bytes::encode(number, &inner, &mut kept);
+            }
+            (kind, is_sized) if kind.wire_type() == wire_type || (is_sized && field.is_list()) => {
+                kept.extend(&start[..start.len() - bytes.len()]);
+            }
+            _ => {}
+        }
+    }
+    Some(kept)
+}
+
+/// Returns a nested message. Most clients count the entries of maps; an index that denotes one comes from a client that does not.
+fn child(message: &MessageDescriptor, index: usize) -> Option<MessageDescriptor> {
+    let declared = || message.child_messages().filter(|child| !child.is_map_entry()).nth(index);
+    message.child_messages().nth(index).filter(|child| !child.is_map_entry()).or_else(declared)
 }
 
 impl ProtobufSchema {
@@ -59,7 +90,7 @@ impl ProtobufSchema {
         let mut find = || {
             let count = next().filter(|count| *count <= MAX_DEPTH)?;
             let outermost = self.file().messages().nth(if count == 0 { 0 } else { next()? })?;
-            (1..count).try_fold(outermost, |message, _| declared(message.child_messages()).nth(next()?))
+            (1..count).try_fold(outermost, |message, _| child(&message, next()?))
         };
         let message =
             find().ok_or_else(|| InvalidData::new("the message indexes denote no message of the schema"))?;
@@ -76,7 +107,10 @@ impl ProtobufSchema {
 }
 
 /// Converts a message by the ProtoJSON rules, with the declared field names and with default values.
-pub(crate) fn to_json(message: &DynamicMessage) -> Result<Json, InvalidData> {
+///
+/// # Errors
+/// [`InvalidData`] if a well-known type has an invalid value.
+pub fn to_json(message: &DynamicMessage) -> Result<Json, InvalidData> {
     let options = SerializeOptions::new()
         .use_proto_field_name(true)
         .skip_default_fields(false)
@@ -86,7 +120,38 @@ pub(crate) fn to_json(message: &DynamicMessage) -> Result<Json, InvalidData> {
     Json::parse(&serializer.into_inner()).map_err(InvalidData::new)
 }
 
-pub(crate) fn from_json(message: MessageDescriptor, value: &Json) -> Result<DynamicMessage, InvalidData> {
-    DynamicMessage::deserialize(message, &mut serde_json::Deserializer::from_str(&value.to_string()))
-        .map_err(InvalidData::new)
+/// Creates a message by the ProtoJSON rules.
+///
+/// # Errors
+/// [`InvalidData`] if the value does not match the message.
+pub fn from_json(message: MessageDescriptor, value: &Json) -> Result<DynamicMessage, InvalidData> {
+    DynamicMessage::deserialize(message.clone(), value.to_serde())
+        .map_err(|error| locate(&message, value).unwrap_or_else(|| InvalidData::new(error)))
+}
+
+/// Finds the innermost field that does not match, which the library's errors do not name.
+fn locate(message: &MessageDescriptor, value: &Json) -> Option<InvalidData> {
+    value.members().iter().find_map(|(name, member)| {
+        let error = DynamicMessage::deserialize(
+            message.clone(),
+            Json::object([(name.as_str(), member.clone())]).to_serde(),
+        )
+        .err()?;
+        let Some(field) = message.get_field_by_name(name).or_else(|| message.get_field_by_json_name(name))
+        else {
+            return Some(InvalidData::new("the schema has no such field").in_field(name));
+        };
+        let inner = field
+            .kind()
+            .as_message()
+            .filter(|inner| !field.is_map() && inner.package_name() != "google.protobuf")
+            .and_then(|inner| {
+                [member].into_iter().chain(member.elements()).find_map(|element| locate(inner, element))
+            });
+        Some(
+            inner
+                .unwrap_or_else(|| InvalidData::new(format!("not a valid {:?}: {error}", field.kind())))
+                .in_field(name),
+        )
+    })
 }

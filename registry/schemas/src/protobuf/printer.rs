@@ -17,6 +17,8 @@ struct Printer {
     is_proto3: bool,
     /// Whether declarations are sorted and type names are fully qualified.
     is_normalized: bool,
+    /// Whether the entries of maps are declared as messages, to keep their positions.
+    declares_entries: bool,
     /// The full names of all packages, messages, enums and fields, any of which can shadow a type.
     symbols: HashSet<String>,
 }
@@ -29,9 +31,19 @@ pub(super) fn is_unprintable(file: &FileDescriptor) -> bool {
         || pool.all_extensions().any(|extension| extension.parent_file() == *file && extension.is_group())
 }
 
+/// Returns whether the entry of a map precedes a declared message, and so affects that message's index in payloads.
+pub(super) fn has_leading_entries(file: &FileDescriptor) -> bool {
+    let mut messages = file.parent_pool().all_messages().filter(|message| message.parent_file() == *file);
+    messages.any(|message| !message.child_messages().is_sorted_by_key(|child| child.is_map_entry()))
+}
+
 pub(super) fn print(file: &FileDescriptor, is_normalized: bool) -> String {
-    let printer =
-        Printer { is_proto3: file.syntax() == Syntax::Proto3, is_normalized, symbols: symbols(file) };
+    let printer = Printer {
+        is_proto3: file.syntax() == Syntax::Proto3,
+        is_normalized,
+        declares_entries: has_leading_entries(file),
+        symbols: symbols(file),
+    };
     let (proto, package) = (file.file_descriptor_proto(), file.package_name());
     let mut head = format!("syntax = \"{}\";\n", if printer.is_proto3 { "proto3" } else { "proto2" });
     if !package.is_empty() {
@@ -115,7 +127,7 @@ impl Printer {
 
     fn kind(&self, kind: &Kind, scope: &str) -> String {
         match kind {
-            Kind::Message(entry) if entry.is_map_entry() => {
+            Kind::Message(entry) if entry.is_map_entry() && !self.declares_entries => {
                 let [key, value] = [entry.map_entry_key_field(), entry.map_entry_value_field()]
                     .map(|field| self.kind(&field.kind(), scope));
                 format!("map<{key}, {value}>")
@@ -185,8 +197,10 @@ impl Printer {
                 &joined(&[options(&oneof.options()), self.fields(oneof.fields())]),
             )
         });
-        let nested =
-            message.child_messages().filter(|child| !child.is_map_entry()).map(|child| self.message(&child));
+        let nested = message
+            .child_messages()
+            .filter(|child| self.declares_entries || !child.is_map_entry())
+            .map(|child| self.message(&child));
         let sections = [
             self.reserved(message.reserved_ranges().map(numbers), message.reserved_names()),
             options(&message.options()),

@@ -1,5 +1,9 @@
 //! Tests of Protobuf schemas.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use prost::Message as _;
+
 use super::ProtobufSchema;
 use crate::{CompatibilityLevel, Dependency, Json, ParsedSchema, SchemaType};
 
@@ -101,6 +105,18 @@ fn a_change_in_an_imported_message_names_its_field() {
             "field M.a.n: its type is string in the new schema, but int32 in the old schema (FIELD_SCALAR_KIND_CHANGED)"
         ]
     );
+}
+
+#[test]
+fn a_map_entry_keeps_its_position_only_if_a_descriptor_gave_it_one() {
+    let text = "syntax='proto3'; message M { map<string, string> m = 1; message A { int32 a = 1; } message B { int32 b = 1; } }";
+    let of_protoc =
+        protox::file::File::from_source("m", text).unwrap().file_descriptor_proto().encode_to_vec();
+    for (source, expected) in [(text.to_owned(), r#"{"b":7}"#), (STANDARD.encode(of_protoc), r#"{"a":7}"#)] {
+        let stored = parse(&parse(&source).canonical_text(false));
+        assert_eq!(stored.payload_to_json(&[4, 0, 2, 8, 7]).unwrap().to_string(), expected);
+        assert!(stored.incompatibilities(&parse(text)).is_empty());
+    }
 }
 
 #[test]

@@ -1,0 +1,229 @@
+//! Exports Connect schemas, and encodes and decodes values, in any of the formats.
+
+use std::sync::Arc;
+
+use tidemill_connect_api::{Schema, Value};
+use tidemill_schemas::avro::{AvroSchema, Kind, Reader};
+use tidemill_schemas::protobuf::prost_reflect::MessageDescriptor;
+use tidemill_schemas::protobuf::{decode_message, message_indexes};
+use tidemill_schemas::{InvalidData, InvalidSchema, Json, ParsedSchema, SchemaDefinition, SchemaType};
+
+use crate::{avro, json_schema, protobuf};
+
+/// Variations of the mapping. Most are the converter keys that they name.
+#[derive(Debug, Clone, Copy, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// `connect.meta.data=false`.
+    pub omits_metadata: bool,
+    /// `enhanced.avro.schema.support` and `enhanced.protobuf.schema.support`.
+    pub is_enhanced: bool,
+    /// `ignore.default.for.nullables`.
+    pub ignores_defaults: bool,
+    /// `optional.for.nullables`.
+    pub optional_for_nullables: bool,
+    /// `wrapper.for.nullables`.
+    pub wrapper_for_nullables: bool,
+    /// `decimal.format=NUMERIC`.
+    pub numeric_decimals: bool,
+    /// `object.additional.properties=false`.
+    pub closed_objects: bool,
+    /// `use.optional.for.nonrequired`.
+    pub optional_for_nonrequired: bool,
+    /// Decodes Protobuf and JSON decimals as strings, which keep the scale of each value. Encoders always accept them.
+    pub decimals_as_text: bool,
+    /// Gives Debezium's names to Avro's time types in micro- and nanoseconds, which Connect has no names for.
+    pub names_time_units: bool,
+}
+
+/// Derives a registry schema from a Connect schema.
+///
+/// # Errors
+/// [`InvalidSchema`] if the format cannot represent one of its types. Names are checked only when the result is parsed.
+pub fn export(
+    schema: &Schema,
+    schema_type: SchemaType,
+    options: Options,
+) -> Result<SchemaDefinition, InvalidSchema> {
+    let text = match schema_type {
+        SchemaType::Protobuf => protobuf::export(schema, options)?,
+        SchemaType::Json => json_schema::export(schema, options).to_string(),
+        _ => avro::export(schema, options)?.to_string(),
+    };
+    Ok(SchemaDefinition::new(schema_type, text))
+}
+
+/// A registry schema, with the message selected if it is Protobuf.
+#[derive(Debug, Clone)]
+enum Format {
+    Avro(Arc<AvroSchema>),
+    Json(Arc<tidemill_schemas::json_schema::JsonSchema>),
+    Protobuf(MessageDescriptor),
+}
+
+impl Format {
+    fn of(schema: &ParsedSchema, message: Option<&str>) -> Result<Self, InvalidSchema> {
+        match schema {
+            ParsedSchema::Avro(schema) => Ok(Self::Avro(Arc::clone(schema))),
+            ParsedSchema::Json(schema) => Ok(Self::Json(Arc::clone(schema))),
+            ParsedSchema::Protobuf(schema) => schema.message(message).map(Self::Protobuf),
+            other => Err(InvalidSchema::new(format!("{} has no Connect mapping", other.schema_type()))),
+        }
+    }
+}
+
+/// Decodes the payloads of one registry schema, or of one Protobuf message, to Connect values.
+#[derive(Debug, Clone)]
+pub struct Decoder {
+    format: Format,
+    schema: Arc<Schema>,
+    options: Options,
+}
+
+impl Decoder {
+    /// Imports a schema. `message` selects a Protobuf message; the default is the first.
+    ///
+    /// # Errors
+    /// [`InvalidSchema`] if the message does not exist or the schema exceeds a limit.
+    pub fn new(
+        schema: &ParsedSchema,
+        message: Option<&str>,
+        options: Options,
+    ) -> Result<Self, InvalidSchema> {
+        let format = Format::of(schema, message)?;
+        let schema = match &format {
+            Format::Avro(schema) => avro::import(schema, options)?,
+            Format::Json(schema) => json_schema::import(schema.root(), options)?,
+            Format::Protobuf(message) => protobuf::import(message, options)?,
+        };
+        Ok(Self { format, schema: Arc::new(schema), options })
+    }
+
+    /// Returns the schema of the decoded values.
+    #[must_use]
+    pub fn schema(&self) -> &Arc<Schema> {
+        &self.schema
+    }
+
+    /// Decodes a payload. For Protobuf, it is the message without its indexes.
+    ///
+    /// # Errors
+    /// [`InvalidData`] if the payload is malformed or does not match the schema.
+    pub fn decode(&self, payload: &[u8]) -> Result<Value, InvalidData> {
+        match &self.format {
+            Format::Avro(schema) if schema.is_raw_bytes() => Ok(Value::Bytes(payload.to_vec().into())),
+            Format::Avro(schema) => {
+                let mut reader = Reader::new(payload);
+                let value = avro::decode(schema, schema.root(), &self.schema, &mut reader)?;
+                reader.finish().map(|()| value)
+            }
+            Format::Json(_) => {
+                let json = Json::parse(payload)
+                    .map_err(|error| InvalidData::new(format!("invalid JSON: {error}")))?;
+                json_schema::decode(&json, &self.schema, &self.options)
+            }
+            Format::Protobuf(message) => {
+                protobuf::decode(&decode_message(message.clone(), payload)?, &self.schema, &self.options)
+            }
+        }
+    }
+
+    /// Decodes the fields of a struct for which `wanted` has an element, and passes each with that element to `accept`.
+    /// The other fields are only validated. Returns false if the payload is null.
+    ///
+    /// # Errors
+    /// As [`decode`](Self::decode), or the error of `accept`.
+    #[inline]
+    pub fn decode_fields<T, E: From<InvalidData>>(
+        &self,
+        payload: &[u8],
+        wanted: &[Option<T>],
+        mut accept: impl FnMut(&T, Value) -> Result<(), E>,
+    ) -> Result<bool, E> {
+        if let Format::Avro(avro) = &self.format
+            && let Kind::Record(fields) = &avro.node(avro.root()).kind
+        {
+            let mut reader = Reader::new(payload);
+            for ((field, imported), wanted) in fields.iter().zip(self.schema.fields()).zip(wanted) {
+                let in_field = |error: InvalidData| error.in_field(&field.name);
+                match wanted {
+                    Some(wanted) => accept(
+                        wanted,
+                        avro::decode(avro, field.node, &imported.schema, &mut reader).map_err(in_field)?,
+                    )?,
+                    None => reader.skip(avro, field.node).map_err(in_field)?,
+                }
+            }
+            return Ok(reader.finish().map(|()| true)?);
+        }
+        let Value::Struct(values) = self.decode(payload)? else { return Ok(false) };
+        wanted
+            .iter()
+            .zip(values)
+            .try_for_each(|(wanted, value)| wanted.as_ref().map_or(Ok(()), |wanted| accept(wanted, value)))?;
+        Ok(true)
+    }
+}
+
+/// Encodes the values of one Connect schema with a registry schema. Fields are matched by name.
+#[derive(Debug, Clone)]
+pub struct Encoder {
+    format: Format,
+    schema: Arc<Schema>,
+    options: Options,
+    /// Whether `format` is the export of `schema`, so that JSON needs no validation.
+    is_derived: bool,
+}
+
+impl Encoder {
+    /// Creates an encoder for values of `schema`. `message` selects a Protobuf message of `target`; the default is the first.
+    ///
+    /// # Errors
+    /// [`InvalidSchema`] if the message does not exist.
+    pub fn new(
+        schema: Arc<Schema>,
+        target: &ParsedSchema,
+        message: Option<&str>,
+        options: Options,
+    ) -> Result<Self, InvalidSchema> {
+        let format = Format::of(target, message)?;
+        let is_derived = matches!(&format, Format::Json(target) if *target.document() == json_schema::export(&schema, options));
+        Ok(Self { format, schema, options, is_derived })
+    }
+
+    /// Returns the bytes between the schema id and an encoded value: Protobuf's message indexes.
+    #[must_use]
+    pub fn prefix(&self) -> Vec<u8> {
+        if let Format::Protobuf(message) = &self.format { message_indexes(message) } else { Vec::new() }
+    }
+
+    /// Appends a value.
+    ///
+    /// # Errors
+    /// [`InvalidData`] names the field that the registry schema lacks or cannot represent.
+    pub fn encode(&self, value: &Value, output: &mut Vec<u8>) -> Result<(), InvalidData> {
+        match (&self.format, value) {
+            (Format::Avro(target), Value::Bytes(bytes)) if target.is_raw_bytes() => {
+                output.extend_from_slice(bytes)
+            }
+            (Format::Avro(target), _) => {
+                avro::Writer { target, options: &self.options, output }.write(
+                    target.root(),
+                    &self.schema,
+                    value,
+                )?;
+            }
+            (Format::Protobuf(message), _) => {
+                protobuf::encode(message, &self.schema, value, &self.options, output)?
+            }
+            (Format::Json(target), _) => {
+                let json = json_schema::encode(value, &self.schema, &self.options)?;
+                if !self.is_derived {
+                    target.validate(&json.to_serde())?;
+                }
+                output.extend(json.to_string().bytes());
+            }
+        }
+        Ok(())
+    }
+}
