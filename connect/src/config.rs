@@ -24,6 +24,7 @@ pub static KEYS: LazyLock<Catalog> = LazyLock::new(|| {
         .empty_is_unset()
         .including("", &tidemill_http_server::KEYS)
         .including("", &keys::CONNECTION)
+        .including("", &tidemill_registry_client::CLIENT_KEYS)
         .including("producer.", &keys::PRODUCER)
         .including("consumer.", &keys::CONSUMER)
         .including("admin.", &keys::ADMIN)

@@ -12,7 +12,7 @@ use crate::config::{OVERRIDE_KEYS, WorkerConfig};
 use crate::converters;
 use crate::nested_keys::{self, CONVERTERS};
 use crate::secrets::{HIDDEN, Masked};
-use crate::transforms::{Chain, full_match_regex, keys_with_prefix};
+use crate::transforms::{Chain, full_match_regex};
 use crate::worker::{ERROR_KEYS, SOURCE_KEYS, TopicRules};
 
 /// Keys that every connector has.
@@ -303,11 +303,7 @@ pub(crate) fn is_sink(connector: &dyn Connector) -> bool {
 /// Checks the converter that a connector uses: its own, or else the worker's.
 fn converter_problems(config: &Config, key: &str, worker: &WorkerConfig) -> Vec<ConfigProblem> {
     let prefix = format!("{key}.");
-    let built = match config.get(key) {
-        Some(class) => converters::build(class, &keys_with_prefix(config, &prefix)),
-        None => converters::build(worker.converter(key), &worker.with_prefix(&prefix)),
-    };
-    let problems = built.err().unwrap_or_default();
+    let problems = converters::of_connector(key, config, worker).err().unwrap_or_default();
     let named = |problem: ConfigProblem| {
         let key = if problem.key.is_empty() { key.to_owned() } else { format!("{prefix}{}", problem.key) };
         ConfigProblem { key, ..problem }

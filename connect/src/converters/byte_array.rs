@@ -10,7 +10,7 @@ use super::kind::ConverterKind;
 pub(super) const KIND: ConverterKind = ConverterKind {
     class: "org.apache.kafka.connect.converters.ByteArrayConverter",
     keys: &[],
-    build: |_| Box::new(ByteArrayConverter(Arc::new(Schema::new(SchemaKind::Bytes).optional()))),
+    build: |_, _| Ok(Box::new(ByteArrayConverter(Arc::new(Schema::new(SchemaKind::Bytes).optional())))),
 };
 
 /// Holds the schema of the values that it reads.

@@ -1,15 +1,29 @@
 //! Converter descriptors (class name, configuration keys and constructor), and their lookup by class name.
 
 use tidemill_connect_api::{Config, ConfigKey, ConfigProblem, Converter, Settings};
+use tidemill_registry_client::{CLIENT_KEYS, Side};
 
 use super::ALL;
+use crate::WorkerConfig;
+use crate::transforms::keys_with_prefix;
 
 /// Describes a converter class.
 pub(crate) struct ConverterKind {
     /// The name of the Java class.
     pub(crate) class: &'static str,
     pub(crate) keys: &'static [ConfigKey],
-    pub(super) build: fn(&Settings) -> Box<dyn Converter>,
+    pub(super) build: Constructor,
+}
+
+type Constructor = fn(&Settings, &Setup<'_>) -> Result<Box<dyn Converter>, ConfigProblem>;
+
+/// The circumstances of a converter that uses a Schema Registry.
+pub(super) struct Setup<'a> {
+    pub(super) side: Side,
+    /// The converter's keys as they were given.
+    pub(super) config: &'a Config,
+    /// The worker's keys for a registry client.
+    pub(super) defaults: &'a Config,
 }
 
 /// Finds the converter that `class` names, with or without its package.
@@ -17,15 +31,40 @@ pub(crate) fn find(class: &str) -> Option<&'static ConverterKind> {
     ALL.iter().find(|kind| [Some(kind.class), kind.class.rsplit('.').next()].contains(&Some(class.trim())))
 }
 
-/// Creates the converter that `class` names. `config` holds its keys, without the prefix.
+/// Creates the `key.converter` or `value.converter` of a connector: its own, or else the worker's.
+///
+/// # Errors
+/// As [`build`].
+pub(crate) fn of_connector(
+    key: &str,
+    connector: &Config,
+    worker: &WorkerConfig,
+) -> Result<Box<dyn Converter>, Vec<ConfigProblem>> {
+    let prefix = format!("{key}.");
+    let (class, config) = match connector.get(key) {
+        Some(class) => (class.as_str(), keys_with_prefix(connector, &prefix)),
+        None => (worker.converter(key), worker.with_prefix(&prefix)),
+    };
+    let side = if key == "key.converter" { Side::Key } else { Side::Value };
+    set_up(
+        class,
+        &Setup { side, config: &config, defaults: &CLIENT_KEYS.select(&worker.with_prefix(""), &[""]) },
+    )
+}
+
+/// Creates the value converter that `class` names. `config` holds its keys, without the prefix.
 ///
 /// # Errors
 /// The problems found, if the class is unknown or its keys are invalid.
 pub(crate) fn build(class: &str, config: &Config) -> Result<Box<dyn Converter>, Vec<ConfigProblem>> {
+    set_up(class, &Setup { side: Side::Value, config, defaults: &Config::new() })
+}
+
+fn set_up(class: &str, setup: &Setup<'_>) -> Result<Box<dyn Converter>, Vec<ConfigProblem>> {
     let Some(kind) = find(class) else {
         let known: Vec<&str> = ALL.iter().map(|kind| kind.class).collect();
         let message = format!("Unknown converter {class}. Available converters: {}", known.join(", "));
         return Err(vec![ConfigProblem::new("", message)]);
     };
-    Ok((kind.build)(&Settings::read(kind.keys, config)?))
+    (kind.build)(&Settings::read(kind.keys, setup.config)?, setup).map_err(|problem| vec![problem])
 }

@@ -1,7 +1,7 @@
 //! Converters between Connect values and the bytes of record keys and values. A new converter only needs an
 //! entry in `ALL`.
 //!
-//! `json`, `string`, `byte_array` and `number` implement the converters, and `kind` describes them.
+//! `json`, `string`, `byte_array`, `number` and `registered` implement the converters, and `kind` describes them.
 //! `header_text` converts headers like Kafka Connect's `SimpleHeaderConverter`.
 
 mod byte_array;
@@ -9,13 +9,18 @@ pub(crate) mod header_text;
 mod json;
 mod kind;
 mod number;
+mod registered;
 mod string;
 
-pub(crate) use kind::{ConverterKind, build, find};
+pub(crate) use kind::{ConverterKind, build, find, of_connector};
+pub(crate) use registered::is_outage;
 
 /// All converters.
 pub(crate) const ALL: &[ConverterKind] = &[
     json::KIND,
+    registered::AVRO,
+    registered::PROTOBUF,
+    registered::JSON_SCHEMA,
     string::KIND,
     byte_array::KIND,
     number::BOOLEAN,

@@ -12,7 +12,7 @@ macro_rules! kinds {
         $(pub(super) const $name: ConverterKind = ConverterKind {
             class: concat!("org.apache.kafka.connect.converters.", $class),
             keys: &[],
-            build: |_| Box::new(NumberConverter {
+            build: |_, _| Ok(Box::new(NumberConverter {
                 class: $class,
                 schema: Arc::new(Schema::new(SchemaKind::$kind).optional()),
                 read: |bytes| Some(Value::$kind($read(bytes.try_into().ok()?))),
@@ -20,7 +20,7 @@ macro_rules! kinds {
                     Value::$kind(value) => Some(Bytes::copy_from_slice(&$write(*value))),
                     _ => None,
                 },
-            }),
+            })),
         };)*
     };
 }

@@ -11,7 +11,7 @@ use crate::date_format;
 pub(super) const KIND: ConverterKind = ConverterKind {
     class: "org.apache.kafka.connect.storage.StringConverter",
     keys: &[],
-    build: |_| Box::new(StringConverter(Arc::new(Schema::new(SchemaKind::String).optional()))),
+    build: |_, _| Ok(Box::new(StringConverter(Arc::new(Schema::new(SchemaKind::String).optional())))),
 };
 
 /// Holds the schema of the values that it reads.

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use tidemill_client::{Header, ProducerRecord};
-use tidemill_connect_api::{Config, ConfigProblem, Converter, DataError, Datum, Record};
+use tidemill_connect_api::{ConfigProblem, Converter, DataError, Datum, Record};
 
 use super::dead_letters::RawRecord;
 use super::error_policy::Stage;
 use super::task_error::TaskError;
 use super::task_job::TaskJob;
 use crate::converters::{self, header_text};
-use crate::transforms::{Chain, keys_with_prefix};
+use crate::transforms::Chain;
 
 /// A record's conversion error, with the stage in which it occurred.
 pub(super) type StageError = (Stage, DataError);
@@ -24,15 +24,11 @@ pub(super) struct Conversion {
 impl Conversion {
     /// Creates the connector's transforms and converters. Converters default to the worker's.
     pub(super) fn new(job: &TaskJob) -> Result<Self, TaskError> {
-        let worker = &job.shared.config;
-        let build = |key: &str, default: &str| match job.connector_config.get(key) {
-            Some(class) => converters::build(class, &under(&job.connector_config, key)),
-            None => converters::build(default, &worker.with_prefix(&format!("{key}."))),
-        };
+        let build = |key: &str| converters::of_connector(key, &job.connector_config, &job.shared.config);
         let wrong = |problems: Vec<ConfigProblem>| TaskError::Config { problems };
         Ok(Self {
-            key: build("key.converter", &worker.key_converter).map_err(wrong)?,
-            value: build("value.converter", &worker.value_converter).map_err(wrong)?,
+            key: build("key.converter").map_err(wrong)?,
+            value: build("value.converter").map_err(wrong)?,
             transforms: Chain::new(&job.connector_config).map_err(wrong)?,
         })
     }
@@ -66,10 +62,6 @@ impl Conversion {
         };
         self.transforms.apply(record).map_err(at(Stage::Transformation))
     }
-}
-
-fn under(config: &Config, key: &str) -> Config {
-    keys_with_prefix(config, &format!("{key}."))
 }
 
 fn at(stage: Stage) -> impl Fn(DataError) -> StageError {

@@ -116,6 +116,9 @@ impl ErrorPolicy {
         record: Option<&RawRecord<'_>>,
         place: impl Fn() -> String,
     ) -> Result<(), TaskError> {
+        if crate::converters::is_outage(&source) {
+            return Err(TaskError::Registry(source));
+        }
         let now_ms = self.job.shared.clock.now().wall_ms;
         self.job.metrics.count(|counts| {
             counts.failures += 1;

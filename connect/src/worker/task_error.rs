@@ -26,6 +26,8 @@ pub(super) enum TaskError {
     Secret(#[source] ProviderError),
     #[error("{} failed for {record} (errors.tolerance=all skips such records)", .stage.name())]
     Data { stage: Stage, record: String, source: DataError },
+    #[error(transparent)]
+    Registry(DataError),
     #[error("cannot create a Kafka client")]
     Client(#[source] ConfigError),
     #[error("cannot send {record}{}", advice_for_sending(.source))]
@@ -67,7 +69,7 @@ impl TaskError {
             |error: &dyn Recoverable| matches!(error.recovery(), Recovery::Retry | Recovery::Refresh);
         match self {
             Self::Connector(error) => is_temporary(error),
-            Self::Storage(_) | Self::Thread(_) | Self::NotReread { .. } => true,
+            Self::Storage(_) | Self::Registry(_) | Self::Thread(_) | Self::NotReread { .. } => true,
             Self::Send { source, .. } => is_temporary(source),
             Self::Delivery(error) => is_temporary(error),
             Self::Poll(error) => is_temporary(error),

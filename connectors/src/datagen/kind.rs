@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use tidemill_connect_api::{Datum, Record, Schema, SchemaKind, Value};
+use tidemill_schemas::InvalidData;
 
+use super::custom::CustomSchema;
 use super::random::Random;
 
 /// Range of generated timestamps (2017 to 2018), in epoch milliseconds.
@@ -26,37 +28,54 @@ pub(super) static KINDS: [Kind; 3] = [
     Kind { name: "pageviews", key: "viewtime", schema: page_view_schema, values: page_view },
 ];
 
-/// Generates the records of a quickstart. Each record depends only on the seed and its sequence number.
+/// The origin of the values.
+#[derive(Debug)]
+pub(super) enum DataSet {
+    Quickstart(&'static Kind),
+    Custom(CustomSchema),
+}
+
+/// Generates records. Each record depends only on the seed and its sequence number.
 #[derive(Debug)]
 pub(super) struct Generator {
     topic: Arc<str>,
     schema: Arc<Schema>,
     /// Index of the key field.
-    key: usize,
-    values: fn(&mut Random, i64) -> Vec<Value>,
+    key: Option<usize>,
+    data: DataSet,
     seed: i64,
 }
 
 impl Generator {
-    /// Returns `None` if the quickstart has no field named `key`.
-    pub(super) fn new(kind: &Kind, key: &str, topic: &str, seed: i64) -> Option<Self> {
-        let schema = (kind.schema)();
-        let key = schema.position(if key.is_empty() { kind.key } else { key })?;
-        Some(Self { topic: topic.into(), schema: Arc::new(schema), key, values: kind.values, seed })
+    /// Returns `None` if the values have no field named `key`. A custom schema has no default key.
+    pub(super) fn new(data: DataSet, key: &str, topic: &str, seed: i64) -> Option<Self> {
+        let (schema, key) = match &data {
+            DataSet::Quickstart(kind) => {
+                (Arc::new((kind.schema)()), if key.is_empty() { kind.key } else { key })
+            }
+            DataSet::Custom(custom) => (Arc::clone(custom.schema()), key),
+        };
+        let key = if key.is_empty() { None } else { Some(schema.position(key)?) };
+        Some(Self { topic: topic.into(), schema, key, data, seed })
     }
 
     /// Generates the record with the given sequence number.
-    pub(super) fn record(&self, place: u64) -> Record {
-        let count = i64::try_from(place).unwrap_or(i64::MAX);
-        let values = (self.values)(&mut Random::at(self.seed, place), count);
-        let key = Datum::new(Arc::clone(&self.schema.fields()[self.key].schema), values[self.key].clone());
-        Record {
+    pub(super) fn record(&self, place: u64) -> Result<Record, InvalidData> {
+        let (random, count) = (&mut Random::at(self.seed, place), i64::try_from(place).unwrap_or(i64::MAX));
+        let value = match &self.data {
+            DataSet::Quickstart(kind) => Value::Struct((kind.values)(random, count)),
+            DataSet::Custom(custom) => custom.value(random, count)?,
+        };
+        let key = match (self.key, &value) {
+            (Some(key), Value::Struct(values)) => {
+                Datum::new(Arc::clone(&self.schema.fields()[key].schema), values[key].clone())
+            }
+            _ => Datum::NULL,
+        };
+        Ok(Record {
             key,
-            ..Record::new(
-                Arc::clone(&self.topic),
-                Datum::new(Arc::clone(&self.schema), Value::Struct(values)),
-            )
-        }
+            ..Record::new(Arc::clone(&self.topic), Datum::new(Arc::clone(&self.schema), value))
+        })
     }
 }
 
@@ -126,14 +145,15 @@ mod tests {
     #[test]
     fn records_fit_their_schemas_and_are_the_same_for_the_same_seed() {
         for kind in &KINDS {
-            let [one, same, other] = [7, 7, 8].map(|seed| Generator::new(kind, "", "t", seed).unwrap());
+            let [one, same, other] =
+                [7, 7, 8].map(|seed| Generator::new(DataSet::Quickstart(kind), "", "t", seed).unwrap());
             for place in 0..1_000 {
-                let record = one.record(place);
+                let record = one.record(place).unwrap();
                 assert_eq!(record.value.value.check(&one.schema), Ok(()));
-                assert_eq!(record, same.record(place));
+                assert_eq!(record, same.record(place).unwrap());
             }
             assert_ne!(one.record(5), other.record(5));
-            assert!(Generator::new(kind, "none", "t", 7).is_none());
+            assert!(Generator::new(DataSet::Quickstart(kind), "none", "t", 7).is_none());
         }
     }
 }

@@ -20,8 +20,13 @@ impl Random {
 
     /// Returns an integer from `min` to `last`, inclusive.
     pub(super) fn between(&mut self, min: i64, last: i64) -> i64 {
-        let count = last.abs_diff(min) + 1;
-        min + (self.next() % count).cast_signed()
+        let offset = u128::from(self.next()) % (u128::from(last.abs_diff(min)) + 1);
+        min.wrapping_add_unsigned(offset as u64)
+    }
+
+    /// Returns an element, unless there is none.
+    pub(super) fn choose<'a, T>(&mut self, elements: &'a [T]) -> Option<&'a T> {
+        elements.get(self.next().checked_rem(elements.len() as u64)? as usize)
     }
 
     /// Returns a number that is at least 0 and less than 1.

@@ -4,6 +4,7 @@
 //! partition {"task.id":0}    offset {"current.iteration":1234}   the next sequence number
 //! ```
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,9 +12,11 @@ use tidemill_connect_api::{
     BoxFuture, Config, ConfigKey, ConfigProblem, ConfigType, Connector, ConnectorError, OffsetMap, Settings,
     SourceBatch, SourceOffset, SourceTask, StoredOffsets, Task, TaskContext,
 };
+use tidemill_schemas::limits::MAX_SCHEMA_BYTES;
 use tokio::time::{Interval, interval, sleep};
 
-use super::kind::{Generator, KINDS, Kind};
+use super::custom::CustomSchema;
+use super::kind::{DataSet, Generator, KINDS, Kind};
 use super::random::Random;
 
 /// Maximum time that a poll blocks without returning a record.
@@ -60,10 +63,18 @@ const KEYS: &[ConfigKey] = &[
         "Seed of the generated records. Defaults to a hash of the connector name.",
     )
     .optional(),
-    ConfigKey::new("schema.string", ConfigType::String, "Not supported: custom Avro schemas are rejected.")
-        .optional(),
-    ConfigKey::new("schema.filename", ConfigType::String, "Not supported: custom Avro schemas are rejected.")
-        .optional(),
+    ConfigKey::new(
+        "schema.string",
+        ConfigType::String,
+        "An Avro schema with arg.properties, to use instead of a quickstart.",
+    )
+    .optional(),
+    ConfigKey::new(
+        "schema.filename",
+        ConfigType::String,
+        "The worker's .avsc, .avro or .json file with such a schema.",
+    )
+    .optional(),
 ];
 
 /// A source that generates sample records, compatible with Confluent's `DatagenConnector`.
@@ -84,13 +95,7 @@ impl Connector for Datagen {
     }
 
     fn validate<'a>(&'a self, settings: &'a Settings) -> BoxFuture<'a, Vec<ConfigProblem>> {
-        let schemas =
-            ["schema.string", "schema.filename"].into_iter().filter(|key| !settings.text(key).is_empty());
-        let mut problems: Vec<ConfigProblem> = schemas
-            .map(|key| ConfigProblem::new(key, "custom schemas are not supported: set quickstart instead"))
-            .collect();
-        problems.extend(generator(settings, 0).err());
-        Box::pin(std::future::ready(problems))
+        Box::pin(std::future::ready(Vec::from_iter(generator(settings, 0).err())))
     }
 
     fn task_configs(&self, config: &Config, max_tasks: usize) -> Vec<Config> {
@@ -106,9 +111,42 @@ fn generator(settings: &Settings, seed: i64) -> Result<Generator, ConfigProblem>
     const KEY: &str = "schema.keyfield";
     let name = settings.text("quickstart").trim();
     let kind: &Kind = KINDS.iter().find(|kind| kind.name.eq_ignore_ascii_case(name)).unwrap_or(&KINDS[0]);
-    let generator = Generator::new(kind, settings.text(KEY), settings.text("kafka.topic"), seed);
-    generator.ok_or_else(|| {
-        ConfigProblem::new(KEY, format!("quickstart {} has no field {}", kind.name, settings.text(KEY)))
+    let custom = custom_schema(settings)?;
+    let owner = if custom.is_some() { "the schema".to_owned() } else { format!("quickstart {}", kind.name) };
+    let data = custom.map_or(DataSet::Quickstart(kind), DataSet::Custom);
+    let generator = Generator::new(data, settings.text(KEY), settings.text("kafka.topic"), seed);
+    generator.ok_or_else(|| ConfigProblem::new(KEY, format!("{owner} has no field {}", settings.text(KEY))))
+}
+
+fn custom_schema(settings: &Settings) -> Result<Option<CustomSchema>, ConfigProblem> {
+    const TEXT: &str = "schema.string";
+    const FILE: &str = "schema.filename";
+    match (settings.text(TEXT).trim(), settings.text(FILE).trim()) {
+        ("", "") => Ok(None),
+        (text, "") => {
+            CustomSchema::parse(text).map(Some).map_err(|error| ConfigProblem::new(TEXT, error.to_string()))
+        }
+        ("", file) => schema_file(Path::new(file))
+            .map(Some)
+            .map_err(|reason| ConfigProblem::new(FILE, format!("{file}: {reason}"))),
+        _ => Err(ConfigProblem::new(FILE, format!("set either {TEXT} or {FILE}"))),
+    }
+}
+
+/// Reads a schema. Callers of the REST API choose the path, so errors must not quote the worker's other files.
+fn schema_file(path: &Path) -> Result<CustomSchema, String> {
+    let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
+    if !["avsc", "avro", "json"].contains(&extension) {
+        return Err("the name must end in .avsc, .avro or .json".to_owned());
+    }
+    let found = std::fs::metadata(path).map_err(|error| error.to_string())?;
+    if !found.is_file() || found.len() > MAX_SCHEMA_BYTES as u64 {
+        return Err(format!("it is not a file of at most {MAX_SCHEMA_BYTES} bytes"));
+    }
+    let text = tidemill_config::read_text(path).map_err(|error| error.to_string())?;
+    CustomSchema::parse(&text).map_err(|error| match extension {
+        "json" => "it is not a usable Avro schema; rename it to .avsc to see the reason".to_owned(),
+        _ => error.to_string(),
     })
 }
 
@@ -164,7 +202,7 @@ impl SourceTask for DatagenTask {
     fn poll(&mut self) -> BoxFuture<'_, Result<SourceBatch, ConnectorError>> {
         Box::pin(async {
             match &mut self.sequence {
-                Some(sequence) => Ok(sequence.poll().await),
+                Some(sequence) => sequence.poll().await,
                 None => Ok(SourceBatch::default()),
             }
         })
@@ -208,22 +246,22 @@ impl Pace {
 }
 
 impl Sequence {
-    async fn poll(&mut self) -> SourceBatch {
+    async fn poll(&mut self) -> Result<SourceBatch, ConnectorError> {
         if self.next >= self.end {
             sleep(POLL_TIMEOUT).await;
-            return SourceBatch::default();
+            return Ok(SourceBatch::default());
         }
         let due = self.pace.wait(&mut Random::at(0, self.next)).await;
         let places = self.next..self.next.saturating_add(due as u64).min(self.end);
         if places.is_empty() {
-            return SourceBatch::default();
+            return Ok(SourceBatch::default());
         }
         self.next = places.end;
         let offset = OffsetMap::from_iter([("current.iteration".to_owned(), self.next.into())]);
-        let records = places.map(|place| self.generator.record(place)).collect();
-        SourceBatch {
-            records,
+        let records = places.map(|place| self.generator.record(place)).collect::<Result<_, _>>();
+        Ok(SourceBatch {
+            records: records.map_err(|error| ConnectorError::failed("generate records", error))?,
             offsets: vec![SourceOffset { partition: Arc::clone(&self.partition), offset }],
-        }
+        })
     }
 }

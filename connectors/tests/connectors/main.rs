@@ -48,6 +48,7 @@ mod postgres_source_types;
 mod postgres_tls;
 mod requests;
 mod rounds;
+mod schemas;
 mod search_changes;
 mod search_faults;
 mod search_server;

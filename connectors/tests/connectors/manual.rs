@@ -44,8 +44,8 @@ impl Page {
     fn apply(&self, connect: &Connect) {
         let blocks = self.passages("```json\n", "```");
         assert!(!blocks.is_empty(), "the page has no connector");
-        for block in blocks {
-            let connector = parse(block);
+        // Other blocks are schemas or records.
+        for connector in blocks.into_iter().map(parse).filter(|block| block.get("type").is_none()) {
             let mut config = connector["config"].clone();
             config["name"] = connector["name"].clone();
             let class = config["connector.class"].as_str().unwrap();

@@ -52,7 +52,7 @@ fn an_invalid_configuration_is_rejected_with_all_errors() {
     assert!(body["message"].as_str().unwrap().contains("must not be empty or contain \"..\""), "{body}");
     wrong = json!({
         "connector.class": "FileStreamSource", "batch.size": "many", "transforms": "a", "transforms.a.type": "Cast",
-        "value.converter": "AvroConverter",
+        "value.converter": "ThriftConverter",
     });
     let path = "/connector-plugins/FileStreamSource/config/validate";
     let (status, body) = connect.ask("PUT", path, Some(&wrong));

@@ -51,7 +51,7 @@ const KEYS: &[ConfigKey] = &[
 pub(super) const KIND: ConverterKind = ConverterKind {
     class: "org.apache.kafka.connect.json.JsonConverter",
     keys: KEYS,
-    build: |settings| Box::new(JsonConverter::new(settings)),
+    build: |settings, _| Ok(Box::new(JsonConverter::new(settings))),
 };
 
 struct JsonConverter {
@@ -156,6 +156,12 @@ impl Converter for JsonConverter {
 
     fn read(&mut self, _topic: &str, bytes: Option<&[u8]>) -> Result<Datum, DataError> {
         let Some(bytes) = bytes else { return Ok(Datum::NULL) };
+        if let Some(id) = tidemill_registry_client::wire::apparent_id(bytes) {
+            let value = format!("the record, which starts with the schema id {id},");
+            let expected =
+                "plain JSON; use AvroConverter, ProtobufConverter or JsonSchemaConverter".to_owned();
+            return Err(DataError::Unreadable { value, expected });
+        }
         let text = std::str::from_utf8(bytes)
             .map_err(|error| invalid_json(&String::from_utf8_lossy(bytes), &error))?;
         if !self.has_schemas {

@@ -25,6 +25,28 @@ const LOSSY_TYPES: [[&str; 3]; 2] = [
     ],
 ];
 
+/// Returns the warning for nullable columns with a default, unless the converter's handling of them is configured.
+fn null_advice(config: &Config) -> Option<&'static str> {
+    let converter = config.get("value.converter");
+    let is_registered =
+        |class: &String| ["Avro", "Protobuf", "JsonSchema"].iter().any(|name| class.contains(name));
+    let (key, advice) = if converter.is_some_and(is_registered) {
+        (
+            "value.converter.ignore.default.for.nullables",
+            "the converter writes a column's default in place of NULL. To keep NULL, set \
+             value.converter.ignore.default.for.nullables=true on this connector and on its sinks",
+        )
+    } else {
+        (
+            "value.converter.replace.null.with.default",
+            "JsonConverter writes a column's default in place of NULL. To keep NULL, set \
+             value.converter=org.apache.kafka.connect.json.JsonConverter and \
+             value.converter.replace.null.with.default=false on this connector and on its sinks",
+        )
+    };
+    (converter.is_none() || !config.contains_key(key)).then_some(advice)
+}
+
 /// Returns the warnings. A key that is explicitly set to its default is a deliberate choice and gets none.
 pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<String>, ConnectorError> {
     let failed = |error| failure("check the tables", error);
@@ -32,10 +54,8 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
         options.server.connect(&options.application_name(), &PARAMETERS).await.map_err(failed)?;
     let version = sqlx::query_scalar("SELECT current_setting('server_version_num')::int / 10000");
     let version = version.fetch_one(&mut connection).await.map_err(failed)?;
-    let setting = config.get("value.converter.replace.null.with.default");
-    let replaces_nulls = setting.is_none() || !config.contains_key("value.converter");
     let mut warnings =
-        Tables::read(&mut connection, options, version).await.map_err(failed)?.warnings(replaces_nulls);
+        Tables::read(&mut connection, options, version).await.map_err(failed)?.warnings(null_advice(config));
     warnings.extend(pattern_check::warnings(
         options,
         &pattern_check::tables(&mut connection).await.map_err(failed)?,

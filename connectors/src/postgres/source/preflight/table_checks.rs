@@ -258,7 +258,7 @@ impl<'a> Tables<'a> {
     }
 
     /// Returns the set-ups that work as Debezium documents them but may lose data, each with its remedy.
-    pub(crate) fn warnings(&self, replaces_nulls: bool) -> Vec<String> {
+    pub(crate) fn warnings(&self, null_advice: Option<&str>) -> Vec<String> {
         let (options, selection) = (self.options, &self.options.selection);
         let selected = || self.all().filter(|table| self.is_selected(*table));
         let blocked =
@@ -296,12 +296,9 @@ impl<'a> Tables<'a> {
             "the replica identity lacks a column of message.key.columns, so a delete has no key: the \
              column is NULL, or the task fails. Use REPLICA IDENTITY FULL",
         );
-        about(
-            &|table| replaces_nulls && table.flag("has_nullable_default"),
-            "JsonConverter writes a column's default in place of NULL. To keep NULL, set \
-             value.converter=org.apache.kafka.connect.json.JsonConverter and \
-             value.converter.replace.null.with.default=false on this connector and on its sinks",
-        );
+        if let Some(advice) = null_advice {
+            about(&|table| table.flag("has_nullable_default"), advice);
+        }
         about(
             &|table| {
                 table

@@ -1,0 +1,177 @@
+//! `AvroConverter`, `ProtobufConverter` and `JsonSchemaConverter`, which keep their schemas in a Schema Registry.
+//!
+//! `tidemill-converters` has the type mappings, and `keys` the configuration.
+
+mod keys;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tidemill_connect_api::{ConfigProblem, Converter, DataError, Datum, Schema, Settings};
+use tidemill_converters::{Decoder, Encoder, Options, export, scrubbed};
+use tidemill_registry_client::{
+    ParsedSchema, RecordError, SERDE_KEYS, SchemaCache, SchemaType, SerdeConfig, Side, wire,
+};
+use tidemill_schemas::{InvalidData, InvalidSchema};
+
+use super::kind::{ConverterKind, Setup};
+
+pub(super) const AVRO: ConverterKind = ConverterKind {
+    class: "io.confluent.connect.avro.AvroConverter",
+    keys: keys::KEYS,
+    build: |settings, setup| build(SchemaType::Avro, settings, setup),
+};
+pub(super) const PROTOBUF: ConverterKind = ConverterKind {
+    class: "io.confluent.connect.protobuf.ProtobufConverter",
+    keys: keys::KEYS,
+    build: |settings, setup| build(SchemaType::Protobuf, settings, setup),
+};
+pub(super) const JSON_SCHEMA: ConverterKind = ConverterKind {
+    class: "io.confluent.connect.json.JsonSchemaConverter",
+    keys: keys::KEYS,
+    build: |settings, setup| build(SchemaType::Json, settings, setup),
+};
+
+const URL: &str = "schema.registry.url";
+/// The `expected` that marks an outage. [`DataError`] is exhaustive, so it cannot get a variant.
+const RESPONSE: &str = "a response from the Schema Registry";
+
+/// Returns whether the registry caused an error, so that the record must be retried and never skipped.
+pub(crate) fn is_outage(error: &DataError) -> bool {
+    matches!(error, DataError::Unfit { expected: RESPONSE, .. })
+}
+
+struct RegistryConverter {
+    schema_type: SchemaType,
+    side: Side,
+    config: SerdeConfig,
+    options: Options,
+    scrubs_names: bool,
+    /// Keyed by the topic and the schema's address, which stays valid because the entry holds the schema.
+    writers: SchemaCache<(String, usize), Arc<Writer>>,
+    /// Keyed by the schema id and the full name of the Protobuf message.
+    decoders: SchemaCache<(i32, Option<String>), Arc<Decoder>>,
+}
+
+struct Writer {
+    _schema: Arc<Schema>,
+    /// The bytes before the value.
+    header: Vec<u8>,
+    encoder: Encoder,
+}
+
+fn build(
+    schema_type: SchemaType,
+    settings: &Settings,
+    setup: &Setup<'_>,
+) -> Result<Box<dyn Converter>, ConfigProblem> {
+    let mut properties = setup.config.clone();
+    properties.retain(|key, _| SERDE_KEYS.find(key).is_some());
+    // The worker's credentials go only to the worker's registry.
+    if !properties.contains_key(URL) {
+        if let Some(key) = properties.keys().find(|key| key.contains("auth.") || key.contains("ssl.")) {
+            return Err(ConfigProblem::new(key, format!("{key} requires the converter's own {URL}")));
+        }
+        properties = setup.defaults.clone().into_iter().chain(properties).collect();
+    }
+    let config = SerdeConfig::from_properties(&properties)
+        .map_err(|error| ConfigProblem::new(&error.key, error.to_string()))?;
+    let capacity = settings.count("schemas.cache.config");
+    Ok(Box::new(RegistryConverter {
+        schema_type,
+        side: setup.side,
+        config,
+        options: keys::options(settings),
+        scrubs_names: settings.is_set("scrub.invalid.names") && schema_type != SchemaType::Json,
+        writers: SchemaCache::new(capacity),
+        decoders: SchemaCache::new(capacity),
+    }))
+}
+
+impl RegistryConverter {
+    fn writer(&mut self, topic: &str, schema: &Arc<Schema>) -> Result<Arc<Writer>, RecordError> {
+        let key = (topic.to_owned(), Arc::as_ptr(schema).addr());
+        if let Some(writer) = self.writers.get(&key) {
+            return Ok(writer);
+        }
+        let own = if self.scrubs_names { Arc::new(scrubbed(schema)) } else { Arc::clone(schema) };
+        let definition = export(&own, self.schema_type, self.options)?;
+        let parsed = ParsedSchema::parse(self.schema_type, &definition.schema, &[]).map_err(|error| {
+            InvalidSchema::new(format!(
+                "{error}; for invalid characters in names, set scrub.invalid.names=true"
+            ))
+        })?;
+        let subject = self.config.subject(topic, self.side, parsed.record_name().as_deref())?;
+        let target = self.config.writer_schema(&subject, &definition)?;
+        let encoder =
+            Encoder::new(Arc::clone(&own), &target.schema, parsed.record_name().as_deref(), self.options)
+                .or_else(|_| Encoder::new(own, &target.schema, None, self.options))?;
+        let header = [&wire::header(target.id)[..], &encoder.prefix()].concat();
+        let writer = Arc::new(Writer { _schema: Arc::clone(schema), header, encoder });
+        self.writers.insert(key, Arc::clone(&writer), target.text_bytes);
+        Ok(writer)
+    }
+
+    fn encode(&mut self, topic: &str, datum: &Datum) -> Result<Bytes, RecordError> {
+        let schema = datum.schema.as_ref().ok_or_else(|| {
+            InvalidData::new("the value has no schema; use JsonConverter for schemaless data")
+        })?;
+        let writer = self.writer(topic, schema)?;
+        let mut output = writer.header.clone();
+        writer.encoder.encode(&datum.value, &mut output)?;
+        Ok(output.into())
+    }
+
+    fn decode(&mut self, bytes: &[u8]) -> Result<Datum, RecordError> {
+        let (writer, mut payload) = self.config.client.writer_of(bytes, Some(self.schema_type))?;
+        let mut key = (writer.id, None);
+        match &writer.schema {
+            ParsedSchema::Protobuf(schema) => {
+                let (message, rest) = schema.split(payload)?;
+                (key.1, payload) = (Some(message.full_name().to_owned()), rest);
+            }
+            ParsedSchema::Json(schema) if self.config.validates_json_input => {
+                schema.validate(&serde_json::from_slice(payload).map_err(InvalidData::new)?)?;
+            }
+            _ => {}
+        }
+        let decoder = match self.decoders.get(&key) {
+            Some(decoder) => decoder,
+            None => {
+                let decoder = Arc::new(Decoder::new(&writer.schema, key.1.as_deref(), self.options)?);
+                self.decoders.insert(key, Arc::clone(&decoder), writer.text_bytes);
+                decoder
+            }
+        };
+        Ok(Datum::new(Arc::clone(decoder.schema()), decoder.decode(payload)?))
+    }
+
+    /// Converts an error. `quality` is `readable` or `writable`.
+    fn failed(&self, quality: &str, error: &RecordError) -> DataError {
+        if error.is_unavailable() {
+            return DataError::Unfit {
+                what: "the converter",
+                expected: RESPONSE,
+                found: format!("none: {error}"),
+            };
+        }
+        DataError::Unreadable {
+            value: format!("the {}", self.side),
+            expected: format!("{quality} as {}: {error}", self.schema_type),
+        }
+    }
+}
+
+impl Converter for RegistryConverter {
+    fn read(&mut self, _topic: &str, bytes: Option<&[u8]>) -> Result<Datum, DataError> {
+        let Some(bytes) = bytes else { return Ok(Datum::NULL) };
+        self.decode(bytes).map_err(|error| self.failed("readable", &error))
+    }
+
+    fn write(&mut self, topic: &str, datum: &Datum) -> Result<Option<Bytes>, DataError> {
+        if datum.value.is_null() {
+            return Ok(None);
+        }
+        self.encode(topic, datum).map(Some).map_err(|error| self.failed("writable", &error))
+    }
+}
