@@ -92,6 +92,12 @@ fn text(entity: &Json) -> String {
             let is_there = if entity["exists"] == true { "exists" } else { "does not exist" };
             format!("Topic {} {is_there}\n", cell(&entity["topicName"]))
         }
+        "assert_schema" => {
+            let is_there = if entity["exists"] == true { "exists" } else { "does not exist" };
+            let given = ["subject", "id"].into_iter().filter(|name| !entity[name].is_null());
+            let given: Vec<String> = given.map(|name| format!("{name} {}", cell(&entity[name]))).collect();
+            format!("Schema with {} {is_there}\n", given.join(" and "))
+        }
         "connector_info" => format!("Created connector {}\n", cell(&entity["info"]["name"])),
         "drop_connector" => format!("Dropped connector {}\n", cell(&entity["connectorName"])),
         "describe_function" => function(entity),

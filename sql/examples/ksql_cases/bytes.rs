@@ -6,9 +6,10 @@ use tidemill_sql::SourceDescription;
 
 use crate::case::CaseWindow;
 use crate::json::Json;
+use crate::schemas::FORMATS;
 
-/// Values of this format are handled as JSON here, and `run` converts them with the engine's own codec. The
-/// engine's tests check that codec against the specification.
+/// Values of this format and of the registry's formats are handled as JSON here; `setup` converts them. For this
+/// format it uses the engine's own codec, which the engine's tests check against the specification.
 pub(crate) const PROTOBUF: &str = "PROTOBUF_NOSR";
 
 /// The types of a key's or a value's columns, by name.
@@ -18,6 +19,10 @@ pub(crate) type Kinds<'a> = Vec<(&'a str, &'a str)>;
 pub(crate) fn kinds(source: &SourceDescription, is_key: bool) -> Kinds<'_> {
     let columns = source.columns.iter().filter(|column| column.is_key == is_key);
     columns.map(|column| (&*column.name, &*column.kind)).collect()
+}
+
+fn is_json(format: &str) -> bool {
+    ["JSON", PROTOBUF].contains(&format) || FORMATS.contains(&format)
 }
 
 /// Writes a key or value in a format.
@@ -31,7 +36,7 @@ pub(crate) fn encode(
         Some(value) => value,
     };
     Ok(match format {
-        "JSON" | PROTOBUF => Some(value.to_string().into_bytes()),
+        _ if is_json(format) => Some(value.to_string().into_bytes()),
         "NONE" => None,
         "KAFKA" => Some(kafka(value, kinds.first().map_or("STRING", |(_, kind)| kind))?),
         _ => Some(value.plain().into_bytes()),
@@ -56,7 +61,7 @@ pub(crate) fn decode(bytes: Option<&[u8]>, format: &str, kinds: &Kinds<'_>) -> R
     let number =
         |number: Option<String>| number.map(Json::Number).ok_or_else(|| format!("{bytes:?} is not a number"));
     match (format, kinds.first().map_or("STRING", |(_, kind)| kind)) {
-        ("JSON" | PROTOBUF, _) => Json::read(&text()).map_err(|error| format!("{error}: {}", text())),
+        _ if is_json(format) => Json::read(&text()).map_err(|error| format!("{error}: {}", text())),
         ("KAFKA", "INTEGER") => {
             number(bytes.try_into().ok().map(|bytes| i32::from_be_bytes(bytes).to_string()))
         }

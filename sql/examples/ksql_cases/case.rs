@@ -74,9 +74,26 @@ pub(crate) struct ExpectedError {
 }
 
 #[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct CaseTopic {
     pub(crate) name: String,
     pub(crate) partitions: Option<i32>,
+    pub(crate) key_format: Option<Json>,
+    pub(crate) key_schema: Option<Json>,
+    pub(crate) key_schema_id: Option<i32>,
+    pub(crate) value_format: Option<Json>,
+    pub(crate) value_schema: Option<Json>,
+    pub(crate) value_schema_id: Option<i32>,
+    #[serde(default)]
+    pub(crate) value_schema_references: Vec<CaseReference>,
+}
+
+/// A schema that another one imports.
+#[derive(Debug, Deserialize)]
+pub(crate) struct CaseReference {
+    pub(crate) name: String,
+    pub(crate) format: Json,
+    pub(crate) schema: Json,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -102,4 +119,6 @@ pub(crate) struct PostSource {
 pub(crate) struct PostTopics {
     /// A pattern that no topic name may match.
     pub(crate) blacklist: Option<String>,
+    #[serde(default)]
+    pub(crate) topics: Vec<CaseTopic>,
 }

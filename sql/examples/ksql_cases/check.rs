@@ -149,7 +149,9 @@ fn same(expected: &Json, found: &Json, kind: &str) -> bool {
         (Json::Number(expected), Json::Number(found)) => same_number(expected, found, kind),
         // Cases write a decimal as a string if its scale matters.
         (Json::Text(expected), Json::Number(found)) if kind.contains("DECIMAL") => {
-            same_number(expected, found, kind)
+            let unpadded =
+                |text: &str| (text.starts_with('-'), text.trim_start_matches(['-', '0']).to_owned());
+            unpadded(expected) == unpadded(found) || same_number(expected, found, kind)
         }
         (Json::Array(expected), Json::Array(found)) => {
             expected.len() == found.len()

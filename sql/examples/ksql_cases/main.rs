@@ -13,19 +13,23 @@
 //! `case` models a line, `json` and `bytes` convert records, `run` executes a case on the engine, and `check`
 //! compares the output. `rest` executes a case over the REST API, `answers` compares the responses, and
 //! `messages` formats Protobuf rows. `on_server` runs engine cases on a server, `cluster` starts the server,
-//! and `expected` reads the list of expected failures.
+//! and `expected` reads the list of expected failures. `setup` holds the session of a case, `schemas` its
+//! registry, and `connect` converts the values of registered schemas.
 
 mod answers;
 mod bytes;
 mod case;
 mod check;
 mod cluster;
+mod connect;
 mod expected;
 mod json;
 mod messages;
 mod on_server;
 mod rest;
 mod run;
+mod schemas;
+mod setup;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -89,13 +93,7 @@ fn arguments() -> Result<Arguments, String> {
 
 /// Returns the reason to skip a case, if any.
 fn skipped(case: &Case) -> Option<&'static str> {
-    if !case.needs_test_udf.is_empty() {
-        Some("needs a function written in Java")
-    } else if case.needs_sr {
-        Some("needs a schema registry")
-    } else {
-        None
-    }
+    (!case.needs_test_udf.is_empty()).then_some("needs a function written in Java")
 }
 
 impl Arguments {

@@ -5,13 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 use std::time::Duration;
 
-use tidemill_sql::{Session, ValueCodec};
-
 use crate::case::{Case, CaseRecord};
 use crate::check;
 use crate::cluster::Cluster;
 use crate::json::Json;
-use crate::run::{TopicRecord, input, translate};
+use crate::run::{TopicRecord, input};
+use crate::setup::{Direction, Setup};
 
 const PAUSE: Duration = Duration::from_millis(100);
 /// The maximum number of retries while the outputs differ. If the query repartitions, they arrive after the
@@ -24,15 +23,25 @@ pub(crate) fn applies(case: &Case) -> bool {
 }
 
 pub(crate) fn run(case: &Case) -> Result<(), String> {
-    let mut session =
-        Session::new(&case.properties.iter().map(|(name, value)| (name.clone(), value.plain())).collect());
-    let statements = case.statements.join("\n");
-    session.execute(&statements).map_err(|error| error.to_string())?;
-    let (sources, queries) = (session.sources(), session.queries().map_err(|error| error.to_string())?);
-    let cluster = Cluster::start(&[])?;
+    let (mut setup, statements) = (Setup::new(case)?, case.statements.join("\n"));
+    setup.session.execute(&statements).map_err(|error| error.to_string())?;
+    let sources = setup.session.sources();
+    let queries = setup.session.queries().map_err(|error| error.to_string())?;
+    let cluster = Cluster::start(setup.setting().as_slice())?;
     let is_input =
         |topic: &String| queries.iter().all(|query| query.output != *topic || query.id.starts_with("INSERT"));
-    let topics = sources.iter().map(|source| source.topic.clone()).filter(is_input);
+    // A statement with a partition count creates its topic.
+    let is_created = |topic: &String| {
+        let names = |statement: &&String| statement.contains(&format!("'{topic}'"));
+        case.statements
+            .iter()
+            .find(names)
+            .is_some_and(|statement| statement.to_lowercase().contains("partitions"))
+    };
+    let topics = sources
+        .iter()
+        .map(|source| source.topic.clone())
+        .filter(|topic| is_input(topic) && !is_created(topic));
     let partitions =
         |topic: &str| case.topics.iter().find(|known| known.name == topic).and_then(|known| known.partitions);
     cluster.create(topics.map(|topic| (topic.clone(), partitions(&topic).unwrap_or(1))).collect())?;
@@ -45,25 +54,25 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
         let mut encoded = Vec::new();
         for record in records {
             let mut written = input(record, &sources)?;
-            translate(&record.topic, &mut written, &session, ValueCodec::encode)?;
+            setup.translate(&record.topic, &mut written, Direction::FromJson)?;
             encoded.push((record.topic.clone(), written));
         }
         cluster.produce(&encoded)?;
         queries.iter().try_for_each(|query| cluster.wait_for(&query.id, &query.inputs))?;
     }
-    let mut outcome = compare(&cluster, case, &session);
+    let mut outcome = compare(&cluster, case, &setup);
     for _ in 0..MAX_CHECKS {
         if outcome.is_ok() {
             break;
         }
         thread::sleep(PAUSE);
-        outcome = compare(&cluster, case, &session);
+        outcome = compare(&cluster, case, &setup);
     }
     outcome
 }
 
-fn compare(cluster: &Cluster, case: &Case, session: &Session) -> Result<(), String> {
-    let sources = session.sources();
+fn compare(cluster: &Cluster, case: &Case, setup: &Setup<'_>) -> Result<(), String> {
+    let sources = setup.session.sources();
     let topics: BTreeSet<&str> = case.outputs.iter().map(|output| &*output.topic).collect();
     // Skip internal topics, which have other names than in ksqlDB.
     for source in topics.into_iter().filter_map(|topic| sources.iter().rfind(|source| source.topic == topic))
@@ -71,9 +80,7 @@ fn compare(cluster: &Cluster, case: &Case, session: &Session) -> Result<(), Stri
         let mut expected: Vec<CaseRecord> =
             case.outputs.iter().filter(|output| output.topic == source.topic).cloned().collect();
         let mut found = cluster.read(&source.topic)?;
-        found
-            .iter_mut()
-            .try_for_each(|record| translate(&source.topic, record, session, ValueCodec::decode))?;
+        found.iter_mut().try_for_each(|record| setup.translate(&source.topic, record, Direction::ToJson))?;
         if source.is_table {
             expected = final_expected(expected);
             found = final_found(found);

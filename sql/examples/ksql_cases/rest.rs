@@ -12,6 +12,7 @@ use crate::check;
 use crate::cluster::{Cluster, PAUSE};
 use crate::json::Json;
 use crate::run::{TopicRecord, Topics, input};
+use crate::setup::{Direction, Setup};
 
 /// The maximum number of attempts of a query whose result differs. `drain` waits for source topics only, so
 /// repartitioned rows may arrive later.
@@ -27,22 +28,22 @@ const SETTINGS: [(&str, &str); 4] = [
 
 /// Runs a case.
 pub(crate) fn run(case: &Case) -> Result<(), String> {
-    let cluster = Cluster::start(&SETTINGS)?;
+    let mut setup = Setup::new(case)?;
+    let cluster = Cluster::start(&[&SETTINGS, setup.setting().as_slice()].concat())?;
     cluster.create_topics(case)?;
     let is_query = |statement: &&String| statement.trim_start().to_uppercase().starts_with("SELECT");
     let first =
         case.statements.iter().position(|statement| is_query(&statement)).unwrap_or(case.statements.len());
     let (statements, queries) = case.statements.split_at(first);
     // A local session provides the schemas and formats of the streams and tables.
-    let properties = case.properties.iter().map(|(name, value)| (name.clone(), value.plain())).collect();
-    let mut session = Session::new(&properties);
-    let _ = session.execute(&statements.join("\n"));
-    let sources = session.sources();
-    let inputs: Vec<(String, TopicRecord)> = case
-        .inputs
-        .iter()
-        .map(|record| Ok((record.topic.clone(), input(record, &sources)?)))
-        .collect::<Result<_, String>>()?;
+    let _ = setup.session.execute(&statements.join("\n"));
+    let sources = setup.session.sources();
+    let mut inputs: Vec<(String, TopicRecord)> = Vec::new();
+    for record in &case.inputs {
+        let mut written = input(record, &sources)?;
+        setup.translate(&record.topic, &mut written, Direction::FromJson)?;
+        inputs.push((record.topic.clone(), written));
+    }
     let waits = case
         .input_conditions
         .as_ref()
@@ -62,7 +63,7 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
     answers::admin(&case.responses[..admins], &response.body)?;
     expected.by_ref().take(admins).for_each(drop);
     if !waits {
-        drain(&cluster, &session, &sources)?;
+        drain(&cluster, &setup.session, &sources)?;
     }
     let mut is_refused = false;
     for query in queries {
@@ -77,7 +78,7 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
     if case.expected_error.is_some() && !is_refused {
         return Err("expected an error, but the case succeeded".to_owned());
     }
-    outputs(&cluster, case, &sources)
+    outputs(&cluster, case, &setup)
 }
 
 /// Writes the inputs of a case.
@@ -127,12 +128,16 @@ fn drain(cluster: &Cluster, session: &Session, sources: &[SourceDescription]) ->
     Ok(())
 }
 
-fn outputs(cluster: &Cluster, case: &Case, sources: &[SourceDescription]) -> Result<(), String> {
+fn outputs(cluster: &Cluster, case: &Case, setup: &Setup<'_>) -> Result<(), String> {
     let mut topics = Topics::new();
     for output in &case.outputs {
         if !topics.contains_key(&output.topic) {
-            topics.insert(output.topic.clone(), cluster.read(&output.topic)?);
+            let mut records = cluster.read(&output.topic)?;
+            records
+                .iter_mut()
+                .try_for_each(|record| setup.translate(&output.topic, record, Direction::ToJson))?;
+            topics.insert(output.topic.clone(), records);
         }
     }
-    check::outputs(case, &topics, sources)
+    check::outputs(case, &topics, &setup.session.sources())
 }

@@ -4,14 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use tidemill_sql::{ExecutedStatement, Query, Session, SourceDescription, SqlError, ValueCodec};
+use tidemill_sql::{ExecutedStatement, Query, SourceDescription};
 use tidemill_streams::serde::{bytes, nullable};
 use tidemill_streams::{Emission, Header, Headers, Record, RunSize, TestDriverOptions, TopologyTestDriver};
 
-use crate::bytes::{PROTOBUF, encode, from_base64, kinds, with_window};
+use crate::bytes::{encode, from_base64, kinds, with_window};
 use crate::case::{Case, CaseRecord};
 use crate::check;
 use crate::rest;
+use crate::setup::{Direction, Setup};
 
 /// A record of a topic.
 pub(crate) type TopicRecord = Record<Option<Bytes>, Option<Bytes>>;
@@ -24,17 +25,18 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
     if case.suite != "qtt" {
         return rest::run(case);
     }
-    let result = executed(case).and_then(|(session, topics)| {
-        let topics = fed(case, &session, topics, Feeding::Single)?;
-        Ok((session, topics))
+    let result = executed(case).and_then(|(setup, topics)| {
+        let topics = fed(case, &setup, topics, Feeding::Single)?;
+        Ok((setup, topics))
     });
     match (&case.expected_exception, result) {
         (None, Err(problem)) => Err(format!("failed: {problem}")),
-        (None, Ok((session, mut topics))) => {
+        (None, Ok((setup, mut topics))) => {
+            let session = &setup.session;
             for (topic, records) in &mut topics {
                 records
                     .iter_mut()
-                    .try_for_each(|record| translate(topic, record, &session, ValueCodec::decode))?;
+                    .try_for_each(|record| setup.translate(topic, record, Direction::ToJson))?;
             }
             check::outputs(case, &topics, &session.sources())?;
             if case.outputs.is_empty() && !case.inputs.is_empty() {
@@ -46,7 +48,8 @@ pub(crate) fn run(case: &Case) -> Result<(), String> {
                     return Err(format!("{} has records, expected none", query.output));
                 }
             }
-            check::sources(case, &session)
+            setup.check_schemas()?;
+            check::sources(case, session)
         }
         (Some(_), Ok(_)) => Err("expected an error, but the case succeeded".to_owned()),
         (Some(expected), Err(problem)) => match &expected.message {
@@ -67,9 +70,9 @@ pub(crate) fn queued(case: &Case, seed: u64) -> Result<(), String> {
     if case.expected_exception.is_some() {
         return run(case);
     }
-    let (session, topics) = executed(case)?;
-    let singles = fed(case, &session, topics.clone(), Feeding::Queued(seed, RunSize::AtMost(1)))?;
-    let runs = fed(case, &session, topics, Feeding::Queued(seed, RunSize::Random(seed)))?;
+    let (setup, topics) = executed(case)?;
+    let singles = fed(case, &setup, topics.clone(), Feeding::Queued(seed, RunSize::AtMost(1)))?;
+    let runs = fed(case, &setup, topics, Feeding::Queued(seed, RunSize::Random(seed)))?;
     let differing = singles.iter().find(|(name, records)| runs.get(*name) != Some(*records));
     match differing {
         Some((name, records)) => {
@@ -87,13 +90,12 @@ enum Feeding {
 }
 
 /// Executes the statements; only the last one may fail.
-fn executed(case: &Case) -> Result<(Session, Topics), String> {
-    let properties = case.properties.iter().map(|(name, value)| (name.clone(), value.plain())).collect();
-    let (mut session, mut topics) = (Session::new(&properties), Topics::new());
+fn executed(case: &Case) -> Result<(Setup<'_>, Topics), String> {
+    let (mut setup, mut topics) = (Setup::new(case)?, Topics::new());
     for (index, statement) in case.statements.iter().enumerate() {
         // Line numbers in errors count the preceding statements.
         let statement = "\n".repeat(index) + statement;
-        let executed = session.execute(&statement).map_err(|error| {
+        let executed = setup.session.execute(&statement).map_err(|error| {
             let is_last = index + 1 == case.statements.len();
             if is_last { error.to_string() } else { format!("(statement {index}) {error}") }
         })?;
@@ -106,26 +108,7 @@ fn executed(case: &Case) -> Result<(Session, Topics), String> {
             }
         }
     }
-    Ok((session, topics))
-}
-
-/// `ValueCodec::encode` or `ValueCodec::decode`.
-pub(crate) type Direction = fn(&ValueCodec, &[u8]) -> Result<Option<Vec<u8>>, SqlError>;
-
-/// Converts a Protobuf value from JSON (`encode`) or to JSON (`decode`).
-pub(crate) fn translate(
-    topic: &str,
-    record: &mut TopicRecord,
-    session: &Session,
-    direction: Direction,
-) -> Result<(), String> {
-    let sources = session.sources();
-    let source = sources.iter().find(|source| source.topic == topic && source.value_format == PROTOBUF);
-    if let (Some(source), Some(value)) = (source, &record.value) {
-        let value = session.value_codec(&source.name).and_then(|codec| direction(&codec, value));
-        record.value = value.map_err(|error| error.to_string())?.map(Bytes::from);
-    }
-    Ok(())
+    Ok((setup, topics))
 }
 
 /// Encodes an input in the formats of the stream or table over its topic.
@@ -156,12 +139,12 @@ pub(crate) fn input(record: &CaseRecord, sources: &[SourceDescription]) -> Resul
 }
 
 /// Feeds each query its inputs, and returns the resulting contents of all topics.
-fn fed(case: &Case, session: &Session, mut topics: Topics, feeding: Feeding) -> Result<Topics, String> {
-    let sources = session.sources();
+fn fed(case: &Case, setup: &Setup<'_>, mut topics: Topics, feeding: Feeding) -> Result<Topics, String> {
+    let (session, sources) = (&setup.session, setup.session.sources());
     let mut inputs: Vec<(String, TopicRecord)> = Vec::new();
     for record in &case.inputs {
         let mut written = input(record, &sources)?;
-        translate(&record.topic, &mut written, session, ValueCodec::encode)?;
+        setup.translate(&record.topic, &mut written, Direction::FromJson)?;
         inputs.push((record.topic.clone(), written));
     }
     for (topic, record) in &inputs {

@@ -34,17 +34,8 @@ pub(crate) fn define(
         let message = "Windowed sources require a key column.";
         return Err(AnalysisError::at(with.span("WINDOW_TYPE"), message));
     }
-    let key = with.format("KEY", None)?;
-    let value = with.format("VALUE", None)?.or_else(|| defaults.value_format.as_deref().map(FormatInfo::new));
-    let value = value.ok_or_else(|| {
-        AnalysisError::new(
-            "Statement is missing the 'VALUE_FORMAT' property from the WITH clause. Either provide one or set a default via the \
-             'ksql.persistence.default.format.value' config.",
-        )
-    })?;
-    // Change events use the same format for keys and values.
-    let usual_key = if *value.name == *debezium::NAME { debezium::NAME } else { &defaults.key_format };
-    let key = key_format(key.unwrap_or_else(|| FormatInfo::new(usual_key)), &schema, window);
+    let [key, value] = formats_of(&with, defaults)?;
+    let key = key_format(key, &schema, window);
     let value = with.value_format(value, &schema, defaults.wraps_single)?;
     check_formats(&schema, &key, &value, &with)?;
     let timestamp = with.timestamp(&schema)?;
@@ -53,10 +44,39 @@ pub(crate) fn define(
         name: statement.name.clone(),
         kind: statement.kind,
         schema,
-        topic: Topic { name: topic, key, value },
+        topic: Topic::new(topic, key, value, defaults.registry.as_ref()),
         timestamp,
         is_read_only: statement.is_read_only,
     })
+}
+
+/// Returns the key format and the value format of a definition.
+///
+/// # Errors
+/// [`AnalysisError`] if a property is invalid.
+pub(crate) fn declared_formats(
+    statement: &CreateSource,
+    defaults: &Defaults,
+) -> Result<[FormatInfo; 2], AnalysisError> {
+    formats_of(&With::new(&statement.properties, true)?, defaults)
+}
+
+fn formats_of(with: &With, defaults: &Defaults) -> Result<[FormatInfo; 2], AnalysisError> {
+    let key = with.format("KEY", None)?;
+    let of_default = |side, name: &str| with.format_or(side, &FormatInfo::new(&name.to_uppercase()));
+    let value = with
+        .format("VALUE", None)?
+        .map(Ok)
+        .or_else(|| defaults.value_format.as_deref().map(|name| of_default("VALUE", name)));
+    let value = value.ok_or_else(|| {
+        AnalysisError::new(
+            "Statement is missing the 'VALUE_FORMAT' property from the WITH clause. Either provide one or set a default via the \
+             'ksql.persistence.default.format.value' config.",
+        )
+    })??;
+    // Change events use the same format for keys and values.
+    let usual_key = if debezium::is_format(&value.name) { &value.name } else { &*defaults.key_format };
+    Ok([key.map_or_else(|| of_default("KEY", usual_key), Ok)?, value])
 }
 
 /// Rejects an existing name unless the statement has `OR REPLACE` or `IF NOT EXISTS`. Read-only sources
@@ -99,7 +119,7 @@ fn headers_type() -> SqlType {
 fn schema(statement: &CreateSource) -> Result<Schema, AnalysisError> {
     if statement.columns.is_empty() {
         return Err(AnalysisError::new(
-            "The statement does not define any columns. Only DEBEZIUM_JSON infers columns; Schema Registry formats are not supported.",
+            "No columns supplied. The statement does not define any columns, and only AVRO, PROTOBUF, JSON_SR and the Debezium formats infer them.",
         ));
     }
     let mut names = BTreeSet::new();

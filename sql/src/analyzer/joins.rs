@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::aliases::Aliases;
 use super::join_condition::Condition;
 use super::projection::{Selected, Selection, column, select};
-use super::rekey::{force_rekey, rekey};
+use super::rekey::{force_rekey, rekey, reserialize_key};
 use super::sources::{NamedSource, Sources, joined_name};
 use crate::ast::{Expression, ExpressionKind, JoinKind, JoinedSource, SourceKind};
 use crate::catalog::KeyFormat;
@@ -148,7 +148,7 @@ impl Joined {
 /// that key.
 fn partitioned(node: Node, key: Expression) -> Result<Node, AnalysisError> {
     let has_schema = matches!(node.sources()[..], [only] if only.has_schema_in_keys());
-    if has_schema { force_rekey(node, vec![key]) } else { rekey(node, vec![key]) }
+    if has_schema { reserialize_key(node, vec![key]) } else { rekey(node, vec![key]) }
 }
 
 /// Rejects join conditions that are not an equality between two sources.

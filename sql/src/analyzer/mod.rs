@@ -33,7 +33,7 @@ mod upgrade;
 pub(crate) use admission::{admit_expression, admit_query, admit_statement, windows_per_record};
 pub(crate) use aggregation::has_aggregate;
 pub(crate) use clauses::has_table_function;
-pub(crate) use definition::define;
+pub(crate) use definition::{declared_formats, define};
 pub(crate) use properties::{PROPERTIES, PROPERTIES_OF_DEFINITIONS};
 pub(crate) use query::{Defaults, PersistentQuery, REBUILD, Target, persistent_query};
 pub(crate) use transient::{KeyPart, SelectedColumn, TransientQuery, materialized_source, transient_query};

@@ -8,8 +8,8 @@ use super::rekey::key_wrapping;
 use crate::ast::{ExpressionKind, Properties, Span, name_suggestion, word_suggestion};
 use crate::catalog::{FormatInfo, KeyFormat, TimestampColumn, ValueFormat, WindowInfo, WindowType, Wrapping};
 use crate::expressions::AnalysisError;
-use crate::formats;
 use crate::formats::debezium::{self, ColumnTypes};
+use crate::formats::{self, registered};
 use crate::schema::{Column, Schema};
 
 /// The names of the `WITH` properties, with their descriptions for the SQL reference.
@@ -38,7 +38,7 @@ pub(crate) const PROPERTIES: &[(&str, &str)] = &[
     ("TIMESTAMP_FORMAT", "the pattern of a `STRING` timestamp column, such as `yyyy-MM-dd HH:mm:ss`"),
     (
         "COLUMN_TYPES",
-        "for `DEBEZIUM_JSON`, the columns that a sink connector creates as `JSON`, `UUID` or `TIMESTAMPTZ`: `details JSON, id UUID`; default: inferred, or the type of the selected column",
+        "for change events, the columns that a sink connector creates as `JSON`, `UUID` or `TIMESTAMPTZ`: `details JSON, id UUID`; default: inferred, or the type of the selected column",
     ),
     (
         "KEY_PROTOBUF_NULLABLE_REPRESENTATION",
@@ -48,11 +48,17 @@ pub(crate) const PROPERTIES: &[(&str, &str)] = &[
         "VALUE_PROTOBUF_NULLABLE_REPRESENTATION",
         "how Protobuf value fields represent null: `OPTIONAL` or `WRAPPER`",
     ),
-    ("KEY_SCHEMA_FULL_NAME", REFUSED),
-    ("VALUE_SCHEMA_FULL_NAME", REFUSED),
-    ("VALUE_AVRO_SCHEMA_FULL_NAME", REFUSED),
-    ("KEY_SCHEMA_ID", IGNORED),
-    ("VALUE_SCHEMA_ID", IGNORED),
+    ("KEY_SCHEMA_FULL_NAME", "like `VALUE_SCHEMA_FULL_NAME`, for keys"),
+    (
+        "VALUE_SCHEMA_FULL_NAME",
+        "the name of the generated Avro record or Protobuf message, or the message of a registered Protobuf schema",
+    ),
+    ("VALUE_AVRO_SCHEMA_FULL_NAME", "an older name of `VALUE_SCHEMA_FULL_NAME`"),
+    ("KEY_SCHEMA_ID", "like `VALUE_SCHEMA_ID`, for keys"),
+    (
+        "VALUE_SCHEMA_ID",
+        "the registered schema that gives the columns, with their case kept, and with which values are written",
+    ),
 ];
 /// The properties that only statements with a column list accept.
 pub(crate) const PROPERTIES_OF_DEFINITIONS: &[(&str, &str)] = &[
@@ -60,8 +66,6 @@ pub(crate) const PROPERTIES_OF_DEFINITIONS: &[(&str, &str)] = &[
     ("WINDOW_SIZE", "the window size, such as `10 SECONDS`; not allowed for session windows"),
     ("SOURCED_BY_CONNECTOR", "has no effect"),
 ];
-const REFUSED: &str = "rejected, because Schema Registry is not supported";
-const IGNORED: &str = "ignored, because Schema Registry is not supported";
 
 /// The properties of a statement as strings, with their spans.
 #[derive(Debug, Default)]
@@ -138,18 +142,56 @@ impl With {
             Some(inherited) if *inherited.name == *name => inherited.properties.clone(),
             _ => BTreeMap::new(),
         };
+        // The columns of a query differ from those of its source's schema.
+        properties.retain(|key, _| {
+            key != registered::SCHEMA_ID && (key != registered::FULL_NAME || name == "PROTOBUF")
+        });
         if let Some(delimiter) = self.get(&format!("{side}_DELIMITER")) {
             properties.insert("delimiter".to_owned(), delimiter.to_owned());
         }
         if let Some(representation) = self.nullable_representation(side, &name)? {
             properties.insert("nullableRepresentation".to_owned(), representation);
         }
-        let full_names = [format!("{side}_SCHEMA_FULL_NAME"), format!("{side}_AVRO_SCHEMA_FULL_NAME")];
-        if let Some(key) = full_names.iter().find(|key| self.get(key).is_some()) {
-            let message = format!("{name} does not support the following configs: [fullSchemaName]");
-            return Err(AnalysisError::at(self.span(key), message));
+        let mut info = FormatInfo { properties, ..FormatInfo::new(&name) };
+        self.add_schema_properties(side, &mut info)?;
+        Ok(Some(info))
+    }
+
+    /// Adds the schema's full name and id to a format that accepts them.
+    fn add_schema_properties(&self, side: &str, info: &mut FormatInfo) -> Result<(), AnalysisError> {
+        let accepts = formats::find(&info.name)?.properties.contains(&registered::FULL_NAME);
+        for key in [format!("{side}_AVRO_SCHEMA_FULL_NAME"), format!("{side}_SCHEMA_FULL_NAME")] {
+            let Some(name) = self.get(&key) else { continue };
+            if !accepts {
+                return Err(AnalysisError::at(
+                    self.span(&key),
+                    format!("{} does not support the following configs: [fullSchemaName]", info.name),
+                ));
+            }
+            info.properties.insert(registered::FULL_NAME.to_owned(), name.trim().to_owned());
         }
-        Ok(Some(FormatInfo { name: name.into(), properties }))
+        // Other formats ignore the id, because stored statements may have one.
+        let key = format!("{side}_SCHEMA_ID");
+        if let Some(id) = self.get(&key).filter(|_| accepts) {
+            id.parse::<i32>().map_err(|_| {
+                AnalysisError::at(
+                    self.span(&key),
+                    format!("Invalid value {id} for property {key}: it is not an integer"),
+                )
+            })?;
+            info.properties.insert(registered::SCHEMA_ID.to_owned(), id.to_owned());
+        }
+        Ok(())
+    }
+
+    /// Returns the key or value format, which is `default` unless the statement names one.
+    pub(super) fn format_or(&self, side: &str, default: &FormatInfo) -> Result<FormatInfo, AnalysisError> {
+        let is_implied = self.get(&self.format_key(side)).is_none();
+        // For a key or a default without a registry, the other properties apply only together with the format.
+        if is_implied && !default.is_registered() {
+            return Ok(default.clone());
+        }
+        Ok(self.format(side, Some(default))?.unwrap_or_else(|| default.clone()))
     }
 
     /// Returns how Protobuf fields represent null.
@@ -228,8 +270,12 @@ impl With {
         let invalid = |reason: String| {
             AnalysisError::at(self.span("COLUMN_TYPES"), format!("Invalid COLUMN_TYPES: {reason}."))
         };
-        if *value.info.name != *debezium::NAME {
-            return Err(invalid(format!("it requires the {} format", debezium::NAME)));
+        if !debezium::is_format(&value.info.name) {
+            return Err(invalid(format!(
+                "it requires the {} format, or {}",
+                debezium::NAME,
+                debezium::AVRO_NAME
+            )));
         }
         let types = debezium::read_column_types(text).map_err(|error| invalid(error.to_string()))?;
         match types.iter().find(|(name, logical)| {

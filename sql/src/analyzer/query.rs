@@ -8,7 +8,7 @@ use super::clauses::{check_query, missing_groups, table_functions};
 use super::input::Input;
 use super::projection::{check_names, missing_key, project};
 use super::properties::With;
-use super::sink::{existing, into_existing, new_sink, with_hint};
+use super::sink::{existing, into_existing, new_sink, with_hint, with_implicit_casts};
 use super::sources::Sources;
 use crate::ast::{Emit, Properties, Query, SourceKind, Span};
 use crate::catalog::{Catalog, Source};
@@ -39,6 +39,8 @@ pub(crate) struct Defaults {
     pub(crate) rebuilds: bool,
     /// The properties that running queries read: function limits and the handling of bad records.
     pub(crate) for_queries: BTreeMap<String, String>,
+    /// The server's Schema Registry, which statements cannot change.
+    pub(crate) registry: Option<tidemill_registry_client::RegistryClient>,
 }
 
 impl Defaults {
@@ -60,6 +62,7 @@ impl Defaults {
             topic_prefix: text("ksql.output.topic.name.prefix").unwrap_or_default(),
             rebuilds: is_on(&format!("ksql.streams.{REBUILD}")).unwrap_or(false),
             for_queries: for_queries.map(|(key, value)| (key.clone(), value.clone())).collect(),
+            registry: None,
         }
     }
 }
@@ -73,6 +76,7 @@ impl Default for Defaults {
             topic_prefix: String::new(),
             rebuilds: false,
             for_queries: BTreeMap::new(),
+            registry: None,
         }
     }
 }
@@ -116,6 +120,10 @@ pub(crate) fn persistent_query(
     check_query(query, &sources)?;
     let Input { node, keys, selection, selected, has_groups } = Input::new(query, &sources)?;
     let (input, selected) = table_functions(node, selected)?;
+    let selected = match &existing {
+        Some(existing) => with_implicit_casts(selected, existing),
+        None => selected,
+    };
     check_names(&selection, &Schema::default())?;
     let at_selection = |error: AnalysisError| error.or_at(query.selection_span());
     let plan = if has_groups {

@@ -68,6 +68,17 @@ pub(super) fn force_rekey(input: Node, keys: Vec<Expression>) -> Result<Node, An
                        See https://github.com/confluentinc/ksql/issues/4385.";
         return Err(AnalysisError::new(message));
     }
+    rekeyed(input, keys)
+}
+
+/// Rekeys a source whose key bytes depend on a schema, so that equal keys reach one partition. A windowed stream can
+/// only keep its key.
+pub(super) fn reserialize_key(input: Node, keys: Vec<Expression>) -> Result<Node, AnalysisError> {
+    let keeps_key = input.kind == SourceKind::Stream && !is_other_key(&input.schema, &keys);
+    if keeps_key { rekeyed(input, keys) } else { force_rekey(input, keys) }
+}
+
+fn rekeyed(input: Node, keys: Vec<Expression>) -> Result<Node, AnalysisError> {
     if input.kind == SourceKind::Table && is_other_key(&input.schema, &keys) {
         return Err(not_for_tables(&input, &keys));
     }

@@ -3,15 +3,17 @@
 use std::sync::Arc;
 
 use super::definition::kind_name;
+use super::projection::Selected;
 use super::properties::{With, check_formats, key_format};
 use super::query::{Defaults, Target};
 use super::sources::Sources;
-use crate::ast::SourceKind;
+use crate::ast::{ExpressionKind, SourceKind};
 use crate::catalog::{Catalog, FormatInfo, Source, Topic};
 use crate::expressions::AnalysisError;
 use crate::formats::debezium;
 use crate::plan::Node;
 use crate::schema::{Column, Namespace, Schema, SqlType};
+use crate::value::{Decimal, Rounding};
 
 /// Adds a hint to a format error. The hint for aggregations is ksqlDB's, which stores aggregation state in
 /// the value format.
@@ -54,6 +56,27 @@ pub(super) fn existing(target: Target<'_>, catalog: &Catalog) -> Result<Option<A
         return Err(AnalysisError::new(format!("Cannot insert into {name} because it has header columns")));
     }
     Ok(Some(existing))
+}
+
+/// Casts numeric literals to the `DECIMAL` columns of the target that they fit without rounding.
+pub(super) fn with_implicit_casts(mut selected: Vec<Selected>, existing: &Source) -> Vec<Selected> {
+    for Selected { name, expression } in &mut selected {
+        let column = existing.schema.value().find(|column| column.name == *name);
+        let Some(target @ &SqlType::Decimal { precision, scale }) = column.map(|column| &column.kind) else {
+            continue;
+        };
+        let literal = match expression.kind {
+            ExpressionKind::Integer(number) => Decimal::new(number.into(), 0),
+            ExpressionKind::Bigint(number) => Decimal::new(number.into(), 0),
+            ExpressionKind::Decimal(number) => number,
+            _ => continue,
+        };
+        if literal.scale() <= scale && literal.fit(precision, scale, Rounding::HalfUp).is_ok() {
+            expression.kind =
+                ExpressionKind::Cast { operand: Box::new(expression.clone()), target: target.clone() };
+        }
+    }
+    selected
 }
 
 /// Checks that the result of a query matches the kind and schema of its target stream.
@@ -101,12 +124,15 @@ pub(super) fn new_sink(
         (Some(explicit), false) if &*explicit.name != "NONE" => {
             return Err(with.wrong_format("KEY", "Key format specified for stream without key columns."));
         }
+        (None, false) if first.key.info.is_registered() && &*plan.key_format.info.name == "JSON" => {
+            FormatInfo::new(&first.key.info.name)
+        }
         (explicit, false) => explicit.unwrap_or_else(|| plan.key_format.info.clone()),
         (Some(_), true) => {
             with.format("KEY", Some(&first.key.info))?.unwrap_or_else(|| first.key.info.clone())
         }
         (None, true) if &*first.key.info.name == "NONE" => FormatInfo::new(&defaults.key_format),
-        (None, true) => first.key.info.clone(),
+        (None, true) => with.format_or("KEY", &first.key.info)?,
     };
     let key = key_format(info, &plan.schema, plan.key_format.window);
     let value = with.format("VALUE", Some(&first.value.info))?.unwrap_or_else(|| first.value.info.clone());
@@ -125,7 +151,7 @@ pub(super) fn new_sink(
         name: Arc::clone(target.name),
         kind: plan.kind,
         schema: plan.schema.clone(),
-        topic: Topic { name: topic.into(), key, value },
+        topic: Topic::new(topic.into(), key, value, defaults.registry.as_ref()),
         timestamp: with.timestamp(&plan.schema)?,
         is_read_only: false,
     })

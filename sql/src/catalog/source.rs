@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_connect_api::LogicalType;
+use tidemill_registry_client::{RegistryClient, Side};
 
 use crate::ast::SourceKind;
-use crate::formats::debezium;
+use crate::formats::{debezium, registered};
 use crate::schema::Schema;
 
 /// A stream or table.
@@ -32,18 +33,40 @@ pub(crate) struct Topic {
     pub(crate) value: ValueFormat,
 }
 
+impl Topic {
+    /// Creates a topic whose formats use `registry` if they need one.
+    pub(crate) fn new(
+        name: Arc<str>,
+        mut key: KeyFormat,
+        mut value: ValueFormat,
+        registry: Option<&RegistryClient>,
+    ) -> Self {
+        for info in [&mut key.info, &mut value.info] {
+            info.registry = registry.filter(|_| info.is_registered()).cloned();
+        }
+        Self { name, key, value }
+    }
+}
+
 /// A format and its properties, such as a delimiter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FormatInfo {
     /// In upper case.
     pub(crate) name: Arc<str>,
     pub(crate) properties: BTreeMap<String, String>,
+    /// The server's registry, if the format uses one.
+    pub(crate) registry: Option<RegistryClient>,
 }
 
 impl FormatInfo {
     /// Creates a format without properties.
     pub(crate) fn new(name: &str) -> Self {
-        Self { name: name.into(), properties: BTreeMap::new() }
+        Self { name: name.into(), properties: BTreeMap::new(), registry: None }
+    }
+
+    /// Returns whether the format keeps its schemas in a registry.
+    pub(crate) fn is_registered(&self) -> bool {
+        registered::schema_type(&self.name).is_some()
     }
 }
 
@@ -104,20 +127,39 @@ pub(crate) struct TimestampColumn {
 impl Source {
     /// Returns whether its values are change events, which may omit unchanged columns.
     pub(crate) fn has_change_events(&self) -> bool {
-        *self.topic.value.info.name == *debezium::NAME
+        debezium::is_format(&self.topic.value.info.name)
     }
 
-    /// Returns whether its keys embed a schema. Their bytes, and so their partitions, then depend on more
+    /// Returns whether its keys embed a schema or its id. Their bytes, and so their partitions, then depend on more
     /// than their values.
     pub(crate) fn has_schema_in_keys(&self) -> bool {
-        *self.topic.key.info.name == *debezium::NAME
+        *self.topic.key.info.name == *debezium::NAME || self.topic.key.info.is_registered()
     }
 
-    /// Returns its topic, with the logical types as properties of the formats that write a schema.
-    pub(crate) fn typed_topic(&self) -> Topic {
+    /// Returns its topic, with the properties that the registry's formats need for writing.
+    pub(crate) fn topic_with_subjects(&self) -> Topic {
         let mut topic = self.topic.clone();
+        for (side, info) in [(Side::Key, &mut topic.key.info), (Side::Value, &mut topic.value.info)] {
+            if info.is_registered() {
+                info.properties.insert(registered::SUBJECT.to_owned(), side.subject(&self.topic.name));
+            }
+        }
+        if &*topic.key.info.name == "AVRO" {
+            topic
+                .key
+                .info
+                .properties
+                .entry(registered::FULL_NAME.to_owned())
+                .or_insert_with(|| avro_key_name(&self.name));
+        }
+        topic
+    }
+
+    /// Returns its topic for a query's output: with its subjects, and with the logical types of change events.
+    pub(crate) fn typed_topic(&self) -> Topic {
+        let mut topic = self.topic_with_subjects();
         for info in [&mut topic.key.info, &mut topic.value.info] {
-            if *info.name == *debezium::NAME {
+            if debezium::is_format(&info.name) {
                 info.properties.insert(
                     debezium::COLUMN_TYPES.to_owned(),
                     debezium::write_column_types(&self.logical_types),
@@ -136,4 +178,12 @@ impl Source {
         let wrapping = (self.schema.key().count() == 1).then_some(Wrapping::Unwrapped);
         KeyFormat { info: FormatInfo::new("JSON"), wrapping, ..key }
     }
+}
+
+/// Returns ksqlDB's name for the key record of a stream or table: `MY_STREAM` gives `MyStreamKey`.
+fn avro_key_name(source: &str) -> String {
+    let words = source.split(|symbol: char| !symbol.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let name: String = words.map(|word| word[..1].to_uppercase() + &word[1..].to_lowercase()).collect();
+    let prefix = if name.starts_with(|first: char| first.is_ascii_digit()) { "_" } else { "" };
+    format!("io.confluent.ksql.avro_schemas.{prefix}{name}Key")
 }

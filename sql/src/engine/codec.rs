@@ -15,7 +15,7 @@ pub struct ValueCodec {
 impl ValueCodec {
     pub(super) fn new(source: &Source) -> Result<Self, LoweringError> {
         let columns = super::source::columns(source);
-        let format = &source.topic.value;
+        let format = &source.topic_with_subjects().value;
         Ok(Self {
             json: formats::rows(&columns, &FormatInfo::new("JSON"), None)?,
             topic: formats::rows(&columns, &format.info, format.wrapping)?,

@@ -172,8 +172,9 @@ fn record(source: &Source, values: &Values) -> Result<InsertedRecord, AnalysisEr
         AnalysisError::new(format!("Failed to insert values into '{}'. {reason}", source.name))
     };
     let key = if keys.is_empty() { Key::NULL } else { Key::new(keys) };
-    let key_serde = KeySerde::new(&source.schema, &source.topic.key).map_err(|error| failed(&error))?;
-    let value_serde = ValueSerde::new(&columns, &source.topic.value).map_err(|error| failed(&error))?;
+    let topic = source.topic_with_subjects();
+    let key_serde = KeySerde::new(&source.schema, &topic.key).map_err(|error| failed(&error))?;
+    let value_serde = ValueSerde::new(&columns, &topic.value).map_err(|error| failed(&error))?;
     let row: Option<Row> = Some(row.into());
     let timestamp = values.get(ROWTIME).and_then(Value::as_bigint);
     Ok(InsertedRecord {

@@ -58,7 +58,7 @@ impl KeySerde {
     /// Creates the serde for the key columns of a schema.
     pub(super) fn new(schema: &Schema, format: &KeyFormat) -> Result<Self, LoweringError> {
         let mut columns: Vec<_> = schema.key().cloned().collect();
-        let has_bound_fields = format.window.is_some() && *format.info.name == *formats::debezium::NAME;
+        let has_bound_fields = format.window.is_some() && formats::debezium::is_format(&format.info.name);
         if has_bound_fields {
             columns.extend([WINDOW_START, WINDOW_END].map(|name| Column::key(name, SqlType::Timestamp)));
         }
@@ -91,10 +91,7 @@ fn bound(bytes: &[u8]) -> Result<(&[u8], i64), SerdeError> {
 impl Serde<Key> for KeySerde {
     fn serialize(&self, key: &Key, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
         let Some(columns) = &key.columns else { return Ok(Presence::Null) };
-        let invalid = |error: formats::FormatError| SerdeError::Invalid {
-            type_name: "a key",
-            reason: error.to_string(),
-        };
+        let invalid = |error: formats::FormatError| error.into_serde("a key");
         let with_bounds = key.window.filter(|_| self.has_bound_fields).map(|window| {
             columns
                 .iter()
@@ -127,10 +124,7 @@ impl Serde<Key> for KeySerde {
             window = Some(Window { start_ms, end_ms });
             bytes = rest;
         }
-        let invalid = |error: formats::FormatError| SerdeError::Invalid {
-            type_name: "a key",
-            reason: error.to_string(),
-        };
+        let invalid = |error: formats::FormatError| error.into_serde("a key");
         let mut columns = self.format.read(Some(bytes)).map_err(invalid)?;
         if let Some(columns) = columns.as_mut().filter(|_| self.has_bound_fields)
             && let [Value::Timestamp(start_ms), Value::Timestamp(end_ms)] =

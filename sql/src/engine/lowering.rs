@@ -346,7 +346,8 @@ impl KeySelector {
             row.iter().cloned().chain(self.appended.iter().map(|index| columns[*index].clone())).collect()
         };
         let row = row.map(appended);
-        (Key::new(columns), row)
+        // The plan rekeys a windowed stream only by its own key.
+        (Key { window: key.window, ..Key::new(columns) }, row)
     }
 }
 

@@ -258,18 +258,12 @@ impl Serde<Option<Row>> for ValueSerde {
         }
         let Some(row) = row else { return Ok(Presence::Null) };
         let written = self.format.write(row, output);
-        let written = written.map_err(|error| SerdeError::Invalid {
-            type_name: "a value of the topic",
-            reason: error.to_string(),
-        })?;
+        let written = written.map_err(|error| error.into_serde("a value of the topic"))?;
         Ok(if written { Presence::Present } else { Presence::Null })
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Option<Row>, SerdeError> {
-        self.read(bytes).map_err(|error| SerdeError::Invalid {
-            type_name: "a value of the topic",
-            reason: error.to_string(),
-        })
+        self.read(bytes).map_err(|error| error.into_serde("a value of the topic"))
     }
 
     fn is_null(&self, row: &Option<Row>) -> bool {

@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use smallvec::SmallVec;
-use tidemill_client::{ConsumedBatch, Consumer, Polled, TopicPartition};
+use tidemill_client::{ConsumedBatch, Consumer, Polled, RecordRef, TopicPartition};
+use tidemill_streams::serde::SerdeError;
 use tokio::sync::mpsc;
 
 use super::answer::AnswerRow;
@@ -30,6 +31,9 @@ const POLL: Duration = Duration::from_secs(30);
 const POLL_NEAR_END: Duration = Duration::from_millis(50);
 /// The backoff after a failed poll.
 const PAUSE: Duration = Duration::from_secs(1);
+/// A query that a client waits for fails after about a minute without the Schema Registry.
+const MAX_REGISTRY_RETRIES: usize = 30;
+const REGISTRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// A stateless query over a topic.
 pub(crate) struct TopicScan {
@@ -94,7 +98,15 @@ impl TopicScan {
             for batch in polled.batches() {
                 let end =
                     ends.as_ref().map(|ends| ends.get(batch.topic_partition()).copied().unwrap_or_default());
-                for (key, row) in self.records(batch, end.unwrap_or(i64::MAX)) {
+                for record in records(batch, end.unwrap_or(i64::MAX)) {
+                    let (key, row) = match self.read(batch, record).await {
+                        Ok(Some(read)) => read,
+                        Ok(None) => continue,
+                        Err(error) => {
+                            let _ = rows.send(AnswerRow::failed(&error.to_string())).await;
+                            return;
+                        }
+                    };
                     let results = self.rows(&key, row);
                     if let Some(reason) = self.problems.tally().failure() {
                         // The client may have disconnected.
@@ -133,7 +145,8 @@ impl TopicScan {
         while !ends.is_empty() {
             for batch in poll(&consumer, POLL_NEAR_END).await.batches() {
                 let end = ends.get(batch.topic_partition()).copied().unwrap_or_default();
-                for (key, row) in self.records(batch, end) {
+                for record in records(batch, end) {
+                    let Some((key, row)) = self.read(batch, record).await? else { continue };
                     let place = (batch.partition(), self.reader.key_bytes(&key)?);
                     let result = row.and_then(|mut row| {
                         fill(&mut row, latest.get(&place), &self.problems);
@@ -186,21 +199,34 @@ impl TopicScan {
         rows
     }
 
-    /// Decodes the records of a batch below the offset `end`.
-    fn records(&self, batch: &ConsumedBatch, end: i64) -> impl Iterator<Item = (Key, Option<Row>)> {
-        let readable = batch.records().map_while(move |record| match record {
-            Ok(record) if record.offset < end => Some(record),
-            Ok(_) => None,
-            Err(error) => {
-                tracing::warn!(%error, partition = %batch.topic_partition(), "query skips the rest of a corrupt batch");
-                None
+    /// Decodes a record, or returns `None` if it is skipped. It waits for a Schema Registry that is unavailable.
+    async fn read(
+        &self,
+        batch: &ConsumedBatch,
+        record: RecordRef<'_>,
+    ) -> Result<Option<(Key, Option<Row>)>, SerdeError> {
+        self.counts.read.fetch_add(1, Ordering::Relaxed);
+        for _ in 0..MAX_REGISTRY_RETRIES {
+            match self.reader.read(batch.partition(), record.clone()) {
+                Err(error) => tracing::warn!(%error, "query cannot decode a record; retrying"),
+                read => return read,
             }
-        });
-        readable.filter_map(move |record| {
-            self.counts.read.fetch_add(1, Ordering::Relaxed);
-            self.reader.read(batch.partition(), record)
-        })
+            tokio::time::sleep(REGISTRY_PAUSE).await;
+        }
+        self.reader.read(batch.partition(), record)
     }
+}
+
+/// Returns the records of a batch below the offset `end`.
+fn records(batch: &ConsumedBatch, end: i64) -> impl Iterator<Item = RecordRef<'_>> {
+    batch.records().map_while(move |record| match record {
+        Ok(record) if record.offset < end => Some(record),
+        Ok(_) => None,
+        Err(error) => {
+            tracing::warn!(%error, partition = %batch.topic_partition(), "query skips the rest of a corrupt batch");
+            None
+        }
+    })
 }
 
 /// Polls for records. After an error, logs it, backs off and returns no records.

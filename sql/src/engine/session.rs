@@ -1,16 +1,22 @@
 //! Executes statements against an in-memory catalog and builds the topologies of their queries. Needs no
 //! cluster.
 //!
-//! `definitions` creates, alters, rebuilds and drops streams and tables.
+//! `definitions` creates, alters, rebuilds and drops streams and tables. `inference` and `subjects` connect them to a
+//! Schema Registry.
 
 mod definitions;
+mod inference;
+mod subjects;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use tidemill_registry_client::RegistryClient;
 use tidemill_streams::Topology;
 
 use self::definitions::{Definition, Rebuild};
+pub(crate) use self::inference::{declaration, property};
+pub(crate) use self::subjects::{Registration, registry_of};
 use super::codec::ValueCodec;
 use super::insert::{InsertedRecord, insert, is_key};
 use super::lowering::topology;
@@ -128,15 +134,24 @@ pub struct Session {
 }
 
 impl Session {
-    /// Creates a session with ksqlDB properties, such as `ksql.persistence.default.format.key`.
+    /// Creates a session with ksqlDB properties, such as `ksql.persistence.default.format.key` and
+    /// `ksql.schema.registry.url`.
     #[must_use]
     pub fn new(properties: &BTreeMap<String, String>) -> Self {
-        Self::default().with_properties(properties)
+        let registry = registry_of(properties).inspect_err(|error| tidemill_config::warn(error));
+        Self::default().with_properties(properties).with_registry(registry.unwrap_or_default())
+    }
+
+    /// Sets the Schema Registry.
+    pub(crate) fn with_registry(mut self, registry: Option<RegistryClient>) -> Self {
+        self.defaults.registry = registry;
+        self
     }
 
     /// Replaces the properties for subsequent statements.
     pub(crate) fn with_properties(self, properties: &BTreeMap<String, String>) -> Self {
-        Self { defaults: Defaults::of(properties), properties: Arc::new(properties.clone()), ..self }
+        let defaults = Defaults { registry: self.defaults.registry.clone(), ..Defaults::of(properties) };
+        Self { defaults, properties: Arc::new(properties.clone()), ..self }
     }
 
     /// Adds variables, overriding existing ones of the same name.
@@ -150,23 +165,30 @@ impl Session {
     /// # Errors
     /// [`SqlError`] for the first statement that fails. Earlier statements stay applied.
     pub fn execute(&mut self, text: &str) -> Result<Vec<ExecutedStatement>, SqlError> {
-        let (text, statements) = self.parsed(text)?;
+        let (text, statements) =
+            self.with_inferred_columns(self.parsed(text)?, &|_| Ok::<_, SqlError>(()))?;
         statements.iter().map(|parsed| self.execute_checked(parsed, &text)).collect()
     }
 
     /// Executes one statement, unless the declared partition counts show that its joins are not
-    /// co-partitioned.
+    /// co-partitioned, or the registry rejects its schemas.
     fn execute_checked(
         &mut self,
         parsed: &ParsedStatement,
         text: &str,
     ) -> Result<ExecutedStatement, SqlError> {
-        if !matches!(parsed.statement, Statement::CreateSourceAs(_) | Statement::InsertInto { .. }) {
+        if !matches!(
+            parsed.statement,
+            Statement::CreateSource(_) | Statement::CreateSourceAs(_) | Statement::InsertInto { .. }
+        ) {
             return self.execute_parsed(parsed, text);
         }
         let mut changed = self.clone();
         let done = changed.execute_parsed(parsed, text)?;
         changed.check_partitions(parsed, text, &|_| None)?;
+        let registered =
+            changed.registrations(parsed).and_then(|all| all.iter().try_for_each(Registration::register));
+        registered.map_err(|error| SqlError::in_text(&error, text, &parsed.text))?;
         *self = changed;
         Ok(done)
     }

@@ -18,6 +18,7 @@ use super::LoweringError;
 use super::row_serde::{Read, ValueSerde};
 use super::source::{columns, places};
 use crate::catalog::{Source, ValueFormat};
+use crate::formats::FormatError;
 use crate::schema::{Column, Needed};
 use crate::value::Row;
 
@@ -148,7 +149,7 @@ impl Serde<Read> for SourceSerde {
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Read, SerdeError> {
         let read = || self.serde.read(bytes);
-        Ok(match (&self.shared, bytes) {
+        let row = match (&self.shared, bytes) {
             // A reading with a single user bypasses the cache.
             (Some((rows, reading)), Some(value))
                 if value.len() <= MAX_VALUE_BYTES && Arc::strong_count(reading) > 1 =>
@@ -156,7 +157,11 @@ impl Serde<Read> for SourceSerde {
                 rows.row(reading.number, value, read)
             }
             _ => read(),
-        })
+        };
+        match row {
+            Err(FormatError::Unavailable(reason)) => Err(SerdeError::unavailable(reason)),
+            row => Ok(row),
+        }
     }
 
     fn is_null(&self, value: &Read) -> bool {

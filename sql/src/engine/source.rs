@@ -82,8 +82,10 @@ impl Serde<Key> for SourceKeySerde {
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Key, SerdeError> {
-        let key: Result<Key, SerdeError> = self.0.deserialize(bytes);
-        Ok(key.unwrap_or_else(|error| Key { problem: Some(Arc::new(error)), ..Key::NULL }))
+        match Serde::<Key>::deserialize(&self.0, bytes) {
+            Err(error) if !error.is_unavailable() => Ok(Key { problem: Some(Arc::new(error)), ..Key::NULL }),
+            key => key,
+        }
     }
 
     fn is_null(&self, key: &Key) -> bool {
@@ -98,7 +100,7 @@ pub(super) fn columns(source: &Source) -> Vec<Column> {
 
 /// Converts the records of a source to rows without a topology, with the same results.
 pub(super) struct RecordReader {
-    key: KeySerde,
+    key: SourceKeySerde,
     internal_key: KeySerde,
     value: SourceSerde,
     extension: Extension,
@@ -111,7 +113,7 @@ impl RecordReader {
         let time = source.timestamp.as_ref().map(|timestamp| EventTime::new(timestamp, source, &columns));
         let time = time.transpose()?.map(Arc::new);
         Ok(Self {
-            key: KeySerde::new(&source.schema, &source.topic.key)?,
+            key: SourceKeySerde(KeySerde::new(&source.schema, &source.topic.key)?),
             internal_key: KeySerde::new(&source.schema, &source.internal_key_format())?,
             value: SourceSerde::new(source, needed, None)?,
             extension: Extension { time, ..Extension::new(source, problems) },
@@ -127,22 +129,26 @@ impl RecordReader {
     }
 
     /// Returns the key and the row, or `None` if the record is skipped.
-    pub(super) fn read(&self, partition: i32, read: RecordRef<'_>) -> Option<(Key, Option<Row>)> {
-        let problems = &self.extension.problems;
-        let key: Result<Key, _> = self.key.deserialize(read.key);
-        let place = || self.extension.place((partition, read.offset));
-        let key = key.map_err(|error| problems.unreadable("key", place(), &error)).ok()?;
+    ///
+    /// # Errors
+    /// [`SerdeError`] only if the Schema Registry is unavailable.
+    pub(super) fn read(
+        &self,
+        partition: i32,
+        read: RecordRef<'_>,
+    ) -> Result<Option<(Key, Option<Row>)>, SerdeError> {
+        let key = self.key.deserialize(read.key)?;
         let header = |header: tidemill_client::HeaderRef<'_>| Header {
             key: header.key_text().into_owned(),
             value: header.value.map(Bytes::copy_from_slice),
         };
         let headers = Headers::from_list(read.headers.map(header).collect());
-        let record = Record::new(key, self.value.deserialize(read.value).ok()?, read.timestamp);
+        let record = Record::new(key, self.value.deserialize(read.value)?, read.timestamp);
         let time = self.extension.time.as_ref();
         let time = time.map_or(record.timestamp, |time| time.of(&record).unwrap_or(NO_TIME));
         let mut record = record.with_timestamp(time).with_headers(headers);
         let row = if time < 0 { None } else { self.extension.row(&mut record, (partition, read.offset)) };
-        row.map(|row| (record.key, row))
+        Ok(row.map(|row| (record.key, row)))
     }
 }
 

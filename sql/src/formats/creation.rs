@@ -27,9 +27,7 @@ pub(crate) fn rows(
     info: &FormatInfo,
     wrapping: Option<Wrapping>,
 ) -> Result<Box<dyn RowFormat>, SchemaError> {
-    let properties = info.properties.clone();
-    let options = FormatOptions { properties, is_unwrapped: wrapping == Some(Wrapping::Unwrapped) };
-    create(find(&info.name)?, columns, &options)
+    create(find(&info.name)?, columns, &FormatOptions::of(info, wrapping))
 }
 
 /// Validates the options and columns, and creates the codec.
@@ -129,7 +127,8 @@ mod tests {
             ),
             (
                 find("jsn").err().unwrap().to_string(),
-                "Unknown format: JSN. Did you mean JSON? Supported formats: DEBEZIUM_JSON, DELIMITED, JSON, KAFKA, NONE, PROTOBUF_NOSR.",
+                "Unknown format: JSN. Did you mean JSON? Supported formats: AVRO, DEBEZIUM_AVRO, DEBEZIUM_JSON, DELIMITED, \
+                 JSON, JSON_SR, KAFKA, NONE, PROTOBUF, PROTOBUF_NOSR.",
             ),
         ];
         for (problem, expected) in texts {
@@ -137,7 +136,7 @@ mod tests {
         }
         let options = FormatOptions {
             properties: [("fullSchemaName".to_owned(), "x".to_owned())].into(),
-            is_unwrapped: false,
+            ..FormatOptions::default()
         };
         let problem = create(find("JSON").unwrap(), &[], &options).err().unwrap();
         assert_eq!(problem.to_string(), "JSON does not support the following configs: [fullSchemaName]");

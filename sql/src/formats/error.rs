@@ -1,5 +1,9 @@
 //! Errors of the serialization formats. Capitalised messages reproduce ksqlDB's.
 
+use tidemill_registry_client::{RecordError, RegistryError, wire};
+use tidemill_schemas::{InvalidData, InvalidSchema};
+use tidemill_streams::serde::SerdeError;
+
 use crate::expressions::AnalysisError;
 use crate::schema::SqlType;
 use crate::value::DecimalError;
@@ -45,6 +49,14 @@ pub(crate) enum SchemaError {
     InvalidDelimiter { text: String },
     #[error("JSON only supports MAP types with STRING keys")]
     JsonMapKey,
+    #[error("Avro only supports MAPs with STRING keys")]
+    AvroMapKey,
+    #[error(transparent)]
+    Invalid(#[from] InvalidSchema),
+    #[error("Schema is not compatible with {format}: {reason}")]
+    Names { format: &'static str, reason: InvalidSchema },
+    #[error("{reason}")]
+    Inference { reason: String },
     #[error("{reason}, column: {column}")]
     Column { column: String, reason: Box<SchemaError> },
     #[error("The 'KAFKA' format only supports a single field. Got: {columns}")]
@@ -114,8 +126,11 @@ pub(crate) enum FormatError {
     WrongValue { kind: SqlType },
     #[error("the number has more than 38 digits")]
     TooManyDigits,
-    #[error("the Protobuf message is not a valid {kind}")]
-    InvalidMessage { kind: SqlType },
+    /// The registry is at fault, so the record must be retried and never skipped.
+    #[error("{0}")]
+    Unavailable(String),
+    #[error("the record starts with the schema id {id}, so it is not plain JSON; use the format {formats}")]
+    HasSchemaId { id: i32, formats: &'static str },
     #[error("Value is not a valid Base64 encoded string")]
     InvalidBase64,
     #[error("Can't coerce string to type. targetType: {kind}")]
@@ -149,5 +164,44 @@ pub(crate) enum FormatError {
 impl From<SchemaError> for AnalysisError {
     fn from(error: SchemaError) -> Self {
         Self::new(error.to_string())
+    }
+}
+
+impl FormatError {
+    /// Replaces the error of a JSON format if the record appears to need one of the registry's `formats`.
+    pub(super) fn or_schema_id(self, bytes: &[u8], formats: &'static str) -> Self {
+        wire::apparent_id(bytes).map_or(self, |id| Self::HasSchemaId { id, formats })
+    }
+
+    /// Converts the error for Streams. `type_name` describes the expected data.
+    pub(crate) fn into_serde(self, type_name: &'static str) -> SerdeError {
+        match self {
+            Self::Unavailable(reason) => SerdeError::unavailable(reason),
+            error => SerdeError::Invalid { type_name, reason: error.to_string() },
+        }
+    }
+}
+
+impl From<InvalidData> for FormatError {
+    fn from(error: InvalidData) -> Self {
+        Self::Data(error.to_string())
+    }
+}
+
+impl From<RecordError> for FormatError {
+    fn from(error: RecordError) -> Self {
+        match error {
+            _ if error.is_unavailable() => Self::Unavailable(error.to_string()),
+            RecordError::WrongType { found, .. } => {
+                Self::Data(format!("{error}; use the format {}", super::registered::format_name(found)))
+            }
+            _ => Self::Data(error.to_string()),
+        }
+    }
+}
+
+impl From<RegistryError> for FormatError {
+    fn from(error: RegistryError) -> Self {
+        RecordError::from(error).into()
     }
 }

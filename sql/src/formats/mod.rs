@@ -1,9 +1,10 @@
-//! Serialization formats for record keys and values: `debezium`, `delimited`, `json`, `kafka`, `none` and
-//! `protobuf`.
+//! Serialization formats for record keys and values: `debezium`, `delimited`, `json`, `kafka`, `none`,
+//! `protobuf`, and the `registered` ones.
 //!
 //! `creation` looks up formats and runs the common checks, `scalar` parses scalar values for the text
-//! formats, and `error` defines the errors.
+//! formats, `connect` converts values for the binary ones, and `error` defines the errors.
 
+mod connect;
 mod creation;
 pub(crate) mod debezium;
 mod delimited;
@@ -12,11 +13,15 @@ mod json;
 mod kafka;
 mod none;
 mod protobuf;
+pub(crate) mod registered;
 mod scalar;
 
 use std::collections::BTreeMap;
 
-use crate::schema::{Column, Needed, SqlType};
+use tidemill_registry_client::RegistryClient;
+
+use crate::catalog::{FormatInfo, Wrapping};
+use crate::schema::{Column, Needed, SqlType, StructField};
 use crate::value::Value;
 
 #[cfg(test)]
@@ -26,8 +31,18 @@ pub(crate) use error::{FormatError, SchemaError};
 pub(crate) use protobuf::messages;
 
 /// All formats that statements can name.
-pub(crate) const ALL: [&Format; 6] =
-    [&debezium::FORMAT, &delimited::FORMAT, &json::FORMAT, &kafka::FORMAT, &none::FORMAT, &protobuf::FORMAT];
+pub(crate) const ALL: [&Format; 10] = [
+    &registered::AVRO,
+    &registered::DEBEZIUM_AVRO,
+    &debezium::FORMAT,
+    &delimited::FORMAT,
+    &json::FORMAT,
+    &registered::JSON_SR,
+    &kafka::FORMAT,
+    &none::FORMAT,
+    &registered::PROTOBUF,
+    &protobuf::FORMAT,
+];
 
 /// A format's capabilities, used to validate statements.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,6 +64,27 @@ pub(crate) struct FormatOptions {
     pub(crate) properties: BTreeMap<String, String>,
     /// Whether a single column is serialized without an enclosing object.
     pub(crate) is_unwrapped: bool,
+    pub(crate) registry: Option<RegistryClient>,
+}
+
+impl FormatOptions {
+    fn of(info: &FormatInfo, wrapping: Option<Wrapping>) -> Self {
+        let is_unwrapped = wrapping == Some(Wrapping::Unwrapped);
+        Self { properties: info.properties.clone(), is_unwrapped, registry: info.registry.clone() }
+    }
+}
+
+/// Returns the type of a whole key or value: that of its unwrapped column, or a struct of its columns.
+fn row_type(columns: &[Column], options: &FormatOptions) -> SqlType {
+    match columns {
+        [only] if options.is_unwrapped => only.kind.clone(),
+        _ => SqlType::Struct(
+            columns
+                .iter()
+                .map(|column| StructField { name: column.name.clone(), kind: column.kind.clone() })
+                .collect(),
+        ),
+    }
 }
 
 /// Creates the codec for these columns, or rejects them.

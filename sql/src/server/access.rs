@@ -63,11 +63,14 @@ impl Caller {
 
     /// Returns whether the ACLs let a topic appear in the caller's listings.
     pub(crate) fn may_describe(&self, topic: &str) -> bool {
+        self.allows_acl(AclOperation::Describe, topic)
+    }
+
+    /// Returns whether the ACLs allow an operation on a topic. A denial is not logged.
+    pub(crate) fn allows_acl(&self, operation: AclOperation, topic: &str) -> bool {
         match self {
             Self::Server => true,
-            Self::Client(caller) => {
-                caller.permissions().allows(AclOperation::Describe, ResourceType::Topic, topic)
-            }
+            Self::Client(caller) => caller.permissions().allows(operation, ResourceType::Topic, topic),
         }
     }
 

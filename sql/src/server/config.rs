@@ -7,6 +7,7 @@ use tidemill_client::keys::{ADMIN, CONNECTION, CONSUMER, PRODUCER};
 use tidemill_client::{AdminConfig, ConfigError, ConsumerConfig, IsolationLevel, ProducerConfig, Properties};
 use tidemill_config::{InvalidSetting, Warning, resolve_references};
 use tidemill_http_server::{Endpoint, ServerConfig};
+use tidemill_registry_client::RegistryClient;
 
 use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query};
 use crate::batch::BatchLimits;
@@ -37,6 +38,7 @@ pub struct SqlServerConfig {
     pub(crate) query_threads: usize,
     pub(crate) state_memory_bytes: usize,
     pub(crate) http: ServerConfig,
+    pub(crate) registry: Option<RegistryClient>,
     /// The keys that were set and take effect, under their full names.
     properties: Properties,
     warnings: Vec<String>,
@@ -92,12 +94,18 @@ impl SqlServerConfig {
         let kafka = CONNECTION.select(&keys::of_streams(settings.values()), &["", "admin."]);
         let http = ServerConfig::read(settings.values(), kafka, listener.is_https)?;
         warnings.extend_from_slice(http.warnings());
+        // These keys were once ignored, so an invalid one must not keep a server from starting.
+        let registry = crate::engine::registry_of(settings.values()).unwrap_or_else(|error| {
+            warnings.push(Warning::no_effect("ksql.schema.registry.url", &error.to_string()));
+            None
+        });
         let replicas = settings.integer("ksql.internal.topic.replicas");
         let log_replicas = settings.optional_integer("ksql.logging.processing.topic.replication.factor");
         let max_idle_seconds: u32 = settings.integer("ksql.idle.connection.timeout.seconds");
         Ok(Self {
             listen: listener.address,
             http,
+            registry,
             advertised: advertised.map(|advertised| advertised.address),
             replicas,
             min_in_sync_replicas: settings.optional_integer("ksql.internal.topic.min.insync.replicas"),
@@ -134,6 +142,11 @@ impl SqlServerConfig {
         let mut shared = self.properties.clone();
         shared.retain(|key, _| is_stored_with_statements(key));
         shared
+    }
+
+    /// Returns a session without statements.
+    pub(crate) fn session(&self) -> crate::engine::Session {
+        crate::engine::Session::new(&self.shared()).with_registry(self.registry.clone())
     }
 
     /// Returns the effective value of every key that is set or has a default.

@@ -20,7 +20,7 @@ use super::describe::sources::SourceDescriber;
 use super::persistent::rebuilds::Rebuilds;
 use super::persistent::registry::PersistentQueries;
 use super::pull::table_rows::PullQueries;
-use super::statements::assertions::TopicAssertions;
+use super::statements::assertions::Assertions;
 use super::statements::connectors::ConnectorStatements;
 use super::statements::executor::StatementExecutor;
 use super::statements::inference::ColumnInference;
@@ -152,7 +152,7 @@ fn describer(
     open_queries: &Arc<OpenQueries>,
     rebuilds: &Arc<Rebuilds>,
 ) -> (Arc<Describer>, Arc<ConnectorStatements>) {
-    let assertions = Arc::new(TopicAssertions::new(Arc::clone(context)));
+    let assertions = Arc::new(Assertions::new(Arc::clone(context)));
     let diagnostics =
         Arc::new(Diagnostics { context: Arc::clone(context), persistent: Arc::clone(persistent) });
     let query_describer = Arc::new(QueryDescriber {

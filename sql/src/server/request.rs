@@ -67,9 +67,7 @@ pub(crate) enum RequestError {
     #[error("{message}")]
     Assertion { message: String, text: String },
     /// 42801
-    #[error(
-        "ASSERT SCHEMA is not supported because there is no schema registry; use ASSERT TOPIC or DESCRIBE"
-    )]
+    #[error("ASSERT SCHEMA cannot run because there is no schema registry; set ksql.schema.registry.url")]
     NoRegistry { text: String },
     /// The HTTP status of the Connect worker, times 100.
     #[error("{message}")]

@@ -9,6 +9,7 @@ use serde_json::{Value as Json, json};
 use tempfile::TempDir;
 use tidemill_broker::{Broker, BrokerConfig};
 use tidemill_client::{Producer, ProducerConfig, ProducerRecord};
+use tidemill_registry::{Registry, RegistryConfig};
 use tidemill_sql::{Access, SqlServer, SqlServerConfig};
 use ureq::config::ConfigBuilder;
 use ureq::http::{HeaderValue, Request, Response, header};
@@ -33,6 +34,11 @@ pub(crate) struct Server {
 }
 
 impl Cluster {
+    /// Starts a Schema Registry on the broker.
+    pub(crate) fn registry(&self, listen: &str) -> Registry {
+        Registry::start(RegistryConfig::new(&self.broker.bootstrap_servers(), listen).unwrap()).unwrap()
+    }
+
     pub(crate) fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let broker = Broker::start(BrokerConfig::for_tests(&folder.path().join("broker"))).unwrap();

@@ -20,6 +20,7 @@ mod replay;
 mod rest;
 mod restarts;
 mod robustness;
+mod schemas;
 mod statements;
 mod test_driver;
 mod unreachable_servers;

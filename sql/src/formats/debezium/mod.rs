@@ -7,8 +7,9 @@
 //! ```
 //!
 //! `schema` maps Connect schemas to SQL types and back, `read` and `write` convert values, and `column_types`
-//! handles the `COLUMN_TYPES` property.
+//! handles the `COLUMN_TYPES` property. `avro` applies the same rules to `DEBEZIUM_AVRO`.
 
+mod avro;
 mod column_types;
 mod read;
 mod schema;
@@ -21,9 +22,13 @@ use parking_lot::Mutex;
 use serde_json::value::RawValue;
 use tidemill_connect_api::LogicalType;
 
+pub(crate) use avro::infer_avro_columns;
+pub(super) use avro::{ChangeReader, connect_schema, envelope};
 pub(crate) use column_types::{ColumnTypes, fits, read_column_types, write_column_types};
 pub(crate) use read::is_unavailable;
+pub(super) use read::{rounded, temporal};
 pub(crate) use schema::infer_columns;
+pub(super) use write::zoned_text;
 
 use self::schema::ConnectSchema;
 use super::{Features, Format, FormatError, RowFormat, json};
@@ -31,6 +36,12 @@ use crate::schema::{Column, Namespace};
 use crate::value::Value;
 
 pub(crate) const NAME: &str = "DEBEZIUM_JSON";
+pub(crate) const AVRO_NAME: &str = "DEBEZIUM_AVRO";
+
+/// Returns whether a format has change events.
+pub(crate) fn is_format(name: &str) -> bool {
+    [NAME, AVRO_NAME].contains(&name)
+}
 
 /// The format property with the list of `COLUMN_TYPES`.
 pub(crate) const COLUMN_TYPES: &str = "columnTypes";
@@ -96,8 +107,9 @@ fn is_null(json: &RawValue) -> bool {
 
 impl<'a> Payload<'a> {
     fn of(bytes: &'a [u8]) -> Result<Self, FormatError> {
-        let value = serde_json::from_slice(bytes)
-            .map_err(|error| FormatError::InvalidJson { error: error.to_string() })?;
+        let value = serde_json::from_slice(bytes).map_err(|error| {
+            FormatError::InvalidJson { error: error.to_string() }.or_schema_id(bytes, AVRO_NAME)
+        })?;
         let fields = object(value).unwrap_or_default();
         Ok(match (fields.get("schema"), fields.get("payload"), fields.len()) {
             (Some(schema), Some(value), 2) => {

@@ -23,6 +23,12 @@ const MAX_PLACEHOLDER_BYTES: usize = 1_400;
 /// whatever the column's type.
 static UNAVAILABLE: LazyLock<Arc<str>> = LazyLock::new(|| Placeholder::DEFAULT.into());
 
+pub(super) static PLACEHOLDER: LazyLock<Placeholder> = LazyLock::new(Placeholder::default);
+
+pub(super) fn unavailable() -> Value {
+    Value::String(Arc::clone(&UNAVAILABLE))
+}
+
 /// Returns whether `value` is the marker for an unchanged TOASTed column.
 pub(crate) fn is_unavailable(value: &Value) -> bool {
     matches!(value, Value::String(text) if Arc::ptr_eq(text, &UNAVAILABLE))
@@ -54,12 +60,17 @@ pub(super) fn key(
 
 /// Returns whether the SQL type would round the value of a key column.
 pub(super) fn loses_precision(json: &RawValue, schema: Option<&ConnectSchema>, kind: &SqlType) -> bool {
+    has_more_digits(kind, || value(json, schema, &SqlType::String).ok())
+}
+
+/// Returns whether the text of a value has more fractional digits than the SQL type keeps.
+pub(super) fn has_more_digits(kind: &SqlType, as_text: impl FnOnce() -> Option<Value>) -> bool {
     let kept = match kind {
         SqlType::Timestamp | SqlType::Time => 3,
         SqlType::Decimal { scale, .. } => *scale as usize,
         _ => return false,
     };
-    let Ok(Value::String(text)) = value(json, schema, &SqlType::String) else { return false };
+    let Some(Value::String(text)) = as_text() else { return false };
     let fraction = text.split_once('.').map_or("", |(_, fraction)| fraction);
     fraction.bytes().take_while(u8::is_ascii_digit).skip(kept).any(|digit| digit != b'0')
 }
@@ -92,7 +103,7 @@ fn row(
     schema: Option<&ConnectSchema>,
 ) -> Result<Vec<Value>, FormatError> {
     let read = |Column { name, kind, .. }: &Column| match find(fields, name) {
-        Some((_, json)) if is_placeholder(json) => Ok(Value::String(Arc::clone(&UNAVAILABLE))),
+        Some((_, json)) if is_placeholder(json) => Ok(unavailable()),
         _ => field(fields, schema, name, kind),
     };
     columns.iter().map(read).collect()
@@ -118,7 +129,6 @@ fn field(
 }
 
 fn is_placeholder(json: &RawValue) -> bool {
-    static PLACEHOLDER: LazyLock<Placeholder> = LazyLock::new(Placeholder::default);
     fn converted(json: &Json) -> ConnectValue {
         match json {
             Json::Null => ConnectValue::Null,
@@ -199,7 +209,7 @@ fn scalar(
 }
 
 /// Rounds a decimal to the column's scale, as an assignment in Postgres does.
-fn rounded(text: &str, precision: u32, scale: u32) -> Result<Value, FormatError> {
+pub(in crate::formats) fn rounded(text: &str, precision: u32, scale: u32) -> Result<Value, FormatError> {
     // Only the first digit after the scale decides, and the whole text may have more digits than a value can hold.
     let end = text.find('.').filter(|_| !text.contains(['e', 'E'])).map(|point| point + scale as usize + 2);
     let number = end.and_then(|end| text.get(..end)).unwrap_or(text).parse::<Decimal>().ok();
@@ -254,7 +264,7 @@ fn ambiguous(text: &str, readings: &'static str) -> FormatError {
     FormatError::Ambiguous { text: text.to_owned(), readings }
 }
 
-fn temporal(number: i64, logical: LogicalType, kind: &SqlType) -> Option<Value> {
+pub(in crate::formats) fn temporal(number: i64, logical: LogicalType, kind: &SqlType) -> Option<Value> {
     match (kind, logical) {
         (SqlType::Time, LogicalType::Time(unit)) => {
             Some(Value::Time((unit.nanos(number) / 1_000_000).try_into().ok()?))

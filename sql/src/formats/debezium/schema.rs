@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
-use tidemill_connect_api::{LogicalType, TimeUnit};
+use tidemill_connect_api::{LogicalType, Schema, SchemaKind, TimeUnit};
 
 use super::read::loses_precision;
 use super::{ColumnTypes, Payload, fits, object};
@@ -38,6 +38,25 @@ impl ConnectSchema {
     pub(super) fn parse(json: &RawValue) -> Result<Self, FormatError> {
         serde_json::from_str(json.get())
             .map_err(|error| FormatError::InvalidSchema { error: error.to_string() })
+    }
+
+    /// Converts the schema of a struct's field, or with an empty `field` any other schema.
+    pub(super) fn of(field: &str, schema: &Schema) -> Self {
+        let inner = |schema: &Schema| Some(Box::new(Self::of("", schema)));
+        let (keys, items) = match &schema.kind {
+            SchemaKind::Array(element) => (None, inner(element)),
+            SchemaKind::Map(key, value) => (inner(key), inner(value)),
+            _ => (None, None),
+        };
+        Self {
+            kind: schema.kind.name().to_owned(),
+            name: schema.name.as_deref().map(str::to_owned),
+            field: field.to_owned(),
+            parameters: schema.parameters.clone(),
+            fields: schema.fields().iter().map(|field| Self::of(&field.name, &field.schema)).collect(),
+            items,
+            keys,
+        }
     }
 
     pub(super) fn logical(&self) -> Option<LogicalType> {
@@ -127,13 +146,22 @@ pub(crate) fn infer_columns(
 ) -> Result<(Vec<Column>, ColumnTypes), FormatError> {
     let schema = |bytes| ConnectSchema::parse(Payload::of(bytes)?.schema.ok_or(FormatError::MissingSchema)?);
     let key_fields = key.map(Payload::of).transpose()?.and_then(|key| object(key.value)).unwrap_or_default();
-    // Milliseconds would merge keys that differ in microseconds.
-    let key_type = |field: &ConnectSchema| match key_fields.get(&field.field) {
-        Some(json) if loses_precision(json, Some(field), &field.sql_type()) => SqlType::String,
-        _ => field.sql_type(),
+    let is_too_precise = |field: &ConnectSchema| {
+        key_fields.get(&field.field).is_some_and(|json| loses_precision(json, Some(field), &field.sql_type()))
     };
-    let (key, value) = (key.map(schema).transpose()?.unwrap_or_default(), schema(value)?);
-    let row = value.field("after").filter(|_| value.is_envelope()).unwrap_or(&value);
+    Ok(columns_of(&key.map(schema).transpose()?.unwrap_or_default(), &schema(value)?, is_too_precise))
+}
+
+/// Derives the columns from the schemas of keys and values. A key field that `is_too_precise` becomes a string.
+pub(super) fn columns_of(
+    key: &ConnectSchema,
+    value: &ConnectSchema,
+    is_too_precise: impl Fn(&ConnectSchema) -> bool,
+) -> (Vec<Column>, ColumnTypes) {
+    // Milliseconds would merge keys that differ in microseconds.
+    let key_type =
+        |field: &ConnectSchema| if is_too_precise(field) { SqlType::String } else { field.sql_type() };
+    let row = value.field("after").filter(|_| value.is_envelope()).unwrap_or(value);
     let keys = key.fields.iter().map(|field| Column::key(sql_name(&field.field), key_type(field)));
     let others = row.fields.iter().filter(|field| key.field(&field.field).is_none());
     let columns = keys.chain(others.map(|field| Column::value(sql_name(&field.field), field.sql_type())));
@@ -141,7 +169,7 @@ pub(crate) fn infer_columns(
         let logical = field.logical().filter(|logical| fits(*logical, &key_type(field)))?;
         Some((sql_name(&field.field).into(), logical))
     });
-    Ok((columns.collect(), typed.collect()))
+    (columns.collect(), typed.collect())
 }
 
 /// Returns the schema of a struct with these fields.

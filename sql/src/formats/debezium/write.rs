@@ -34,7 +34,7 @@ pub(super) fn head(columns: &[Column], types: &ColumnTypes, is_key: bool) -> Str
 }
 
 /// Returns a timestamp as Debezium writes a `timestamptz`.
-pub(super) fn zoned_text(millis: i64) -> String {
+pub(in crate::formats) fn zoned_text(millis: i64) -> String {
     let text = Moment::of_timestamp(millis, TimeUnit::Millis).iso_text(true);
     if text.ends_with(|last: char| last.is_ascii_digit()) { text + "Z" } else { text }
 }

@@ -56,6 +56,10 @@ impl RowFormat for JsonRows {
 
     fn read_into(&self, bytes: Option<&[u8]>, places: &mut [Value]) -> Result<bool, FormatError> {
         let Some(bytes) = bytes else { return Ok(false) };
+        if bytes.first() == Some(&0) {
+            let error = FormatError::InvalidJson { error: "the text starts with a zero byte".to_owned() };
+            return Err(error.or_schema_id(bytes, "AVRO, PROTOBUF or JSON_SR"));
+        }
         let text =
             simdutf8::compat::from_utf8(bytes).map_err(|error| FormatError::Data(error.to_string()))?;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);

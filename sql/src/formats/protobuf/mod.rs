@@ -12,23 +12,20 @@
 //!
 //! An unwrapped column is serialized as its own message type, or in a wrapper such as
 //! `google.protobuf.Int32Value`.
-//!
-//! `wire` implements the wire format, `scalar` the scalar types, `node` fields and `message` messages.
-//! `declaration` generates the `.proto` schema.
 
-mod declaration;
-mod message;
-mod node;
-mod scalar;
-mod wire;
+use std::sync::Arc;
 
-use super::{Features, Format, FormatError, RowFormat};
-use crate::formats::SchemaError;
+use tidemill_connect_api::Schema;
+use tidemill_converters::{Decoder, Encoder, Options, export};
+use tidemill_schemas::{ParsedSchema, SchemaType};
+
+use super::connect::{Coercion, Rules, connect_schema, connect_value};
+use super::{Features, Format, FormatError, FormatOptions, RowFormat, SchemaError, row_type};
 use crate::schema::{Column, SqlType, StructField};
 use crate::value::Value;
-use message::Message;
-use node::Nulls;
-use wire::Part;
+
+/// The format property that selects how NULL is distinguished from 0, false and the empty string.
+pub(super) const NULLS: &str = "nullableRepresentation";
 
 pub(super) const FORMAT: Format = Format {
     name: "PROTOBUF_NOSR",
@@ -40,29 +37,30 @@ pub(super) const FORMAT: Format = Format {
         wraps_single: true,
         unwraps_single: true,
     },
-    properties: &["nullableRepresentation"],
+    properties: &[NULLS],
     check,
     make: |columns, options| {
         columns.iter().try_for_each(|column| check(&column.kind))?;
-        let nulls = match options.properties.get("nullableRepresentation").map(String::as_str) {
-            Some("optional") => Nulls::Optional,
-            Some("wrapper") => Nulls::Wrapper,
-            _ => Nulls::Default,
-        };
-        let message = match columns {
+        let kind = match columns {
             [Column { kind: SqlType::Array(_) | SqlType::Map(..), .. }] if options.is_unwrapped => {
                 return Err(SchemaError::ProtobufUnwrapped);
             }
-            [only] if options.is_unwrapped => Message::new(&only.kind, nulls),
-            _ => {
-                let field = |Column { name, kind, .. }: &Column| StructField {
-                    name: name.clone(),
-                    kind: kind.clone(),
-                };
-                Message::new(&SqlType::Struct(columns.iter().map(field).collect()), nulls)
-            }
+            _ => numbered(&row_type(columns, options)),
         };
-        Ok(Box::new(ProtobufRows { message, is_unwrapped: options.is_unwrapped }))
+        let schema = Arc::new(connect_schema(&kind, None));
+        let parsed = ParsedSchema::parse(
+            SchemaType::Protobuf,
+            &export(&schema, SchemaType::Protobuf, writing(options))?.schema,
+            &[],
+        )?;
+        let decoder = Decoder::new(&parsed, None, super::registered::reading())?;
+        Ok(Box::new(ProtobufRows {
+            coercion: Coercion::new(decoder.schema(), &kind, Rules::Plain),
+            encoder: Encoder::new(Arc::clone(&schema), &parsed, None, writing(options))?,
+            is_unwrapped: options.is_unwrapped,
+            schema,
+            decoder,
+        }))
     },
 };
 
@@ -71,8 +69,38 @@ pub(super) const FORMAT: Format = Format {
 /// # Errors
 /// Returns [`SchemaError`] if Protobuf cannot represent a column's type.
 pub(crate) fn messages(columns: &[Column]) -> Result<(String, Box<dyn RowFormat>), SchemaError> {
-    let rows = (FORMAT.make)(columns, &super::FormatOptions::default())?;
-    Ok((declaration::declaration(columns), rows))
+    let options = FormatOptions::default();
+    let rows = (FORMAT.make)(columns, &options)?;
+    Ok((
+        export(&connect_schema(&row_type(columns, &options), None), SchemaType::Protobuf, writing(&options))?
+            .schema,
+        rows,
+    ))
+}
+
+/// Returns the options with which SQL writes values.
+pub(super) fn writing(format: &FormatOptions) -> Options {
+    let (mut options, nulls) = (Options::default(), format.properties.get(NULLS).map(String::as_str));
+    (options.optional_for_nullables, options.wrapper_for_nullables) =
+        (nulls == Some("optional"), nulls == Some("wrapper"));
+    (options.ignores_defaults, options.numeric_decimals) = (true, true);
+    options
+}
+
+/// Names the fields of structs by position. The bytes have no names, and a column's name need not be valid in Protobuf.
+fn numbered(kind: &SqlType) -> SqlType {
+    match kind {
+        SqlType::Array(element) => SqlType::Array(Box::new(numbered(element))),
+        SqlType::Map(key, value) => SqlType::Map(key.clone(), Box::new(numbered(value))),
+        SqlType::Struct(fields) => {
+            let field = |(number, field): (usize, &StructField)| StructField {
+                name: format!("F{number}").into(),
+                kind: numbered(&field.kind),
+            };
+            SqlType::Struct(fields.iter().enumerate().map(field).collect())
+        }
+        scalar => scalar.clone(),
+    }
 }
 
 fn check(kind: &SqlType) -> Result<(), SchemaError> {
@@ -89,28 +117,29 @@ fn check(kind: &SqlType) -> Result<(), SchemaError> {
 }
 
 struct ProtobufRows {
-    message: Message,
+    schema: Arc<Schema>,
+    encoder: Encoder,
+    decoder: Decoder,
+    coercion: Coercion,
     is_unwrapped: bool,
 }
 
 impl RowFormat for ProtobufRows {
     fn read(&self, bytes: Option<&[u8]>) -> Result<Option<Vec<Value>>, FormatError> {
         let Some(bytes) = bytes else { return Ok(None) };
-        let parts = [Part::Bytes(bytes)];
-        let values = if self.is_unwrapped {
-            vec![self.message.read(&parts)?]
-        } else {
-            self.message.read_fields(&parts)?
-        };
-        Ok(Some(values))
+        Ok(Some(match self.coercion.apply(self.decoder.decode(bytes)?)? {
+            Value::Struct(values) if !self.is_unwrapped => values.to_vec(),
+            value => vec![value],
+        }))
     }
 
     fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError> {
-        match values {
+        let value = match values {
             [Value::Null] if self.is_unwrapped => return Ok(false),
-            [only] if self.is_unwrapped => self.message.write(only, output)?,
-            _ => self.message.write_fields(values, output)?,
-        }
+            [only] if self.is_unwrapped => only,
+            _ => &Value::Struct(values.into()),
+        };
+        self.encoder.encode(&connect_value(value, &self.schema, true)?, output)?;
         Ok(true)
     }
 }

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::formats::{FormatOptions, create};
+use crate::formats::create;
 
 const NULL: Value = Value::Null;
 
@@ -23,7 +23,8 @@ fn structure(kinds: &[SqlType]) -> SqlType {
 fn created(kinds: &[SqlType], nulls: &str, is_unwrapped: bool) -> Result<Box<dyn RowFormat>, String> {
     let columns: Vec<Column> = kinds.iter().map(|kind| Column::value("V", kind.clone())).collect();
     let properties = [("nullableRepresentation".to_owned(), nulls.to_owned())].into();
-    create(&FORMAT, &columns, &FormatOptions { properties, is_unwrapped }).map_err(|error| error.to_string())
+    create(&FORMAT, &columns, &FormatOptions { properties, is_unwrapped, registry: None })
+        .map_err(|error| error.to_string())
 }
 
 fn rows(kinds: &[SqlType], nulls: &str) -> Box<dyn RowFormat> {
@@ -43,11 +44,12 @@ fn read(kinds: &[SqlType], bytes: &[u8]) -> Vec<Value> {
 #[test]
 fn values_have_the_bytes_of_the_specification() {
     let integers = |numbers: &[i32]| Value::array(numbers.iter().copied().map(Value::Integer).collect());
-    let values: [(SqlType, Value, &[u8]); 12] = [
+    let values: [(SqlType, Value, &[u8]); 13] = [
         (SqlType::Integer, Value::Integer(150), b"\x08\x96\x01"),
         (SqlType::Bigint, Value::Bigint(-2), b"\x08\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01"),
         (SqlType::Integer, Value::Integer(-2), b"\x08\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01"),
         (SqlType::Double, Value::Double(1.0), b"\x09\0\0\0\0\0\0\xf0\x3f"),
+        (SqlType::Double, Value::Double(-0.0), b"\x09\0\0\0\0\0\0\0\x80"),
         (SqlType::Boolean, Value::Boolean(true), b"\x08\x01"),
         (SqlType::String, Value::text("testing"), b"\x0a\x07testing"),
         (SqlType::Bytes, Value::Bytes([0, 255].into()), b"\x0a\x02\0\xff"),
@@ -185,6 +187,64 @@ fn corrupt_bytes_are_rejected() {
     for bytes in damaged {
         assert!(format.read(Some(bytes)).is_err(), "{bytes:x?}");
     }
+}
+
+#[test]
+fn messages_are_declared_as_ksqldb_declares_them() {
+    let field = |name: &str, kind: SqlType| StructField { name: name.into(), kind };
+    let strings = SqlType::Array(Box::new(SqlType::String));
+    let entries = SqlType::Map(
+        Box::new(SqlType::String),
+        Box::new(SqlType::Struct(vec![field("F1", SqlType::Bigint)])),
+    );
+    let columns = [
+        Column::key("K", SqlType::Struct(vec![field("F1", strings)])),
+        Column::value("DEC", SqlType::Decimal { precision: 4, scale: 2 }),
+        Column::value("COMPLEX", SqlType::Struct(vec![field("ENTRIES", entries)])),
+        Column::value("DATE", SqlType::Date),
+    ];
+    let expected = r#"syntax = "proto3";
+
+import "confluent/type/decimal.proto";
+import "google/type/date.proto";
+
+message ConnectDefault1 {
+  ConnectDefault2 K = 1;
+  confluent.type.Decimal DEC = 2 [(confluent.field_meta) = {
+    params: [
+      {
+        value: "4",
+        key: "precision"
+      },
+      {
+        value: "2",
+        key: "scale"
+      }
+    ]
+  }];
+  ConnectDefault3 COMPLEX = 3;
+  google.type.Date DATE = 4;
+
+  message ConnectDefault2 {
+    repeated string F1 = 1;
+  }
+  message ConnectDefault3 {
+    repeated ConnectDefault4Entry ENTRIES = 1;
+__
+    message ConnectDefault4Entry {
+      string key = 1;
+      ConnectDefault5 value = 2;
+____
+      message ConnectDefault5 {
+        int64 F1 = 1;
+      }
+    }
+  }
+}
+"#;
+    // Blank lines between nested messages are indented too.
+    let expected = expected.replace("____", "    ").replace("__", "  ");
+    assert_eq!(messages(&columns).unwrap().0, expected);
 }
 
 proptest! {

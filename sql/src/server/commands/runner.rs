@@ -70,7 +70,7 @@ pub(crate) struct CommandRunner {
 impl CommandRunner {
     /// Creates a runner whose session contains only the processing log stream.
     pub(crate) fn new(context: Arc<ServerContext>, log: CommandWriter) -> Self {
-        let mut session = Session::new(&context.config.shared());
+        let mut session = context.config.session();
         if let Some(stream) = processing_log::stream(&context.config)
             && let Err(error) = session.execute(&stream)
         {
@@ -145,7 +145,7 @@ impl CommandRunner {
         for LoggedCommand { offset, id, command } in commands {
             let is_end = command.statement == TERMINATE;
             session = if is_end {
-                Session::new(&self.context.config.shared())
+                self.context.config.session()
             } else {
                 session.with_properties(&command.properties)
             };

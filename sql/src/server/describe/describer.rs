@@ -19,7 +19,7 @@ use crate::schema::{Column, Namespace, SqlType};
 use crate::server::Caller;
 use crate::server::persistent::rebuilds::Rebuilds;
 use crate::server::request::RequestError;
-use crate::server::statements::assertions::TopicAssertions;
+use crate::server::statements::assertions::Assertions;
 use crate::server::statements::connectors::ConnectorStatements;
 
 /// Returns a type in ksqlDB's JSON schema format.
@@ -81,7 +81,7 @@ pub(crate) struct Describer {
     pub(crate) source_describer: Arc<SourceDescriber>,
     pub(crate) connectors: Arc<ConnectorStatements>,
     pub(crate) listings: Arc<Listings>,
-    pub(crate) assertions: Arc<TopicAssertions>,
+    pub(crate) assertions: Arc<Assertions>,
 }
 
 impl Describer {
@@ -147,7 +147,7 @@ impl Describer {
                 self.query_describer.explain(statement, session, parsed).map_err(refused)
             }
             Statement::AssertTopic(assert) => self.assertions.assert_topic(assert, text),
-            Statement::AssertSchema(_) => Err(RequestError::NoRegistry { text: text.to_owned() }),
+            Statement::AssertSchema(assert) => self.assertions.assert_schema(assert, text),
             Statement::CreateConnector { .. }
             | Statement::DropConnector { .. }
             | Statement::DescribeConnector(_) => {

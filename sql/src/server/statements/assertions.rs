@@ -1,54 +1,79 @@
-//! `ASSERT TOPIC`: checks that a topic exists with the given partitions and replicas, or is absent,
-//! optionally waiting for it.
+//! `ASSERT TOPIC` and `ASSERT SCHEMA`: check that a topic or a schema exists or is absent, optionally waiting for it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde_json::{Value as Json, json};
+use tidemill_registry_client::{RegistryClient, RegistryError, found};
 use tokio::sync::Semaphore;
 
 use super::topics::{find, partitions, replicas};
-use crate::ast::{AssertTopic, Expression, ExpressionKind, Properties};
+use crate::ast::{AssertSchema, AssertTopic, Expression, ExpressionKind, Properties};
 use crate::server::context::ServerContext;
 use crate::server::request::RequestError;
 
 /// The maximum number of waiting assertions. Each occupies a thread of the pool that executes requests.
 const MAX_WAITING: usize = 16;
 
-/// Executes `ASSERT TOPIC`.
-pub(crate) struct TopicAssertions {
+/// Executes `ASSERT` statements.
+pub(crate) struct Assertions {
     context: Arc<ServerContext>,
     /// One permit per statement that may wait at the same time.
     waiting: Semaphore,
 }
 
-impl TopicAssertions {
+impl Assertions {
     pub(crate) fn new(context: Arc<ServerContext>) -> Self {
         Self { context, waiting: Semaphore::new(MAX_WAITING) }
     }
 
-    /// Polls until the assertion holds or its timeout expires.
     pub(crate) fn assert_topic(&self, assert: &AssertTopic, text: &str) -> Result<Json, RequestError> {
+        self.poll(assert.timeout, text, || self.topic_problem(assert))?;
+        Ok(json!({
+            "@type": "assert_topic", "statementText": text, "topicName": assert.topic, "exists": assert.exists, "warnings": [],
+        }))
+    }
+
+    pub(crate) fn assert_schema(&self, assert: &AssertSchema, text: &str) -> Result<Json, RequestError> {
+        let registry = self
+            .context
+            .config
+            .registry
+            .as_ref()
+            .ok_or_else(|| RequestError::NoRegistry { text: text.to_owned() })?;
+        self.poll(assert.timeout, text, || {
+            schema_problem(registry, assert).map_err(|error| RequestError::Behind(error.to_string()))
+        })?;
+        Ok(json!({
+            "@type": "assert_schema", "statementText": text, "subject": assert.subject, "id": assert.id, "exists": assert.exists,
+            "warnings": [],
+        }))
+    }
+
+    /// Polls until `check` finds no problem or the timeout expires.
+    fn poll(
+        &self,
+        timeout: Option<Duration>,
+        text: &str,
+        check: impl Fn() -> Result<Option<String>, RequestError>,
+    ) -> Result<(), RequestError> {
         /// The interval between checks.
-        const PAUSE: std::time::Duration = std::time::Duration::from_millis(100);
-        let retries = assert.timeout.map_or(0, |timeout| timeout.as_millis() / PAUSE.as_millis());
-        let mut problem = self.topic_problem(assert)?;
+        const PAUSE: Duration = Duration::from_millis(100);
+        let retries = timeout.map_or(0, |timeout| timeout.as_millis() / PAUSE.as_millis());
+        let mut problem = check()?;
         if retries > 0 && problem.is_some() {
-            let busy = "too many ASSERT TOPIC statements are waiting; retry later or omit TIMEOUT";
+            let busy =
+                "too many ASSERT TOPIC and ASSERT SCHEMA statements are waiting; retry later or omit TIMEOUT";
             let _permit = self.waiting.try_acquire().map_err(|_| RequestError::Behind(busy.to_owned()))?;
             for _ in 0..retries {
                 std::thread::sleep(PAUSE);
-                problem = self.topic_problem(assert)?;
+                problem = check()?;
                 if problem.is_none() {
                     break;
                 }
             }
         }
-        match problem {
-            Some(message) => Err(RequestError::Assertion { message, text: text.to_owned() }),
-            None => Ok(json!({
-                "@type": "assert_topic", "statementText": text, "topicName": assert.topic, "exists": assert.exists, "warnings": [],
-            })),
-        }
+        problem.map_or(Ok(()), |message| Err(RequestError::Assertion { message, text: text.to_owned() }))
     }
 
     fn topic_problem(&self, assert: &AssertTopic) -> Result<Option<String>, RequestError> {
@@ -73,6 +98,22 @@ impl TopicAssertions {
             None => None,
         })
     }
+}
+
+fn schema_problem(registry: &RegistryClient, assert: &AssertSchema) -> Result<Option<String>, RegistryError> {
+    let exists = match (&assert.subject, assert.id) {
+        (Some(subject), None) => found(registry.versions(subject, false))?.is_some(),
+        (Some(subject), Some(id)) => match found(registry.definition(id))? {
+            Some(definition) => found(registry.lookup(subject, &definition, false))?.is_some(),
+            None => false,
+        },
+        (None, id) => found(registry.definition(id.unwrap_or_default()))?.is_some(),
+    };
+    let subject =
+        assert.subject.as_ref().map(|subject| format!(" subject name {subject}")).unwrap_or_default();
+    let id = assert.id.map(|id| format!(" id {id}")).unwrap_or_default();
+    Ok((exists != assert.exists)
+        .then(|| format!("Schema with{subject}{id} {}", if exists { "exists" } else { "does not exist" })))
 }
 
 fn integer(properties: &Properties, name: &str) -> Option<i64> {

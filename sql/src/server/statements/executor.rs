@@ -11,6 +11,7 @@ use super::connectors::ConnectorStatements;
 use super::guarantee::with_default_guarantee;
 use super::inference::ColumnInference;
 use super::inserts::Inserts;
+use super::schemas::{SchemaChanges, subjects_of};
 use super::settings;
 use super::topics::{NeededTopic, find, partitions};
 use crate::analyzer::admit_statement;
@@ -32,11 +33,12 @@ use crate::server::request::{Request, RequestError};
 
 /// The action for one statement. Steps run after all statements of the request have been validated.
 enum Step {
-    /// Creates `topic`, writes the command under `id`, and then deletes the topic `deleted`.
+    /// Registers `schemas`, creates `topic`, writes the command under `id`, and then deletes the topic `deleted`.
     Log {
         id: String,
         command: Command,
         topic: Option<NeededTopic>,
+        schemas: SchemaChanges,
         deleted: Option<String>,
         /// A warning about the effect on existing sources and queries.
         consequence: Option<String>,
@@ -137,15 +139,7 @@ impl StatementExecutor {
         }
         let mut session = Session::clone(&self.commands.session(request));
         let mut properties = self.commands.properties(&request.properties);
-        let parsed = session.parsed(&request.text);
-        let (mut text, mut statements) =
-            parsed.map_err(|error| RequestError::statement(error, &request.text))?;
-        if let Some(completed) =
-            self.inference.with_inferred_columns(&text, &statements, &session, &request.caller)?
-        {
-            (text, statements) =
-                session.parsed(&completed).map_err(|error| RequestError::statement(error, &completed))?;
-        }
+        let (text, statements) = self.inference.parsed(&request.text, &session, &request.caller)?;
         let mut warnings = request.warnings.clone();
         let mut steps = Vec::with_capacity(statements.len());
         for parsed in &statements {
@@ -223,6 +217,7 @@ impl StatementExecutor {
         if !changes {
             return Ok(Step::Describe(Box::new(session.clone())));
         }
+        let dropped = deleted.as_ref().map(|_| subjects_of(statement, session)).unwrap_or_default();
         let consequence = session.consequence(statement);
         let refused = |error| RequestError::statement(error, &parsed.text);
         let executed = session.execute_parsed(parsed, text).map_err(refused)?;
@@ -240,7 +235,8 @@ impl StatementExecutor {
                 let command =
                     Command::new(&parsed.text, with_default_guarantee(statement, session, properties));
                 let consequence = session.rebuild_consequence(statement).or(consequence);
-                Ok(Step::Log { id, command, topic, deleted, consequence })
+                let schemas = SchemaChanges::checked(parsed, text, session, dropped)?;
+                Ok(Step::Log { id, command, topic, schemas, deleted, consequence })
             }
         }
     }
@@ -339,7 +335,12 @@ impl StatementExecutor {
             Step::Respond(answer) => Ok(Some(answer)),
             Step::Insert(record) => self.inserts.insert(record).map(|()| None),
             Step::Describe(session) => self.describer.describe(caller, (parsed, text), &session).map(Some),
-            Step::Log { id, command, topic, deleted, consequence } => {
+            Step::Log { id, command, topic, schemas, deleted, consequence } => {
+                // A caller who may only read a topic does not choose its schema.
+                let may_write = |topic: &NeededTopic| caller.allows_acl(AclOperation::Write, topic.name());
+                if topic.as_ref().is_some_and(may_write) {
+                    schemas.register(parsed, text)?;
+                }
                 if let Some(topic) = topic {
                     topic.create_if_missing(&self.context.admin, &parsed.text)?;
                 }
@@ -350,6 +351,7 @@ impl StatementExecutor {
                         deleted?;
                     }
                 }
+                let consequence = consequence.or(schemas.delete(self.context.config.registry.as_ref()));
                 Ok(Some(self.status(parsed, &id, offset, consequence)))
             }
         }

@@ -1,4 +1,4 @@
-//! Infers the columns of a DEBEZIUM_JSON source from the newest record of its topic.
+//! Infers the columns of a DEBEZIUM_JSON source from the newest record of its topic, and has the session infer the others.
 //!
 //! The columns are written into the statement before it is stored, so every server defines the same source at every start.
 
@@ -9,12 +9,12 @@ use tidemill_access::{Operation, Resource};
 use tidemill_client::{AdminError, Consumer, OffsetSpec, Properties};
 
 use super::topics::find;
-use crate::ast::{CreateSource, ExpressionKind, SourceKind, Statement};
-use crate::engine::Session;
+use crate::ast::{CreateSource, SourceKind, Statement};
+use crate::engine::{Session, SqlError, declaration, property};
 use crate::formats::FormatError;
 use crate::formats::debezium;
 use crate::parser::ParsedStatement;
-use crate::schema::{Column, Namespace, quoted};
+use crate::schema::{Column, Namespace};
 use crate::server::access::Caller;
 use crate::server::context::ServerContext;
 use crate::server::persistent::running_query::offsets;
@@ -33,15 +33,8 @@ struct Sample {
     value: Vec<u8>,
 }
 
-fn property<'a>(create: &'a CreateSource, name: &str) -> Option<&'a str> {
-    match &create.properties.iter().find(|(known, _)| known.eq_ignore_ascii_case(name))?.1.kind {
-        ExpressionKind::String(text) => Some(text),
-        _ => None,
-    }
-}
-
 /// Returns the topic of a statement whose columns must be inferred.
-fn inferred_topic<'a>(create: &'a CreateSource, session: &Session) -> Option<&'a str> {
+fn inferred_topic(create: &CreateSource, session: &Session) -> Option<String> {
     let format = property(create, "FORMAT").or_else(|| property(create, "VALUE_FORMAT"))?;
     let is_needless = create.if_not_exists && session.catalog().source(&create.name).is_some();
     let is_inferred =
@@ -71,44 +64,71 @@ enum InferenceError {
     Read(Box<dyn std::error::Error>),
 }
 
+#[derive(Debug, thiserror::Error)]
+enum Refusal {
+    #[error(transparent)]
+    Request(RequestError),
+    #[error(transparent)]
+    Statement(#[from] SqlError),
+}
+
 /// Completes `CREATE` statements that declare no columns.
 pub(crate) struct ColumnInference {
     pub(crate) context: Arc<ServerContext>,
 }
 
 impl ColumnInference {
-    /// Returns `text` with the inferred column lists inserted, or `None` if no statement needs inference.
+    /// Parses a script, and inserts the inferred column lists.
     ///
     /// # Errors
-    /// [`RequestError`] if the caller may not read the topic, or it has no record with a schema.
-    pub(crate) fn with_inferred_columns(
+    /// [`RequestError`] if the script is malformed, the caller may not read a topic, or the topic has no schema.
+    pub(crate) fn parsed(
         &self,
-        text: &str,
-        statements: &[ParsedStatement],
+        script: &str,
         session: &Session,
         caller: &Caller,
-    ) -> Result<Option<String>, RequestError> {
-        let mut completed = None;
+    ) -> Result<(String, Vec<ParsedStatement>), RequestError> {
+        let parse = |text: &str| session.parsed(text).map_err(|error| RequestError::statement(error, text));
+        let (mut text, mut statements) = parse(script)?;
+        let length = text.len();
         for parsed in statements.iter().rev() {
             let Statement::CreateSource(create) = &parsed.statement else { continue };
-            let Some(topic) = inferred_topic(create, session) else { continue };
+            let Some(topic) = &inferred_topic(create, session) else { continue };
             self.context.access.authorize(caller, Operation::Read, Resource::Topic(topic))?;
             let (columns, types) =
                 self.columns_of(topic, create.kind).map_err(|reason| RequestError::Statement {
                     message: format!("Cannot infer columns from topic '{topic}': {reason}"),
                     text: parsed.text.to_string(),
                 })?;
-            let completed = completed.get_or_insert_with(|| text.to_owned());
-            if !types.is_empty() && property(create, "COLUMN_TYPES").is_none() {
-                completed.insert_str(create.properties[0].1.span.start, &format!("COLUMN_TYPES='{types}', "));
-            }
-            completed.insert_str(create.span.end, &format!(" ({columns})"));
+            declaration(&mut text, create, &columns, &types);
         }
-        Ok(completed)
+        if text.len() > length {
+            (text, statements) = parse(&text)?;
+        }
+        let permit = |create: &CreateSource| self.permit(create, caller).map_err(Refusal::Request);
+        session.with_inferred_columns((text, statements), &permit).map_err(|refusal| match refusal {
+            Refusal::Request(error) => error,
+            Refusal::Statement(error) => RequestError::statement(error, script),
+        })
     }
 
-    /// Returns the SQL text of the column list and the value of `COLUMN_TYPES`.
-    fn columns_of(&self, topic: &str, kind: SourceKind) -> Result<(String, String), InferenceError> {
+    /// Checks that the columns of a statement may be inferred from the registry.
+    fn permit(&self, create: &CreateSource, caller: &Caller) -> Result<(), RequestError> {
+        let topic = property(create, "KAFKA_TOPIC").unwrap_or_default();
+        self.context.access.authorize(caller, Operation::Read, Resource::Topic(&topic))?;
+        if self.context.is_headless()
+            && ["KEY_SCHEMA_ID", "VALUE_SCHEMA_ID"].iter().all(|id| property(create, id).is_none())
+        {
+            let reason = InferenceError::Headless;
+            return Err(RequestError::BadRequest(format!(
+                "Cannot infer columns from topic '{topic}': {reason}, or set VALUE_SCHEMA_ID"
+            )));
+        }
+        Ok(())
+    }
+
+    /// Returns the columns and the value of `COLUMN_TYPES`.
+    fn columns_of(&self, topic: &str, kind: SourceKind) -> Result<(Vec<Column>, String), InferenceError> {
         if self.context.is_headless() {
             return Err(InferenceError::Headless);
         }
@@ -118,19 +138,7 @@ impl ColumnInference {
         if kind == SourceKind::Table && !columns.iter().any(is_key) {
             return Err(InferenceError::NoKey);
         }
-        let constraint = if kind == SourceKind::Table { " PRIMARY KEY" } else { " KEY" };
-        let declared = |column: &Column| {
-            format!(
-                "{} {}{}",
-                quoted(&column.name),
-                column.kind,
-                if is_key(column) { constraint } else { "" }
-            )
-        };
-        Ok((
-            columns.iter().map(declared).collect::<Vec<_>>().join(", "),
-            debezium::write_column_types(&types),
-        ))
+        Ok((columns, debezium::write_column_types(&types)))
     }
 
     /// Returns the newest record, waiting for a connector that has just started.

@@ -12,5 +12,6 @@ mod guarantee;
 pub(super) mod headless;
 pub(super) mod inference;
 pub(super) mod inserts;
+mod schemas;
 pub(super) mod settings;
 pub(super) mod topics;

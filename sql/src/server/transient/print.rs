@@ -11,10 +11,12 @@ use std::time::Duration;
 
 use tidemill_client::{Consumer, Properties, RecordRef};
 use tidemill_date_format::{DateFormat, Dialect, TimeZone};
+use tidemill_registry_client::{RegistryClient, SchemaCache, wire};
 use tokio::sync::mpsc;
 
 use super::push::begin;
 use crate::ast::PrintTopic;
+use crate::formats::registered::{format_name, with_registry};
 use crate::server::context::ServerContext;
 use crate::server::persistent::running_query::ends;
 use crate::server::request::RequestError;
@@ -78,8 +80,31 @@ fn guess_key(bytes: Option<&[u8]>) -> (String, String) {
     known.unwrap_or_else(|| (format.to_owned(), text))
 }
 
-fn line(record: &RecordRef<'_>, partition: i32, is_first: bool) -> String {
-    let ((key_format, key), (value_format, value)) = (guess_key(record.key), guess(record.value));
+/// Decodes the keys and values that have a registered schema.
+struct Schemas {
+    registry: Option<RegistryClient>,
+    /// The ids that could not be fetched. Numbers in the `KAFKA` format often look as if they had one.
+    unusable: SchemaCache<i32, ()>,
+}
+
+impl Schemas {
+    /// Returns the name of the format and the JSON.
+    fn decode(&mut self, bytes: Option<&[u8]>) -> Option<(&'static str, String)> {
+        let id = wire::apparent_id(bytes?).filter(|id| self.unusable.get(id).is_none())?;
+        let writer = with_registry(self.registry.as_ref(), |registry| registry.schema(id));
+        let schema = writer.inspect_err(|_| self.unusable.insert(id, (), 0)).ok()?.schema;
+        Some((
+            format_name(schema.schema_type()),
+            schema.payload_to_json(&bytes?[wire::HEADER_BYTES..]).ok()?.to_string(),
+        ))
+    }
+}
+
+fn line(record: &RecordRef<'_>, partition: i32, is_first: bool, schemas: &mut Schemas) -> String {
+    let (key_format, key) = schemas
+        .decode(record.key)
+        .map_or_else(|| guess_key(record.key), |(format, key)| (format.to_owned(), key));
+    let (value_format, value) = schemas.decode(record.value).unwrap_or_else(|| guess(record.value));
     let time = TIME.format(record.timestamp, &TimeZone::UTC).unwrap_or_default();
     let head = if is_first {
         format!("Key format: {key_format}\nValue format: {value_format}\n")
@@ -89,7 +114,12 @@ fn line(record: &RecordRef<'_>, partition: i32, is_first: bool) -> String {
     format!("{head}rowtime: {time} Z, key: {key}, value: {value}, partition: {partition}\n")
 }
 
-async fn print_records(consumer: Consumer, print: PrintTopic, lines: mpsc::Sender<String>) {
+async fn print_records(
+    consumer: Consumer,
+    print: PrintTopic,
+    mut schemas: Schemas,
+    lines: mpsc::Sender<String>,
+) {
     let (mut seen, mut printed) = (0_u64, 0_u32);
     loop {
         let polled = tokio::select! {
@@ -105,9 +135,10 @@ async fn print_records(consumer: Consumer, print: PrintTopic, lines: mpsc::Sende
         };
         for batch in polled.batches() {
             let records = batch.records().map_while(Result::ok);
-            let texts: Vec<String> = records.map(|record| line(&record, batch.partition(), false)).collect();
+            let texts: Vec<String> =
+                records.map(|record| line(&record, batch.partition(), false, &mut schemas)).collect();
             let first = batch.records().map_while(Result::ok).next().filter(|_| seen == 0);
-            let first = first.map(|record| line(&record, batch.partition(), true));
+            let first = first.map(|record| line(&record, batch.partition(), true, &mut schemas));
             for (index, text) in texts.into_iter().enumerate() {
                 let is_meant = seen.is_multiple_of(u64::from(print.interval.max(1)));
                 seen += 1;
@@ -153,7 +184,8 @@ pub(crate) fn print_topic(
     begin(&consumer, &ends(&context.admin, &[&print.topic])?, !print.from_beginning)
         .map_err(|error| refused(error.to_string()))?;
     let (sender, lines) = mpsc::channel(LINES);
-    tokio::spawn(print_records(consumer, print.clone(), sender));
+    let schemas = Schemas { registry: context.config.registry.clone(), unusable: SchemaCache::new(LINES) };
+    tokio::spawn(print_records(consumer, print.clone(), schemas, sender));
     Ok(lines)
 }
 

@@ -1,0 +1,133 @@
+//! Decodes records with the schemas that they name.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tidemill_converters::Decoder;
+use tidemill_registry_client::{ParsedSchema, RecordError, RegistryClient, SchemaCache, SchemaType, wire};
+
+use super::{reading, schema_type, with_registry};
+use crate::formats::connect::{Coercion, Fields, Rules};
+use crate::formats::debezium::{self, ChangeReader};
+use crate::formats::{Format, FormatError, FormatOptions};
+use crate::schema::{Column, Needed};
+use crate::value::Value;
+
+/// The number of schemas for which one reader keeps its plans.
+const MAX_PLANS: usize = 100;
+
+pub(super) struct Reader {
+    registry: Option<RegistryClient>,
+    schema_type: Option<SchemaType>,
+    columns: Vec<Column>,
+    is_unwrapped: bool,
+    has_change_events: bool,
+    pub(super) needed: Needed,
+    plans: Mutex<Plans>,
+}
+
+struct Plans {
+    /// The plan of the last record. Consecutive records nearly always share it.
+    last: Option<Arc<Plan>>,
+    /// By [`Plan::header`].
+    recent: SchemaCache<Vec<u8>, Arc<Plan>>,
+}
+
+/// Decodes the records of one schema, or of one Protobuf message.
+struct Plan {
+    /// The bytes before the value: the schema id and any message indexes.
+    header: Vec<u8>,
+    decoder: Decoder,
+    shape: Shape,
+}
+
+enum Shape {
+    Unwrapped(Coercion),
+    Fields(Fields),
+    ChangeEvent(ChangeReader),
+}
+
+impl Reader {
+    pub(super) fn new(format: &Format, columns: &[Column], options: &FormatOptions) -> Self {
+        Self {
+            registry: options.registry.clone(),
+            schema_type: schema_type(format.name),
+            columns: columns.to_vec(),
+            is_unwrapped: options.is_unwrapped,
+            has_change_events: format.name == debezium::AVRO_NAME,
+            needed: Needed::Whole,
+            plans: Mutex::new(Plans { last: None, recent: SchemaCache::new(MAX_PLANS) }),
+        }
+    }
+
+    /// Decodes a record into the leading `places`. Returns false if it stands for a null or a deleted row.
+    pub(super) fn read(&self, bytes: &[u8], places: &mut [Value]) -> Result<bool, FormatError> {
+        let last = self.plans.lock().last.as_ref().filter(|plan| bytes.starts_with(&plan.header)).cloned();
+        let plan = last.map_or_else(|| self.plan(bytes), Ok)?;
+        let payload = &bytes[plan.header.len()..];
+        match &plan.shape {
+            Shape::Unwrapped(coercion) => {
+                places[0] = coercion.apply(plan.decoder.decode(payload)?)?;
+                Ok(true)
+            }
+            Shape::Fields(fields) => plan.decoder.decode_fields(payload, fields, |target, value| {
+                places[target.position] = target.apply(value)?;
+                Ok(())
+            }),
+            Shape::ChangeEvent(reader) => reader.read(&plan.decoder, payload, places),
+        }
+    }
+
+    fn plan(&self, bytes: &[u8]) -> Result<Arc<Plan>, FormatError> {
+        // Only Protobuf needs the schema to find the end of the header.
+        let of_id = wire::split(bytes).map(|_| self.plans.lock().recent.get(&bytes[..wire::HEADER_BYTES]))?;
+        let plan = match of_id {
+            Some(plan) => plan,
+            None => with_registry(self.registry.as_ref(), |registry| self.fetched_plan(registry, bytes))?,
+        };
+        self.plans.lock().last = Some(Arc::clone(&plan));
+        Ok(plan)
+    }
+
+    fn fetched_plan(&self, registry: &RegistryClient, bytes: &[u8]) -> Result<Arc<Plan>, FormatError> {
+        let (writer, mut payload) = registry.writer_of(bytes, self.schema_type)?;
+        let mut message = None;
+        if let ParsedSchema::Protobuf(schema) = &writer.schema {
+            let (found, rest) = schema.split(payload)?;
+            (message, payload) = (Some(found.full_name().to_owned()), rest);
+        }
+        let header = &bytes[..bytes.len() - payload.len()];
+        if let Some(plan) = self.plans.lock().recent.get(header) {
+            return Ok(plan);
+        }
+        let decoder =
+            Decoder::new(&writer.schema, message.as_deref(), reading()).map_err(RecordError::from)?;
+        let plan = Arc::new(Plan { header: header.to_vec(), shape: self.shape(decoder.schema())?, decoder });
+        self.plans.lock().recent.insert(header.to_vec(), Arc::clone(&plan), writer.text_bytes);
+        Ok(plan)
+    }
+
+    fn shape(&self, schema: &tidemill_connect_api::Schema) -> Result<Shape, FormatError> {
+        let is_struct = matches!(schema.kind, tidemill_connect_api::SchemaKind::Struct(_));
+        match &self.columns[..] {
+            _ if self.has_change_events => ChangeReader::new(schema, &self.columns).map(Shape::ChangeEvent),
+            // A Protobuf wrapper message is decoded as its value.
+            [only] if self.is_unwrapped || !is_struct => {
+                Ok(Shape::Unwrapped(Coercion::new(schema, &only.kind, Rules::Plain)))
+            }
+            _ if !is_struct => Err(FormatError::Data(format!(
+                "the record is a single {}, not a record with fields",
+                schema.kind.name()
+            ))),
+            columns => {
+                let columns: Vec<_> = columns.iter().map(|column| (&column.name, &column.kind)).collect();
+                let fields = Coercion::of_fields(schema.fields(), &columns, Rules::Plain).into_iter();
+                Ok(Shape::Fields(
+                    fields
+                        .map(|target| target.filter(|target| self.needed.of(&target.name).is_some()))
+                        .collect(),
+                ))
+            }
+        }
+    }
+}

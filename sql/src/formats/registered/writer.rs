@@ -1,0 +1,143 @@
+//! Encodes rows with a registered schema.
+
+use std::sync::{Arc, OnceLock};
+
+use tidemill_connect_api::Schema;
+use tidemill_converters::{Decoder, Encoder, Options, export};
+use tidemill_registry_client::{
+    ParsedSchema, RegisteredSchema, RegistryClient, RegistryError, SchemaDefinition, SchemaType, Version,
+    found, wire,
+};
+use tidemill_schemas::InvalidSchema;
+
+use super::{FULL_NAME, SCHEMA_ID, SUBJECT, reading, schema_type, with_registry};
+use crate::formats::connect::{adapted, connect_schema, connect_value};
+use crate::formats::{Format, FormatError, FormatOptions, SchemaError, debezium, protobuf, row_type};
+use crate::schema::{Column, Namespace};
+use crate::value::Value;
+
+/// ksqlDB's name for an Avro record.
+const DEFAULT_AVRO_NAME: &str = "io.confluent.ksql.avro_schemas.KsqlDataSourceSchema";
+
+pub(super) struct Writer {
+    format: FormatOptions,
+    options: Options,
+    /// The schema that the columns generate, in Connect's form and in the registry's.
+    schema: Arc<Schema>,
+    pub(super) definition: SchemaDefinition,
+    /// Whether rows are wrapped in change events.
+    has_envelope: bool,
+    /// Set by the first record.
+    target: OnceLock<Target>,
+}
+
+struct Target {
+    header: Vec<u8>,
+    schema: Arc<Schema>,
+    encoder: Encoder,
+}
+
+impl Writer {
+    pub(super) fn new(
+        format: &Format,
+        columns: &[Column],
+        options: &FormatOptions,
+    ) -> Result<Self, SchemaError> {
+        let (schema_type, name) =
+            (schema_type(format.name).unwrap_or_default(), options.properties.get(FULL_NAME));
+        let (kind, has_change_events) = (row_type(columns, options), format.name == debezium::AVRO_NAME);
+        let mut schema = match schema_type {
+            _ if has_change_events => debezium::connect_schema(columns, options)?,
+            SchemaType::Avro => connect_schema(&kind, Some(name.map_or(DEFAULT_AVRO_NAME, String::as_str))),
+            SchemaType::Protobuf => {
+                Schema { name: name.map(|name| name.as_str().into()), ..connect_schema(&kind, None) }
+            }
+            _ => connect_schema(&kind, None),
+        };
+        schema.is_optional = schema_type == SchemaType::Json && options.is_unwrapped;
+        let writing = protobuf::writing(options);
+        let is_key = columns.first().is_some_and(|column| column.namespace == Namespace::Key);
+        Ok(Self {
+            definition: export(&schema, schema_type, writing)?,
+            format: options.clone(),
+            options: writing,
+            schema: Arc::new(schema),
+            has_envelope: has_change_events && !is_key,
+            target: OnceLock::new(),
+        })
+    }
+
+    pub(super) fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError> {
+        let value = match values {
+            [Value::Null] if self.format.is_unwrapped => return Ok(false),
+            [only] if self.format.is_unwrapped => only,
+            _ if self.has_envelope => &debezium::envelope(values),
+            _ => &Value::Struct(values.into()),
+        };
+        let target = match self.target.get() {
+            Some(target) => target,
+            None => {
+                let target = with_registry(self.format.registry.as_ref(), |registry| self.choose(registry))?;
+                self.target.get_or_init(|| target)
+            }
+        };
+        output.extend_from_slice(&target.header);
+        let value =
+            connect_value(value, &target.schema, self.definition.schema_type == SchemaType::Protobuf)?;
+        target.encoder.encode(&value, output)?;
+        Ok(true)
+    }
+
+    /// Chooses the schema with the given id, or the generated one if the subject has it. Otherwise the subject's latest
+    /// version is kept if it has all columns, so that inserting into a producer's topic does not change its schema.
+    fn choose(&self, registry: &RegistryClient) -> Result<Target, RegistryError> {
+        if let Some(id) = self.format.properties.get(SCHEMA_ID).and_then(|id| id.parse().ok()) {
+            return Ok(self.adapted_to(&registry.schema(id)?.for_writing()?)?);
+        }
+        let subject = self
+            .format
+            .properties
+            .get(SUBJECT)
+            .ok_or_else(|| InvalidSchema::new("the records have no subject"))?;
+        let id = match found(registry.lookup(subject, &self.definition, false))? {
+            Some(own) => own.id,
+            None => {
+                let latest = found(registry.version(subject, Version::Latest, false))?
+                    .map(|latest| registry.schema(latest.id)?.for_writing());
+                if let Some(target) = latest.transpose()?.and_then(|latest| self.adapted_to(&latest).ok()) {
+                    return Ok(target);
+                }
+                registry.register(subject, &self.definition, false)?
+            }
+        };
+        Ok(self.target_of(&registry.schema(id)?.for_writing()?, Arc::clone(&self.schema), None)?)
+    }
+
+    fn adapted_to(&self, registered: &RegisteredSchema) -> Result<Target, InvalidSchema> {
+        let (id, found, own) = (registered.id, registered.schema.schema_type(), self.definition.schema_type);
+        if found != own {
+            return Err(InvalidSchema::new(format!("schema {id} has type {found}, not {own}")));
+        }
+        let message = self
+            .format
+            .properties
+            .get(FULL_NAME)
+            .map(String::as_str)
+            .filter(|_| matches!(registered.schema, ParsedSchema::Protobuf(_)));
+        let decoder = Decoder::new(&registered.schema, message, reading())?;
+        let schema = adapted(&self.schema, decoder.schema()).map_err(|name| {
+            InvalidSchema::new(format!("Schema from Schema Registry misses field with name: {name}"))
+        })?;
+        self.target_of(registered, Arc::new(schema), message)
+    }
+
+    fn target_of(
+        &self,
+        registered: &RegisteredSchema,
+        schema: Arc<Schema>,
+        message: Option<&str>,
+    ) -> Result<Target, InvalidSchema> {
+        let encoder = Encoder::new(Arc::clone(&schema), &registered.schema, message, self.options)?;
+        Ok(Target { header: [&wire::header(registered.id)[..], &encoder.prefix()].concat(), schema, encoder })
+    }
+}

@@ -1,0 +1,151 @@
+//! Streams and tables whose schemas are in a Schema Registry. ksqlDB's cases cover the type mappings.
+
+use serde_json::{Value as Json, json};
+use tidemill_client::ProducerRecord;
+use tidemill_registry::Registry;
+use tidemill_registry_client::{SchemaDefinition, SchemaSerde, SchemaType, SerdeConfig, Side};
+
+use crate::cluster::{Cluster, Server};
+
+const URL: &str = "ksql.schema.registry.url";
+
+struct Fixture {
+    server: Server,
+    registry: Registry,
+    cluster: Cluster,
+}
+
+/// Starts the servers, with the empty topics `orders` and `customers`.
+fn start() -> Fixture {
+    let cluster = Cluster::start();
+    let registry = cluster.registry("127.0.0.1:0");
+    let server = cluster.server_with("a", &[(URL, registry.url())]);
+    for topic in ["orders", "customers"] {
+        server.execute(&format!(
+            "CREATE STREAM made (v INT) WITH (KAFKA_TOPIC='{topic}', VALUE_FORMAT='JSON', PARTITIONS=3); DROP STREAM made;"
+        ));
+    }
+    Fixture { server, registry, cluster }
+}
+
+/// Serializes a value as a producer does, which registers its schema.
+fn avro(registry: &Registry, topic: &str, side: Side, schema: &Json, value: &Json) -> Vec<u8> {
+    let definition = SchemaDefinition::new(SchemaType::Avro, schema.to_string());
+    let serde = SchemaSerde::new(SerdeConfig::for_url(registry.url()).unwrap(), side, definition).unwrap();
+    let mut bytes = Vec::new();
+    serde.write(topic, value, &mut bytes).unwrap();
+    bytes
+}
+
+fn record(fields: &Json) -> Json {
+    json!({ "type": "record", "name": "Order", "fields": fields })
+}
+
+fn order(registry: &Registry, fields: &Json, value: &Json) -> ProducerRecord {
+    ProducerRecord::new("orders").value(avro(registry, "orders", Side::Value, &record(fields), value))
+}
+
+fn first_fields() -> Json {
+    json!([{ "name": "id", "type": "long" }, { "name": "item", "type": "string" }])
+}
+
+/// Adds a field before the others, and drops `item`.
+fn second_fields() -> Json {
+    json!([{ "name": "note", "type": "string", "default": "" }, { "name": "id", "type": "long" }])
+}
+
+const COPY: &str = "CREATE STREAM orders WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='AVRO');
+                    CREATE STREAM copied WITH (VALUE_FORMAT='PROTOBUF') AS SELECT id, IFNULL(item, '-') AS item FROM orders;";
+
+#[test]
+fn a_query_follows_an_evolution_and_keeps_its_columns_over_a_restart() {
+    let Fixture { server, registry, cluster } = start();
+    cluster.write_all([order(&registry, &first_fields(), &json!({ "id": 1, "item": "tea" }))]);
+    server.execute(COPY);
+    cluster.write_all([order(&registry, &second_fields(), &json!({ "id": 2, "note": "gift" }))]);
+    server.expect("SELECT * FROM copied;", &json!([[1, "tea"], [2, "-"]]));
+
+    server.stop();
+    let server = cluster.server_with("a", &[(URL, registry.url())]);
+    server.expect("SELECT * FROM orders;", &json!([[1, "tea"], [2, null]]));
+    server.execute("CREATE STREAM newer WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='AVRO');");
+    server.expect("SELECT * FROM newer;", &json!([[null, 1], ["gift", 2]]));
+}
+
+#[test]
+fn a_registry_outage_delays_records_and_skips_none() {
+    let Fixture { server, registry, cluster } = start();
+    cluster.write_all([order(&registry, &first_fields(), &json!({ "id": 1, "item": "tea" }))]);
+    server.execute(COPY);
+    server.expect("SELECT * FROM copied;", &json!([[1, "tea"]]));
+    let unseen = order(&registry, &second_fields(), &json!({ "id": 2, "note": "gift" }));
+    let address = registry.address().to_string();
+    drop(registry);
+
+    cluster.write_all([unseen]);
+    let (_, refusal) =
+        server.refused("CREATE STREAM other WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='AVRO');");
+    assert!(refusal["message"].as_str().unwrap().contains(&address), "{refusal}");
+    server.wait_for("EXPLAIN CSAS_COPIED_5;", |answer| answer.to_string().contains(&address));
+    let _registry = cluster.registry(&address);
+    server.expect("SELECT * FROM copied;", &json!([[1, "tea"], [2, "-"]]));
+}
+
+#[test]
+fn a_bad_record_is_skipped_with_its_position_and_reason() {
+    let Fixture { server, registry, cluster } = start();
+    let good = order(&registry, &first_fields(), &json!({ "id": 1, "item": "tea" }));
+    let bytes = good.value.clone().unwrap();
+    let bad = [&b"{}"[..], b"\0\0\0\0\x63", &bytes[..bytes.len() - 1]];
+    let bad = bad.map(|value| ProducerRecord::new("orders").value(value.to_vec()));
+    cluster.write_all(bad.into_iter().chain([good]).map(|record| record.key("k")));
+    server.execute(COPY);
+    server.expect("SELECT * FROM copied;", &json!([[1, "tea"]]));
+    let log = "SELECT message->deserializationError->`topic`, message->deserializationError->`offset` FROM ksql_processing_log;";
+    server.expect(log, &json!([["orders", 0], ["orders", 1], ["orders", 2]]));
+
+    server.execute("CREATE STREAM as_json (id BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON');");
+    let warnings = server.warnings("SELECT * FROM as_json WHERE ROWOFFSET = 3;");
+    assert!(warnings.contains("AVRO"), "{warnings}");
+}
+
+#[test]
+fn equal_keys_with_different_schema_ids_join_and_are_looked_up() {
+    let Fixture { server, registry, cluster } = start();
+    let keyed = |topic: &str, key_schema: Json, id: i64, item: &str| {
+        let value =
+            avro(&registry, topic, Side::Value, &record(&first_fields()), &json!({ "id": id, "item": item }));
+        ProducerRecord::new(topic)
+            .key(avro(&registry, topic, Side::Key, &key_schema, &json!(id)))
+            .value(value)
+    };
+    cluster.write_all((0..9).flat_map(|id| {
+        [keyed("orders", json!("long"), id, "tea"), keyed("customers", json!(["null", "long"]), id, "Ada")]
+    }));
+    server.execute(
+        "CREATE TABLE orders WITH (KAFKA_TOPIC='orders', FORMAT='AVRO');
+         CREATE SOURCE TABLE customers WITH (KAFKA_TOPIC='customers', FORMAT='AVRO');
+         CREATE TABLE joined AS SELECT o.rowkey AS id, c.item AS name FROM orders o JOIN customers c ON o.rowkey = c.rowkey;
+         CREATE TABLE kept AS SELECT rowkey, item FROM customers;",
+    );
+    for id in 0..9 {
+        server.expect(&format!("SELECT name FROM joined WHERE id = {id};"), &json!([["Ada"]]));
+        server.expect(&format!("SELECT item FROM customers WHERE rowkey = {id};"), &json!([["Ada"]]));
+        server.expect(&format!("SELECT item FROM kept WHERE rowkey = {id};"), &json!([["Ada"]]));
+    }
+}
+
+#[test]
+fn an_incompatible_sink_schema_rejects_the_statement_and_names_the_field() {
+    let Fixture { server, registry, cluster } = start();
+    cluster.write_all([order(&registry, &first_fields(), &json!({ "id": 1, "item": "tea" }))]);
+    server.execute(
+        "CREATE STREAM orders WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='AVRO');
+         CREATE STREAM first WITH (KAFKA_TOPIC='out') AS SELECT id FROM orders;",
+    );
+    let (_, refusal) =
+        server.refused("CREATE STREAM second WITH (KAFKA_TOPIC='out') AS SELECT item AS id FROM orders;");
+    let message = refusal["message"].as_str().unwrap();
+    assert!(message.contains("incompatible") && message.contains("ID"), "{message}");
+    assert!(!server.execute("SHOW STREAMS;").to_string().contains("SECOND"));
+}
