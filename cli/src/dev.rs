@@ -63,9 +63,12 @@ pub(crate) struct DevArguments {
     /// Listen address of the SQL REST API
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8088")]
     sql_listen: String,
-    /// Listen address of the Schema Registry [default: 127.0.0.1:8081, or a free port if that is in use]
+    /// Listen address of the Schema Registry [default: 127.0.0.1:8081, or a free port if that is in use or another listener has port 0]
     #[arg(long, value_name = "HOST:PORT")]
     registry_listen: Option<String>,
+    /// Do not start the Schema Registry
+    #[arg(long, conflicts_with = "registry_listen")]
+    no_registry: bool,
     /// Do not create the sample streams orders and pageviews and the table users
     #[arg(long)]
     no_samples: bool,
@@ -103,7 +106,8 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     let broker = start_broker(data_dir, kafka_listen, broker_keys.unwrap_or_default())?;
     let bootstrap_servers = local(&broker.bootstrap_servers());
     let registry_listen = arguments.registry_address();
-    let registry = start_registry(&bootstrap_servers, registry_listen, server_keys(registry_listen)?);
+    let keys = (!arguments.no_registry).then(|| server_keys(registry_listen)).transpose()?;
+    let registry = keys.and_then(|keys| start_registry(&bootstrap_servers, registry_listen, keys));
     let mut registry_keys = Properties::new();
     if let Some(registry) = &registry {
         registry_keys = secured.as_ref().map(Secured::registry_client).transpose()?.unwrap_or_default();
@@ -164,7 +168,9 @@ impl DevArguments {
     fn registry_address(&self) -> &str {
         const USUAL: &str = "127.0.0.1:8081";
         let is_taken = || {
-            [&self.connect_listen, &self.sql_listen].iter().any(|other| other.ends_with(":8081"))
+            [&self.kafka_listen, &self.connect_listen, &self.sql_listen]
+                .iter()
+                .any(|other| other.ends_with(":8081") || other.ends_with(":0"))
                 || TcpListener::bind(USUAL).is_err()
         };
         self.registry_listen.as_deref().unwrap_or_else(|| if is_taken() { "127.0.0.1:0" } else { USUAL })

@@ -12,7 +12,7 @@ const MARKER: &str =
     "<!-- Generated from here on: UPDATE_DOCS=1 cargo test --workspace --test cli configuration_page -->\n";
 
 fn generated() -> String {
-    let sections: [(&str, &Catalog); 12] = [
+    let sections: [(&str, &Catalog); 15] = [
         ("Broker", &registry::BROKER),
         ("Topic", &registry::TOPIC),
         ("Client connection", &keys::CONNECTION),
@@ -22,6 +22,9 @@ fn generated() -> String {
         ("Streams", &tidemill_streams::CONFIG_KEYS),
         ("SQL server", &tidemill_sql::CONFIG_KEYS),
         ("Connect worker", &tidemill_connect::CONFIG_KEYS),
+        ("Schema Registry", &tidemill_registry::KEYS),
+        ("Schema Registry client", &tidemill_registry_client::CLIENT_KEYS),
+        ("Schema serdes", &tidemill_registry_client::SERDE_KEYS),
         ("HTTP listeners", &tidemill_http::KEYS),
         ("REST API security", &tidemill_http_server::KEYS),
         ("Connectors", &Catalog::new("")),

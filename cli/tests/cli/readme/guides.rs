@@ -15,6 +15,11 @@ fn the_sql_guide_prints_its_documented_results() {
 }
 
 #[test]
+fn the_schema_guide_accepts_one_change_and_rejects_another() {
+    assert_eq!(Session::new().follow("docs/schemas.md"), 6);
+}
+
+#[test]
 fn the_operations_page_restores_records_and_offsets_from_a_backup() {
     assert_eq!(Session::new().follow("docs/operations.md"), 4);
 }

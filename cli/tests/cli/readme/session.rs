@@ -22,6 +22,7 @@ use crate::process::{Outcome, TIDEMILL, run};
 const KAFKA: &str = "127.0.0.1:9092";
 const CONNECT: &str = "127.0.0.1:8083";
 const SQL: &str = "127.0.0.1:8088";
+const REGISTRY: &str = "127.0.0.1:8081";
 const BROKER_HTTP: &str = "127.0.0.1:9404";
 /// The beginnings of the commands that start a server.
 const SERVERS: [&str; 4] = ["tidemill dev", "tidemill broker", "tidemill connect ", "tidemill sql --config"];
@@ -32,15 +33,15 @@ const PAUSE: Duration = Duration::from_millis(300);
 /// A reader's working directory and servers. Dropping it kills the servers.
 pub(super) struct Session {
     /// Each documented address with its replacement.
-    addresses: [(&'static str, String); 4],
+    addresses: [(&'static str, String); 5],
     servers: Vec<Child>,
     dir: TempDir,
 }
 
 impl Session {
     pub(super) fn new() -> Self {
-        // All four stay bound until each has been chosen, so the ports differ.
-        let listeners = [KAFKA, CONNECT, SQL, BROKER_HTTP]
+        // All stay bound until each has been chosen, so the ports differ.
+        let listeners = [KAFKA, CONNECT, SQL, REGISTRY, BROKER_HTTP]
             .map(|documented| (documented, TcpListener::bind("127.0.0.1:0").unwrap()));
         let addresses =
             listeners.map(|(documented, listener)| (documented, listener.local_addr().unwrap().to_string()));
@@ -79,6 +80,7 @@ impl Session {
         assert!(!line.contains('\n'), "a server needs a block of its own: {line}");
         if line.starts_with("tidemill dev") {
             line = format!("{line} --kafka-listen {KAFKA} --connect-listen {CONNECT} --sql-listen {SQL}");
+            line = format!("{line} --registry-listen {REGISTRY}");
         }
         let log = OpenOptions::new().create(true).append(true).open(self.dir.path().join("servers.log"));
         let mut command = self.command(TIDEMILL);
@@ -122,6 +124,7 @@ impl Session {
         command.arg("180").args(arguments);
         command.env("TIDEMILL_BOOTSTRAP_SERVER", self.with_free_ports(KAFKA));
         command.env("TIDEMILL_CONNECT_URL", self.with_free_ports(&format!("http://{CONNECT}")));
+        command.env("TIDEMILL_REGISTRY_URL", self.with_free_ports(&format!("http://{REGISTRY}")));
         run(&mut command, stdin.as_bytes())
     }
 

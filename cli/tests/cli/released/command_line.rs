@@ -53,7 +53,7 @@ fn every_released_environment_variable_is_read() {
 }
 
 #[test]
-fn ready_lines_are_unchanged() {
+fn ready_lines_start_with_their_released_fields() {
     let broker = Broker::start();
     for line in lines("lists/ready-lines.txt") {
         let (arguments, expected) = line.split_once(" => ").unwrap();
@@ -64,6 +64,8 @@ fn ready_lines_are_unchanged() {
             TcpStream::connect(address).unwrap();
             format!("{}:PORT", word.rsplit_once(':').unwrap().0)
         };
-        assert_eq!(server.ready_line.split(' ').map(without_port).collect::<Vec<_>>().join(" "), expected);
+        // Later roles are appended.
+        let words: Vec<String> = server.ready_line.split(' ').map(without_port).collect();
+        assert_eq!(words[..expected.split(' ').count()].join(" "), expected);
     }
 }
