@@ -152,6 +152,12 @@ test-security: build ## The secured broker and REST APIs with other projects' cl
 	@scripts/setup kafka jdk
 	@tests/broker-security/run $(TIDEMILL)
 
+.PHONY: test-registry
+test-registry: build setup-test ## Avro compatibility against Apache Avro's Java library, and 50 kills of one of two registries
+	@scripts/setup jdk
+	@cargo build --quiet --workspace --example orders
+	@ROUNDS=50 tests/registry/run $(TIDEMILL) slow_avro_verdicts test_instances
+
 .PHONY: faults
 faults: build setup-test ## Kills, power loss, torn writes, transactions and connectors under faults, the CDC model test (ROUNDS=, SEEDS=)
 	@scripts/setup kafka

@@ -50,6 +50,16 @@ impl SqlServer {
     /// Starts a server whose `service` ID must be unique on this broker. Queries start from the earliest
     /// offset.
     pub(crate) fn start(broker: &Peer, dir: &Path, service: &str) -> anyhow::Result<Self> {
+        Self::start_with(broker, dir, service, &[])
+    }
+
+    /// Starts a server with additional properties.
+    pub(crate) fn start_with(
+        broker: &Peer,
+        dir: &Path,
+        service: &str,
+        more: &[(&str, &str)],
+    ) -> anyhow::Result<Self> {
         let state = dir.join(service);
         std::fs::create_dir_all(&state)?;
         let log = OpenOptions::new().create(true).append(true).open(dir.join("sql-server.log"))?;
@@ -63,7 +73,7 @@ impl SqlServer {
             ("ksql.streams.state.dir", state.to_str().context("the folder's name is not UTF-8")?),
             ("ksql.streams.auto.offset.reset", "earliest"),
         ];
-        for (key, value) in properties {
+        for (key, value) in properties.iter().chain(more) {
             command.arg("-X").arg(format!("{key}={value}"));
         }
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);

@@ -115,6 +115,8 @@ pub(crate) const GROUP_P99: Limit = at_most("ms", 400.0).reported();
 pub(crate) const FIRST_ROW: Limit = at_most("seconds", 2.0);
 pub(crate) const DEV_READY: Limit = at_most("seconds", 1.0);
 pub(crate) const DEV_RESIDENT: Limit = at_most("resident MB", 150.0);
+pub(crate) const AVRO_FILTER: Limit = at_most("times the CPU of the same filter over JSON", 1.0);
+pub(crate) const REGISTRY_RESIDENT: Limit = at_most("resident MB", 15.0);
 
 /// A measured value and its limit.
 #[derive(Debug, Clone)]

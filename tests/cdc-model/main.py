@@ -26,6 +26,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--first-seed", type=int, default=0)
     parser.add_argument("--batch-size", type=int, default=10, help="seeds that run concurrently (default: 10)")
     parser.add_argument("--types", default="", metavar="REGEX", help="generate only the column types whose names match")
+    parser.add_argument("--avro", action="store_true", help="use AvroConverter and a Schema Registry instead of JSON")
     parser.add_argument("--self-test", action="store_true", help="also corrupt the targets of the first seed")
     arguments = parser.parse_args()
     if arguments.seeds < 1 or arguments.batch_size < 1:
@@ -39,9 +40,9 @@ def run_batch(arguments: argparse.Namespace, seeds: range, search_address: str, 
         types = SCALARS + ARRAYS + (PGVECTOR if has_pgvector(postgres) else [])
         types = [type_ for type_ in types if re.search(arguments.types, type_.name)]
         try:
-            with Tidemill(arguments.binary.resolve(), directory) as tidemill:
+            with Tidemill(arguments.binary.resolve(), directory, arguments.avro) as tidemill:
                 environment = Environment(postgres, search_address, tidemill, prefix)
-                batch = Batch([Workload(seed, types) for seed in seeds], environment)
+                batch = Batch([Workload(seed, types, arguments.avro) for seed in seeds], environment)
                 batch.run()
                 if arguments.self_test and seeds[0] == arguments.first_seed and seeds[0] not in batch.failures:
                     self_test.run(batch.passing[0])

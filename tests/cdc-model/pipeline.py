@@ -65,6 +65,9 @@ class Pipeline:
             "topic.prefix": f"{self.environment.prefix}{self.name}",
             "slot.name": self.name,
         }
+        if self.environment.tidemill.uses_avro:
+            # The topic prefix is not a valid Avro name.
+            source["schema.name.adjustment.mode"] = "avro"
         self._create_connector("source", source | REMEDY_CONFIG.get(self.workload.toast_remedy, {}))
         topics = ",".join(map(self._topic, self.workload.tables))
         self._create_connector("copy", self._postgres_sink(topics) | {"collection.name.format": "${source.table}"})
@@ -188,4 +191,5 @@ class Pipeline:
         request(self.environment.tidemill.sql.address, "POST", "/ksql", {"ksql": statement})
 
     def _create_source_table(self, name: str, table: Table) -> None:
-        self._execute_sql(f"CREATE SOURCE TABLE {name} WITH (KAFKA_TOPIC='{self._topic(table)}', FORMAT='DEBEZIUM_JSON');")
+        format_ = "DEBEZIUM_AVRO" if self.environment.tidemill.uses_avro else "DEBEZIUM_JSON"
+        self._execute_sql(f"CREATE SOURCE TABLE {name} WITH (KAFKA_TOPIC='{self._topic(table)}', FORMAT='{format_}');")

@@ -14,6 +14,7 @@ from postgres import Database
 HERE = Path(__file__).resolve().parent
 SCRIPTS = HERE.parent.parent / "scripts"
 PARTITIONS = 3
+AVRO_CONVERTER = "io.confluent.connect.avro.AvroConverter"
 
 
 @contextmanager
@@ -93,9 +94,12 @@ class TidemillProcess:
 
 
 class Tidemill(ExitStack):
-    """A broker, a Connect worker and a SQL server. Only addresses, folders and the partition count are configured."""
+    """A broker, a Connect worker and a SQL server. Only addresses, folders and the partition count are configured.
 
-    def __init__(self, binary: Path, directory: Path) -> None:
+    With `avro`, there is also a Schema Registry, and the worker's converters use it.
+    """
+
+    def __init__(self, binary: Path, directory: Path, avro: bool) -> None:
         super().__init__()
         directory.mkdir(parents=True)
 
@@ -105,7 +109,15 @@ class Tidemill(ExitStack):
             return process
 
         broker = start("broker", "-Xlisteners=PLAINTEXT://127.0.0.1:0", "-Xlog.dirs=log", f"-Xnum.partitions={PARTITIONS}")
+        cluster = ["--bootstrap-server", broker.address]
+        worker_keys, sql_keys = [], []
+        self.uses_avro = avro
+        if avro:
+            url = f"http://{start('registry', *cluster, '--listen', '127.0.0.1:0').address}"
+            sql_keys = [f"-Xksql.schema.registry.url={url}"]
+            for converter in ("key.converter", "value.converter"):
+                worker_keys += [f"-X{converter}={AVRO_CONVERTER}", f"-X{converter}.schema.registry.url={url}"]
         # The worker keeps its port over restarts.
-        self.worker = start("connect", "--bootstrap-server", broker.address, "--listen", f"127.0.0.1:{_free_port()}")
+        self.worker = start("connect", *cluster, "--listen", f"127.0.0.1:{_free_port()}", *worker_keys)
         state = f"-Xksql.streams.state.dir={directory}/state"
-        self.sql = start("sql", "--bootstrap-server", broker.address, "--listen", "127.0.0.1:0", state)
+        self.sql = start("sql", *cluster, "--listen", "127.0.0.1:0", state, *sql_keys)

@@ -15,7 +15,8 @@ INITIAL_ROWS = 8
 KEY_NUMBERS = range(40)
 # The last rows of a table, enough to reach every partition. A target that has them has read the whole topic.
 FINAL_KEY_NUMBERS = range(100, 116)
-AWKWARD_NAMES = ["op", "after", "source", "select", "MixedCase", "with space", "größe"]
+AVRO_NAMES = ["op", "after", "source", "select", "MixedCase"]
+AWKWARD_NAMES = [*AVRO_NAMES, "with space", "größe"]
 
 
 class ToastRemedy(Enum):
@@ -80,8 +81,9 @@ class Step:
 
 
 class Workload:
-    def __init__(self, seed: int, types: list[ColumnType]) -> None:
+    def __init__(self, seed: int, types: list[ColumnType], avro: bool) -> None:
         self.seed = seed
+        self._names = AVRO_NAMES if avro else AWKWARD_NAMES
         self._random = Random(seed)
         self._types = types
         self._counter = 0
@@ -99,7 +101,7 @@ class Workload:
         """Deals every type to one of two tables."""
         random = self._random
         columns = [self._new_column(type_, random.random() > 0.1) for type_ in random.sample(self._types, len(self._types))]
-        for index, name in zip(random.sample(range(len(columns)), min(3, len(columns))), random.sample(AWKWARD_NAMES, 3)):
+        for index, name in zip(random.sample(range(len(columns)), min(3, len(columns))), random.sample(self._names, 3)):
             columns[index] = replace(columns[index], name=name)
         split = random.randint(0, len(columns) // 2)
         prepared = random.randrange(2)

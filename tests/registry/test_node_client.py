@@ -93,6 +93,11 @@ class ProtobufTest(client_cases.ProtobufCases, NodeTestCase):
         settings = {"useLatestVersion": True} if latest else settings
         return self.ask("produce", values=values, settings=settings, descriptors=descriptors, message=message)
 
+    def test_nested_message_after_map_field(self):
+        """This client does not count the entries of maps in message indexes, and cannot read records that do."""
+        self.produce([{"inner": 7}], client_cases.MAP_BEFORE_NESTED, message="shop.Outer.Inner")
+        self.assertEqual(self.consume_with_command(), [{"inner": 7}])
+
     def test_subject_name_strategies(self):
         self.assert_strategies("shop.Order", lambda settings: self.produce([ORDER], PROTOBUF.old, settings=settings))
         self.assert_orders(self.consume_with_command(), [ORDER] * 3)

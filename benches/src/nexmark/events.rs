@@ -92,6 +92,11 @@ impl Events {
     pub(crate) fn numbers_of_bids(self) -> impl Iterator<Item = u64> {
         (0..self.count).filter(|number| number % EVENTS_OF_ROUND > AUCTIONS_OF_ROUND)
     }
+
+    /// Returns the prices of the bids.
+    pub(crate) fn prices(self) -> impl Iterator<Item = u64> {
+        self.bids().map(|(_, bid)| bid.price)
+    }
 }
 
 fn letters(length: usize, random: &mut SeededRandom) -> String {

@@ -8,6 +8,7 @@ mod many;
 mod native;
 mod paced;
 mod produce;
+mod schemas;
 mod secured;
 mod sendfile;
 mod sink;
@@ -42,6 +43,7 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("sql/start", sql_start::measure),
     ("sql", sql::measure),
     ("sql/shapes", sql_shapes::measure),
+    ("sql/schemas", schemas::measure),
     ("sql/latency", sql_latency::measure),
     ("sql/load", sql_load::measure),
 ];

@@ -17,7 +17,7 @@ const NAMES: [&str; 3] = [
     "resident memory of tidemill dev, MB",
     "first row of tidemill sql, s",
 ];
-const DEV: [&str; 7] = [
+pub(super) const DEV: [&str; 7] = [
     "dev",
     "--kafka-listen",
     "127.0.0.1:0",
@@ -32,7 +32,7 @@ const SCRIPT: &str = "
     INSERT INTO greetings VALUES ('good morning');
     SELECT text FROM greetings;";
 /// How long `tidemill dev` generates data before its memory is sampled.
-const REST: Duration = Duration::from_secs(5);
+pub(super) const REST: Duration = Duration::from_secs(5);
 
 pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
     if !NAMES.iter().any(|name| bench.wants(GROUP, name)) {
@@ -67,7 +67,11 @@ fn live(bench: &Bench) -> anyhow::Result<[f64; 3]> {
 }
 
 /// Runs `tidemill` in a new directory and returns the seconds until it printed `text`.
-fn start(bench: &Bench, dir: &Path, (arguments, text): (&[&str], &str)) -> anyhow::Result<(Running, f64)> {
+pub(super) fn start(
+    bench: &Bench,
+    dir: &Path,
+    (arguments, text): (&[&str], &str),
+) -> anyhow::Result<(Running, f64)> {
     std::fs::create_dir_all(dir)?;
     let mut command = tidemill()?;
     command.args(arguments).current_dir(dir);

@@ -172,7 +172,57 @@ impl Transport {
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead, BufReader, Read, Write};
+    use std::net::TcpListener;
+
     use super::*;
+    use crate::RegistryClient;
+
+    /// Answers one request, and returns its head in lower case and its body.
+    fn answer(listener: &TcpListener, body: &str) -> String {
+        let (mut stream, _) = listener.accept().unwrap();
+        let (mut reader, mut request) = (BufReader::new(stream.try_clone().unwrap()), String::new());
+        while !request.ends_with("\r\n\r\n") {
+            reader.read_line(&mut request).unwrap();
+        }
+        request.make_ascii_lowercase();
+        let length = request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        reader.take(length.unwrap_or(0)).read_to_string(&mut request).unwrap();
+        let length = body.len();
+        write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}")
+            .unwrap();
+        request
+    }
+
+    #[test]
+    fn one_oauth_token_authorizes_several_requests() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let grant = r#"{"access_token":"granted","expires_in":3600}"#;
+        let server = std::thread::spawn(move || [grant, "[]", "[]"].map(|body| answer(&listener, body)));
+        let properties = [
+            (URL, &*url),
+            ("bearer.auth.credentials.source", "OAUTHBEARER"),
+            ("bearer.auth.issuer.endpoint.url", &format!("{url}/token")),
+            ("bearer.auth.client.id", "app"),
+            ("bearer.auth.client.secret", "secret"),
+            ("bearer.auth.scope", "a b"),
+        ];
+        let client = RegistryClient::from_properties(
+            &properties.map(|(key, value)| (key.into(), value.into())).into(),
+        );
+        let client = client.unwrap();
+        assert!(client.subjects(false).unwrap().is_empty() && client.subjects(false).unwrap().is_empty());
+        let [token, requests @ ..] = server.join().unwrap();
+        assert!(
+            token.starts_with("post /token") && token.ends_with("grant_type=client_credentials&scope=a+b"),
+            "{token}"
+        );
+        assert!(
+            requests.iter().all(|request| request.contains("authorization: bearer granted")),
+            "{requests:?}"
+        );
+    }
 
     #[test]
     fn credentials_are_removed_from_urls_and_from_errors() {

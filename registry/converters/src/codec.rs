@@ -32,6 +32,8 @@ pub struct Options {
     pub optional_for_nonrequired: bool,
     /// Decodes Protobuf and JSON decimals as strings, which keep the scale of each value. Encoders always accept them.
     pub decimals_as_text: bool,
+    /// Decodes a Protobuf `uint64` above the range of `int64` as a string, instead of as a negative number.
+    pub large_unsigned_as_text: bool,
     /// Gives Debezium's names to Avro's time types in micro- and nanoseconds, which Connect has no names for.
     pub names_time_units: bool,
 }

@@ -136,6 +136,26 @@ fn equal_keys_with_different_schema_ids_join_and_are_looked_up() {
 }
 
 #[test]
+fn a_large_unsigned_integer_never_becomes_negative() {
+    let Fixture { server, registry, cluster } = start();
+    let schema =
+        SchemaDefinition::new(SchemaType::Protobuf, "syntax = 'proto3'; message M { uint64 hash = 1; }");
+    let serde = SchemaSerde::new(SerdeConfig::for_url(registry.url()).unwrap(), Side::Value, schema).unwrap();
+    let mut bytes = Vec::new();
+    serde.write("orders", &json!({ "hash": u64::MAX }), &mut bytes).unwrap();
+    cluster.write_all([ProducerRecord::new("orders").value(bytes)]);
+    server.execute(
+        "CREATE STREAM inferred WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='PROTOBUF');
+         CREATE STREAM declared (hash STRING) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='PROTOBUF');
+         CREATE STREAM dotted AS SELECT hash AS `a.b` FROM declared;",
+    );
+    assert!(server.warnings("SELECT * FROM inferred;").contains("HASH"));
+    server.expect("SELECT * FROM dotted;", &json!([[u64::MAX.to_string()]]));
+    let (_, refusal) = server.refused("CREATE STREAM spaced AS SELECT hash AS `a b` FROM declared;");
+    assert!(refusal["message"].as_str().unwrap().contains("`string a b = 1;`"), "{refusal}");
+}
+
+#[test]
 fn an_incompatible_sink_schema_rejects_the_statement_and_names_the_field() {
     let Fixture { server, registry, cluster } = start();
     cluster.write_all([order(&registry, &first_fields(), &json!({ "id": 1, "item": "tea" }))]);

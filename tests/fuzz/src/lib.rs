@@ -10,6 +10,7 @@ pub mod messages;
 pub mod pgoutput;
 pub mod properties;
 pub mod sasl;
+pub mod schemas;
 pub mod sql;
 
 // Shared with the tests of other packages. `cases` imports `round_trip`, and `grammar` imports `mutation`.

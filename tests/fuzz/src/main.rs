@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::LazyLock;
 use std::{env, fs, process};
 
-use tidemill_fuzz::{batch, jaas, json_rows, messages, pgoutput, properties, sasl, sql};
+use tidemill_fuzz::{batch, jaas, json_rows, messages, pgoutput, properties, sasl, schemas, sql};
 
 struct Target {
     name: &'static str,
@@ -18,7 +18,7 @@ struct Target {
     seeds: fn() -> Vec<Vec<u8>>,
 }
 
-const TARGETS: [Target; 9] = [
+const TARGETS: [Target; 10] = [
     Target { name: "request", check: messages::check_request, seeds: messages::request_seeds },
     Target { name: "response", check: messages::check_response, seeds: messages::response_seeds },
     Target { name: "batch", check: batch::check, seeds: batch::seeds },
@@ -28,6 +28,7 @@ const TARGETS: [Target; 9] = [
     Target { name: "pgoutput", check: tidemill_connectors::fuzzing::check_pgoutput, seeds: pgoutput::seeds },
     Target { name: "sql", check: tidemill_sql::fuzzing::check_sql, seeds: sql::seeds },
     Target { name: "json-rows", check: tidemill_sql::fuzzing::check_json_row, seeds: json_rows::seeds },
+    Target { name: "schemas", check: schemas::check, seeds: schemas::seeds },
 ];
 
 static TARGET: LazyLock<&Target> = LazyLock::new(|| {

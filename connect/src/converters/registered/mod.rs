@@ -98,7 +98,8 @@ impl RegistryConverter {
         let definition = export(&own, self.schema_type, self.options)?;
         let parsed = ParsedSchema::parse(self.schema_type, &definition.schema, &[]).map_err(|error| {
             InvalidSchema::new(format!(
-                "{error}; for invalid characters in names, set scrub.invalid.names=true"
+                "{error}; for invalid characters in names, set scrub.invalid.names=true on the converter, or \
+                 schema.name.adjustment.mode=avro and field.name.adjustment.mode=avro on a Debezium source"
             ))
         })?;
         let subject = self.config.subject(topic, self.side, parsed.record_name().as_deref())?;

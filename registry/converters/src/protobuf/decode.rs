@@ -57,6 +57,9 @@ fn value(
         (Reflected::I32(value), kind) => integer((*value).into(), kind)?,
         (Reflected::I64(value), _) => Value::Int64(*value),
         (Reflected::U32(value), _) => Value::Int64((*value).into()),
+        (Reflected::U64(value), _) if options.large_unsigned_as_text && i64::try_from(*value).is_err() => {
+            value.to_string().into()
+        }
         // As in Java, the upper half of the range becomes negative.
         (Reflected::U64(value), _) => Value::Int64(value.cast_signed()),
         (Reflected::F32(value), _) => Value::Float32(*value),

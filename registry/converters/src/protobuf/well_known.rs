@@ -98,6 +98,8 @@ pub(super) fn decode(
     let number = match logical.name {
         TIMESTAMP => millis(field(1), field(2)),
         TIME => millis((field(1) * 60 + field(2)) * 60 + field(3), field(4)),
+        // An empty message is the usual way to say that there is no date.
+        DATE if (1..=3).all(|number| field(number) == 0) => return Ok(Value::Null),
         DATE => days(),
         _ => {
             let bytes = message.get_field_by_number(1).and_then(|value| value.as_bytes().cloned());

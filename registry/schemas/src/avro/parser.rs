@@ -1,6 +1,9 @@
 //! Builds the graph of an Avro schema from its JSON. `apache-avro` validates the result.
 
 use std::collections::HashMap;
+use std::io::Read as _;
+
+use json_comments::CommentSettings;
 
 use super::graph::{Field, Graph, Kind, Node, NodeId, split_name};
 use crate::{Dependency, InvalidSchema, Json};
@@ -71,7 +74,10 @@ fn other_attributes(json: &Json, structural: &[&str]) -> Json {
 impl Parser {
     fn document(&mut self, text: &str) -> Result<NodeId, InvalidSchema> {
         self.first_own = self.nodes.len();
-        let json = Json::parse(text.as_bytes());
+        // Avro's Java parser accepts comments. They become spaces, so positions in errors stay right.
+        let mut plain = Vec::new();
+        let stripped = CommentSettings::c_style().strip_comments(text.as_bytes()).read_to_end(&mut plain);
+        let json = Json::parse(if stripped.is_ok() { &plain } else { text.as_bytes() });
         self.node(&json.map_err(|error| InvalidSchema::new(format!("invalid JSON: {error}")))?, "")
     }
 

@@ -24,6 +24,12 @@ const EVERY_TYPE: &str = r#"{"name":"b","type":"boolean"},{"name":"i","type":"in
     {"name":"a","type":{"type":"array","items":"R"}},{"name":"m","type":{"type":"map","values":"long"}}"#;
 
 #[test]
+fn comments_are_ignored_outside_strings() {
+    let schema = parse("// A link.\n{\"type\": \"string\", /* see */ \"see\": \"http://a/*\"} // end");
+    assert_eq!(schema.canonical_text(false), r#"{"type":"string","see":"http://a/*"}"#);
+}
+
+#[test]
 fn canonical_text_ignores_formatting_and_normalization_also_ignores_order() {
     let schema = parse(
         r#"{ "z": 1, "name": "a.b.R", "a": 2, "fields": [{"default": 1, "type": {"type": "int"}, "name": "f"}], "type": "record" }"#,

@@ -91,7 +91,7 @@ impl Coercion {
     ) -> Fields {
         let mut targets: Fields = fields.iter().map(|_| None).collect();
         for (position, (name, kind)) in columns.iter().enumerate() {
-            // Avro has `_` for the dots of a column name.
+            // Avro and Protobuf have `_` for the dots of a column name.
             let names = [name.to_string(), name.replace('.', "_")];
             let is_free = |field: &Field| columns.iter().all(|(other, _)| **other != field.name);
             let similar = || {

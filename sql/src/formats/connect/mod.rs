@@ -7,5 +7,5 @@ mod schema;
 mod values;
 
 pub(super) use coercion::{Coercion, Fields, Rules, Target};
-pub(super) use schema::{adapted, connect_schema, sql_type};
+pub(super) use schema::{adapted, connect_schema, sql_type, without_dots};
 pub(super) use values::connect_value;

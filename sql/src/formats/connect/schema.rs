@@ -17,7 +17,7 @@ const DEFAULT_PRECISION: u32 = 64;
 /// their path, as Avro requires.
 pub(in crate::formats) fn connect_schema(kind: &SqlType, name: Option<&str>) -> Schema {
     let logical = |kind, name| Schema::new(kind).named(name).versioned(1);
-    let inner = |kind, suffix: &str| {
+    let inner = |kind: &SqlType, suffix: &str| {
         Arc::new(connect_schema(kind, name.map(|name| format!("{name}{suffix}")).as_deref()))
     };
     let named = |kind| Schema { name: name.map(Arc::from), ..Schema::new(kind) };
@@ -37,22 +37,28 @@ pub(in crate::formats) fn connect_schema(kind: &SqlType, name: Option<&str>) -> 
         SqlType::Array(element) => Schema::new(SchemaKind::Array(inner(element, ""))),
         SqlType::Map(key, value) => named(SchemaKind::Map(inner(key, "_MapKey"), inner(value, "_MapValue"))),
         SqlType::Struct(fields) => {
-            let field = |field: &StructField| {
-                let own = if name.is_some() {
-                    field.name.replace('.', "_").into()
-                } else {
-                    Arc::clone(&field.name)
-                };
-                Field {
-                    schema: connect_schema(&field.kind, name.map(|name| format!("{name}_{own}")).as_deref())
-                        .into(),
-                    name: own,
-                }
+            let field = |field: &StructField| Field {
+                schema: inner(&field.kind, &format!("_{}", field.name)),
+                name: Arc::clone(&field.name),
             };
             named(SchemaKind::Struct(fields.iter().map(field).collect()))
         }
     };
     schema.optional()
+}
+
+/// Replaces the dots in field names, which Avro and Protobuf forbid, with underscores.
+pub(in crate::formats) fn without_dots(kind: &SqlType) -> SqlType {
+    let field = |field: &StructField| StructField {
+        name: field.name.replace('.', "_").into(),
+        kind: without_dots(&field.kind),
+    };
+    match kind {
+        SqlType::Array(element) => SqlType::Array(Box::new(without_dots(element))),
+        SqlType::Map(key, value) => SqlType::Map(key.clone(), Box::new(without_dots(value))),
+        SqlType::Struct(fields) => SqlType::Struct(fields.iter().map(field).collect()),
+        _ => kind.clone(),
+    }
 }
 
 /// Returns the type that is inferred for a schema, or `None` if SQL cannot represent it. Unless `keeps_case` is set,

@@ -141,7 +141,10 @@ pub(in crate::formats) fn connect_schema(
     let types = read_column_types(options.properties.get(COLUMN_TYPES).map_or("", String::as_str))?;
     let is_key = columns.first().is_some_and(|column| column.namespace == Namespace::Key);
     let name = if is_key { "tidemill.Key" } else { "tidemill.Value" };
-    let mut row = with_debezium_names(&connect::connect_schema(&row_type(columns, options), Some(name)));
+    let mut row = with_debezium_names(&connect::connect_schema(
+        &connect::without_dots(&row_type(columns, options)),
+        Some(name),
+    ));
     if let SchemaKind::Struct(fields) = &mut row.kind {
         for (field, logical) in fields
             .iter_mut()

@@ -9,6 +9,7 @@ mod writer;
 
 use tidemill_converters::Options;
 use tidemill_registry_client::{ParsedSchema, RegistryClient, SchemaDefinition, SchemaType};
+use tidemill_schemas::InvalidSchema;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 pub(crate) use inference::{Inference, infer_columns};
@@ -92,7 +93,14 @@ pub(crate) fn definition(
     ParsedSchema::parse(definition.schema_type, &definition.schema, &[]).map_err(|reason| {
         let format =
             if definition.schema_type == SchemaType::Avro { "Avro" } else { definition.schema_type.name() };
-        SchemaError::Names { format, reason }
+        // The user has not seen the generated file, so its line is quoted instead of its position.
+        let text = reason.to_string();
+        let number =
+            text.strip_prefix("line ").and_then(|rest| rest.split(':').next()?.parse::<usize>().ok());
+        let line = number.and_then(|number| definition.schema.lines().nth(number.checked_sub(1)?));
+        let quoted =
+            line.map(|line| InvalidSchema::new(format!("invalid or repeated name in `{}`", line.trim())));
+        SchemaError::Names { format, reason: quoted.unwrap_or(reason) }
     })?;
     Ok(definition)
 }
@@ -101,6 +109,7 @@ pub(crate) fn definition(
 pub(crate) fn reading() -> Options {
     let mut options = Options::default();
     (options.wrapper_for_nullables, options.decimals_as_text, options.names_time_units) = (true, true, true);
+    options.large_unsigned_as_text = true;
     options
 }
 

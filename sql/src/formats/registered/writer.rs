@@ -11,7 +11,7 @@ use tidemill_registry_client::{
 use tidemill_schemas::InvalidSchema;
 
 use super::{FULL_NAME, SCHEMA_ID, SUBJECT, reading, schema_type, with_registry};
-use crate::formats::connect::{adapted, connect_schema, connect_value};
+use crate::formats::connect::{adapted, connect_schema, connect_value, without_dots};
 use crate::formats::{Format, FormatError, FormatOptions, SchemaError, debezium, protobuf, row_type};
 use crate::schema::{Column, Namespace};
 use crate::value::Value;
@@ -46,6 +46,7 @@ impl Writer {
         let (schema_type, name) =
             (schema_type(format.name).unwrap_or_default(), options.properties.get(FULL_NAME));
         let (kind, has_change_events) = (row_type(columns, options), format.name == debezium::AVRO_NAME);
+        let kind = if schema_type == SchemaType::Json { kind } else { without_dots(&kind) };
         let mut schema = match schema_type {
             _ if has_change_events => debezium::connect_schema(columns, options)?,
             SchemaType::Avro => connect_schema(&kind, Some(name.map_or(DEFAULT_AVRO_NAME, String::as_str))),

@@ -89,6 +89,8 @@ const ALLOWED: [(&str, &[&str]); 29] = [
             "tidemill-protocol-generator",
             "tidemill-credentials",
             "tidemill-connectors",
+            "tidemill-converters",
+            "tidemill-schemas",
             "tidemill-sql",
         ],
     ),

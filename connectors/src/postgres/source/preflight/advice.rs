@@ -34,14 +34,16 @@ fn null_advice(config: &Config) -> Option<&'static str> {
         (
             "value.converter.ignore.default.for.nullables",
             "the converter writes a column's default in place of NULL. To keep NULL, set \
-             value.converter.ignore.default.for.nullables=true on this connector and on its sinks",
+             value.converter.ignore.default.for.nullables=true on this connector and on its sinks, and \
+             replace.null.with.default=false on Confluent's JDBC sink",
         )
     } else {
         (
             "value.converter.replace.null.with.default",
             "JsonConverter writes a column's default in place of NULL. To keep NULL, set \
              value.converter=org.apache.kafka.connect.json.JsonConverter and \
-             value.converter.replace.null.with.default=false on this connector and on its sinks",
+             value.converter.replace.null.with.default=false on this connector and on its sinks, and \
+             replace.null.with.default=false on Confluent's JDBC sink",
         )
     };
     (converter.is_none() || !config.contains_key(key)).then_some(advice)
