@@ -70,7 +70,7 @@ struct Found<'a> {
 impl InvalidSetting {
     /// Creates the error, hiding the value if the key names a secret.
     pub fn new(key: &str, value: &str, expected: impl Into<String>) -> Self {
-        let value = if is_secret_name(key) { "[hidden]" } else { value };
+        let value = if is_secret_name(key) || has_url_password(value) { "[hidden]" } else { value };
         Self { key: key.to_owned(), value: value.to_owned(), expected: expected.into() }
     }
 }
@@ -113,6 +113,15 @@ pub fn is_secret_name(key: &str) -> bool {
     ];
     let key = key.to_ascii_lowercase();
     PARTS.iter().any(|part| key.contains(part))
+}
+
+/// Returns whether a value has a URL with a password, such as `https://user:password@host`.
+#[must_use]
+pub fn has_url_password(value: &str) -> bool {
+    value.split("://").skip(1).any(|rest| {
+        let authority = rest.split('/').next().unwrap_or_default();
+        authority.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'))
+    })
 }
 
 impl Catalog {

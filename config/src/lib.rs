@@ -15,7 +15,7 @@ mod reference;
 mod settings;
 mod warn;
 
-pub use catalog::{Catalog, InvalidSetting, Warning, is_secret_name};
+pub use catalog::{Catalog, InvalidSetting, Warning, has_url_password, is_secret_name};
 pub use file::{FileError, InvalidEscape, decode, parse_properties, read_properties, read_text};
 pub use key::{Key, Status};
 pub use kind::{Accepts, Kind, list_elements};

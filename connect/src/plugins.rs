@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tidemill_config::is_secret_name;
 use tidemill_config::{Providers, Warning};
+use tidemill_config::{has_url_password, is_secret_name};
 use tidemill_connect_api::{
     Config, ConfigKey, ConfigProblem, ConfigType, Connector, Settings, Task, nearest,
 };
@@ -114,16 +114,18 @@ impl Plugins {
         })
     }
 
-    /// Returns whether a key holds a secret, judging by its name or by its type in any connector.
-    fn is_secret(&self, name: &str) -> bool {
+    /// Returns whether a key holds a secret, judging by its name, its value or its type in any connector.
+    fn is_secret(&self, name: &str, value: &str) -> bool {
         let mut keys = self.connectors.iter().flat_map(|connector| connector.keys());
-        is_secret_name(name) || keys.any(|key| key.name == name && key.kind == ConfigType::Password)
+        is_secret_name(name)
+            || has_url_password(value)
+            || keys.any(|key| key.name == name && key.kind == ConfigType::Password)
     }
 
     /// Returns a configuration for display, with literal secrets hidden. References to secrets stay visible.
     pub(crate) fn shown(&self, config: &Config, sources: &Providers) -> Config {
         let shown = |(key, value): (&String, &String)| {
-            let is_hidden = self.is_secret(key) && !value.is_empty() && !sources.is_reference(value);
+            let is_hidden = self.is_secret(key, value) && !value.is_empty() && !sources.is_reference(value);
             (key.clone(), if is_hidden { HIDDEN.to_owned() } else { value.clone() })
         };
         config.iter().map(shown).collect()
@@ -132,7 +134,7 @@ impl Plugins {
     /// Returns the literal secrets in a configuration.
     pub(crate) fn secrets_in(&self, config: &Config, sources: &Providers) -> Vec<String> {
         let secrets =
-            config.iter().filter(|(key, value)| self.is_secret(key) && !sources.is_reference(value));
+            config.iter().filter(|(key, value)| self.is_secret(key, value) && !sources.is_reference(value));
         secrets.map(|(_, value)| value.clone()).collect()
     }
 

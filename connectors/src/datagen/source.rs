@@ -28,9 +28,8 @@ const MAX_BATCH: usize = 1_000;
 
 const KEYS: &[ConfigKey] = &[
     ConfigKey::new("kafka.topic", ConfigType::String, "The topic to write to."),
-    ConfigKey::new("quickstart", ConfigType::String, "The built-in data set to generate.")
-        .or("orders")
-        .one_of(&["orders", "users", "pageviews"]),
+    ConfigKey::new("quickstart", ConfigType::String, "The built-in data set: orders, users or pageviews.")
+        .or("orders"),
     ConfigKey::new(
         "schema.keyfield",
         ConfigType::String,
@@ -110,7 +109,13 @@ impl Connector for Datagen {
 fn generator(settings: &Settings, seed: i64) -> Result<Generator, ConfigProblem> {
     const KEY: &str = "schema.keyfield";
     let name = settings.text("quickstart").trim();
-    let kind: &Kind = KINDS.iter().find(|kind| kind.name.eq_ignore_ascii_case(name)).unwrap_or(&KINDS[0]);
+    let kind: &Kind = KINDS.iter().find(|kind| kind.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
+        let message = format!(
+            "Invalid value {name} for configuration quickstart: String must be one of: orders, users, pageviews. For \
+             other data, set schema.filename to its Avro schema"
+        );
+        ConfigProblem::new("quickstart", message)
+    })?;
     let custom = custom_schema(settings)?;
     let owner = if custom.is_some() { "the schema".to_owned() } else { format!("quickstart {}", kind.name) };
     let data = custom.map_or(DataSet::Quickstart(kind), DataSet::Custom);

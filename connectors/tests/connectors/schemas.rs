@@ -55,6 +55,23 @@ fn generated_records_cross_each_converter() {
 }
 
 #[test]
+fn a_password_in_the_registry_url_is_hidden() {
+    let connect = Connect::start();
+    let registry = registry(&connect, "127.0.0.1:0");
+    create(
+        &connect,
+        "visits",
+        CONVERTERS[0],
+        &format!("http://app:canary@{}", registry.address()),
+        generator("visits"),
+    );
+    consume(&connect, "visits", 2);
+    for path in ["/connectors/visits", "/connectors/visits/tasks"] {
+        assert!(!connect.get(path).to_string().contains("canary"), "{path}");
+    }
+}
+
+#[test]
 fn an_outage_is_retried_although_errors_are_tolerated_and_bad_records_are_not() {
     let connect = Connect::start();
     let stopped = registry(&connect, "127.0.0.1:0");

@@ -25,6 +25,7 @@ mod insert;
 mod join;
 mod key;
 mod key_placement;
+mod key_schemas;
 mod lookup;
 mod lowering;
 mod materialized_table;

@@ -15,6 +15,7 @@ use tidemill_streams::{
 use super::LoweringError;
 use super::key::{Key, KeySerde};
 use super::key_placement::KeyPlacement;
+use super::key_schemas::KeySchemas;
 use super::lowering::is_in_value;
 use super::problems::{Problems, RecordPlace};
 use super::row_serde::Read;
@@ -46,8 +47,8 @@ pub(super) fn read(
     let columns = columns(source);
     let value = SourceSerde::new(source, needed, rows)?;
     let key = KeySerde::new(&source.schema, &source.topic.key)?;
-    let mut consumed = Consumed::with(SourceKeySerde(key.clone()), value);
     let mut extension = Extension::new(source, problems);
+    let mut consumed = Consumed::with(extension.key_serde(key.clone()), value);
     extension.placement =
         problems.partitions_of_keyed(&source.topic.name).map(|partitions| KeyPlacement::new(key, partitions));
     let has_failing_handler = properties.iter().any(|(key, value)| {
@@ -74,17 +75,21 @@ pub(super) fn read(
 
 /// Deserializes source keys. An unreadable key carries its error to the next processor, which knows the
 /// record's offset.
-struct SourceKeySerde(KeySerde);
+struct SourceKeySerde {
+    inner: KeySerde,
+    schemas: Option<Arc<KeySchemas>>,
+}
 
 impl Serde<Key> for SourceKeySerde {
     fn serialize(&self, key: &Key, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
-        self.0.serialize(key, output)
+        self.inner.serialize(key, output)
     }
 
     fn deserialize(&self, bytes: Option<&[u8]>) -> Result<Key, SerdeError> {
-        match Serde::<Key>::deserialize(&self.0, bytes) {
+        match Serde::<Key>::deserialize(&self.inner, bytes) {
             Err(error) if !error.is_unavailable() => Ok(Key { problem: Some(Arc::new(error)), ..Key::NULL }),
-            key => key,
+            key => key
+                .inspect(|_| self.schemas.iter().zip(bytes).for_each(|(schemas, key)| schemas.observe(key))),
         }
     }
 
@@ -112,11 +117,12 @@ impl RecordReader {
         let columns = columns(source);
         let time = source.timestamp.as_ref().map(|timestamp| EventTime::new(timestamp, source, &columns));
         let time = time.transpose()?.map(Arc::new);
+        let extension = Extension { time, ..Extension::new(source, problems) };
         Ok(Self {
-            key: SourceKeySerde(KeySerde::new(&source.schema, &source.topic.key)?),
+            key: extension.key_serde(KeySerde::new(&source.schema, &source.topic.key)?),
             internal_key: KeySerde::new(&source.schema, &source.internal_key_format())?,
             value: SourceSerde::new(source, needed, None)?,
-            extension: Extension { time, ..Extension::new(source, problems) },
+            extension,
         })
     }
 
@@ -221,6 +227,8 @@ struct Extension {
     /// The query fails at an unreadable record.
     must_be_readable: bool,
     placement: Option<KeyPlacement>,
+    /// Set for a table whose keys embed a schema.
+    key_schemas: Option<Arc<KeySchemas>>,
 }
 
 impl Processor<Key, Read, Key, Option<Row>> for Extension {
@@ -277,7 +285,12 @@ impl Extension {
             needs_time: false,
             must_be_readable: false,
             placement: None,
+            key_schemas: (source.kind == SourceKind::Table && source.has_schema_in_keys()).then(Arc::default),
         }
+    }
+
+    fn key_serde(&self, inner: KeySerde) -> SourceKeySerde {
+        SourceKeySerde { inner, schemas: self.key_schemas.clone() }
     }
 
     fn place(&self, position: (i32, i64)) -> RecordPlace {
@@ -294,6 +307,9 @@ impl Extension {
         if let Some(reason) = &record.key.problem {
             self.problems.unreadable("key", self.place(position), reason);
             return None;
+        }
+        if let Some(schemas) = &self.key_schemas {
+            schemas.check(position.0, || self.place(position), &self.problems);
         }
         let has_time = self.has_time(record);
         let row = match std::mem::replace(&mut record.value, Ok(None)) {

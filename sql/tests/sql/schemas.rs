@@ -136,6 +136,39 @@ fn equal_keys_with_different_schema_ids_join_and_are_looked_up() {
 }
 
 #[test]
+fn a_table_warns_when_its_key_schema_changes() {
+    let Fixture { server, registry, cluster } = start();
+    let rows = |key_type: &'static str| {
+        let value = avro(
+            &registry,
+            "orders",
+            Side::Value,
+            &record(&first_fields()),
+            &json!({ "id": 1, "item": "tea" }),
+        );
+        let key = |id: i32| avro(&registry, "orders", Side::Key, &json!(key_type), &json!(id));
+        Vec::from_iter((0..9).map(|id| ProducerRecord::new("orders").key(key(id)).value(value.clone())))
+    };
+    cluster.write_all(rows("int"));
+    server.execute("CREATE SOURCE TABLE orders WITH (KAFKA_TOPIC='orders', FORMAT='AVRO');");
+    let scan = "SELECT * FROM orders ORDER BY rowkey;";
+    assert_eq!(server.warnings(scan), "");
+    cluster.write_all(rows("long"));
+    crate::cluster::eventually("the processing log has the warning", || {
+        json!(server.rows("SELECT * FROM ksql_processing_log;")).to_string().contains("more than one schema")
+    });
+}
+
+#[test]
+fn a_password_in_the_registry_url_is_hidden() {
+    let cluster = Cluster::start();
+    let registry = cluster.registry("127.0.0.1:0");
+    let server = cluster.server_with("a", &[(URL, &format!("http://app:canary@{}", registry.address()))]);
+    let shown = server.execute("SHOW PROPERTIES;").to_string();
+    assert!(shown.contains(URL) && !shown.contains("canary"), "{shown}");
+}
+
+#[test]
 fn a_large_unsigned_integer_never_becomes_negative() {
     let Fixture { server, registry, cluster } = start();
     let schema =

@@ -26,6 +26,7 @@ pub(super) const KEYS: &[ConfigKey] = &[
     text("retries.*", "The waits between retries."),
     text("http.*", "The timeouts of a request."),
     text("max.schemas.per.subject", "The number of schemas that the client caches."),
+    text("schemas.enable", "Has no effect: records always have a schema."),
     text("rule.*", "Not supported: data contract rules are not executed."),
     flag(
         "auto.register.schemas",

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use tidemill_connect_api::{ConfigProblem, Converter, DataError, Datum, Schema, Settings};
 use tidemill_converters::{Decoder, Encoder, Options, export, scrubbed};
 use tidemill_registry_client::{
-    ParsedSchema, RecordError, SERDE_KEYS, SchemaCache, SchemaType, SerdeConfig, Side, wire,
+    ParsedSchema, RecordError, RegistryError, SERDE_KEYS, SchemaCache, SchemaType, SerdeConfig, Side, wire,
 };
 use tidemill_schemas::{InvalidData, InvalidSchema};
 
@@ -156,9 +156,16 @@ impl RegistryConverter {
                 found: format!("none: {error}"),
             };
         }
+        let advice = match error {
+            RecordError::Registry(RegistryError::Rejected { status: 409, .. }) => {
+                ". Every record with this schema will fail. To accept it, run `tidemill schema compatibility SUBJECT \
+                 --set NONE` and restart the task"
+            }
+            _ => "",
+        };
         DataError::Unreadable {
             value: format!("the {}", self.side),
-            expected: format!("{quality} as {}: {error}", self.schema_type),
+            expected: format!("{quality} as {}: {error}{advice}", self.schema_type),
         }
     }
 }

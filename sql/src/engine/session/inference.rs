@@ -275,9 +275,10 @@ impl Wanted<'_> {
     fn missing(&self) -> AnalysisError {
         let Self { topic, side, .. } = *self;
         let id = self.id().map(|id| format!("Schema Id: {id}\n")).unwrap_or_default();
+        let remedy = if id.is_empty() { "Produce a record with a schema first" } else { "Correct the id" };
         AnalysisError::new(format!(
             "Schema for message {side}s on topic '{topic}' does not exist in the Schema Registry.\nSubject: {}\n{id}\
-             Produce a record with a schema first, or declare the {side} columns. `tidemill schema list` shows the subjects.",
+             {remedy}, or declare the {side} columns. `tidemill schema list` shows the subjects.",
             side.subject(topic)
         ))
     }

@@ -150,7 +150,11 @@ impl Listings {
         let mut all = own.clone();
         all.extend(session.properties().clone());
         let property = |(name, value): (&String, &String)| {
-            let value = if is_secret(name) { "[hidden]" } else { value.as_str() };
+            let value = if is_secret(name) || tidemill_config::has_url_password(value) {
+                "[hidden]"
+            } else {
+                value.as_str()
+            };
             let level = if OF_QUERIES.contains(&name.as_str()) { "QUERY" } else { "SERVER" };
             json!({ "name": name, "scope": "KSQL", "value": value, "editable": is_per_query(name), "level": level })
         };

@@ -11,11 +11,12 @@ use std::time::Duration;
 
 use tidemill_client::{Consumer, Properties, RecordRef};
 use tidemill_date_format::{DateFormat, Dialect, TimeZone};
-use tidemill_registry_client::{RegistryClient, SchemaCache, wire};
+use tidemill_registry_client::{RegisteredSchema, RegistryClient, SchemaCache, wire};
 use tokio::sync::mpsc;
 
 use super::push::begin;
 use crate::ast::PrintTopic;
+use crate::formats::FormatError;
 use crate::formats::registered::{format_name, with_registry};
 use crate::server::context::ServerContext;
 use crate::server::persistent::running_query::ends;
@@ -85,6 +86,8 @@ struct Schemas {
     registry: Option<RegistryClient>,
     /// The ids that could not be fetched. Numbers in the `KAFKA` format often look as if they had one.
     unusable: SchemaCache<i32, ()>,
+    /// The reason why the registry did not answer, until it has been printed.
+    outage: Option<String>,
 }
 
 impl Schemas {
@@ -92,7 +95,17 @@ impl Schemas {
     fn decode(&mut self, bytes: Option<&[u8]>) -> Option<(&'static str, String)> {
         let id = wire::apparent_id(bytes?).filter(|id| self.unusable.get(id).is_none())?;
         let writer = with_registry(self.registry.as_ref(), |registry| registry.schema(id));
-        let schema = writer.inspect_err(|_| self.unusable.insert(id, (), 0)).ok()?.schema;
+        let schema = match writer {
+            Err(FormatError::Unavailable(reason)) if self.registry.is_some() => {
+                self.outage.get_or_insert(reason);
+                None
+            }
+            writer => writer.ok(),
+        };
+        let Some(RegisteredSchema { schema, .. }) = schema else {
+            self.unusable.insert(id, (), 0);
+            return None;
+        };
         Some((
             format_name(schema.schema_type()),
             schema.payload_to_json(&bytes?[wire::HEADER_BYTES..]).ok()?.to_string(),
@@ -139,6 +152,11 @@ async fn print_records(
                 records.map(|record| line(&record, batch.partition(), false, &mut schemas)).collect();
             let first = batch.records().map_while(Result::ok).next().filter(|_| seen == 0);
             let first = first.map(|record| line(&record, batch.partition(), true, &mut schemas));
+            if let Some(reason) = schemas.outage.take() {
+                let warning =
+                    format!("Warning: the formats of records with a schema are guessed: {reason}\n");
+                drop(lines.send(warning).await);
+            }
             for (index, text) in texts.into_iter().enumerate() {
                 let is_meant = seen.is_multiple_of(u64::from(print.interval.max(1)));
                 seen += 1;
@@ -184,7 +202,11 @@ pub(crate) fn print_topic(
     begin(&consumer, &ends(&context.admin, &[&print.topic])?, !print.from_beginning)
         .map_err(|error| refused(error.to_string()))?;
     let (sender, lines) = mpsc::channel(LINES);
-    let schemas = Schemas { registry: context.config.registry.clone(), unusable: SchemaCache::new(LINES) };
+    let schemas = Schemas {
+        registry: context.config.registry.clone(),
+        unusable: SchemaCache::new(LINES),
+        outage: None,
+    };
     tokio::spawn(print_records(consumer, print.clone(), schemas, sender));
     Ok(lines)
 }

@@ -90,6 +90,13 @@ pub(crate) async fn warnings(options: &Options, config: &Config) -> Result<Vec<S
             }
         }
     }
+    if config.get("value.converter").is_some_and(|class| class.contains("Protobuf")) {
+        warnings.push(
+            "ProtobufConverter writes most times and dates as plain numbers or strings, and a NULL array as an empty \
+             one. Other NULLs become zero, false or an empty string unless value.converter.optional.for.nullables=true \
+             is set here and on the sinks. AvroConverter keeps all of these".to_owned(),
+        );
+    }
     if let Some(plugin) = config.get("plugin.name").filter(|plugin| plugin.trim() != "pgoutput") {
         warnings.push(format!("plugin.name={plugin} has no effect: the connector uses pgoutput"));
     }
