@@ -151,7 +151,8 @@ impl Decoder {
                 match wanted {
                     Some(wanted) => accept(
                         wanted,
-                        avro::decode(avro, field.node, &imported.schema, &mut reader).map_err(in_field)?,
+                        avro::decode_field(avro, field.node, &imported.schema, &mut reader)
+                            .map_err(in_field)?,
                     )?,
                     None => reader.skip(avro, field.node).map_err(in_field)?,
                 }

@@ -8,6 +8,27 @@ use tidemill_schemas::avro::{AvroSchema, Kind, NodeId, Reader};
 use super::import::entry_fields;
 use crate::mapping::{AVRO_UNION, integer};
 
+/// Like [`decode`], with the usual types of top-level fields inlined.
+#[inline]
+pub(crate) fn decode_field(
+    avro: &AvroSchema,
+    mut id: NodeId,
+    schema: &Schema,
+    reader: &mut Reader<'_>,
+) -> Result<Value, InvalidData> {
+    if let Kind::Union(branches) = &avro.node(id).kind
+        && !matches!(schema.kind, SchemaKind::Struct(_))
+    {
+        id = *reader.choice(branches)?;
+    }
+    match avro.node(id).kind {
+        Kind::Null => Ok(Value::Null),
+        Kind::Long => reader.long().map(Value::Int64),
+        Kind::String => reader.string().map(|text| Value::String(text.into())),
+        _ => decode(avro, id, schema, reader),
+    }
+}
+
 /// Reads a value of the type `id`. `schema` is the import of that type.
 pub(crate) fn decode(
     avro: &AvroSchema,

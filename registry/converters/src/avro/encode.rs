@@ -112,19 +112,19 @@ impl Writer<'_> {
         for (index, field) in fields.iter().enumerate() {
             let is_in_place = own.get(index).is_some_and(|own| *own.name == *field.name);
             let position = if is_in_place { Some(index) } else { schema.position(&field.name) };
-            let default = field.attributes.get("default");
+            let default = || field.attributes.get("default");
             let outcome =
                 match position.and_then(|position| Some((&own[position].schema, values.get(position)?))) {
                     Some((schema, value)) => {
                         written += 1;
                         let is_nullable = matches!(self.target.node(field.node).kind, Kind::Union(_));
-                        match default.filter(|_| value.is_null() && !is_nullable) {
+                        match (value.is_null() && !is_nullable).then(default).flatten() {
                             Some(default) => self.target.write_json(field.node, default, self.output),
                             None => self.write(field.node, schema, or_default(value, schema, self.options)),
                         }
                     }
                     None => {
-                        let default = default.unwrap_or(&Json::Null);
+                        let default = default().unwrap_or(&Json::Null);
                         self.target
                             .write_json(field.node, default, self.output)
                             .map_err(|_| InvalidData::new("it is missing and has no default"))
@@ -141,6 +141,14 @@ impl Writer<'_> {
     }
 
     fn union(&mut self, branches: &[NodeId], schema: &Schema, value: &Value) -> Result<(), InvalidData> {
+        // Most unions only make a scalar nullable.
+        if let [null, other] = *branches
+            && matches!(self.target.node(null).kind, Kind::Null)
+            && !matches!(value, Value::Struct(_))
+        {
+            write_long((!value.is_null()).into(), self.output);
+            return if value.is_null() { Ok(()) } else { self.write(other, schema, value) };
+        }
         let member = if is_union(schema) { union_member(schema, value) } else { None };
         let (schema, value) = match member {
             Some((field, value)) => (&*field.schema, value),

@@ -5,7 +5,7 @@ mod encode;
 mod export;
 mod import;
 
-pub(crate) use decode::decode;
+pub(crate) use decode::{decode, decode_field};
 pub(crate) use encode::Writer;
 pub(crate) use export::export;
 pub(crate) use import::import;

@@ -55,6 +55,20 @@ pub(in crate::formats) struct Scalar {
 impl Target {
     #[inline]
     pub(in crate::formats) fn apply(&self, value: ConnectValue) -> Result<Value, FormatError> {
+        match (&self.coercion, value) {
+            (Coercion::Scalar(Scalar { kind: SqlType::String, .. }), ConnectValue::String(text)) => {
+                Ok(Value::String(text))
+            }
+            (Coercion::Scalar(Scalar { kind: SqlType::Bigint, .. }), ConnectValue::Int64(number)) => {
+                Ok(Value::Bigint(number))
+            }
+            (_, value) => self.convert(value),
+        }
+    }
+
+    // Out of line, so that the loop over a record's fields stays small.
+    #[inline(never)]
+    fn convert(&self, value: ConnectValue) -> Result<Value, FormatError> {
         self.coercion
             .apply(value)
             .map_err(|reason| FormatError::Column { name: self.name.to_string(), reason: Box::new(reason) })

@@ -8,4 +8,4 @@ mod values;
 
 pub(super) use coercion::{Coercion, Fields, Rules, Target};
 pub(super) use schema::{adapted, connect_schema, sql_type, without_dots};
-pub(super) use values::connect_value;
+pub(super) use values::{connect_struct, connect_value};

@@ -40,15 +40,22 @@ pub(in crate::formats) fn connect_value(
                 .map(|(key, value)| Ok((map_key(inner(key, of_keys)?, of_keys), inner(value, of_values)?)));
             ConnectValue::Map(entries.collect::<Result<_, FormatError>>()?)
         }
-        (Value::Struct(values), SchemaKind::Struct(fields)) => ConnectValue::Struct(
-            values
-                .iter()
-                .zip(fields)
-                .map(|(value, field)| inner(value, &field.schema))
-                .collect::<Result<_, _>>()?,
-        ),
+        (Value::Struct(values), SchemaKind::Struct(_)) => connect_struct(values, schema, decimals_as_text)?,
         _ => return Err(FormatError::Data(format!("value {value:?} does not match its column's type"))),
     })
+}
+
+/// Converts the columns of a row or the fields of a struct.
+pub(in crate::formats) fn connect_struct(
+    values: &[Value],
+    schema: &Schema,
+    decimals_as_text: bool,
+) -> Result<ConnectValue, FormatError> {
+    let mut converted = Vec::with_capacity(values.len());
+    for (value, field) in values.iter().zip(schema.fields()) {
+        converted.push(connect_value(value, &field.schema, decimals_as_text)?);
+    }
+    Ok(ConnectValue::Struct(converted))
 }
 
 /// SQL's map keys are strings, also if the registered schema has numbers or booleans.

@@ -11,7 +11,7 @@ use tidemill_registry_client::{
 use tidemill_schemas::InvalidSchema;
 
 use super::{FULL_NAME, SCHEMA_ID, SUBJECT, reading, schema_type, with_registry};
-use crate::formats::connect::{adapted, connect_schema, connect_value, without_dots};
+use crate::formats::connect::{adapted, connect_schema, connect_struct, connect_value, without_dots};
 use crate::formats::{Format, FormatError, FormatOptions, SchemaError, debezium, protobuf, row_type};
 use crate::schema::{Column, Namespace};
 use crate::value::Value;
@@ -69,12 +69,9 @@ impl Writer {
     }
 
     pub(super) fn write(&self, values: &[Value], output: &mut Vec<u8>) -> Result<bool, FormatError> {
-        let value = match values {
-            [Value::Null] if self.format.is_unwrapped => return Ok(false),
-            [only] if self.format.is_unwrapped => only,
-            _ if self.has_envelope => &debezium::envelope(values),
-            _ => &Value::Struct(values.into()),
-        };
+        if self.format.is_unwrapped && matches!(values, [Value::Null]) {
+            return Ok(false);
+        }
         let target = match self.target.get() {
             Some(target) => target,
             None => {
@@ -83,8 +80,12 @@ impl Writer {
             }
         };
         output.extend_from_slice(&target.header);
-        let value =
-            connect_value(value, &target.schema, self.definition.schema_type == SchemaType::Protobuf)?;
+        let (schema, is_protobuf) = (&target.schema, self.definition.schema_type == SchemaType::Protobuf);
+        let value = match values {
+            [only] if self.format.is_unwrapped => connect_value(only, schema, is_protobuf)?,
+            _ if self.has_envelope => connect_value(&debezium::envelope(values), schema, is_protobuf)?,
+            _ => connect_struct(values, schema, is_protobuf)?,
+        };
         target.encoder.encode(&value, output)?;
         Ok(true)
     }
