@@ -58,6 +58,7 @@ class Api:
             connection = http.client.HTTPConnection(self.address, timeout=WAIT)
         data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
         with contextlib.closing(connection):
+            connection.connect()
             # The server may reject a long body, and close the connection, before the body has been sent.
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
                 connection.request(method, path, data, {**self.headers, **(headers or {})})
