@@ -88,15 +88,11 @@ fn text(entity: &Json) -> String {
         "queryDescription" => query(&entity["queryDescription"]),
         "query_descriptions" => items(&entity["queryDescriptions"]).map(query).collect::<Vec<_>>().join("\n"),
         "warning_entity" => format!("{}\n", cell(&entity["message"])),
-        "assert_topic" => {
-            let is_there = if entity["exists"] == true { "exists" } else { "does not exist" };
-            format!("Topic {} {is_there}\n", cell(&entity["topicName"]))
-        }
+        "assert_topic" => format!("Topic {} {}\n", cell(&entity["topicName"]), existence(entity)),
         "assert_schema" => {
-            let is_there = if entity["exists"] == true { "exists" } else { "does not exist" };
             let given = ["subject", "id"].into_iter().filter(|name| !entity[name].is_null());
             let given: Vec<String> = given.map(|name| format!("{name} {}", cell(&entity[name]))).collect();
-            format!("Schema with {} {is_there}\n", given.join(" and "))
+            format!("Schema with {} {}\n", given.join(" and "), existence(entity))
         }
         "connector_info" => format!("Created connector {}\n", cell(&entity["info"]["name"])),
         "drop_connector" => format!("Dropped connector {}\n", cell(&entity["connectorName"])),
@@ -107,6 +103,11 @@ fn text(entity: &Json) -> String {
         }
         _ => format!("{entity:#}\n"),
     }
+}
+
+/// Returns the outcome of an `ASSERT` statement.
+fn existence(entity: &Json) -> &'static str {
+    if entity["exists"] == true { "exists" } else { "does not exist" }
 }
 
 /// Formats a value on one line.

@@ -5,7 +5,7 @@ use std::hash::Hash;
 
 use hashlink::LruCache;
 
-/// The total length of the schema texts behind one cache.
+/// The maximum total size, in bytes, of the source of the schemas in one cache.
 const MAX_TEXT_BYTES: usize = 16 << 20;
 
 /// Keeps the most recently used values, up to a count and up to 16 MiB of schema text.

@@ -16,7 +16,7 @@ struct Case {
 }
 
 fn check(case: &Case) -> Result<(), Box<dyn Error>> {
-    // A registry compares the texts that it has stored.
+    // The registry compares schemas in their stored, canonical form.
     let stored = |text: &str| {
         let canonical = ParsedSchema::parse(case.r#type, text, &[])?.canonical_text(false);
         ParsedSchema::parse(case.r#type, &canonical, &[])

@@ -59,7 +59,7 @@ fn list(json: &Json) -> Result<&[Json], InvalidSchema> {
     }
 }
 
-fn texts(json: Option<&Json>) -> Result<Vec<String>, InvalidSchema> {
+fn strings(json: Option<&Json>) -> Result<Vec<String>, InvalidSchema> {
     json.map_or(Ok(&[][..]), list)?.iter().map(|json| text(json).map(str::to_owned)).collect()
 }
 
@@ -135,7 +135,7 @@ impl Parser {
         }
         let content = required(json, member)?;
         let kind = match type_name {
-            "enum" => Kind::Enum(texts(Some(content))?),
+            "enum" => Kind::Enum(strings(Some(content))?),
             "fixed" => Kind::Fixed(
                 content
                     .as_number()
@@ -145,7 +145,7 @@ impl Parser {
                 list(content)?.iter().map(|json| self.field(json, namespace)).collect::<Result<_, _>>()?,
             ),
         };
-        let aliases = texts(json.get("aliases"))?.iter().map(|alias| qualified(alias, namespace)).collect();
+        let aliases = strings(json.get("aliases"))?.iter().map(|alias| qualified(alias, namespace)).collect();
         let node = &mut self.nodes[id];
         (node.kind, node.aliases, node.name) = (kind, aliases, Some(name));
         Ok(id)
@@ -157,7 +157,7 @@ impl Parser {
         Ok(Field {
             name: name.to_owned(),
             node: node.map_err(|error| InvalidSchema::new(format!("field {name}: {error}")))?,
-            aliases: texts(json.get("aliases"))?,
+            aliases: strings(json.get("aliases"))?,
             attributes: other_attributes(json, &["name", "type", "aliases"]),
         })
     }

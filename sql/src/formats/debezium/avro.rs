@@ -64,13 +64,13 @@ impl ChangeReader {
         {
             return Err(FormatError::MissingKeyField { name: column.name.to_string(), known });
         }
-        let as_text = |(field, target): (&Field, &Option<_>)| {
+        let precision_check = |(field, target): (&Field, &Option<_>)| {
             let column: &Column =
                 &columns[target.as_ref().map(|target: &connect::Target| target.position)?];
             Some((Coercion::new(&field.schema, &SqlType::String, Rules::ChangeEvents), column.kind.clone()))
         };
-        let texts = fields.iter().zip(&row).map(as_text).collect::<Option<_>>();
-        Ok(Self { layout: Layout::Key(texts.ok_or(FormatError::UndeclaredKeyField { known })?), row })
+        let checks = fields.iter().zip(&row).map(precision_check).collect::<Option<_>>();
+        Ok(Self { layout: Layout::Key(checks.ok_or(FormatError::UndeclaredKeyField { known })?), row })
     }
 
     /// Decodes a key, or the row after a change. Returns false for a delete.
@@ -109,10 +109,10 @@ impl ChangeReader {
         for (index, (target, value)) in self.row.iter().zip(values).enumerate() {
             let Some(target) = target else { continue };
             places[target.position] = match &self.layout {
-                Layout::Key(texts) if loses_precision(&texts[index], &value) => {
+                Layout::Key(checks) if loses_precision(&checks[index], &value) => {
                     return Err(FormatError::KeyPrecision {
                         name: target.name.to_string(),
-                        kind: texts[index].1.clone(),
+                        kind: checks[index].1.clone(),
                     });
                 }
                 Layout::Envelope(_) | Layout::Row(_) if PLACEHOLDER.matches(&value) => unavailable(),
