@@ -9,6 +9,7 @@ use crate::cluster::{Cluster, Server};
 
 const URL: &str = "ksql.schema.registry.url";
 
+/// Bind the fields in reverse order, so that the broker outlives its clients.
 struct Fixture {
     server: Server,
     registry: Registry,
@@ -59,7 +60,7 @@ const COPY: &str = "CREATE STREAM orders WITH (KAFKA_TOPIC='orders', VALUE_FORMA
 
 #[test]
 fn a_query_follows_an_evolution_and_keeps_its_columns_over_a_restart() {
-    let Fixture { server, registry, cluster } = start();
+    let Fixture { cluster, registry, server } = start();
     cluster.write_all([order(&registry, &first_fields(), &json!({ "id": 1, "item": "tea" }))]);
     server.execute(COPY);
     cluster.write_all([order(&registry, &second_fields(), &json!({ "id": 2, "note": "gift" }))]);
@@ -74,7 +75,7 @@ fn a_query_follows_an_evolution_and_keeps_its_columns_over_a_restart() {
 
 #[test]
 fn a_registry_outage_delays_records_and_skips_none() {
-    let Fixture { server, registry, cluster } = start();
+    let Fixture { cluster, registry, server } = start();
     cluster.write_all([order(&registry, &first_fields(), &json!({ "id": 1, "item": "tea" }))]);
     server.execute(COPY);
     server.expect("SELECT * FROM copied;", &json!([[1, "tea"]]));
@@ -93,7 +94,7 @@ fn a_registry_outage_delays_records_and_skips_none() {
 
 #[test]
 fn a_bad_record_is_skipped_with_its_position_and_reason() {
-    let Fixture { server, registry, cluster } = start();
+    let Fixture { cluster, registry, server } = start();
     let good = order(&registry, &first_fields(), &json!({ "id": 1, "item": "tea" }));
     let bytes = good.value.clone().unwrap();
     let bad = [&b"{}"[..], b"\0\0\0\0\x63", &bytes[..bytes.len() - 1]];
@@ -111,7 +112,7 @@ fn a_bad_record_is_skipped_with_its_position_and_reason() {
 
 #[test]
 fn equal_keys_with_different_schema_ids_join_and_are_looked_up() {
-    let Fixture { server, registry, cluster } = start();
+    let Fixture { cluster, registry, server } = start();
     let keyed = |topic: &str, key_schema: Json, id: i64, item: &str| {
         let value =
             avro(&registry, topic, Side::Value, &record(&first_fields()), &json!({ "id": id, "item": item }));
@@ -137,7 +138,7 @@ fn equal_keys_with_different_schema_ids_join_and_are_looked_up() {
 
 #[test]
 fn a_table_warns_when_its_key_schema_changes() {
-    let Fixture { server, registry, cluster } = start();
+    let Fixture { cluster, registry, server } = start();
     let rows = |key_type: &'static str| {
         let value = avro(
             &registry,
@@ -170,7 +171,7 @@ fn a_password_in_the_registry_url_is_hidden() {
 
 #[test]
 fn a_large_unsigned_integer_never_becomes_negative() {
-    let Fixture { server, registry, cluster } = start();
+    let Fixture { cluster, registry, server } = start();
     let schema =
         SchemaDefinition::new(SchemaType::Protobuf, "syntax = 'proto3'; message M { uint64 hash = 1; }");
     let serde = SchemaSerde::new(SerdeConfig::for_url(registry.url()).unwrap(), Side::Value, schema).unwrap();
@@ -190,7 +191,7 @@ fn a_large_unsigned_integer_never_becomes_negative() {
 
 #[test]
 fn an_incompatible_sink_schema_rejects_the_statement_and_names_the_field() {
-    let Fixture { server, registry, cluster } = start();
+    let Fixture { cluster, registry, server } = start();
     cluster.write_all([order(&registry, &first_fields(), &json!({ "id": 1, "item": "tea" }))]);
     server.execute(
         "CREATE STREAM orders WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='AVRO');
