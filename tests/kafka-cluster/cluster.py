@@ -1,8 +1,9 @@
-"""Three Apache Kafka nodes in KRaft mode, each a broker and a controller."""
+"""Three Apache Kafka or Tidemill nodes with the same properties, each a broker and a controller."""
 
 import os
 import signal
 import uuid
+from abc import ABC, abstractmethod
 
 from checks import eventually, require, require_none
 from kafka_admin import metadata
@@ -25,20 +26,28 @@ SETTINGS = {
 }
 
 
-class Cluster:
-    def __init__(self, processes):
-        self.processes = processes
-        self.classpath = os.environ["KAFKA_CLASSPATH"]
+class Cluster(ABC):
+    def __init__(self, environment):
+        self.environment = environment
+        self.processes = environment.processes
+        self.cluster_id = uuid.uuid4().hex[:21] + "A"
         self.addresses = {node: f"127.0.0.1:{free_port()}" for node in NODE_IDS}
         self.bootstrap = ",".join(self.addresses.values())
         self.running = {}
+
+    @abstractmethod
+    def _format_node(self, properties_file):
+        """Prepares the data directory of a node."""
+
+    @abstractmethod
+    def _node_command(self, properties_file):
+        """Returns the command that runs a node."""
 
     def _properties_file(self, node):
         return self.processes.directory / f"node-{node}.properties"
 
     def format(self):
         controllers = {node: f"127.0.0.1:{free_port()}" for node in NODE_IDS}
-        cluster_id = uuid.uuid4().hex[:21] + "A"
         for node, address in self.addresses.items():
             properties = {
                 **SETTINGS,
@@ -48,12 +57,11 @@ class Cluster:
                 "advertised.listeners": f"PLAINTEXT://{address}",
                 "log.dirs": self.processes.directory / f"node-{node}",
             }
-            file = write_properties(self._properties_file(node), properties)
-            run_command(java(self.classpath, "kafka.tools.StorageTool", "format", "-t", cluster_id, "-c", file))
+            self._format_node(write_properties(self._properties_file(node), properties))
 
     def start(self, *nodes):
         for node in nodes:
-            command = java(self.classpath, "kafka.Kafka", self._properties_file(node))
+            command = self._node_command(self._properties_file(node))
             self.running[node] = self.processes.start(f"node-{node}", command)
 
     def kill(self, *nodes):
@@ -86,3 +94,23 @@ class Cluster:
                 if len(partition.isrs) < len(partition.replicas) or partition.leader != partition.replicas[0]
             ]
             require_none(degraded, "partitions lack an in-sync replica or their preferred leader")
+
+
+class KafkaCluster(Cluster):
+    def _format_node(self, properties_file):
+        arguments = ["format", "-t", self.cluster_id, "-c", properties_file]
+        run_command(java(os.environ["KAFKA_CLASSPATH"], "kafka.tools.StorageTool", *arguments))
+
+    def _node_command(self, properties_file):
+        return java(os.environ["KAFKA_CLASSPATH"], "kafka.Kafka", properties_file)
+
+
+class TidemillCluster(Cluster):
+    def _format_node(self, properties_file):
+        """A Tidemill node formats its directory at its first start."""
+
+    def _node_command(self, properties_file):
+        return [self.environment.tidemill, "broker", properties_file, f"-Xcluster.id={self.cluster_id}"]
+
+
+CLUSTERS = {"kafka": KafkaCluster, "tidemill": TidemillCluster}

@@ -5,7 +5,7 @@ from functools import partial
 
 import connect_status
 from checks import require
-from cluster import NODE_IDS, Cluster
+from cluster import CLUSTERS, NODE_IDS
 from deployment import Deployment
 from kafka_admin import partitions_of
 from periodic import Periodic
@@ -62,15 +62,15 @@ def log_coordinators(cluster, report):
     report.log(f"injecting the fault; group coordinator: node {group}, transaction coordinator: node {transaction}")
 
 
-def run(environment, workload_names, faults):
+def run(environment, brokers, workload_names, faults):
     report = environment.report
     report.scenario = "first-start"
-    cluster = Cluster(environment.processes)
+    cluster = CLUSTERS[brokers](environment)
     cluster.format()
     cluster.start(*NODE_IDS)
     cluster.wait_until_healthy()
     environment.bootstrap, environment.brokers = cluster.bootstrap, len(NODE_IDS)
-    report.log(f"three nodes listen on {cluster.bootstrap}")
+    report.log(f"three {brokers} nodes listen on {cluster.bootstrap}")
 
     with Deployment(environment) as deployment:
         # The control starts last, so that Tidemill meets a cluster without coordinator topics.

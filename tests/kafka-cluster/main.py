@@ -10,18 +10,21 @@ from pathlib import Path
 
 import cluster_scenarios
 import old_broker_scenario
+from cluster import CLUSTERS
 from processes import Processes
 from report import Report
 from workloads import WORKLOADS
 from workloads.base import Environment
 
-SCENARIOS = ["first-start", *cluster_scenarios.FAULTS, "old-broker"]
+CLUSTER_SCENARIOS = ["first-start", *cluster_scenarios.FAULTS]
+SCENARIOS = [*CLUSTER_SCENARIOS, "old-broker"]
 
 
 def parse_arguments():
     parser = argparse.ArgumentParser(prog="tests/kafka-cluster/run")
     parser.add_argument("tidemill", type=Path, metavar="TIDEMILL_BINARY")
     parser.add_argument("word_count", type=Path, metavar="WORD_COUNT_BINARY")
+    parser.add_argument("--brokers", choices=list(CLUSTERS), default="kafka", help="the implementation of the three nodes")
     parser.add_argument("--only", action="append", choices=SCENARIOS, help="run this scenario; repeatable")
     parser.add_argument(
         "--workloads",
@@ -43,7 +46,7 @@ def parse_arguments():
 
 
 def run(arguments, root, report):
-    selected = arguments.only or SCENARIOS
+    selected = arguments.only or (SCENARIOS if arguments.brokers == "kafka" else CLUSTER_SCENARIOS)
     faults = [name for name in cluster_scenarios.FAULTS if name in selected]
 
     def environment(processes):
@@ -52,7 +55,7 @@ def run(arguments, root, report):
 
     if faults or "first-start" in selected:
         with Processes(root / "cluster") as processes, report.check("the three-node run completes"):
-            cluster_scenarios.run(environment(processes), arguments.workloads, faults)
+            cluster_scenarios.run(environment(processes), arguments.brokers, arguments.workloads, faults)
     if "old-broker" in selected:
         with Processes(root / "old-broker") as processes, report.check("the Kafka 2.6 run completes"):
             old_broker_scenario.run(environment(processes), arguments.workloads)
