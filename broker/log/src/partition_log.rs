@@ -57,6 +57,8 @@ pub struct PartitionLog {
     damage: KnownDamage,
     /// Whether the log has given up its directory (see `retire`).
     is_retired: bool,
+    /// See [`Self::keep_deletions_from`].
+    deletions_kept_from: i64,
 }
 
 impl PartitionLog {
@@ -105,6 +107,16 @@ impl PartitionLog {
     /// Replaces the configuration for subsequent calls.
     pub fn set_config(&mut self, config: LogConfig) {
         self.config = config;
+    }
+
+    /// Makes compaction keep the tombstones and transaction markers at or above `offset`, even after
+    /// `delete.retention.ms`. A replica that has not copied them would otherwise keep the deleted records for ever.
+    pub fn keep_deletions_from(&mut self, offset: i64) {
+        self.deletions_kept_from = offset;
+    }
+
+    pub(crate) fn deletions_kept_from(&self) -> i64 {
+        self.deletions_kept_from
     }
 
     /// Returns the largest leader epoch in the log.

@@ -122,7 +122,8 @@ pub(crate) fn validate(
     wall_ms: i64,
 ) -> Result<Vec<RecordBatch>, ValidationError> {
     let size = records.len();
-    if size as u64 > u64::from(config.segment_bytes) {
+    // A follower must accept the leader's batches, whatever its own configuration says.
+    if size as u64 > u64::from(config.segment_bytes) && origin != AppendOrigin::Replica {
         return Err(ValidationError::LargerThanSegment { size, limit: config.segment_bytes });
     }
     let mut batches = Vec::with_capacity(1);

@@ -24,6 +24,8 @@ pub(super) struct Filter<'a> {
     /// The map covers everything below this offset, which is the end of a batch.
     pub(super) mapped_end: i64,
     pub(super) now_ms: i64,
+    /// Tombstones and markers from this offset on stay, even past their delete horizon.
+    pub(super) deletions_kept_from: i64,
     pub(super) delete_retention_ms: i64,
 }
 
@@ -59,7 +61,8 @@ impl Filter<'_> {
     ) -> Result<Remains, CompactionError> {
         let header = batch.header();
         let horizon = header.attributes.has_delete_horizon().then_some(header.base_timestamp);
-        let is_past_horizon = horizon.is_some_and(|horizon| horizon <= self.now_ms);
+        let is_past_horizon = horizon.is_some_and(|horizon| horizon <= self.now_ms)
+            && header.end_offset() <= self.deletions_kept_from;
         match standing {
             _ if header.record_count == 0 && keep_empty => Ok(Remains::Whole),
             _ if header.record_count == 0 => Ok(Remains::Nothing),

@@ -151,6 +151,7 @@ pub(super) struct Settings {
     pub(super) index_interval_bytes: u32,
     pub(super) delete_retention_ms: i64,
     pub(super) now_ms: i64,
+    pub(super) deletions_kept_from: i64,
     pub(super) options: CompactionOptions,
 }
 
@@ -339,6 +340,7 @@ impl Compaction {
             keys: &self.keys,
             mapped_end: self.report.end_offset,
             now_ms: self.settings.now_ms,
+            deletions_kept_from: self.settings.deletions_kept_from,
             delete_retention_ms: self.settings.delete_retention_ms,
         };
         let file = self.storage.open(&segment.path, OpenMode::Existing)?;

@@ -167,6 +167,7 @@ impl PartitionLog {
             index_interval_bytes: config.index_interval_bytes,
             delete_retention_ms: millis(config.delete_retention),
             now_ms: now.wall_ms,
+            deletions_kept_from: self.deletions_kept_from(),
             options,
         };
         Ok(Compaction::new(

@@ -83,6 +83,7 @@ impl PartitionLog {
             active_since_ms: now.wall_ms,
             damage: Default::default(),
             is_retired: false,
+            deletions_kept_from: i64::MAX,
             storage,
         };
         log.drop_segments_below_start()?;

@@ -167,6 +167,10 @@ impl Storage for SimulatedDisk {
         let mut state = self.state();
         let failed = |source| StorageError::new("rename", from, source);
         state.perform().map_err(failed)?;
+        if state.names.is_directory(from) {
+            state.names.move_directory(from, to);
+            return Ok(());
+        }
         let inode = state.names.file(from).ok_or_else(|| failed(io::ErrorKind::NotFound.into()))?;
         let change = NameChange::Rename { from: from.to_path_buf(), to: to.to_path_buf(), inode };
         state.names.change(change).map_err(failed)

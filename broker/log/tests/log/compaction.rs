@@ -124,6 +124,20 @@ fn a_tombstone_stays_for_delete_retention_from_the_pass_that_first_saw_it() {
 }
 
 #[test]
+fn a_tombstone_stays_past_its_horizon_until_every_replica_has_it() {
+    let folder = LogFolder::new(config());
+    let mut log = folder.open(false);
+    append(&mut log, keyed(&[("a", None), ("b", Some("1"))])).unwrap();
+    close_segment(&mut log);
+    compact_at(&mut log, None, Now::at_ms(NOON));
+    for (copied_by_all, records) in [(0, 2), (2, 1)] {
+        log.keep_deletions_from(copied_by_all);
+        compact_at(&mut log, None, Now::at_ms(NOON + 2 * DAY_MS));
+        assert_eq!(values(&log).len(), records);
+    }
+}
+
+#[test]
 fn aborted_records_go_at_once_and_their_marker_when_nothing_needs_it() {
     let folder = LogFolder::new(config());
     let mut log = folder.open(false);

@@ -114,6 +114,20 @@ impl Names {
         Ok(())
     }
 
+    /// Renames a directory without subdirectories. Unlike other changes, this one and all earlier changes of the
+    /// directory are durable at once.
+    pub(super) fn move_directory(&mut self, from: &Path, to: &Path) {
+        self.sync(from);
+        self.sync(from.parent().unwrap_or(from));
+        let moved =
+            |path: PathBuf| path.strip_prefix(from).map_or_else(|_| path.clone(), |rest| to.join(rest));
+        for tree in [&mut self.live, &mut self.durable] {
+            let Tree { files, directories } = std::mem::take(tree);
+            tree.files = files.into_iter().map(|(path, inode)| (moved(path), inode)).collect();
+            tree.directories = directories.into_iter().map(moved).collect();
+        }
+    }
+
     /// Makes the changes of one directory durable.
     pub(super) fn sync(&mut self, directory: &Path) {
         let (synced, unsynced) = std::mem::take(&mut self.unsynced)
