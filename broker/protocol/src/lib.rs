@@ -14,6 +14,7 @@ mod message;
 pub mod messages;
 pub mod primitives;
 pub mod records;
+pub mod unlisted;
 mod uuid;
 
 pub use api_key::ApiKey;

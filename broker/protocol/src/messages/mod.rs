@@ -81,6 +81,7 @@ pub mod consumer_group_record;
 pub mod consumer_protocol;
 pub mod group_metadata_record;
 pub mod offset_commit_record;
+pub mod raft_voter;
 pub mod transaction_log_record;
 
 pub use add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
@@ -156,6 +157,7 @@ pub use offset_fetch::{OffsetFetchRequest, OffsetFetchResponse};
 pub use offset_for_leader_epoch::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
 pub use produce::{ProduceRequest, ProduceResponse};
 pub use push_telemetry::{PushTelemetryRequest, PushTelemetryResponse};
+pub use raft_voter::{AddRaftVoterRequest, RaftVoterResponse, RemoveRaftVoterRequest};
 pub use renew_delegation_token::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
 pub use sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 pub use sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};

@@ -669,6 +669,21 @@ pub(crate) const CASES: &[Case] = &[
         ours: our_codec::<messages::PushTelemetryResponse>,
     },
     Case {
+        name: "AddRaftVoterRequest",
+        decode: decode_only::<messages::AddRaftVoterRequest>,
+        ours: our_codec::<messages::AddRaftVoterRequest>,
+    },
+    Case {
+        name: "RemoveRaftVoterRequest",
+        decode: decode_only::<messages::RemoveRaftVoterRequest>,
+        ours: our_codec::<messages::RemoveRaftVoterRequest>,
+    },
+    Case {
+        name: "RaftVoterResponse",
+        decode: decode_only::<messages::RaftVoterResponse>,
+        ours: our_codec::<messages::RaftVoterResponse>,
+    },
+    Case {
         name: "RenewDelegationTokenRequest",
         decode: decode_only::<messages::RenewDelegationTokenRequest>,
         ours: our_codec::<messages::RenewDelegationTokenRequest>,
