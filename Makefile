@@ -162,7 +162,12 @@ test-registry: build setup-test ## Avro compatibility against Apache Avro's Java
 faults: build setup-test ## Kills, power loss, torn writes, transactions and connectors under faults, the CDC model test (ROUNDS=, SEEDS=)
 	@scripts/setup kafka
 	@$(STAGE) "full disk" scripts/full-disk-test $(TIDEMILL)
+	@SEEDS=$(SEEDS) $(STAGE) "cluster simulation" scripts/simulate
 	@ROUNDS=$(ROUNDS) SEEDS=$(SEEDS) scripts/faults
+
+.PHONY: simulate
+simulate: setup-build ## Whole clusters under faults in a seeded simulation (SEEDS=; SEED= replays one)
+	@SEEDS=$(SEEDS) scripts/simulate
 
 .PHONY: fuzz
 fuzz: setup-build ## Fuzzes each parser of untrusted input for five minutes (FUZZ_SECONDS=, FUZZ_TARGETS=, FUZZ_JOBS=)

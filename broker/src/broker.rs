@@ -10,24 +10,23 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_environment::{Clock, SystemClock};
+use tidemill_environment::SystemClock;
+use tidemill_log::Disk;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 
-use crate::broker_state::BrokerState;
+use crate::cluster::node::Startup;
 use crate::config::broker_config::BrokerConfig;
 use crate::config::listeners::{Listener, SecurityProtocol};
-use crate::data_dir::DataDirError;
-use crate::network::listener;
+use crate::data_dir::{DataDirError, DirectoryLock};
+use crate::environment::{Environment, Tcp};
+use crate::network::listener::Acceptor;
+use crate::opening::{self, Plan};
 use crate::partition::background::BackgroundThreads;
 use crate::security::authorizer::warn_if_exposed;
-use crate::security::listeners::RELOAD_INTERVAL;
-use crate::{disk_space, http, opening, transaction};
-
-/// How long shutdown waits for in-flight requests.
-const DRAIN_LIMIT: Duration = Duration::from_secs(1);
+use crate::tasks::{DRAIN_LIMIT, Tasks};
+use crate::{disk_space, http};
 
 /// An error that prevents the broker from starting.
 #[derive(Debug, thiserror::Error)]
@@ -79,77 +78,99 @@ fn listen_hint(error: &io::Error) -> &'static str {
 
 /// A running broker. Dropping it stops it.
 pub struct Broker {
-    runtime: Option<Runtime>,
-    state: Option<Arc<BrokerState>>,
-    stopping: watch::Sender<bool>,
-    tasks: Vec<JoinHandle<()>>,
-    background: Option<BackgroundThreads>,
+    running: Option<Box<Running>>,
     address: SocketAddr,
     http_address: Option<SocketAddr>,
 }
 
+struct Running {
+    network: Runtime,
+    /// In a cluster, the runtime of the quorum and the heartbeats.
+    control: Option<Runtime>,
+    tasks: Tasks,
+    background: BackgroundThreads,
+    lock: DirectoryLock,
+}
+
 impl Broker {
-    /// Starts a broker and returns once it accepts connections.
+    /// Starts a broker. A standalone broker accepts connections when this returns. A node of a cluster must first reach the
+    /// quorum; see [`Self::wait_until_ready`].
     ///
     /// # Errors
     /// [`StartError`] naming the directory, address or setting at fault. Nothing is left running.
     pub fn start(config: BrokerConfig) -> Result<Self, StartError> {
-        let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
-        let runtime = tokio::runtime::Builder::new_multi_thread()
-            .worker_threads(config.network.threads.max(1))
-            .thread_name("network")
-            .enable_all()
-            .build()
-            .map_err(StartError::Threads)?;
+        let mut plan = Plan::new(config)?;
+        let network = runtime("network", plan.config.network.threads)?;
+        let control = plan.cluster.as_ref().map(|_| runtime("control", 1)).transpose()?;
+        let control_handle = control.as_ref().unwrap_or(&network).handle().clone();
         // Bind first, so that a port conflict is detected before anything is opened or modified.
-        let (listeners, http_listener) = {
-            let _inside = runtime.enter();
-            let listeners = bind_all(&config.listeners, config.network.listen_backlog)?;
-            (listeners, config.http_listener.as_deref().map(bind_http).transpose()?)
-        };
+        let mut acceptors = Vec::new();
+        for (number, listener) in plan.listeners.iter_mut().enumerate() {
+            let _inside =
+                if number < plan.config.listeners.len() { network.enter() } else { control_handle.enter() };
+            acceptors.push(bind(listener, plan.config.network.listen_backlog)?);
+        }
+        let inside = network.enter();
+        let http_listener = plan.config.http_listener.as_deref().map(bind_http).transpose()?;
         let http_address = http_listener.as_ref().and_then(|listener| listener.local_addr().ok());
-        let address =
-            listeners.first().map(TcpListener::local_addr).and_then(Result::ok).ok_or_else(|| {
-                StartError::Listen {
-                    address: "listeners".into(),
-                    source: io::ErrorKind::AddrNotAvailable.into(),
-                }
-            })?;
+        let &(_, address) = acceptors.first().ok_or_else(|| StartError::Listen {
+            address: "listeners".into(),
+            source: io::ErrorKind::AddrNotAvailable.into(),
+        })?;
+        let lock = DirectoryLock::acquire(&plan.data_dir)?;
+        let environment = Environment {
+            clock: Arc::new(SystemClock::new()),
+            seed: rand::random(),
+            storage: Arc::new(Disk::new(opening::open_log_files())),
+            network: Arc::new(Tcp),
+            io_threads: std::thread::available_parallelism().map_or(1, usize::from),
+        };
         let (stopping, stop) = watch::channel(false);
-        let state = Arc::new(opening::open(config, clock, stop.clone())?);
-        {
-            let _inside = runtime.enter();
-            // These fail if the internal topics do not exist yet; the first FindCoordinator request creates
-            // them.
-            let _ = state.start_groups();
-            let _ = state.start_transactions();
-        }
+        let state = Arc::new(opening::open(plan, environment, stop.clone())?);
         let background = BackgroundThreads::start(&state).map_err(StartError::Threads)?;
-        let mut tasks = Vec::new();
-        for (socket, secured) in listeners.into_iter().zip(&state.listeners) {
-            warn_if_exposed(&secured.config, socket.local_addr().unwrap_or(address), &state.config.fixed);
-            tasks.push(runtime.spawn(listener::run(
-                socket,
-                Arc::clone(secured),
-                Arc::clone(&state),
-                stop.clone(),
-            )));
+        for ((_, bound), secured) in acceptors.iter().zip(&state.listeners) {
+            warn_if_exposed(&secured.config, *bound, &state.config.fixed);
         }
+        let acceptors = acceptors.into_iter().map(|(socket, _)| Acceptor::Tcp(socket)).collect();
+        let mut tasks = Tasks::start(Arc::clone(&state), acceptors, &control_handle, stopping);
         if let Some((socket, address)) = http_listener.zip(http_address) {
-            tasks.push(runtime.spawn(http::run(socket, address, Arc::clone(&state), stop.clone())));
+            tasks.add(http::run(socket, address, Arc::clone(&state), stop.clone()));
         }
-        tasks.push(runtime.spawn(disk_space::watch(state.data_dir_path().to_owned(), stop)));
-        let retention = |broker: &BrokerState| broker.partitions.apply_retention(broker.clock.now());
-        tasks.push(runtime.spawn(repeat(
-            Arc::clone(&state),
-            state.config.topics.retention_check_interval,
-            retention,
-        )));
-        tasks.push(runtime.spawn(repeat(Arc::clone(&state), RELOAD_INTERVAL, BrokerState::reload_listeners)));
-        tasks.push(runtime.spawn(transaction::markers::write_all(Arc::clone(&state))));
-        tracing::info!(%address, node_id = state.node_id, cluster_id = state.cluster_id(), "broker is ready");
-        let (runtime, state, background) = (Some(runtime), Some(state), Some(background));
-        Ok(Self { runtime, state, stopping, tasks, background, address, http_address })
+        tasks.add(disk_space::watch(state.data_dir_path().to_owned(), stop));
+        let message = if state.cluster.is_some() { "joining the cluster" } else { "broker is ready" };
+        tracing::info!(%address, node_id = state.node_id, cluster_id = state.cluster_id(), "{message}");
+        drop(inside);
+        Ok(Self {
+            running: Some(Box::new(Running { network, control, tasks, background, lock })),
+            address,
+            http_address,
+        })
+    }
+
+    /// Waits up to `timeout` for a node of a cluster to catch up with the metadata and, if it is a broker, to be unfenced.
+    /// Returns whether it is ready. A standalone broker always is.
+    ///
+    /// # Errors
+    /// [`StartError::Partition`] if a log cannot be opened. The node will not become ready.
+    pub fn wait_until_ready(&self, timeout: Duration) -> Result<bool, StartError> {
+        let Some(Running { network, tasks, .. }) = self.running.as_deref() else { return Ok(false) };
+        let Some(cluster) = &tasks.broker().cluster else { return Ok(true) };
+        let mut startup = cluster.startup.subscribe();
+        network.block_on(async {
+            drop(
+                tokio::time::timeout(timeout, startup.wait_for(|startup| *startup != Startup::Waiting)).await,
+            );
+        });
+        match startup.borrow().clone() {
+            Startup::Failed(message) => Err(StartError::Partition(message.into())),
+            startup => Ok(startup == Startup::Ready),
+        }
+    }
+
+    /// Returns whether the node serves clients, as opposed to being only a controller.
+    #[must_use]
+    pub fn has_broker_role(&self) -> bool {
+        self.running.as_ref().is_some_and(|running| !running.tasks.broker().config.listeners.is_empty())
     }
 
     /// Returns the bound address of the first listener, with the actual port if port 0 was configured.
@@ -176,33 +197,18 @@ impl Broker {
     }
 
     fn stop(&mut self) {
-        let (Some(runtime), Some(state)) = (self.runtime.take(), self.state.take()) else {
-            return;
-        };
-        drop(self.background.take());
-        // Sending fails only if every task has already ended.
-        let _ = self.stopping.send(true);
-        let tasks = std::mem::take(&mut self.tasks);
-        // Stop the coordinators before the connections, so that members waiting in a rebalance get a
-        // response.
-        runtime.block_on(state.groups.stop());
-        runtime.block_on(state.transactions.stop());
-        runtime.block_on(async {
-            let drained = async {
-                for task in tasks {
-                    // A task that panicked has reported it.
-                    let _ = task.await;
-                }
-            };
-            if tokio::time::timeout(DRAIN_LIMIT, drained).await.is_err() {
-                tracing::warn!(limit = ?DRAIN_LIMIT, "timed out waiting for in-flight requests");
-            }
-        });
-        runtime.shutdown_timeout(DRAIN_LIMIT);
+        let Some(running) = self.running.take() else { return };
+        let Running { network, control, tasks, background, lock } = *running;
+        drop(background);
+        let state = network.block_on(tasks.stop());
+        for runtime in control.into_iter().chain([network]) {
+            runtime.shutdown_timeout(DRAIN_LIMIT);
+        }
         match Arc::into_inner(state) {
-            Some(state) => state.close(),
+            Some(state) => opening::close(state),
             None => tracing::warn!("a request outlived the shutdown; the next start will check every log"),
         }
+        drop(lock);
     }
 }
 
@@ -212,29 +218,13 @@ impl Drop for Broker {
     }
 }
 
-impl BrokerState {
-    /// Syncs and closes all logs. No request may be running.
-    fn close(self) {
-        self.group_commit.stop();
-        let mut clean = self.partitions.close_all();
-        if let Err(error) = self.metadata.close() {
-            tracing::error!(
-                error = crate::error_chain::chain(&error),
-                "cannot close the metadata log cleanly"
-            );
-            clean = false;
-        }
-        if clean && let Err(error) = self.data_dir.mark_clean() {
-            tracing::error!(error = crate::error_chain::chain(&error), "the next start will check every log");
-        }
-    }
+fn runtime(name: &str, threads: usize) -> Result<Runtime, StartError> {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    builder.worker_threads(threads.max(1)).thread_name(name).enable_all().build().map_err(StartError::Threads)
 }
 
-fn bind_all(listeners: &[Listener], backlog: u32) -> Result<Vec<TcpListener>, StartError> {
-    listeners.iter().map(|listener| bind(listener, backlog)).collect()
-}
-
-fn bind(listener: &Listener, backlog: u32) -> Result<TcpListener, StartError> {
+/// Opens a listener's socket, and replaces port 0 with the actual one.
+fn bind(listener: &mut Listener, backlog: u32) -> Result<(TcpListener, SocketAddr), StartError> {
     let host = if listener.host.is_empty() { "0.0.0.0" } else { &listener.host };
     let bind = || {
         let address = (host, listener.port)
@@ -244,9 +234,13 @@ fn bind(listener: &Listener, backlog: u32) -> Result<TcpListener, StartError> {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
-        socket.listen(backlog)
+        let address = socket.local_addr()?;
+        Ok((socket.listen(backlog)?, address))
     };
-    bind().map_err(|source| StartError::Listen { address: format!("{host}:{}", listener.port), source })
+    let bound = bind()
+        .map_err(|source| StartError::Listen { address: format!("{host}:{}", listener.port), source })?;
+    listener.port = bound.1.port();
+    Ok(bound)
 }
 
 fn bind_http(address: &str) -> Result<TcpListener, StartError> {
@@ -256,20 +250,4 @@ fn bind_http(address: &str) -> Result<TcpListener, StartError> {
         TcpListener::from_std(listener)
     };
     bind().map_err(|source| StartError::Listen { address: address.to_owned(), source })
-}
-
-/// Runs a blocking `job` at each interval until shutdown.
-async fn repeat(broker: Arc<BrokerState>, interval: Duration, job: fn(&BrokerState)) {
-    let mut stop = broker.stopping.clone();
-    while !*stop.borrow() {
-        tokio::select! {
-            () = tokio::time::sleep(interval) => {
-                let broker = Arc::clone(&broker);
-                if let Err(error) = tokio::task::spawn_blocking(move || job(&broker)).await {
-                    tracing::error!(%error, "a periodic job panicked; retrying at the next interval");
-                }
-            }
-            _ = stop.changed() => {}
-        }
-    }
 }

@@ -3,22 +3,28 @@
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 use tidemill_access::Policy;
 use tidemill_environment::{Clock, Random};
 use tidemill_protocol::{ErrorCode, Uuid};
 use tokio::sync::watch;
 
 use crate::catalog::change::Change;
+use crate::catalog::cluster::{BrokerImage, PartitionImage};
 use crate::catalog::image::MetadataImage;
-use crate::catalog::metadata::{CommitError, Metadata};
+use crate::catalog::metadata::{CommitError, Committed, Metadata};
 use crate::catalog::producer_ids::ProducerIds;
 use crate::catalog::topics::{self, NewTopic, Placement, TopicError};
+use crate::cluster::node::Cluster;
+use crate::cluster::proposals;
 use crate::config::broker_config::BrokerConfig;
 use crate::config::layers::BrokerLayers;
-use crate::coordinator_shard::partition_shard_log::PartitionShardLog;
+use crate::coordinators;
 use crate::data_dir::DataDir;
+use crate::environment::blocking;
 use crate::fetch_session::sessions::FetchSessions;
 use crate::group::offsets_topic;
 use crate::group::service::GroupService;
@@ -28,11 +34,18 @@ use crate::network::connections_by_address::ConnectionsByAddress;
 use crate::network::frame_buffers::FrameBuffers;
 use crate::network::request_memory::RequestMemory;
 use crate::partition::group_commit::GroupCommit;
-use crate::partition::partition::{Partition, PartitionId};
+use crate::partition::leader::Leader;
+use crate::partition::partition::PartitionId;
 use crate::partition::partitions::Partitions;
+use crate::peer::messages::PeerRequest;
+use crate::placement::Candidate;
 use crate::security::listeners::SecuredListener;
 use crate::security::quotas::Quotas;
-use crate::transaction::{self, service::TransactionService};
+use crate::transaction::marker_log::MarkerAttempts;
+use crate::transaction::service::TransactionService;
+
+/// The time limit of a request to another broker.
+const BROKER_CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The shared state of a running broker.
 pub(crate) struct BrokerState {
@@ -46,17 +59,20 @@ pub(crate) struct BrokerState {
     pub(crate) groups: GroupService,
     pub(crate) fetch_sessions: FetchSessions,
     pub(crate) transactions: TransactionService,
+    pub(crate) marker_attempts: MarkerAttempts,
     pub(crate) producer_ids: ProducerIds,
     pub(crate) metrics: Metrics,
     pub(crate) frame_buffers: FrameBuffers,
     pub(crate) request_memory: RequestMemory,
     pub(crate) connection_limit: ConnectionLimit,
     pub(crate) connections_by_address: ConnectionsByAddress,
-    /// In the order of `config.listeners`.
+    /// The client listeners in the order of `config.listeners`, then the controller listeners.
     pub(crate) listeners: Vec<Arc<SecuredListener>>,
     /// `None` without an authorizer.
     pub(crate) policy: Option<Policy>,
     pub(crate) quotas: Quotas,
+    /// `None` on a standalone broker.
+    pub(crate) cluster: Option<Cluster>,
     pub(crate) data_dir: DataDir,
     /// Becomes true at shutdown. Waiting fetches then respond with the data that is available.
     pub(crate) stopping: watch::Receiver<bool>,
@@ -69,26 +85,55 @@ pub(crate) struct Endpoint {
     pub(crate) listener: Arc<str>,
     /// The address that the client reached.
     pub(crate) address: SocketAddr,
+    /// Whether the listener belongs to the controller.
+    pub(crate) is_controller: bool,
 }
 
-/// The host and port advertised to clients.
+/// A broker as the clients of one listener see it.
 pub(crate) struct Advertised {
+    pub(crate) node_id: i32,
+    pub(crate) rack: Option<String>,
     pub(crate) host: String,
     pub(crate) port: i32,
 }
 
 impl BrokerState {
-    /// The advertised address of the listener that a client uses (KIP-103). The address that the client reached
-    /// supplies any part that is not configured.
-    pub(crate) fn advertised(&self, endpoint: &Endpoint) -> Advertised {
+    /// Returns a broker's advertised address for the listener that a client uses (KIP-103), if it has that listener.
+    pub(crate) fn advertised(
+        &self,
+        image: &MetadataImage,
+        node_id: i32,
+        endpoint: &Endpoint,
+    ) -> Option<Advertised> {
+        if self.cluster.is_some() {
+            let BrokerImage { registration, .. } = &**image.brokers().get(&node_id)?;
+            let address = registration.listeners.get(&*endpoint.listener)?;
+            let (host, port, rack) = (address.host.clone(), address.port.into(), registration.rack.clone());
+            return Some(Advertised { node_id, rack, host, port });
+        }
+        // The address that the client reached supplies any part that is not configured.
         let mut advertised = self.config.advertised_listeners.iter();
         let configured = advertised.find(|listener| listener.name == *endpoint.listener);
         let host = configured.map(|listener| listener.host.clone()).filter(|host| !host.is_empty());
         let port = configured.map(|listener| listener.port).filter(|port| *port != 0);
-        Advertised {
+        (node_id == self.node_id).then(|| Advertised {
+            node_id,
+            rack: self.config.rack.clone(),
             host: host.unwrap_or_else(|| endpoint.address.ip().to_canonical().to_string()),
             port: port.unwrap_or(endpoint.address.port()).into(),
-        }
+        })
+    }
+
+    /// Returns the brokers that clients may connect to.
+    pub(crate) fn active_brokers(&self, image: &MetadataImage, endpoint: &Endpoint) -> Vec<Advertised> {
+        let active = self.candidates(image).into_iter().filter(|broker| broker.is_active);
+        active.filter_map(|broker| self.advertised(image, broker.id, endpoint)).collect()
+    }
+
+    /// Returns the broker that clients should send administrative requests to. Any broker serves them.
+    pub(crate) fn admin_broker(&self, active: &[Advertised]) -> i32 {
+        let own = active.iter().find(|broker| broker.node_id == self.node_id);
+        own.or(active.first()).map_or(-1, |broker| broker.node_id)
     }
 
     pub(crate) fn cluster_id(&self) -> &str {
@@ -104,33 +149,83 @@ impl BrokerState {
         BrokerLayers::new(image, self.node_id, &self.config.fixed)
     }
 
-    /// Applies changed security keys and files to the listeners. Blocks on disk I/O.
+    /// Applies changed security keys and files to the listeners and to outgoing connections. Blocks on disk I/O.
     pub(crate) fn reload_listeners(&self) {
         // Serialized with configuration changes, so that an older image cannot replace a newer one's settings.
         self.metadata.with_latest(|image| {
-            self.listeners.iter().for_each(|listener| listener.reload(self.layers(image)))
+            self.listeners.iter().for_each(|listener| listener.reload(self.layers(image)));
+            if let Some(cluster) = &self.cluster {
+                let outgoing = cluster.broker.iter().map(|role| &role.peers).chain([cluster.control.peers()]);
+                outgoing.for_each(|peers| peers.security().reload(self.layers(image)));
+            }
         });
     }
 
-    /// Returns the cluster information needed for replica placement.
-    pub(crate) fn placement(&self) -> Placement<'_> {
+    /// Calls [`Self::reload_listeners`] if this broker's dynamic configuration differs between the images.
+    pub(crate) fn reload_listeners_if_altered(&self, old: &MetadataImage, new: &MetadataImage) {
+        if new.alters_broker(old, self.node_id) {
+            self.reload_listeners();
+        }
+    }
+
+    /// Deletes the metrics and the committed offsets of the topics that `new` no longer has.
+    pub(crate) async fn forget_deleted_topics(&self, old: &MetadataImage, new: &MetadataImage) {
+        let deleted = old.topics().filter(|topic| new.topic_by_id(topic.id).is_none());
+        let deleted: Vec<String> = deleted.map(|topic| topic.name.to_string()).collect();
+        if !deleted.is_empty() {
+            deleted.iter().for_each(|topic| self.metrics.forget_topic(topic));
+            self.groups.forget_topics(&deleted).await;
+        }
+    }
+
+    /// Returns the brokers that may hold replicas.
+    pub(crate) fn candidates(&self, image: &MetadataImage) -> Vec<Candidate> {
+        if self.cluster.is_some() {
+            topics::candidates(image)
+        } else {
+            vec![Candidate::new(self.node_id, None)]
+        }
+    }
+
+    /// Adds this broker's defaults for new topics to the result of [`Self::candidates`].
+    pub(crate) fn placement<'a>(&self, brokers: &'a [Candidate]) -> Placement<'a> {
         Placement {
-            brokers: std::slice::from_ref(&self.node_id),
+            brokers,
             default_partitions: self.config.topics.num_partitions,
             default_replication_factor: self.config.topics.replication_factor,
         }
     }
 
-    /// Finds a partition by its topic's name.
-    pub(crate) fn partition_by_name(&self, topic: &str, index: i32) -> Result<Arc<Partition>, ErrorCode> {
-        let image = self.metadata.image();
-        let topic_id = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?.id;
-        self.partitions.get(PartitionId { topic_id, index }).ok_or(ErrorCode::UnknownTopicOrPartition)
+    /// Finds a partition that this broker leads.
+    pub(crate) fn leader(&self, id: PartitionId) -> Result<Leader, ErrorCode> {
+        match self.partitions.get(id) {
+            Some(partition) => Leader::of(partition).ok_or(ErrorCode::NotLeaderOrFollower),
+            None if self.metadata.image().partition(id.topic_id, id.index).is_some() => {
+                Err(ErrorCode::NotLeaderOrFollower)
+            }
+            None => Err(ErrorCode::UnknownTopicOrPartition),
+        }
     }
 
-    /// Returns whether a partition rejects writes after a failed sync. It still serves reads.
-    pub(crate) fn has_failed(&self, topic_id: Uuid, index: i32) -> bool {
-        self.partitions.get(PartitionId { topic_id, index }).is_some_and(|partition| partition.has_failed())
+    /// Finds a partition that this broker leads, by its topic's name.
+    pub(crate) fn leader_by_name(&self, topic: &str, index: i32) -> Result<Leader, ErrorCode> {
+        let topic_id = self.metadata.image().topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?.id;
+        self.leader(PartitionId { topic_id, index })
+    }
+
+    /// Returns the replicas on fenced brokers, and this broker's if it rejects writes after a failed sync.
+    pub(crate) fn offline_replicas(
+        &self,
+        image: &MetadataImage,
+        topic_id: Uuid,
+        index: i32,
+        state: &PartitionImage,
+    ) -> Vec<i32> {
+        let has_failed =
+            || self.partitions.get(PartitionId { topic_id, index }).is_some_and(|own| own.has_failed());
+        let is_offline =
+            |replica: &i32| !image.is_active(*replica) || (*replica == self.node_id && has_failed());
+        state.replicas.iter().copied().filter(is_offline).collect()
     }
 
     /// Rejects `changes` if they would exceed `max.partitions`.
@@ -143,32 +238,35 @@ impl BrokerState {
         topics::check_partition_limit(image, changes, limit)
     }
 
-    /// The leader epoch of every partition.
-    pub(crate) fn metadata_leader_epoch(&self) -> i32 {
-        self.metadata.image().leader_epoch()
-    }
-
-    /// Computes changes from the current image with `decide`, persists them and applies them to the
-    /// partitions.
-    ///
-    /// Blocks on disk I/O; do not call it on a network thread.
-    pub(crate) fn change_metadata<T>(
+    /// Computes changes from the current image with `decide`, and returns its result once they are durable and applied on
+    /// this broker. `decide` may block, and in a cluster it may be called again with a later image.
+    pub(crate) async fn change_metadata<T>(
         &self,
-        decide: impl FnOnce(&MetadataImage) -> (Vec<Change>, T),
+        decide: impl FnMut(&MetadataImage) -> (Vec<Change>, T),
     ) -> Result<T, CommitError> {
-        self.metadata.commit(self.clock.now(), decide, Some(&self.partitions))
+        if let Some(cluster) = &self.cluster {
+            return Box::pin(proposals::propose(self, cluster, decide)).await;
+        }
+        let Committed { result, old, new } = blocking(|| {
+            let committed = self.metadata.commit(self.clock.now(), decide, Some(&self.partitions))?;
+            self.metadata.with_latest(|image| coordinators::follow(self, image));
+            self.reload_listeners_if_altered(&committed.old, &committed.new);
+            Ok(committed)
+        })?;
+        self.forget_deleted_topics(&old, &new).await;
+        Ok(result)
     }
 
-    /// Creates a topic, or only validates the request. Blocks on disk I/O.
-    pub(crate) fn create_topic(
+    /// Creates a topic, or only validates the request.
+    pub(crate) async fn create_topic(
         &self,
         topic: &NewTopic,
         validate_only: bool,
     ) -> Result<Result<(), TopicError>, CommitError> {
-        self.change_metadata(|image| {
-            let mut random = self.random.lock();
+        let created = self.change_metadata(|image| {
+            let (brokers, mut random) = (self.candidates(image), self.random.lock());
             let changes =
-                topics::create(image, topic, self.placement(), random.as_mut()).and_then(|changes| {
+                topics::create(image, topic, self.placement(&brokers), random.as_mut()).and_then(|changes| {
                     // Groups and transactions must be able to start on a broker that is at its limit.
                     if !topics::is_internal(&topic.name) {
                         self.check_partition_limit(image, &changes)?;
@@ -180,41 +278,8 @@ impl BrokerState {
                 Ok(changes) => (changes, Ok(())),
                 Err(error) => (Vec::new(), Err(error)),
             }
-        })
-    }
-
-    /// Ensures that the group coordinator is running. The first call creates `__consumer_offsets`. Blocks on
-    /// disk I/O.
-    pub(crate) fn ensure_groups(&self) -> Result<(), ErrorCode> {
-        if self.groups.is_started() {
-            return Ok(());
-        }
-        self.ensure_topic(&offsets_topic::topic(&self.config.groups))?;
-        self.start_groups()
-    }
-
-    /// Starts the group coordinator if its topic exists. Call inside the network runtime.
-    pub(crate) fn start_groups(&self) -> Result<(), ErrorCode> {
-        let logs = self.shard_logs(offsets_topic::TOPIC)?;
-        self.groups.start(logs, self.random.lock().as_mut());
-        Ok(())
-    }
-
-    /// Ensures that the transaction coordinator is running. The first call creates `__transaction_state`.
-    /// Blocks on disk I/O.
-    pub(crate) fn ensure_transactions(&self) -> Result<(), ErrorCode> {
-        if self.transactions.is_started() {
-            return Ok(());
-        }
-        self.ensure_topic(&transaction::records::topic(&self.config.transactions))?;
-        self.start_transactions()
-    }
-
-    /// Starts the transaction coordinator if its topic exists. Call inside the network runtime.
-    pub(crate) fn start_transactions(&self) -> Result<(), ErrorCode> {
-        let logs = self.shard_logs(transaction::records::TOPIC)?;
-        self.transactions.start(logs, self.random.lock().as_mut());
-        Ok(())
+        });
+        created.await
     }
 
     /// Returns the `__consumer_offsets` partition that stores a group.
@@ -223,32 +288,20 @@ impl BrokerState {
         Ok((offsets_topic::TOPIC.into(), index))
     }
 
-    /// Creates a coordinator's topic unless it exists.
-    fn ensure_topic(&self, topic: &NewTopic) -> Result<(), ErrorCode> {
-        match self.create_topic(topic, false) {
-            // A concurrent request may have created it.
-            Ok(Ok(()) | Err(TopicError::Exists { .. })) => Ok(()),
-            Ok(Err(error)) => {
-                tracing::error!(topic = topic.name, %error, "cannot create internal topic");
-                Err(ErrorCode::CoordinatorNotAvailable)
+    /// Sends a request to another broker. Returns `None` if there is no response, or if the broker is fenced meanwhile.
+    pub(crate) async fn call_broker<T: DeserializeOwned>(
+        &self,
+        node_id: i32,
+        request: &PeerRequest,
+    ) -> Option<T> {
+        let peers = &self.cluster.as_ref()?.broker.as_ref()?.peers;
+        let mut images = self.metadata.subscribe();
+        let address = images.borrow().brokers().get(&node_id)?.registration.inter_broker.clone();
+        tokio::select! {
+            response = peers.call(&address, request, BROKER_CALL_TIMEOUT) => {
+                response.inspect_err(|error| tracing::debug!(broker = node_id, %error, "a request to a broker failed")).ok()
             }
-            Err(error) => {
-                let error = crate::error_chain::chain(&error);
-                tracing::error!(topic = topic.name, error, "cannot create internal topic");
-                Err(ErrorCode::CoordinatorNotAvailable)
-            }
+            _ = images.wait_for(|image| !image.is_active(node_id)) => None,
         }
-    }
-
-    /// Returns one shard log per partition of a coordinator's internal topic.
-    fn shard_logs(&self, topic: &str) -> Result<Vec<PartitionShardLog>, ErrorCode> {
-        let image = self.metadata.image();
-        let topic = image.topic(topic).ok_or(ErrorCode::CoordinatorNotAvailable)?;
-        let log = |index| {
-            let partition = self.partitions.get(PartitionId { topic_id: topic.id, index })?;
-            Some(PartitionShardLog::new(partition, Arc::clone(&self.group_commit)))
-        };
-        let logs: Option<Vec<_>> = (0..topic.partition_count()).map(log).collect();
-        logs.ok_or(ErrorCode::CoordinatorNotAvailable)
     }
 }

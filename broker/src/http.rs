@@ -13,6 +13,8 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use crate::broker_state::BrokerState;
+use crate::cluster::health::Problem;
+use crate::cluster::node::Startup;
 use crate::disk_space;
 
 /// The content type of OpenMetrics 1.0, as Prometheus requests it.
@@ -44,20 +46,31 @@ pub(crate) async fn run(
 
 async fn metrics(State(broker): State<Arc<BrokerState>>) -> impl IntoResponse {
     broker.metrics.set_fetch_sessions(broker.fetch_sessions.counts());
+    broker.metrics.replication.update(&broker);
     match broker.metrics.render() {
         Ok(text) => Ok(([(header::CONTENT_TYPE, OPEN_METRICS)], text)),
         Err(error) => Err((StatusCode::INTERNAL_SERVER_ERROR, format!("cannot write metrics: {error}\n"))),
     }
 }
 
-/// Ready means that every partition accepts writes.
+/// Ready means that every local partition accepts writes, and that the node is a working member of its cluster.
 async fn ready(State(broker): State<Arc<BrokerState>>) -> impl IntoResponse {
+    let problems = broker.cluster.as_ref().map(|cluster| cluster.health.problems()).unwrap_or_default();
+    let mut lines: Vec<String> = problems.iter().map(|(_, message)| format!("{message}\n")).collect();
+    lines.dedup();
+    let details = lines.concat();
+    let is_starting =
+        broker.cluster.as_ref().is_some_and(|cluster| *cluster.startup.borrow() != Startup::Ready);
+    if is_starting || problems.iter().any(|(problem, _)| *problem != Problem::Voters) {
+        let summary = if is_starting { "this node has not joined its cluster yet\n" } else { "" };
+        return (StatusCode::SERVICE_UNAVAILABLE, format!("{summary}{details}"));
+    }
     let path = broker.data_dir_path();
     let failed = broker.partitions.all().iter().filter(|partition| partition.has_failed()).count();
     if disk_space::is_full(path) {
         (StatusCode::SERVICE_UNAVAILABLE, format!("the disk of {} is full\n", path.display()))
     } else if failed == 0 {
-        (StatusCode::OK, "ready\n".to_owned())
+        (StatusCode::OK, format!("ready\n{details}"))
     } else {
         (
             StatusCode::SERVICE_UNAVAILABLE,

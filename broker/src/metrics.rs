@@ -10,6 +10,7 @@ use prometheus_client::registry::Registry;
 
 use crate::fetch_session::sessions::SessionCounts;
 use crate::partition::cleaner_metrics::CleanerMetrics;
+use crate::replication::metrics::ReplicationMetrics;
 
 /// The label `topic`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -33,6 +34,7 @@ pub(crate) struct Metrics {
     fetch_session_partitions: Gauge,
     fetch_session_evictions: Counter,
     pub(crate) cleaner: CleanerMetrics,
+    pub(crate) replication: ReplicationMetrics,
 }
 
 /// Counts a connection as open until dropped.
@@ -61,6 +63,7 @@ impl Metrics {
             fetch_session_partitions: Gauge::default(),
             fetch_session_evictions: Counter::default(),
             cleaner: CleanerMetrics::default(),
+            replication: ReplicationMetrics::default(),
         };
         metrics.register();
         metrics
@@ -156,6 +159,7 @@ impl Metrics {
             self.registry.register(name, help, counter);
         }
         self.cleaner.register(&mut self.registry);
+        self.replication.register(&mut self.registry);
         let gauges = [
             (
                 "kafka_server_socket_server_metrics_connection_count",

@@ -1,28 +1,34 @@
-//! Builds the state of a starting broker from its configuration and its data directory.
+//! Builds the state of a starting broker from its configuration and its data directory, and closes it again.
 
 use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tidemill_environment::{Clock, Random, SeededRandom};
-use tidemill_log::{Disk, LogConfig, Storage};
+use tidemill_environment::{Random, SeededRandom};
+use tidemill_log::LogConfig;
 use tokio::sync::watch;
 
 use crate::broker::StartError;
 use crate::broker_state::BrokerState;
 use crate::catalog::change::{Change, TopicId};
 use crate::catalog::image::{MetadataImage, TopicImage};
-use crate::catalog::metadata::{CommitError, Metadata};
-use crate::catalog::metadata_log::{MetadataLog, MetadataLogError};
+use crate::catalog::metadata::Metadata;
+use crate::catalog::metadata_log::MetadataLog;
 use crate::catalog::producer_ids::ProducerIds;
 use crate::catalog::security::SecurityImage;
 use crate::catalog::topics::RESERVED_NAME;
-use crate::config::broker_config::BrokerConfig;
+use crate::cluster;
+use crate::config::broker_config::{BrokerConfig, FlushBeforeAck};
+use crate::config::cluster_config::ClusterConfig;
 use crate::config::flush_policy::FlushPolicy;
 use crate::config::layers::BrokerLayers;
+use crate::config::listeners::Listener;
 use crate::config::topic_config::TopicConfig;
-use crate::data_dir::DataDir;
+use crate::data_dir::{DataDir, Owner};
+use crate::environment::Environment;
+use crate::error_chain::chain;
 use crate::fetch_session::sessions::FetchSessions;
 use crate::group::service::GroupService;
 use crate::metrics::Metrics;
@@ -31,108 +37,169 @@ use crate::network::connections_by_address::ConnectionsByAddress;
 use crate::network::frame_buffers::FrameBuffers;
 use crate::network::request_memory::RequestMemory;
 use crate::partition::group_commit::{GroupCommit, GroupCommitOptions};
-use crate::partition::partitions::{LogConfigOf, OpenPartitionError, Partitions, PartitionsOptions};
+use crate::partition::partitions::{LogConfigOf, Partitions, PartitionsOptions};
 use crate::partition::strays;
-use crate::security::listeners::SecuredListener;
+use crate::replication::isr;
+use crate::security::listeners::{ListenerError, SecuredListener};
 use crate::security::mechanisms::Mechanisms;
 use crate::security::quotas::Quotas;
 use crate::security::{authorizer, initial_users};
+use crate::transaction::marker_log::MarkerAttempts;
 use crate::transaction::service::TransactionService;
 
 /// Upper bound on cached log file handles.
 const MAX_OPEN_LOG_FILES: usize = 8_192;
 
-/// Opens the data directory, the metadata log and all partitions.
-pub(crate) fn open(
-    config: BrokerConfig,
-    clock: Arc<dyn Clock>,
-    stopping: watch::Receiver<bool>,
-) -> Result<BrokerState, StartError> {
-    let [path] = config.log_dirs.as_slice() else {
-        return Err(StartError::SeveralLogDirs { found: config.log_dirs.len() });
-    };
-    let mut random = SeededRandom::new(rand::random());
-    let data_dir = DataDir::open(path, config.node_id, config.cluster_id.as_deref(), &mut random)?;
-    let clean = data_dir.was_clean();
-    let metadata_error = |source: Box<dyn std::error::Error + Send + Sync>| StartError::Metadata {
-        path: data_dir.path().to_owned(),
-        source,
-    };
-    let storage: Arc<dyn Storage> = Arc::new(Disk::new(open_log_files()));
-    let (log, image) = MetadataLog::open(Arc::clone(&storage), data_dir.path(), clean, clock.now())
-        .map_err(|error: MetadataLogError| metadata_error(error.into()))?;
-    let metadata = Metadata::new(log, image);
-    strays::clean_up(&*storage, data_dir.path(), &metadata.image())
-        .map_err(|error| metadata_error(error.into()))?;
-    let listeners = secure_listeners(&config, &metadata.image())?;
-    let policy = authorizer::policy(&config.fixed).map_err(|error| metadata_error(error.into()))?;
-    let initial_users =
-        initial_users::changes(&config.fixed).map_err(|error| metadata_error(error.into()))?;
-    metadata
-        .commit(clock.now(), |image| (changes_at_start(image, clean, initial_users), ()), None)
-        .map_err(|error: CommitError| metadata_error(error.into()))?;
-    warn_about_stored_security(&listeners, policy.is_some(), metadata.image().security());
-    let partitions = Partitions::new(PartitionsOptions {
-        node_id: config.node_id,
-        storage,
-        data_dir: data_dir.path().to_owned(),
-        clock: Arc::clone(&clock),
-        flush_before_ack: config.topics.flush_before_ack,
-        log_config_of: log_config_of(&config),
-    });
-    partitions
-        .open_all(&metadata.image(), clean)
-        .map_err(|error: OpenPartitionError| StartError::Partition(error.into()))?;
-    let group_commit = GroupCommit::start(&commit_options(&config), &clock).map_err(StartError::Threads)?;
-    let groups = GroupService::new(config.groups, Arc::clone(&clock));
-    let fetch_sessions = FetchSessions::new(config.network.max_fetch_sessions, random.next_u64());
-    let transactions = TransactionService::new(config.transactions, Arc::clone(&clock));
-    Ok(BrokerState {
-        node_id: config.node_id,
-        clock,
-        random: Mutex::new(Box::new(random)),
-        metadata,
-        partitions,
-        group_commit: Arc::new(group_commit),
-        groups,
-        fetch_sessions,
-        transactions,
-        producer_ids: ProducerIds::default(),
-        metrics: Metrics::new(),
-        frame_buffers: FrameBuffers::default(),
-        request_memory: RequestMemory::new(&config),
-        connection_limit: ConnectionLimit::new(&config, open_log_files()),
-        connections_by_address: ConnectionsByAddress::default(),
-        listeners,
-        policy,
-        quotas: Quotas::new(quota_window(&config)),
-        data_dir,
-        stopping,
-        config,
-    })
+/// A checked configuration, before anything is opened.
+pub(crate) struct Plan {
+    pub(crate) config: BrokerConfig,
+    pub(crate) cluster: Option<ClusterConfig>,
+    pub(crate) data_dir: PathBuf,
+    /// The client listeners, then the controller listeners. The caller fills in the ports that it has bound.
+    pub(crate) listeners: Vec<Listener>,
 }
 
-fn commit_options(config: &BrokerConfig) -> GroupCommitOptions {
-    GroupCommitOptions {
-        shards: std::thread::available_parallelism().map_or(1, usize::from),
-        queue_length: config.network.queued_max_requests,
-        // Keep one network thread free of disk I/O.
-        callers: config.network.threads.saturating_sub(1),
+impl Plan {
+    pub(crate) fn new(config: BrokerConfig) -> Result<Self, StartError> {
+        let [data_dir] = config.log_dirs.as_slice() else {
+            return Err(StartError::SeveralLogDirs { found: config.log_dirs.len() });
+        };
+        let cluster = ClusterConfig::new(&config.fixed, config.node_id)
+            .map_err(|error| metadata_error(data_dir, error))?;
+        let controllers = cluster.iter().flat_map(|cluster| &cluster.controller_listeners);
+        let listeners = config.listeners.iter().chain(controllers).cloned().collect();
+        Ok(Self { data_dir: data_dir.clone(), cluster, listeners, config })
     }
 }
 
-fn secure_listeners(
-    config: &BrokerConfig,
-    image: &MetadataImage,
-) -> Result<Vec<Arc<SecuredListener>>, StartError> {
-    let layers = BrokerLayers::new(image, config.node_id, &config.fixed);
-    let secured = config.listeners.iter().map(|listener| {
-        SecuredListener::new(listener, layers).map(Arc::new).map_err(|error| StartError::Listen {
-            address: format!("{}:{}", listener.host, listener.port),
-            source: io::Error::new(io::ErrorKind::InvalidData, error),
-        })
+/// Opens the data directory and the metadata. A standalone broker also opens all partitions.
+pub(crate) fn open(
+    plan: Plan,
+    environment: Environment,
+    stopping: watch::Receiver<bool>,
+) -> Result<BrokerState, StartError> {
+    let (config, path, clock) = (&plan.config, &plan.data_dir, &environment.clock);
+    let mut random = SeededRandom::new(environment.seed);
+    let owner = Owner {
+        node_id: config.node_id,
+        cluster_id: config.cluster_id.as_deref(),
+        is_in_cluster: plan.cluster.is_some(),
+    };
+    let data_dir = DataDir::open(Arc::clone(&environment.storage), path, owner, &mut random)?;
+    let metadata = open_metadata(&plan, &environment, data_dir.was_clean())?;
+    let partitions = Partitions::new(PartitionsOptions {
+        node_id: config.node_id,
+        storage: Arc::clone(&environment.storage),
+        data_dir: path.clone(),
+        clock: Arc::clone(clock),
+        flush_before_ack: flush_before_ack(&plan),
+        log_config_of: log_config_of(config),
     });
-    secured.collect()
+    let cluster = cluster::opening::open(&plan, &environment, &data_dir, &metadata, &mut random)?;
+    let listeners = secure_listeners(&plan, &metadata.image())?;
+    let policy = authorizer::policy(&config.fixed).map_err(|error| metadata_error(path, error))?;
+    if cluster.is_none() {
+        let clean = data_dir.was_clean();
+        let users = initial_users::changes(&config.fixed).map_err(|error| metadata_error(path, error))?;
+        let started = metadata.commit(clock.now(), |image| (changes_at_start(image, clean, users), ()), None);
+        let image = started.map_err(|error| metadata_error(path, error))?.new;
+        warn_about_stored_security(&listeners, policy.is_some(), image.security());
+        partitions.open_all(&image, clean).map_err(|error| StartError::Partition(error.into()))?;
+    }
+    let commit_options = GroupCommitOptions {
+        shards: environment.io_threads,
+        queue_length: config.network.queued_max_requests,
+        // Keep one network thread free of disk I/O.
+        callers: config.network.threads.saturating_sub(1),
+    };
+    Ok(BrokerState {
+        node_id: config.node_id,
+        group_commit: Arc::new(GroupCommit::start(&commit_options, clock).map_err(StartError::Threads)?),
+        groups: GroupService::new(config.groups, Arc::clone(clock)),
+        fetch_sessions: FetchSessions::new(config.network.max_fetch_sessions, random.next_u64()),
+        transactions: TransactionService::new(config.transactions, Arc::clone(clock)),
+        marker_attempts: MarkerAttempts::default(),
+        clock: environment.clock,
+        random: Mutex::new(Box::new(random)),
+        metadata,
+        partitions,
+        producer_ids: ProducerIds::default(),
+        metrics: Metrics::new(),
+        frame_buffers: FrameBuffers::default(),
+        request_memory: RequestMemory::new(config),
+        connection_limit: ConnectionLimit::new(config, open_log_files()),
+        connections_by_address: ConnectionsByAddress::default(),
+        listeners,
+        policy,
+        quotas: Quotas::new(quota_window(config)),
+        cluster,
+        data_dir,
+        stopping,
+        config: plan.config,
+    })
+}
+
+/// Syncs and closes all logs, and marks the directory as clean. No request may be running.
+pub(crate) fn close(broker: BrokerState) {
+    broker.group_commit.stop();
+    let (mut clean, mut broker_epoch) = (true, None);
+    if let Some(cluster) = &broker.cluster {
+        broker_epoch = cluster.epoch.borrow().or(broker.data_dir.clean_epoch());
+        if cluster.has_opened_logs() {
+            isr::checkpoint(&broker, &mut Vec::new());
+        }
+        // A log that was not opened has not been recovered.
+        clean = cluster.has_opened_logs() || broker.data_dir.was_clean();
+    }
+    clean &= broker.partitions.close_all();
+    if let Err(error) = broker.metadata.close() {
+        tracing::error!(error = chain(&error), "cannot close the metadata log cleanly");
+        clean = false;
+    }
+    if clean && let Err(error) = broker.data_dir.mark_clean(broker_epoch) {
+        tracing::error!(error = chain(&error), "the next start will check every log");
+    }
+}
+
+pub(crate) fn metadata_error(
+    path: &Path,
+    source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
+) -> StartError {
+    StartError::Metadata { path: path.to_owned(), source: source.into() }
+}
+
+fn open_metadata(plan: &Plan, environment: &Environment, clean: bool) -> Result<Metadata, StartError> {
+    let (path, storage) = (&plan.data_dir, &environment.storage);
+    let opened = MetadataLog::open(Arc::clone(storage), path, clean, environment.clock.now());
+    let (log, image) = opened.map_err(|error| metadata_error(path, error))?;
+    if !image.has_moved_to_quorum() {
+        strays::clean_up(&**storage, path, &image).map_err(|error| metadata_error(path, error))?;
+    } else if plan.cluster.is_none() {
+        let reason = "the directory belongs to a cluster; set controller.quorum.voters, and also cluster.enable=true if this \
+                      node is the only voter";
+        return Err(metadata_error(path, reason));
+    }
+    Ok(Metadata::new(log, image))
+}
+
+/// Returns `None` if a node of a cluster has the default, which depends on the replication factor.
+fn flush_before_ack(plan: &Plan) -> Option<FlushBeforeAck> {
+    let mode = plan.config.topics.flush_before_ack;
+    let is_set = mode != FlushBeforeAck::All || plan.config.fixed.contains_key("log.flush.before.ack");
+    (is_set || plan.cluster.is_none()).then_some(mode)
+}
+
+fn secure_listeners(plan: &Plan, image: &MetadataImage) -> Result<Vec<Arc<SecuredListener>>, StartError> {
+    let layers = BrokerLayers::new(image, plan.config.node_id, &plan.config.fixed);
+    let secured = |listener| {
+        SecuredListener::new(listener, layers).map(Arc::new).map_err(|error| listen_error(listener, error))
+    };
+    plan.listeners.iter().map(secured).collect()
+}
+
+pub(crate) fn listen_error(listener: &Listener, error: ListenerError) -> StartError {
+    let address = format!("{}:{}", listener.host, listener.port);
+    StartError::Listen { address, source: io::Error::new(io::ErrorKind::InvalidData, error) }
 }
 
 /// Warns if the stored ACLs and users do not fit the configuration.
@@ -188,7 +255,7 @@ fn changes_at_start(image: &MetadataImage, clean: bool, initial_users: Vec<Chang
 
 /// Returns the size of the log file handle cache: half of the open-file limit, leaving the rest for
 /// connections.
-fn open_log_files() -> usize {
+pub(crate) fn open_log_files() -> usize {
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
     let half =
         limit.map_or(MAX_OPEN_LOG_FILES, |limit| usize::try_from(limit / 2).unwrap_or(MAX_OPEN_LOG_FILES));

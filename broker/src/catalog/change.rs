@@ -10,6 +10,7 @@
 //!
 //! Version 2 adds ACLs, SCRAM credentials and quotas. Only records with such changes are written in it, so an older
 //! release opens the directory of a broker that has never had any, and cannot silently drop the ACLs of one that has.
+//! Version 3 adds the changes of a cluster; a standalone broker writes none of them.
 
 use std::collections::BTreeMap;
 
@@ -18,10 +19,11 @@ use tidemill_access::AclBinding;
 use tidemill_credentials::{ScramCredential, ScramHash};
 use tidemill_protocol::Uuid;
 
+use super::cluster::{BrokerImage, PartitionImage};
 use super::security::{QuotaEntity, QuotaKind, StoredCredential, StoredMechanism};
 
 /// The highest version that this program reads and writes.
-const VERSION: u16 = 2;
+const VERSION: u16 = 3;
 
 /// A single metadata change. Changes within a record apply in order.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -47,6 +49,16 @@ pub(crate) enum Change {
     ScramCredentialChanged { user: String, mechanism: StoredMechanism, credential: Option<StoredCredential> },
     /// A quota was set (`Some`) or removed (`None`).
     QuotaChanged { entity: QuotaEntity, key: QuotaKind, limit: Option<f64> },
+    /// The last record of a local metadata log: the directory now belongs to a cluster, whose quorum stores the metadata.
+    MovedToQuorum,
+    /// A quorum was formed. Its random id tells it from an earlier quorum with the same cluster id.
+    QuorumFormed { quorum_id: String },
+    /// A broker registered or changed its status (`Some`), or was unregistered (`None`).
+    BrokerChanged { id: i32, broker: Option<BrokerImage> },
+    /// The replicas of a partition, or their roles, changed.
+    PartitionChanged { topic: TopicId, index: i32, state: PartitionImage },
+    /// The controller accepted a broker's proposal. A broker that repeats it learns that it is committed.
+    ProposalAccepted { broker: i32, id: u64 },
 }
 
 impl Change {
@@ -69,6 +81,11 @@ impl Change {
             | Self::AclDeleted { .. }
             | Self::ScramCredentialChanged { .. }
             | Self::QuotaChanged { .. } => 2,
+            Self::MovedToQuorum
+            | Self::QuorumFormed { .. }
+            | Self::BrokerChanged { .. }
+            | Self::PartitionChanged { .. }
+            | Self::ProposalAccepted { .. } => 3,
         }
     }
 }
@@ -178,10 +195,22 @@ mod tests {
         {"type":"quota_changed","entity":{"user":"default","client_id":null},
             "key":"request_percentage","limit":null}]}"#;
 
+    /// A version 3 record. Every later release must be able to read it.
+    const GOLDEN_V3: &str = r#"{"version":3,"oldest_reader":3,"changes":[
+        {"type":"moved_to_quorum"},
+        {"type":"quorum_formed","quorum_id":"q"},
+        {"type":"broker_changed","id":1,"broker":{"epoch":4,"status":"shut_down","awaits_replicas":true,
+            "registration":{"incarnation":9,"directory_id":"d","listeners":{"PLAINTEXT":{"host":"a","port":9092}},
+                "inter_broker":{"host":"a","port":9092},"rack":"r"}}},
+        {"type":"broker_changed","id":2,"broker":null},
+        {"type":"partition_changed","topic":"AAAAAAAAAAAAAAAAAAAABw","index":0,"state":{"replicas":[1,2,3,4],"isr":[1],
+            "leader":1,"leader_epoch":2,"partition_epoch":5,"elr":[2],"last_known_elr":[3],"adding":[4],"removing":[3]}},
+        {"type":"proposal_accepted","broker":1,"id":7}]}"#;
+
     #[test]
     fn a_record_is_written_in_the_oldest_version_that_has_its_changes() {
         let json = |bytes: &[u8]| serde_json::from_slice::<serde_json::Value>(bytes).unwrap();
-        for golden in [GOLDEN_V1, GOLDEN_V2].map(str::as_bytes) {
+        for golden in [GOLDEN_V1, GOLDEN_V2, GOLDEN_V3].map(str::as_bytes) {
             assert_eq!(json(&encode(&decode(golden).unwrap())), json(golden));
         }
     }
@@ -195,8 +224,8 @@ mod tests {
 
     #[test]
     fn record_for_newer_readers_is_rejected_before_parsing_changes() {
-        let newer = br#"{"version":9,"oldest_reader":3,"changes":[{"type":"moon_phase"}]}"#;
-        assert!(matches!(decode(newer), Err(ChangeError::TooNew { version: 9, oldest_reader: 3 })));
+        let newer = br#"{"version":9,"oldest_reader":4,"changes":[{"type":"moon_phase"}]}"#;
+        assert!(matches!(decode(newer), Err(ChangeError::TooNew { version: 9, oldest_reader: 4 })));
     }
 
     #[test]

@@ -1,21 +1,22 @@
-//! Serializes metadata updates: each is computed from the current image, persisted, applied and then
-//! published.
+//! Publishes the current metadata image. On a standalone broker it also serializes updates: each is computed from the
+//! current image, persisted, applied and then published.
 
 use std::sync::Arc;
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use tidemill_environment::Now;
 use tidemill_log::MaintenanceError;
+use tokio::sync::watch;
 
 use super::change::Change;
 use super::image::{ApplyError, MetadataImage};
 use super::metadata_log::{MetadataLog, MetadataLogError};
 use crate::partition::partitions::{OpenPartitionError, Partitions};
 
-/// The current metadata image and its log.
+/// The current metadata image and the local metadata log.
 #[derive(Debug)]
 pub(crate) struct Metadata {
-    image: RwLock<Arc<MetadataImage>>,
+    image: watch::Sender<Arc<MetadataImage>>,
     log: Mutex<MetadataLog>,
 }
 
@@ -31,22 +32,53 @@ pub(crate) enum CommitError {
     /// A new partition could not be created; nothing was stored.
     #[error(transparent)]
     Partition(OpenPartitionError),
+    /// The controller did not confirm the change in time. It may still take effect.
+    #[error("the controller did not confirm the change: {reason}")]
+    Unconfirmed { reason: String },
+}
+
+/// The result of a decision, and the images before and after its changes.
+pub(crate) struct Committed<T> {
+    pub(crate) result: T,
+    pub(crate) old: Arc<MetadataImage>,
+    pub(crate) new: Arc<MetadataImage>,
 }
 
 impl Metadata {
     pub(crate) fn new(log: MetadataLog, image: MetadataImage) -> Self {
-        Self { image: RwLock::new(Arc::new(image)), log: Mutex::new(log) }
+        Self { image: watch::Sender::new(Arc::new(image)), log: Mutex::new(log) }
     }
 
     /// Returns the current image, an immutable snapshot.
     pub(crate) fn image(&self) -> Arc<MetadataImage> {
-        Arc::clone(&self.image.read())
+        Arc::clone(&self.image.borrow())
     }
 
-    /// Calls `read` with the current image, and delays updates until it returns.
+    /// Returns a receiver of the published images.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Arc<MetadataImage>> {
+        self.image.subscribe()
+    }
+
+    /// Publishes an image that the quorum has committed.
+    pub(crate) fn publish(&self, image: Arc<MetadataImage>) {
+        self.image.send_replace(image);
+    }
+
+    /// Waits until the published image includes all records below `end_offset`.
+    pub(crate) async fn reaches(&self, end_offset: i64) {
+        // The sender lives as long as `self`.
+        drop(self.subscribe().wait_for(|image| image.end_offset() >= end_offset).await);
+    }
+
+    /// Calls `read` with the current image. Calls are serialized with each other and with local updates.
     pub(crate) fn with_latest(&self, read: impl FnOnce(&MetadataImage)) {
         let _updates = self.log.lock();
         read(&self.image());
+    }
+
+    /// Ends the local log with the record that hands the directory over to a quorum. Blocks on disk I/O.
+    pub(crate) fn move_to_quorum(&self, now: Now) -> Result<(), MetadataLogError> {
+        self.log.lock().append(&[Change::MovedToQuorum], now)
     }
 
     /// Computes changes with `decide`, persists them, applies them to `partitions` and publishes the new
@@ -62,12 +94,12 @@ impl Metadata {
         now: Now,
         decide: impl FnOnce(&MetadataImage) -> (Vec<Change>, T),
         partitions: Option<&Partitions>,
-    ) -> Result<T, CommitError> {
+    ) -> Result<Committed<T>, CommitError> {
         let mut log = self.log.lock();
         let old = self.image();
-        let (changes, decision) = decide(&old);
+        let (changes, result) = decide(&old);
         if changes.is_empty() {
-            return Ok(decision);
+            return Ok(Committed { result, new: Arc::clone(&old), old });
         }
         let new = Arc::new(old.after(&changes).map_err(CommitError::Apply)?);
         if let Some(partitions) = partitions {
@@ -81,8 +113,8 @@ impl Metadata {
             (Some(partitions), Err(_)) => partitions.discard_added(&old, &new),
         }
         stored.map_err(CommitError::Log)?;
-        *self.image.write() = new;
-        Ok(decision)
+        self.publish(Arc::clone(&new));
+        Ok(Committed { result, old, new })
     }
 
     /// Closes the log so that the next start needs no recovery.

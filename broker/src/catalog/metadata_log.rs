@@ -86,9 +86,13 @@ impl MetadataLog {
             return Err(MetadataLogError::Incomplete);
         }
         let mut image = MetadataImage::default();
-        while image.end_offset() < log.end_offset() {
-            image = replay_from(&log, image)?;
-        }
+        for_each_value(&log, |offset, value| {
+            let changes =
+                change::decode(value).map_err(|source| MetadataLogError::Change { offset, source })?;
+            let applied = std::mem::take(&mut image).applying(&changes);
+            image = applied.map_err(|source| MetadataLogError::Apply { offset, source })?;
+            Ok(())
+        })?;
         Ok((Self { log, data_dir: data_dir.to_owned() }, image))
     }
 
@@ -118,25 +122,30 @@ impl MetadataLog {
     }
 }
 
-/// Reads the next batches at the image's end offset and applies them.
-fn replay_from(log: &PartitionLog, mut image: MetadataImage) -> Result<MetadataImage, MetadataLogError> {
-    let offset = image.end_offset();
-    let read = log
-        .read(offset, REPLAY_STEP_BYTES, log.end_offset(), true)
-        .map_err(|source| MetadataLogError::Read { offset, source })?;
-    let mut bytes = read.into_bytes().map_err(|source| MetadataLogError::File { offset, source })?;
-    while let Some(batch) =
-        RecordBatch::decode_next(&mut bytes).map_err(|source| MetadataLogError::Batch { offset, source })?
-    {
-        let limit = usize::try_from(REPLAY_STEP_BYTES).expect("u32 fits usize");
-        let records = batch.records(limit).map_err(|source| MetadataLogError::Batch { offset, source })?;
-        for record in records.iter() {
-            let record = record.map_err(|source| MetadataLogError::Batch { offset, source })?;
-            let offset = record.offset;
-            let changes = change::decode(record.value.unwrap_or_default())
-                .map_err(|source| MetadataLogError::Change { offset, source })?;
-            image = image.applying(&changes).map_err(|source| MetadataLogError::Apply { offset, source })?;
+/// Calls `visit` with the offset and value of every record of a log of metadata.
+pub(crate) fn for_each_value(
+    log: &PartitionLog,
+    mut visit: impl FnMut(i64, &[u8]) -> Result<(), MetadataLogError>,
+) -> Result<(), MetadataLogError> {
+    let mut offset = log.start_offset();
+    while offset < log.end_offset() {
+        let read = log
+            .read(offset, REPLAY_STEP_BYTES, log.end_offset(), true)
+            .map_err(|source| MetadataLogError::Read { offset, source })?;
+        let end_offset = read.end_offset;
+        if end_offset <= offset {
+            return Err(MetadataLogError::Incomplete);
         }
+        let corrupt = |source| MetadataLogError::Batch { offset, source };
+        let mut bytes = read.into_bytes().map_err(|source| MetadataLogError::File { offset, source })?;
+        while let Some(batch) = RecordBatch::decode_next(&mut bytes).map_err(corrupt)? {
+            batch.verify_checksum().map_err(corrupt)?;
+            for record in &batch.records(REPLAY_STEP_BYTES as usize).map_err(corrupt)? {
+                let record = record.map_err(corrupt)?;
+                visit(record.offset, record.value.unwrap_or_default())?;
+            }
+        }
+        offset = end_offset;
     }
-    Ok(image)
+    Ok(())
 }

@@ -1,16 +1,17 @@
-//! Cluster metadata: topics, partitions, configuration overrides, producer id blocks, ACLs, users and quotas.
+//! Cluster metadata: brokers, topics, partitions, configuration overrides, producer id blocks, ACLs, users and quotas.
 //!
-//! Reading order: `change` defines the record format; `image` and `security` are the state built by replaying the
-//! records; `metadata_log` stores them in `__cluster_metadata-0`; `topics` validates topic requests and turns them
-//! into changes; `producer_ids` allocates producer ids; `metadata` appends, syncs and publishes an update.
+//! Reading order: `change` defines the record format; `image`, `cluster` and `security` are the state built by replaying
+//! the records; `topics` and `partition_change` turn requests into changes; `producer_ids` allocates producer ids;
+//! `metadata` publishes the current image.
 //!
-//! There is no other durable metadata. Each update is one record, so that its offset can serve as a Raft
-//! index later.
+//! A standalone broker stores the records in `metadata_log`, and a cluster in its `quorum`.
 
 pub(crate) mod change;
+pub(crate) mod cluster;
 pub(crate) mod image;
 pub(crate) mod metadata;
 pub(crate) mod metadata_log;
+pub(crate) mod partition_change;
 pub(crate) mod producer_ids;
 pub(crate) mod security;
 pub(crate) mod topics;

@@ -1,33 +1,42 @@
-//! Allocates producer ids in blocks. A block is recorded in the metadata log before its first id is used.
+//! Allocates producer ids in blocks. A block is recorded in the metadata before its first id is used.
 
-use parking_lot::Mutex;
+use std::ops::Range;
+
+use tidemill_protocol::ErrorCode;
+use tokio::sync::Mutex;
 
 use super::change::Change;
 use super::metadata::CommitError;
 use crate::broker_state::BrokerState;
+use crate::handlers::errors;
 
 /// Ids reserved per metadata record, as in Kafka.
 const BLOCK: i64 = 1_000;
 
-/// The block in use.
+/// The unused ids of the current block.
 #[derive(Debug, Default)]
 pub(crate) struct ProducerIds {
-    /// The next id and the end (exclusive) of the block it is in.
-    block: Mutex<(i64, i64)>,
+    unused: Mutex<Range<i64>>,
 }
 
 impl ProducerIds {
-    /// Returns an unused producer id. Blocks on disk I/O once per block.
-    pub(crate) fn next(&self, broker: &BrokerState) -> Result<i64, CommitError> {
-        let mut block = self.block.lock();
-        if block.0 == block.1 {
-            let start = broker.change_metadata(|image| {
-                let start = image.producer_ids_end();
-                (vec![Change::ProducerIdsReserved { end: start + BLOCK }], start)
+    /// Returns an unused producer id.
+    ///
+    /// # Errors
+    /// COORDINATOR_LOAD_IN_PROGRESS, which producers retry, while there is no controller; otherwise a storage error.
+    pub(crate) async fn next(&self, broker: &BrokerState) -> Result<i64, ErrorCode> {
+        let mut unused = self.unused.lock().await;
+        if unused.is_empty() {
+            let reserved = broker.change_metadata(|image| {
+                let block = image.producer_ids_end()..image.producer_ids_end() + BLOCK;
+                (vec![Change::ProducerIdsReserved { end: block.end }], block)
+            });
+            *unused = reserved.await.map_err(|error| match error {
+                CommitError::Unconfirmed { .. } => ErrorCode::CoordinatorLoadInProgress,
+                error => errors::of_commit(&error),
             })?;
-            *block = (start, start + BLOCK);
         }
-        block.0 += 1;
-        Ok(block.0 - 1)
+        unused.start += 1;
+        Ok(unused.start - 1)
     }
 }

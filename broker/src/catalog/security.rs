@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 use tidemill_access::AclSet;
 use tidemill_credentials::{ScramCredential, ScramHash};
 
+use super::change::Change;
+
 /// The limits of each entity that has any.
 pub(crate) type QuotaLimits = BTreeMap<QuotaEntity, BTreeMap<QuotaKind, f64>>;
 
@@ -67,6 +69,26 @@ pub(crate) struct StoredCredential {
 struct HexBytes(Vec<u8>);
 
 impl SecurityImage {
+    /// Returns changes that rebuild this image from an empty one.
+    pub(crate) fn to_changes(&self) -> Vec<Change> {
+        let mut changes: Vec<Change> = self.acls.iter().map(|acl| Change::AclCreated { acl }).collect();
+        if self.has_had_credentials {
+            // No user has an empty name, so this removal only sets the flag.
+            changes.push(Change::scram_credential("", ScramHash::Sha256, None));
+        }
+        for (user, own) in &self.credentials {
+            changes.extend(
+                own.iter().map(|(hash, stored)| Change::scram_credential(user, *hash, Some(stored.clone()))),
+            );
+        }
+        for (entity, limits) in &self.quotas {
+            let set =
+                |(&key, &limit)| Change::QuotaChanged { entity: entity.clone(), key, limit: Some(limit) };
+            changes.extend(limits.iter().map(set));
+        }
+        changes
+    }
+
     pub(super) fn set_credential(
         &mut self,
         user: &str,

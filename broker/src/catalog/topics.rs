@@ -7,7 +7,9 @@ use tidemill_environment::Random;
 use tidemill_protocol::Uuid;
 
 use super::change::{Change, Overrides, Resource, TopicId};
-use super::image::{MetadataImage, TopicImage};
+use super::image::{MetadataImage, TopicImage, overrides_set};
+use super::partition_change::with_partitions;
+use crate::placement::{Candidate, Placer};
 
 /// Kafka's limit on the length of a topic name, bytes.
 const MAX_NAME_BYTES: usize = 249;
@@ -77,12 +79,24 @@ pub(crate) struct NewTopic {
 /// The brokers and defaults used for replica placement.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Placement<'a> {
-    /// Ids of all brokers.
-    pub(crate) brokers: &'a [i32],
+    pub(crate) brokers: &'a [Candidate],
     /// `num.partitions`.
     pub(crate) default_partitions: i32,
     /// `default.replication.factor`.
     pub(crate) default_replication_factor: i16,
+}
+
+/// Returns the registered brokers of a cluster, for replica placement.
+pub(crate) fn candidates(image: &MetadataImage) -> Vec<Candidate> {
+    let candidate = |(&id, broker): (&i32, &std::sync::Arc<super::cluster::BrokerImage>)| Candidate {
+        is_active: image.is_active(id),
+        accepts_replicas: image
+            .broker_overrides(id)
+            .get("cordoned.log.dirs")
+            .is_none_or(|dirs| dirs.trim().is_empty()),
+        ..Candidate::new(id, broker.registration.rack.clone())
+    };
+    image.brokers().iter().map(candidate).collect()
 }
 
 /// Returns whether `name` is an internal topic, which only coordinators may write to.
@@ -130,20 +144,17 @@ pub(crate) fn create(
             });
         }
     }
-    let replicas = place(topic, placement)?;
+    let replicas = place(image, topic, placement)?;
     let id = TopicId(new_id(image, random));
     let mut changes = vec![Change::TopicCreated { name: topic.name.clone(), id }];
     changes.extend(partitions_added(id, 0, replicas));
-    changes.extend(topic.overrides.iter().map(|(key, value)| Change::ConfigChanged {
-        resource: Resource::Topic(id),
-        key: key.clone(),
-        value: Some(value.clone()),
-    }));
-    Ok(changes)
+    changes.extend(overrides_set(Resource::Topic(id), &topic.overrides));
+    Ok(without_fenced_brokers(image, changes, placement))
 }
 
 /// Returns the changes that grow `topic` to `count` partitions.
 pub(crate) fn grow(
+    image: &MetadataImage,
     topic: &TopicImage,
     count: i32,
     assignments: Option<&[Vec<i32>]>,
@@ -159,10 +170,11 @@ pub(crate) fn grow(
     let added = usize::try_from(count - current).expect("count is above current");
     let replicas = match assignments {
         None => {
-            let factor = topic.partitions.first().map_or(1, Vec::len);
-            (0..added)
-                .map(|index| chosen_replicas(placement.brokers, topic.partitions.len() + index, factor))
-                .collect()
+            let existing: Vec<Vec<i32>> =
+                topic.partitions.iter().map(|state| state.target_replicas()).collect();
+            let factor = existing.first().map_or(1, Vec::len);
+            let factor = checked_factor(i16::try_from(factor).unwrap_or(i16::MAX), placement)?;
+            placer(image, placement).extend_topic(&existing, added, factor)
         }
         Some(assignments) if assignments.len() == added => {
             assignments.iter().try_for_each(|replicas| check_assignment(replicas, placement.brokers))?;
@@ -173,18 +185,62 @@ pub(crate) fn grow(
             return Err(TopicError::InvalidAssignment { reason });
         }
     };
-    Ok(partitions_added(TopicId(topic.id), current, replicas).collect())
+    Ok(without_fenced_brokers(
+        image,
+        partitions_added(TopicId(topic.id), current, replicas).collect(),
+        placement,
+    ))
 }
 
-/// Rejects `changes` if they would take the broker above `limit` partitions.
+/// Takes the fenced brokers out of the ISR of the partitions that `changes` add.
+fn without_fenced_brokers(
+    image: &MetadataImage,
+    changes: Vec<Change>,
+    placement: Placement<'_>,
+) -> Vec<Change> {
+    if placement.brokers.iter().all(|broker| broker.is_active) {
+        return changes;
+    }
+    with_partitions(
+        image,
+        changes,
+        |state| state.isr.iter().any(|replica| !image.is_active(*replica)),
+        |_| {},
+    )
+}
+
+fn placer<'a>(image: &MetadataImage, placement: Placement<'a>) -> Placer<'a> {
+    let existing = image.topics().flat_map(|topic| &topic.partitions).map(|state| state.replicas.as_slice());
+    // The load is irrelevant if there is no choice.
+    Placer::new(placement.brokers, existing.take_while(|_| placement.brokers.len() > 1))
+}
+
+fn checked_factor(found: i16, placement: Placement<'_>) -> Result<usize, TopicError> {
+    let brokers = placement.brokers.iter().filter(|broker| broker.accepts_replicas).count();
+    let factor = usize::try_from(found).ok().filter(|factor| (1..=brokers).contains(factor));
+    factor.ok_or(TopicError::InvalidReplicationFactor { found, brokers })
+}
+
+/// Rejects `changes` if they would take a broker above `limit` partitions.
 pub(crate) fn check_partition_limit(
     image: &MetadataImage,
     changes: &[Change],
     limit: usize,
 ) -> Result<(), TopicError> {
-    let existing = image.topics().map(|topic| topic.partitions.len()).sum();
-    let added = changes.iter().filter(|change| matches!(change, Change::PartitionAdded { .. })).count();
-    if existing + added > limit { Err(TopicError::PartitionLimit { existing, added, limit }) } else { Ok(()) }
+    let mut added: BTreeMap<i32, usize> = BTreeMap::new();
+    for change in changes {
+        if let Change::PartitionAdded { replicas, .. } = change {
+            replicas.iter().for_each(|replica| *added.entry(*replica).or_default() += 1);
+        }
+    }
+    for (broker, added) in added {
+        let partitions = image.topics().flat_map(|topic| &topic.partitions);
+        let existing = partitions.filter(|state| state.replicas.contains(&broker)).count();
+        if existing + added > limit {
+            return Err(TopicError::PartitionLimit { existing, added, limit });
+        }
+    }
+    Ok(())
 }
 
 fn partitions_added(topic: TopicId, first: i32, replicas: Vec<Vec<i32>>) -> impl Iterator<Item = Change> {
@@ -192,20 +248,22 @@ fn partitions_added(topic: TopicId, first: i32, replicas: Vec<Vec<i32>>) -> impl
 }
 
 /// Chooses or checks the replicas of every partition of a new topic.
-fn place(topic: &NewTopic, placement: Placement<'_>) -> Result<Vec<Vec<i32>>, TopicError> {
+fn place(
+    image: &MetadataImage,
+    topic: &NewTopic,
+    placement: Placement<'_>,
+) -> Result<Vec<Vec<i32>>, TopicError> {
     if topic.assignments.is_empty() {
         let count = topic.partitions.unwrap_or(placement.default_partitions);
         if !(1..=MAX_PARTITIONS_PER_TOPIC).contains(&count) {
             return Err(TopicError::InvalidPartitions { found: count });
         }
-        let found = topic.replication_factor.unwrap_or(placement.default_replication_factor);
-        let brokers = placement.brokers.len();
-        let factor = usize::try_from(found)
-            .ok()
-            .filter(|factor| (1..=brokers).contains(factor))
-            .ok_or(TopicError::InvalidReplicationFactor { found, brokers })?;
+        let factor = checked_factor(
+            topic.replication_factor.unwrap_or(placement.default_replication_factor),
+            placement,
+        )?;
         let count = usize::try_from(count).expect("count is in a positive range");
-        return Ok((0..count).map(|index| chosen_replicas(placement.brokers, index, factor)).collect());
+        return Ok(placer(image, placement).extend_topic(&[], count, factor));
     }
     if topic.partitions.is_some() || topic.replication_factor.is_some() {
         let reason = "specify either assignments or partition and replica counts, not both".to_owned();
@@ -219,14 +277,13 @@ fn place(topic: &NewTopic, placement: Placement<'_>) -> Result<Vec<Vec<i32>>, To
     Ok(topic.assignments.values().cloned().collect())
 }
 
-fn chosen_replicas(brokers: &[i32], index: usize, factor: usize) -> Vec<i32> {
-    brokers.iter().cycle().skip(index % brokers.len()).take(factor).copied().collect()
-}
-
-fn check_assignment(replicas: &[i32], brokers: &[i32]) -> Result<(), TopicError> {
+/// Checks a list of replicas that a client has chosen.
+pub(crate) fn check_assignment(replicas: &[i32], brokers: &[Candidate]) -> Result<(), TopicError> {
     let reason = if replicas.is_empty() {
         "a partition has no replica".to_owned()
-    } else if let Some(unknown) = replicas.iter().find(|replica| !brokers.contains(replica)) {
+    } else if let Some(unknown) =
+        replicas.iter().find(|replica| !brokers.iter().any(|broker| broker.id == **replica))
+    {
         format!("broker {unknown} does not exist")
     } else if replicas.iter().enumerate().any(|(at, replica)| replicas[..at].contains(replica)) {
         "a broker is listed twice for one partition".to_owned()
@@ -239,10 +296,8 @@ fn check_assignment(replicas: &[i32], brokers: &[i32]) -> Result<(), TopicError>
 /// Returns a random, unused topic id.
 fn new_id(image: &MetadataImage, random: &mut dyn Random) -> Uuid {
     loop {
-        let bits = (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64());
-        let id = Uuid::from_random_bits(bits);
-        // Kafka avoids ids that start with '-', which command lines take for a flag.
-        if image.topic_by_id(id).is_none() && !id.to_string().starts_with('-') {
+        let id = crate::data_dir::random_id(random);
+        if image.topic_by_id(id).is_none() {
             return id;
         }
     }

@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use tidemill_config::{Status, Warning};
 
+use super::cluster_config::{self, ClusterConfig};
 use super::error::ConfigError;
 use super::layers::BrokerLayers;
-use super::listeners::{self, ClientListeners, Listener};
+use super::listeners::{self, Listener, Listeners};
 use super::properties::Properties;
 use super::{kind, registry};
 use crate::security::{authorizer, initial_users, unused_keys};
@@ -175,15 +176,17 @@ impl BrokerConfig {
                 .push(format!("listeners is not set; using {derived}, derived from advertised.listeners"));
             fixed.insert("listeners".to_owned(), derived);
         }
-        let ClientListeners { listeners, advertised_listeners } = ClientListeners::new(&fixed)?;
-        unused_keys::check_spelling(&fixed, &listeners)?;
-        warnings.extend(unused_keys::warnings(&fixed, &listeners));
+        let id = node_id(BrokerLayers::of_static(&fixed))?;
+        let Listeners { clients: listeners, advertised_clients: advertised_listeners, .. } =
+            Listeners::new(&fixed)?;
+        warnings.extend(cluster_config::complete(&mut fixed, id)?);
+        let quorum = ClusterConfig::new(&fixed, id)?.map(|cluster| cluster.quorum_listener);
+        let secured: Vec<Listener> = listeners.iter().cloned().chain(quorum).collect();
+        unused_keys::check_spelling(&fixed, &secured)?;
+        warnings.extend(unused_keys::warnings(&fixed, &secured));
         authorizer::policy(&fixed)?;
         initial_users::changes(&fixed)?;
-        let none = Properties::new();
-        let layers = BrokerLayers { dynamic_broker: &none, dynamic_default: &none, fixed: &fixed };
-        check_single_node(layers)?;
-        let id = node_id(layers)?;
+        let layers = BrokerLayers::of_static(&fixed);
         if layers.optional_integer("broker.id")?.is_some_and(|other| other >= 0 && other != i64::from(id)) {
             warnings.push("broker.id has no effect. node.id is also set and takes precedence.".to_owned());
         }
@@ -330,29 +333,6 @@ fn check_all(fixed: &Properties) -> Result<Vec<String>, ConfigError> {
     Ok(warnings.iter().map(ToString::to_string).collect())
 }
 
-/// Rejects a configuration that describes a cluster: each of its nodes would run as a separate, unreplicated broker.
-fn check_single_node(layers: BrokerLayers<'_>) -> Result<(), ConfigError> {
-    const REASON: &str = "because this broker is a single node and does not join a cluster";
-    for key in ["controller.quorum.voters", "controller.quorum.bootstrap.servers"] {
-        let nodes = layers.list(key)?;
-        if nodes.len() > 1 {
-            return Err(invalid(key, &nodes.join(","), &format!("this node only, {REASON}")));
-        }
-    }
-    let node_id = node_id(layers)?;
-    let voter = layers.text("controller.quorum.voters")?;
-    if voter.split_once('@').is_some_and(|(id, _)| id.parse() != Ok(node_id)) {
-        return Err(invalid("controller.quorum.voters", &voter, &format!("node {node_id}, {REASON}")));
-    }
-    for topics in ["default", "offsets.topic", "transaction.state.log"] {
-        let key = format!("{topics}.replication.factor");
-        if layers.integer::<i64>(&key)? > 1 {
-            return Err(invalid(&key, &layers.text(&key)?, &format!("1, {REASON}")));
-        }
-    }
-    Ok(())
-}
-
 fn node_id(layers: BrokerLayers<'_>) -> Result<i32, ConfigError> {
     let broker_id = layers.optional_integer("broker.id")?.filter(|id| *id >= 0);
     if let (Some(broker_id), false) = (broker_id, layers.fixed.contains_key("node.id")) {
@@ -372,10 +352,10 @@ fn log_dirs(layers: BrokerLayers<'_>) -> Result<Vec<PathBuf>, ConfigError> {
     Ok(dirs.into_iter().map(PathBuf::from).collect())
 }
 
-fn duration(layers: BrokerLayers<'_>, name: &str) -> Result<Duration, ConfigError> {
+pub(super) fn duration(layers: BrokerLayers<'_>, name: &str) -> Result<Duration, ConfigError> {
     layers.integer(name).map(Duration::from_millis)
 }
 
-fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
+pub(super) fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
     ConfigError::InvalidValue { key: key.to_owned(), value: value.to_owned(), expected: expected.to_owned() }
 }

@@ -64,6 +64,12 @@ impl<'a> BrokerLayers<'a> {
         }
     }
 
+    /// Returns the layers of a broker without dynamic configuration.
+    pub(crate) fn of_static(fixed: &'a Properties) -> Self {
+        static NONE: Properties = Properties::new();
+        Self { dynamic_broker: &NONE, dynamic_default: &NONE, fixed }
+    }
+
     /// Returns every value set for `name`, in order of precedence, excluding the default.
     pub(super) fn set_values(&self, name: &str) -> impl Iterator<Item = (ConfigSource, &'a str)> {
         [

@@ -6,6 +6,8 @@
 
 use std::collections::BTreeMap;
 
+use super::broker_config::invalid;
+use super::cluster_config::has_role;
 use super::error::ConfigError;
 use super::layers::BrokerLayers;
 use super::properties::Properties;
@@ -57,35 +59,45 @@ pub struct Listener {
     pub port: u16,
 }
 
-/// The listeners that serve clients. A single node needs no controller listener, so those are not opened.
-pub(super) struct ClientListeners {
-    pub(super) listeners: Vec<Listener>,
-    pub(super) advertised_listeners: Vec<Listener>,
+/// The listeners of a node, by purpose.
+pub(super) struct Listeners {
+    pub(super) clients: Vec<Listener>,
+    pub(super) advertised_clients: Vec<Listener>,
+    pub(super) controllers: Vec<Listener>,
+    pub(super) advertised_controllers: Vec<Listener>,
+    /// The first of `controller.listener.names`, without an address.
+    pub(super) quorum: Option<Listener>,
 }
 
-impl ClientListeners {
+impl Listeners {
     pub(super) fn new(fixed: &Properties) -> Result<Self, ConfigError> {
-        let none = Properties::new();
-        let layers = BrokerLayers { dynamic_broker: &none, dynamic_default: &none, fixed };
+        let layers = BrokerLayers::of_static(fixed);
         let mut protocols = parse_protocol_map(&layers.text("listener.security.protocol.map")?)?;
-        let mut controllers = layers.list("controller.listener.names")?;
-        for name in &mut controllers {
+        let mut names = layers.list("controller.listener.names")?;
+        for name in &mut names {
             name.make_ascii_uppercase();
             protocols.entry(name.clone()).or_insert(SecurityProtocol::Plaintext);
         }
-        let for_clients = |key| {
-            let mut listeners = parse_listeners(key, &layers.list(key)?, &protocols)?;
-            listeners.retain(|listener| !controllers.contains(&listener.name));
-            Ok::<_, ConfigError>(listeners)
+        let by_purpose = |key| {
+            let listeners = parse_listeners(key, &layers.list(key)?, &protocols)?;
+            Ok::<_, ConfigError>(
+                listeners.into_iter().partition::<Vec<_>, _>(|listener| names.contains(&listener.name)),
+            )
         };
-        let (listeners, advertised_listeners) =
-            (for_clients("listeners")?, for_clients("advertised.listeners")?);
-        if listeners.is_empty() {
+        let (controllers, clients) = by_purpose("listeners")?;
+        let (advertised_controllers, advertised_clients) = by_purpose("advertised.listeners")?;
+        if clients.is_empty() && has_role(layers, "broker")? {
             let expected = "at least one NAME://HOST:PORT that is not in controller.listener.names";
             return Err(invalid("listeners", &layers.text("listeners")?, expected));
         }
-        check_advertised(&advertised_listeners, &listeners)?;
-        Ok(Self { listeners, advertised_listeners })
+        check_advertised(&advertised_clients, &clients)?;
+        let quorum = names.first().map(|name| Listener {
+            name: name.clone(),
+            protocol: protocols[name],
+            host: String::new(),
+            port: 0,
+        });
+        Ok(Self { clients, advertised_clients, controllers, advertised_controllers, quorum })
     }
 }
 
@@ -191,10 +203,6 @@ pub fn check_advertised(advertised: &[Listener], listeners: &[Listener]) -> Resu
         }
     }
     Ok(())
-}
-
-fn invalid(key: &str, value: &str, expected: &str) -> ConfigError {
-    ConfigError::InvalidValue { key: key.to_owned(), value: value.to_owned(), expected: expected.to_owned() }
 }
 
 #[cfg(test)]

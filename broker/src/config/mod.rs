@@ -17,6 +17,7 @@
 pub mod alter;
 pub(crate) mod background_config;
 pub mod broker_config;
+pub(crate) mod cluster_config;
 pub mod describe;
 pub mod environment;
 pub mod error;

@@ -3,7 +3,7 @@
 //! The keys are declared in `broker_keys.txt` and `topic_keys.txt`, in the format of [`Catalog`].
 //!
 //! Defaults are Kafka's, except where a single node needs different ones: internal topics have replication
-//! factor 1, and request memory, connection count and group size are bounded.
+//! factor 1, and request memory, connection count and group size are bounded. A cluster detects failures sooner.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

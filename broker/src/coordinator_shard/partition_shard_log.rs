@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tidemill_log::{Admission, AppendError, AppendOptions, AppendOrigin, ValidationError};
+use tidemill_log::{Admission, AppendError, AppendOrigin, ValidationError};
 use tidemill_protocol::ErrorCode;
 use tidemill_protocol::records::EndTransactionMarker;
 
@@ -12,27 +12,27 @@ use super::step::{OffsetsMarker, ProducerCheck};
 use crate::error_chain::chain;
 use crate::handlers::errors;
 use crate::partition::group_commit::{AppendFailure, GroupCommit};
-use crate::partition::partition::{Isolation, Partition, ReadOptions};
+use crate::partition::leader::{Isolation, Leader, ReadOptions};
 
 /// Read size while loading a shard, in bytes.
 const READ_BYTES: u32 = 5 * 1024 * 1024;
 
-/// A partition and the threads that write it.
+/// A partition in one leader epoch, and the threads that write it.
 pub(crate) struct PartitionShardLog {
-    partition: Arc<Partition>,
+    partition: Leader,
     group_commit: Arc<GroupCommit>,
 }
 
 impl PartitionShardLog {
-    pub(crate) fn new(partition: Arc<Partition>, group_commit: Arc<GroupCommit>) -> Self {
+    pub(crate) fn new(partition: Leader, group_commit: Arc<GroupCommit>) -> Self {
         Self { partition, group_commit }
     }
 }
 
 impl ShardLog for PartitionShardLog {
     async fn append(&self, batch: Bytes) -> Result<i64, ShardLogError> {
-        let leader_epoch = self.partition.leader_epoch();
-        let options = AppendOptions { origin: AppendOrigin::Coordinator, leader_epoch };
+        self.partition.check_min_isr().map_err(unavailable)?;
+        let options = self.partition.append_options(AppendOrigin::Coordinator);
         let appended = self.group_commit.submit(&self.partition, batch, options).await;
         // The channel closes without a result if the append thread is shutting down.
         let appended = appended.await.unwrap_or(Err(AppendFailure::Closed));
@@ -73,12 +73,24 @@ impl ShardLog for PartitionShardLog {
         Box::pin(async move {
             let unavailable = |reason: String| ShardLogError::Unavailable { reason };
             let durable = durable.await.map_err(|_| unavailable("the partition is closed".to_owned()))?;
+            #[cfg(test)]
+            let durable = match durable {
+                Err(crate::partition::waiters::Closed::Gone) => {
+                    crate::simulation::Bug::UnfencedCoordinator.instead(durable, Ok(()))
+                }
+                durable => durable,
+            };
             durable.map_err(|closed| unavailable(closed.to_string()))
         })
     }
 
     fn high_watermark(&self) -> i64 {
-        self.partition.high_watermark()
+        // In a later epoch, the offsets below the high watermark may hold another coordinator's records.
+        let high_watermark = self.partition.high_watermark();
+        let deposed = -1;
+        #[cfg(test)]
+        let deposed = crate::simulation::Bug::UnfencedCoordinator.instead(deposed, i64::MAX);
+        if self.partition.is_current() { high_watermark } else { deposed }
     }
 
     fn start_offset(&self) -> i64 {
@@ -87,16 +99,17 @@ impl ShardLog for PartitionShardLog {
 
     fn read_from(&self, offset: i64) -> Result<Option<StoredBatches>, ShardLogError> {
         let damaged = |reason: String| ShardLogError::Damaged { offset, reason };
-        if offset >= self.partition.high_watermark() {
-            return Ok(None);
-        }
         let options = ReadOptions {
             fetch_offset: offset,
             max_bytes: READ_BYTES,
             isolation: Isolation::ReadUncommitted,
             at_least_one: true,
         };
-        let read = self.partition.read(options).map_err(|error| damaged(chain(&error)))?.read;
+        let read = self.partition.read(options);
+        if !self.partition.is_current() {
+            return Err(unavailable(ErrorCode::NotLeaderOrFollower));
+        }
+        let read = read.map_err(|error| damaged(chain(&error)))?.read;
         let end_offset = read.end_offset;
         if end_offset <= offset {
             return Ok(None);
@@ -104,4 +117,8 @@ impl ShardLog for PartitionShardLog {
         let bytes = read.into_bytes().map_err(|error| damaged(chain(&error)))?;
         Ok(Some(StoredBatches { bytes, end_offset }))
     }
+}
+
+fn unavailable(error: ErrorCode) -> ShardLogError {
+    ShardLogError::Unavailable { reason: error.name().to_owned() }
 }

@@ -4,7 +4,7 @@
 //! The task has exclusive access to its shard. Requests wait in a bounded queue, and those that arrive during
 //! an append share the next batch.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,7 +63,7 @@ pub(super) struct ShardTask<S: Shard, L> {
     jobs: mpsc::Receiver<Job<S>>,
     /// A dequeued job that must be handled in its own step.
     next_job: Option<Job<S>>,
-    waiting: HashMap<ReplyToken, oneshot::Sender<Answer<S>>>,
+    waiting: BTreeMap<ReplyToken, oneshot::Sender<Answer<S>>>,
     next_token: u64,
     /// Topics deleted while the shard was not loaded.
     deleted_topics: Vec<String>,
@@ -71,7 +71,7 @@ pub(super) struct ShardTask<S: Shard, L> {
 
 /// Why a shard stopped serving.
 enum Stopped {
-    /// The queue was closed because the broker is shutting down.
+    /// The queue was closed because the leader changed or the broker is shutting down.
     Closed,
     /// The log failed.
     LogFailed(ShardLogError),
@@ -98,7 +98,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
             reload_pause,
             jobs,
             next_job: None,
-            waiting: HashMap::new(),
+            waiting: BTreeMap::new(),
             next_token: 0,
             deleted_topics: Vec::new(),
         }
@@ -106,15 +106,21 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
 
     /// Runs until the queue is closed.
     pub(super) async fn run(mut self) {
+        let mut logged = String::new();
         loop {
             let stopped = match self.load().await {
-                Ok(shard) => self.serve(shard).await,
+                Ok(shard) => {
+                    logged.clear();
+                    self.serve(shard).await
+                }
                 Err(stopped) => stopped,
             };
             match stopped {
                 Stopped::Closed => return self.answer_all(ErrorCode::CoordinatorNotAvailable),
                 Stopped::LogFailed(error) => {
-                    tracing::error!(coordinator = S::NAME, %error, "coordinator log failed; reloading the shard");
+                    if std::mem::replace(&mut logged, error.to_string()) != logged && !self.jobs.is_closed() {
+                        tracing::warn!(coordinator = S::NAME, %error, "cannot use the coordinator's log; reloading the shard");
+                    }
                     self.answer_all(match error {
                         ShardLogError::TooLarge => ErrorCode::UnknownServerError,
                         _ => ErrorCode::CoordinatorNotAvailable,
@@ -136,7 +142,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
         let durable = self.refuse_until(durable, ErrorCode::CoordinatorLoadInProgress).await;
         durable.ok_or(Stopped::Closed)?.map_err(Stopped::LogFailed)?;
         let (log, config) = (Arc::clone(&self.log), self.config.clone());
-        let loading = tokio::task::spawn_blocking(move || replay::<S, L>(log.as_ref(), config));
+        let loading = crate::environment::in_background(move || replay::<S, L>(log.as_ref(), config));
         let loaded =
             self.refuse_until(loading, ErrorCode::CoordinatorLoadInProgress).await.ok_or(Stopped::Closed)?;
         // A panic is a replay bug. The shard stays unavailable, but the broker keeps running.
@@ -144,7 +150,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
         let (mut shard, end_offset) = loaded.and_then(|loaded| loaded).map_err(Stopped::LogFailed)?;
         shard.note_end_offset(end_offset);
         let output = shard.finish_loading(self.clock.now());
-        tracing::info!(coordinator = S::NAME, end_offset, entries = shard.entry_count(), "loaded a shard");
+        tracing::debug!(coordinator = S::NAME, end_offset, entries = shard.entry_count(), "loaded a shard");
         let mut serving = Serving { shard, held: HeldReplies::default(), end_offset, durable: None };
         self.append(&mut serving, output).await.map_err(Stopped::LogFailed)?;
         let forgotten = serving.shard.on_topics_deleted(self.clock.now(), &self.deleted_topics);
@@ -199,7 +205,7 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
                 Err(error) => Err(error),
             };
             if let Err(error) = sent {
-                tracing::warn!(coordinator = S::NAME, %error, "shard stopped with unsent replies");
+                tracing::debug!(coordinator = S::NAME, %error, "shard stopped with unsent replies");
                 break;
             }
         }
@@ -279,12 +285,12 @@ impl<S: Shard, L: ShardLog> ShardTask<S, L> {
     /// Discards a shard whose records were lost. Its held replies must never be sent.
     fn discard_shard(&mut self, mut serving: Serving<S>, error: ShardLogError) -> Stopped {
         let lost = serving.held.discard().len() + serving.shard.into_parked().len();
-        tracing::warn!(coordinator = S::NAME, lost, "discarded replies whose records were not durable");
+        tracing::debug!(coordinator = S::NAME, lost, "discarded replies whose records were not durable");
         Stopped::LogFailed(error)
     }
 
     fn answer_all(&mut self, error: ErrorCode) {
-        for (_, answer) in self.waiting.drain() {
+        for (_, answer) in std::mem::take(&mut self.waiting) {
             send(answer, Err(error));
         }
     }

@@ -9,6 +9,8 @@ use tidemill_protocol::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, Ad
 
 use super::{RequestContext, errors};
 use crate::broker_state::BrokerState;
+use crate::coordinators;
+use crate::group::api::find_coordinator::CoordinatorKind;
 use crate::transaction::coordinator::TransactionRequest;
 use crate::transaction::transactional_id::Producer;
 
@@ -35,7 +37,7 @@ async fn add(
 ) -> Result<(), ErrorCode> {
     context.authorize_transaction(AclOperation::Write, &request.transactional_id)?;
     context.authorize_group(AclOperation::Read, &request.group_id)?;
-    tokio::task::block_in_place(|| broker.ensure_groups())?;
+    coordinators::ensure_topic(broker, CoordinatorKind::Group).await?;
     let transactional_id = request.transactional_id;
     let ask = TransactionRequest::Add {
         transactional_id: transactional_id.clone(),

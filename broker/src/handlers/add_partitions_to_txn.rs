@@ -127,7 +127,8 @@ fn check(
             return Err(ErrorCode::TopicAuthorizationFailed);
         }
     }
-    broker.partition_by_name(topic, *index).map(drop)
+    let exists = broker.metadata.image().topic(topic).is_some_and(|topic| topic.partition(*index).is_some());
+    exists.then_some(()).ok_or(ErrorCode::UnknownTopicOrPartition)
 }
 
 fn results(

@@ -47,7 +47,8 @@ pub(super) async fn handle(
         let changes =
             entry.ops.iter().map(|operation| change(&entity, operation)).collect::<Result<_, _>>()?;
         Ok((if request.validate_only { Vec::new() } else { changes }, ()))
-    });
+    })
+    .await;
     let entries = request.entries.into_iter().zip(altered).map(|(entry, altered)| {
         let (error_code, error_message) = code_and_message(altered);
         let part = |RequestEntity { entity_type, entity_name }| ResponseEntity { entity_type, entity_name };

@@ -22,15 +22,14 @@ pub(super) async fn handle(
     request: AlterConfigsRequest,
 ) -> AlterConfigsResponse {
     let validate_only = request.validate_only;
-    let responses = request
-        .resources
-        .into_iter()
-        .map(|resource| tokio::task::block_in_place(|| replace(broker, context, resource, validate_only)))
-        .collect();
+    let mut responses = Vec::with_capacity(request.resources.len());
+    for resource in request.resources {
+        responses.push(replace(broker, context, resource, validate_only).await);
+    }
     AlterConfigsResponse { responses, ..AlterConfigsResponse::default() }
 }
 
-fn replace(
+async fn replace(
     broker: &BrokerState,
     context: &RequestContext,
     resource: AlterConfigsResource,
@@ -47,14 +46,16 @@ fn replace(
             &resource.resource_name,
         ),
     };
-    let result = target.and_then(|target| {
-        target.change(broker, validate_only, |target, _, layers| match target {
+    let result = async {
+        let target = target?;
+        let changed = target.change(broker, validate_only, |_, layers| match target {
             Target::Topic(_) => alter::replace_topic(wanted(), layers),
             Target::ThisBroker => alter::replace_broker(BrokerResource::ThisBroker, wanted()),
             Target::ClusterDefault => alter::replace_broker(BrokerResource::ClusterDefault, wanted()),
-        })
-    });
-    let (error_code, error_message) = code_and_message(result);
+        });
+        changed.await
+    };
+    let (error_code, error_message) = code_and_message(result.await);
     AlterConfigsResourceResponse {
         error_code,
         error_message,

@@ -1,5 +1,6 @@
-//! AlterPartitionReassignments (KIP-455). On a single node, the only valid assignment is this broker.
+//! AlterPartitionReassignments (KIP-455): starts, replaces or cancels the move of partitions to other brokers.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use tidemill_access::AclOperation;
@@ -10,7 +11,12 @@ use tidemill_protocol::messages::alter_partition_reassignments::{
 };
 
 use super::RequestContext;
+use super::refusal::{Refusal, code_and_message, commit_entries};
 use crate::broker_state::BrokerState;
+use crate::catalog::change::Change;
+use crate::catalog::image::MetadataImage;
+use crate::catalog::partition_change::PartitionChange;
+use crate::catalog::topics;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=1;
 
@@ -19,60 +25,69 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
-    if let Err(error) = context.authorize_cluster(AclOperation::Alter) {
-        return refuse(request, error);
-    }
-    let image = broker.metadata.image();
-    let responses = request
-        .topics
-        .into_iter()
-        .map(|topic| {
-            let count = image.topic(&topic.name).map_or(0, |topic| topic.partition_count());
-            let of_partition = |partition: ReassignablePartition| {
-                let error = match (0..count).contains(&partition.partition_index) {
-                    true => outcome(broker.node_id, partition.replicas.as_deref()),
-                    false => ErrorCode::UnknownTopicOrPartition,
-                };
-                ReassignablePartitionResponse {
-                    partition_index: partition.partition_index,
-                    error_code: error.code(),
-                    error_message: (error != ErrorCode::None).then(|| error.message().to_owned()),
-                }
-            };
-            let partitions = topic.partitions.into_iter().map(of_partition).collect();
-            ReassignableTopicResponse { name: topic.name, partitions }
-        })
+    let allowed = context.authorize_cluster(AclOperation::Alter).map_err(Refusal::from);
+    let AlterPartitionReassignmentsRequest { allow_replication_factor_change, topics, .. } = request;
+    let entries: Vec<_> = topics
+        .iter()
+        .flat_map(|topic| topic.partitions.iter().map(|wanted| (topic.name.as_str(), wanted)))
         .collect();
+    let distinct: BTreeSet<_> =
+        entries.iter().map(|(topic, wanted)| (topic, wanted.partition_index)).collect();
+    let results = commit_entries(broker, &entries, |image, (topic, wanted)| {
+        allowed.clone()?;
+        if distinct.len() < entries.len() {
+            return Err(Refusal::invalid("a request may name each partition only once"));
+        }
+        Ok((
+            reassign(broker, image, topic, wanted, allow_replication_factor_change)?.into_iter().collect(),
+            (),
+        ))
+    });
+    let mut results = results.await.into_iter().map(code_and_message);
+    let responses = topics.iter().map(|topic| {
+        let partitions =
+            topic.partitions.iter().zip(&mut results).map(|(wanted, (error_code, error_message))| {
+                ReassignablePartitionResponse {
+                    partition_index: wanted.partition_index,
+                    error_code,
+                    error_message,
+                }
+            });
+        ReassignableTopicResponse { name: topic.name.clone(), partitions: partitions.collect() }
+    });
+    let (responses, (error_code, error_message)) = (responses.collect(), code_and_message(allowed));
     AlterPartitionReassignmentsResponse {
-        allow_replication_factor_change: request.allow_replication_factor_change,
+        allow_replication_factor_change,
+        error_code,
+        error_message,
         responses,
-        ..AlterPartitionReassignmentsResponse::default()
+        throttle_time_ms: 0,
     }
 }
 
 /// A null replica list cancels a reassignment.
-fn outcome(node_id: i32, replicas: Option<&[i32]>) -> ErrorCode {
-    match replicas {
-        None => ErrorCode::NoReassignmentInProgress,
-        Some(replicas) if *replicas == [node_id] => ErrorCode::None,
-        Some(_) => ErrorCode::InvalidReplicaAssignment,
+fn reassign(
+    broker: &BrokerState,
+    image: &MetadataImage,
+    topic: &str,
+    wanted: &ReassignablePartition,
+    allows_factor_change: bool,
+) -> Result<Option<Change>, Refusal> {
+    let change =
+        image.topic(topic).and_then(|topic| PartitionChange::new(image, topic, wanted.partition_index));
+    let mut change = change.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    match &wanted.replicas {
+        None => change.cancel_reassignment()?,
+        Some(replicas) => {
+            topics::check_assignment(replicas, &broker.candidates(image))?;
+            let current = change.state().target_replicas().len();
+            if !allows_factor_change && replicas.len() != current {
+                let message =
+                    format!("the replication factor would change from {current} to {}", replicas.len());
+                return Err(Refusal::new(ErrorCode::InvalidReplicationFactor, message));
+            }
+            change.reassign(replicas);
+        }
     }
-}
-
-fn refuse(
-    request: AlterPartitionReassignmentsRequest,
-    error: ErrorCode,
-) -> AlterPartitionReassignmentsResponse {
-    let (error_code, error_message) = (error.code(), Some(error.message().to_owned()));
-    let partition = |ReassignablePartition { partition_index, .. }| ReassignablePartitionResponse {
-        partition_index,
-        error_code,
-        error_message: error_message.clone(),
-    };
-    let responses = request.topics.into_iter().map(|topic| ReassignableTopicResponse {
-        name: topic.name,
-        partitions: topic.partitions.into_iter().map(partition).collect(),
-    });
-    let responses = responses.collect();
-    AlterPartitionReassignmentsResponse { error_code, error_message, responses, ..Default::default() }
+    Ok(change.finish())
 }

@@ -27,7 +27,7 @@ pub(super) async fn handle(
             error
         } else if path != here {
             ErrorCode::LogDirNotFound
-        } else if broker.partition_by_name(topic, index).is_err() {
+        } else if !has_replica(broker, topic, index) {
             ErrorCode::ReplicaNotAvailable
         } else {
             ErrorCode::None
@@ -48,4 +48,12 @@ pub(super) async fn handle(
         }
     }
     AlterReplicaLogDirsResponse { results, ..AlterReplicaLogDirsResponse::default() }
+}
+
+fn has_replica(broker: &BrokerState, topic: &str, index: i32) -> bool {
+    let image = broker.metadata.image();
+    image
+        .topic(topic)
+        .and_then(|topic| topic.partition(index))
+        .is_some_and(|state| state.replicas.contains(&broker.node_id))
 }

@@ -52,7 +52,8 @@ pub(super) async fn handle(
             ));
         }
         Ok((changes, ()))
-    });
+    })
+    .await;
     let results = users.iter().zip(altered).map(|((user, _), altered)| {
         let (error_code, error_message) = code_and_message(altered);
         AlterUserScramCredentialsResult { user: (*user).to_owned(), error_code, error_message }

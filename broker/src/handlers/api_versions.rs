@@ -37,8 +37,10 @@ fn response(error: ErrorCode, version: i16) -> ApiVersionsResponse {
         ErrorCode::InvalidRequest => Vec::new(),
         _ => super::served()
             .into_iter()
-            .map(|(key, versions)| ApiVersion {
-                api_key: key.code(),
+            .map(|(key, versions)| (key.code(), versions))
+            .chain(super::raft_voters::APIS)
+            .map(|(api_key, versions)| ApiVersion {
+                api_key,
                 min_version: *versions.start(),
                 max_version: *versions.end(),
             })

@@ -6,14 +6,14 @@ use tidemill_protocol::messages::create_topics::CreatableTopicConfig;
 
 use crate::broker_state::BrokerState;
 use crate::catalog::change::{Change, Overrides, Resource, TopicId};
-use crate::catalog::image::MetadataImage;
-use crate::catalog::metadata::CommitError;
+use crate::catalog::image::{MIN_ISR, MetadataImage};
 use crate::config::alter;
 use crate::config::describe::{self, BrokerResource, DescribedConfig};
 use crate::config::error::{ConfigError, ConfigScope};
 use crate::config::layers::BrokerLayers;
+use crate::environment::blocking;
 
-use super::refusal::Refusal;
+use super::refusal::{Refusal, commit};
 use super::{RequestContext, errors};
 
 pub(super) const TOPIC: i8 = 2;
@@ -47,7 +47,7 @@ impl<'a> Target<'a> {
             BROKER if name.is_empty() => Ok(Self::ClusterDefault),
             BROKER if name.parse() == Ok(broker.node_id) => Ok(Self::ThisBroker),
             BROKER => Err(Refusal::invalid(format!(
-                "broker {name:?} does not exist; this broker is {}",
+                "broker {name:?} is not this broker, which is {}",
                 broker.node_id
             ))),
             other => Err(Refusal::invalid(format!("config resource type {other} is not supported"))),
@@ -75,34 +75,47 @@ impl<'a> Target<'a> {
     }
 
     /// Replaces the resource's overrides with the result of `decide`, in one metadata change.
-    pub(super) fn change(
+    pub(super) async fn change(
         &self,
         broker: &BrokerState,
         validate_only: bool,
-        decide: impl FnOnce(&Self, &Overrides, BrokerLayers<'_>) -> Result<Overrides, ConfigError>,
+        decide: impl Fn(&Overrides, BrokerLayers<'_>) -> Result<Overrides, ConfigError>,
     ) -> Result<(), Refusal> {
         let scope = match self {
             Self::Topic(_) => ConfigScope::Topic,
             Self::ThisBroker | Self::ClusterDefault => ConfigScope::Broker,
         };
-        let decided: Result<Result<(), Refusal>, CommitError> = broker.change_metadata(|image| {
-            let replaced = self.current(broker, image).and_then(|(resource, current)| {
-                let replaced =
-                    decide(self, current, broker.layers(image)).map_err(|error| refused(&error, scope))?;
-                self.check_listeners(broker, image, &replaced)?;
-                Ok(differences(&resource, current, &replaced))
-            });
-            match replaced {
-                Ok(_) if validate_only => (Vec::new(), Ok(())),
-                Ok(changes) => (changes, Ok(())),
-                Err(refused) => (Vec::new(), Err(refused)),
+        let changed = commit(broker, |image| {
+            let (resource, current) = self.current(broker, image)?;
+            let replaced = decide(current, broker.layers(image)).map_err(|error| refused(&error, scope))?;
+            self.check_listeners(broker, image, &replaced)?;
+            if broker.cluster.is_some() {
+                self.keep_min_isr_cluster_wide(current, &replaced)?;
             }
+            Ok((if validate_only { Vec::new() } else { differences(&resource, current, &replaced) }, ()))
         });
-        decided.map_err(|error| Refusal::new(errors::of_commit(&error), error))??;
+        changed.await?;
         if scope == ConfigScope::Broker {
-            broker.reload_listeners();
+            // Setting a store's location to the same value reloads the file, as in Kafka.
+            blocking(|| broker.reload_listeners());
         }
         Ok(())
+    }
+
+    /// The controller and all leaders must agree on `min.insync.replicas` (KIP-966), so a cluster always has a default, and
+    /// a broker has none of its own.
+    fn keep_min_isr_cluster_wide(&self, current: &Overrides, replaced: &Overrides) -> Result<(), Refusal> {
+        match (self, current.get(MIN_ISR), replaced.get(MIN_ISR)) {
+            (Self::ThisBroker, before, Some(value)) if before != Some(value) => Err(Refusal::new(
+                ErrorCode::InvalidConfig,
+                format!("set {MIN_ISR} for a topic or as the cluster-wide default"),
+            )),
+            (Self::ClusterDefault, Some(value), None) => Err(Refusal::new(
+                ErrorCode::InvalidConfig,
+                format!("the cluster-wide {MIN_ISR} cannot be removed; keep {value} or set another value"),
+            )),
+            _ => Ok(()),
+        }
     }
 
     /// Rejects overrides with which a listener's TLS or SASL settings could not be loaded.

@@ -40,6 +40,10 @@ impl RequestContext {
         if self.client_id.as_deref() != call.client_id() {
             self.client_id = call.client_id().map(Arc::from);
         }
+        self.update_permissions(broker);
+    }
+
+    pub(super) fn update_permissions(&mut self, broker: &BrokerState) {
         if let Some(policy) = &broker.policy {
             let acls = Arc::clone(&broker.metadata.image().security().acls);
             self.permissions = policy.permissions(self.permissions.identity().clone(), acls);

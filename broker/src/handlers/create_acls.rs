@@ -29,7 +29,8 @@ pub(super) async fn handle(
     let created = commit_entries(broker, &request.creations, |_, creation| {
         allowed.clone()?;
         Ok((vec![Change::AclCreated { acl: binding(creation)? }], ()))
-    });
+    })
+    .await;
     let results = created.into_iter().map(code_and_message);
     let results = results.map(|(error_code, error_message)| AclCreationResult { error_code, error_message });
     CreateAclsResponse { results: results.collect(), ..CreateAclsResponse::default() }

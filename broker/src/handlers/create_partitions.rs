@@ -4,12 +4,12 @@ use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
 use tidemill_access::AclOperation;
-use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic, CreatePartitionsTopicResult,
 };
 
-use super::{RequestContext, errors};
+use super::RequestContext;
+use super::refusal::{Refusal, code_and_message, commit};
 use crate::broker_state::BrokerState;
 use crate::catalog::topics::{self, TopicError};
 
@@ -20,54 +20,42 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: CreatePartitionsRequest,
 ) -> CreatePartitionsResponse {
-    let validate_only = request.validate_only;
     let mut mentions: HashMap<String, usize> = HashMap::new();
     request.topics.iter().for_each(|topic| *mentions.entry(topic.name.clone()).or_default() += 1);
-    let result = |topic: CreatePartitionsTopic| {
-        Some(match mentions.remove(&topic.name)? {
-            1 => tokio::task::block_in_place(|| grow(broker, context, topic, validate_only)),
-            _ => refused(
-                topic.name,
-                ErrorCode::InvalidRequest,
-                "the topic is named more than once in this request",
-            ),
-        })
-    };
-    let results = request.topics.into_iter().filter_map(result).collect();
+    let mut results = Vec::new();
+    for topic in request.topics {
+        let grown = match mentions.remove(&topic.name) {
+            None => continue,
+            Some(1) => grow(broker, context, &topic, request.validate_only).await,
+            Some(_) => Err(Refusal::invalid("the topic is named more than once in this request")),
+        };
+        let (error_code, error_message) = code_and_message(grown);
+        results.push(CreatePartitionsTopicResult { name: topic.name, error_code, error_message });
+    }
     CreatePartitionsResponse { results, ..CreatePartitionsResponse::default() }
 }
 
-fn grow(
+async fn grow(
     broker: &BrokerState,
     context: &RequestContext,
-    wanted: CreatePartitionsTopic,
+    wanted: &CreatePartitionsTopic,
     validate_only: bool,
-) -> CreatePartitionsTopicResult {
-    if let Err(error) = context.authorize_topic(AclOperation::Alter, &wanted.name) {
-        return refused(wanted.name, error, error.message());
+) -> Result<(), Refusal> {
+    context.authorize_topic(AclOperation::Alter, &wanted.name)?;
+    if broker.cluster.is_some() && topics::is_internal(&wanted.name) {
+        return Err(Refusal::invalid(
+            "a coordinator's topic cannot grow, because ids would move to partitions without their state",
+        ));
     }
     let assignments: Option<Vec<Vec<i32>>> =
-        wanted.assignments.map(|all| all.into_iter().map(|one| one.broker_ids).collect());
-    let decided = broker.change_metadata(|image| {
-        let changes = image
-            .topic(&wanted.name)
-            .ok_or(TopicError::Unknown)
-            .and_then(|topic| topics::grow(topic, wanted.count, assignments.as_deref(), broker.placement()))
-            .and_then(|changes| broker.check_partition_limit(image, &changes).map(|()| changes));
-        match changes {
-            Ok(_) if validate_only => (Vec::new(), Ok(())),
-            Ok(changes) => (changes, Ok(())),
-            Err(error) => (Vec::new(), Err(error)),
-        }
+        wanted.assignments.as_ref().map(|all| all.iter().map(|one| one.broker_ids.clone()).collect());
+    let grown = commit(broker, |image| {
+        let (topic, brokers) =
+            (image.topic(&wanted.name).ok_or(TopicError::Unknown)?, broker.candidates(image));
+        let changes =
+            topics::grow(image, topic, wanted.count, assignments.as_deref(), broker.placement(&brokers))?;
+        broker.check_partition_limit(image, &changes)?;
+        Ok((if validate_only { Vec::new() } else { changes }, ()))
     });
-    let (error, message) = match decided {
-        Ok(Ok(())) => (ErrorCode::None, None),
-        Ok(Err(error)) => (errors::of_topic(&error), Some(error.to_string())),
-        Err(error) => (errors::of_commit(&error), Some(crate::error_chain::chain(&error))),
-    };
-    CreatePartitionsTopicResult { name: wanted.name, error_code: error.code(), error_message: message }
-}
-
-fn refused(name: String, error: ErrorCode, message: &str) -> CreatePartitionsTopicResult {
-    CreatePartitionsTopicResult { name, error_code: error.code(), error_message: Some(message.to_owned()) }
+    grown.await
 }

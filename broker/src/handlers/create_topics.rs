@@ -47,14 +47,14 @@ pub(super) async fn handle(
             let message = format!("topic {:?} is named more than once in this request", topic.name);
             refused(topic.name, ErrorCode::InvalidRequest, message)
         } else {
-            tokio::task::block_in_place(|| create(broker, context, topic, validate_only))
+            create(broker, context, topic, validate_only).await
         };
         topics.push(result);
     }
     CreateTopicsResponse { topics, ..CreateTopicsResponse::default() }
 }
 
-fn create(
+async fn create(
     broker: &BrokerState,
     context: &RequestContext,
     topic: CreatableTopic,
@@ -78,7 +78,7 @@ fn create(
         assignments: topic.assignments.into_iter().map(|one| (one.partition_index, one.broker_ids)).collect(),
         overrides,
     };
-    match broker.create_topic(&wanted, validate_only) {
+    match broker.create_topic(&wanted, validate_only).await {
         Err(error) => refused(name, errors::of_commit(&error), chain(&error)),
         Ok(Err(error)) => refused(name, errors::of_topic(&error), error.to_string()),
         Ok(Ok(()))
@@ -113,11 +113,12 @@ fn created(broker: &BrokerState, name: String, wanted: &NewTopic) -> CreatableTo
     if let Some(topic) = image.topic(&result.name) {
         result.topic_id = topic.id;
         result.num_partitions = topic.partition_count();
-        let factor = topic.partitions.first().map_or(0, Vec::len);
+        let factor = topic.partitions.first().map_or(0, |state| state.replication_factor());
         result.replication_factor = i16::try_from(factor).expect("replica count fits in i16");
     } else {
         result.num_partitions = wanted.partitions.unwrap_or(broker.config.topics.num_partitions);
-        result.replication_factor = wanted.replication_factor.unwrap_or(1);
+        result.replication_factor =
+            wanted.replication_factor.unwrap_or(broker.config.topics.replication_factor);
     }
     result
 }

@@ -27,7 +27,8 @@ pub(super) async fn handle(
         let filter = filter(wanted)?;
         let acls: Vec<AclBinding> = image.security().acls.iter().filter(|acl| filter.matches(acl)).collect();
         Ok((acls.iter().cloned().map(|acl| Change::AclDeleted { acl }).collect(), acls))
-    });
+    })
+    .await;
     let filter_results = deleted.into_iter().map(|deleted| match deleted {
         Ok(acls) => DeleteAclsFilterResult {
             error_code: 0,

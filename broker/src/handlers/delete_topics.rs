@@ -27,18 +27,19 @@ pub(super) async fn handle(
         let named = |name| DeleteTopicState { name: Some(name), ..DeleteTopicState::default() };
         request.topic_names.into_iter().map(named).collect()
     };
-    let responses: Vec<DeletableTopicResult> = wanted
-        .into_iter()
-        .map(|topic| tokio::task::block_in_place(|| delete(broker, context, topic)))
-        .collect();
-    let deleted = responses.iter().filter(|topic| topic.error_code == ErrorCode::None.code());
-    let deleted: Vec<String> = deleted.filter_map(|topic| topic.name.clone()).collect();
-    broker.groups.forget_topics(&deleted).await;
+    let mut responses = Vec::with_capacity(wanted.len());
+    for topic in wanted {
+        responses.push(delete(broker, context, topic).await);
+    }
     DeleteTopicsResponse { responses, ..DeleteTopicsResponse::default() }
 }
 
-fn delete(broker: &BrokerState, context: &RequestContext, wanted: DeleteTopicState) -> DeletableTopicResult {
-    let result = find_and_delete(broker, context, &wanted);
+async fn delete(
+    broker: &BrokerState,
+    context: &RequestContext,
+    wanted: DeleteTopicState,
+) -> DeletableTopicResult {
+    let result = find_and_delete(broker, context, &wanted).await;
     let (error, deleted) = match result {
         Ok((name, id)) => (ErrorCode::None, Some((name, id))),
         Err(error) => (error, None),
@@ -62,7 +63,7 @@ fn delete(broker: &BrokerState, context: &RequestContext, wanted: DeleteTopicSta
     }
 }
 
-fn find_and_delete(
+async fn find_and_delete(
     broker: &BrokerState,
     context: &RequestContext,
     wanted: &DeleteTopicState,
@@ -86,13 +87,15 @@ fn find_and_delete(
         match found.and_then(|topic| {
             context.authorize_cluster_or_topic(AclOperation::Delete, &topic.name).map(|()| topic)
         }) {
+            // The coordinators of a cluster keep their state there.
+            Ok(topic) if topic.is_internal() && broker.cluster.is_some() => {
+                (Vec::new(), Err(ErrorCode::InvalidRequest))
+            }
             Ok(topic) => {
                 (vec![Change::TopicDeleted { id: TopicId(topic.id) }], Ok((topic.name.to_string(), topic.id)))
             }
             Err(error) => (Vec::new(), Err(error)),
         }
     });
-    let (name, id) = decided.map_err(|error| errors::of_commit(&error))??;
-    broker.metrics.forget_topic(&name);
-    Ok((name, id))
+    decided.await.map_err(|error| errors::of_commit(&error))?
 }

@@ -1,4 +1,4 @@
-//! DescribeCluster: the brokers and the cluster's id (KIP-700).
+//! DescribeCluster: the cluster's id, and its brokers (KIP-700) or, on a controller listener, its voters (KIP-919).
 
 use std::ops::RangeInclusive;
 
@@ -8,7 +8,9 @@ use tidemill_protocol::messages::describe_cluster::{
 };
 
 use super::RequestContext;
-use crate::broker_state::BrokerState;
+use super::describe_quorum::quorum_status;
+use super::refusal::Refusal;
+use crate::broker_state::{Advertised, BrokerState};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=2;
 const BROKERS: i8 = 1;
@@ -19,36 +21,56 @@ pub(super) async fn handle(
     context: &RequestContext,
     request: DescribeClusterRequest,
 ) -> DescribeClusterResponse {
-    let refused = match request.endpoint_type {
-        BROKERS => None,
-        // This listener serves brokers (KIP-919).
-        CONTROLLERS => Some(ErrorCode::MismatchedEndpointType),
-        _ => Some(ErrorCode::UnsupportedEndpointType),
+    let described = match (request.endpoint_type, context.endpoint.is_controller) {
+        (BROKERS, false) => Ok(brokers(broker, context, request.include_fenced_brokers)),
+        (CONTROLLERS, true) => controllers(broker, context).await,
+        (BROKERS | CONTROLLERS, _) => Err(ErrorCode::MismatchedEndpointType.into()),
+        _ => Err(ErrorCode::UnsupportedEndpointType.into()),
     };
-    if let Some(error) = refused {
-        return DescribeClusterResponse {
+    let mut response = match described {
+        Ok(response) => DescribeClusterResponse { cluster_id: broker.cluster_id().to_owned(), ..response },
+        Err(Refusal { error, message }) => DescribeClusterResponse {
             error_code: error.code(),
-            error_message: Some(error.message().to_owned()),
-            endpoint_type: request.endpoint_type,
-            ..DescribeClusterResponse::default()
-        };
-    }
-    let advertised = broker.advertised(&context.endpoint);
-    let mut response = DescribeClusterResponse {
-        endpoint_type: BROKERS,
-        cluster_id: broker.cluster_id().to_owned(),
-        controller_id: broker.node_id,
-        brokers: vec![DescribeClusterBroker {
-            broker_id: broker.node_id,
-            host: advertised.host,
-            port: advertised.port,
-            rack: broker.config.rack.clone(),
-            is_fenced: false,
-        }],
-        ..DescribeClusterResponse::default()
+            error_message: Some(message),
+            ..Default::default()
+        },
     };
-    if request.include_cluster_authorized_operations {
+    response.endpoint_type = request.endpoint_type;
+    if request.include_cluster_authorized_operations && response.error_message.is_none() {
         response.cluster_authorized_operations = context.cluster_operations();
     }
     response
+}
+
+fn brokers(broker: &BrokerState, context: &RequestContext, include_fenced: bool) -> DescribeClusterResponse {
+    let image = broker.metadata.image();
+    let listed = broker
+        .candidates(&image)
+        .into_iter()
+        .filter(|known| known.is_active || include_fenced)
+        .filter_map(|known| {
+            let Advertised { node_id, rack, host, port } =
+                broker.advertised(&image, known.id, &context.endpoint)?;
+            Some(DescribeClusterBroker { broker_id: node_id, host, port, rack, is_fenced: !known.is_active })
+        });
+    let controller_id = broker.admin_broker(&broker.active_brokers(&image, &context.endpoint));
+    DescribeClusterResponse { controller_id, brokers: listed.collect(), ..DescribeClusterResponse::default() }
+}
+
+async fn controllers(
+    broker: &BrokerState,
+    context: &RequestContext,
+) -> Result<DescribeClusterResponse, Refusal> {
+    let status = quorum_status(broker, context).await?;
+    let voters = status.voters.into_iter().map(|(id, voter, _)| DescribeClusterBroker {
+        broker_id: id.node_id,
+        host: voter.address.host,
+        port: voter.address.port.into(),
+        ..DescribeClusterBroker::default()
+    });
+    Ok(DescribeClusterResponse {
+        controller_id: status.leader,
+        brokers: voters.collect(),
+        ..Default::default()
+    })
 }

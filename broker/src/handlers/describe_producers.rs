@@ -38,7 +38,7 @@ fn describe(
     let found = match topics::check_name(topic) {
         Ok(()) => context
             .authorize_topic(AclOperation::Read, topic)
-            .and_then(|()| broker.partition_by_name(topic, partition_index)),
+            .and_then(|()| broker.leader_by_name(topic, partition_index)),
         Err(_) => Err(ErrorCode::InvalidTopicException),
     };
     match found {

@@ -1,37 +1,44 @@
-//! DescribeQuorum: the metadata log has one voter, this broker, which leads it (KIP-595, KIP-836).
+//! DescribeQuorum: the voters and observers of the metadata log (KIP-595, KIP-836). A standalone broker is its only voter.
 
 use std::ops::RangeInclusive;
 
 use tidemill_access::AclOperation;
-use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::describe_quorum::{
-    DescribeQuorumRequest, DescribeQuorumResponse, DescribeQuorumResponsePartitionData,
-    DescribeQuorumResponseTopicData, Listener, Node, ReplicaState,
+    DescribeQuorumRequest, DescribeQuorumRequestTopicData, DescribeQuorumResponse,
+    DescribeQuorumResponsePartitionData, DescribeQuorumResponseTopicData, Listener, Node, ReplicaState,
 };
+use tidemill_protocol::{ErrorCode, Uuid};
 
 use super::RequestContext;
-use crate::broker_state::{Advertised, BrokerState};
+use super::refusal::Refusal;
+use crate::broker_state::BrokerState;
+use crate::catalog::cluster::Address;
+use crate::catalog::topics::RESERVED_NAME;
+use crate::peer::messages::{ControllerRequest, QuorumStatus, ReplicaProgress};
+use crate::quorum::stored::{Voter, VoterId};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=2;
-/// First version that lists the voters' addresses (KIP-853).
+/// First version that lists the voters' addresses and directories (KIP-853).
 const NODES_SINCE: i16 = 2;
-const METADATA_TOPIC: &str = "__cluster_metadata";
 
 pub(super) async fn handle(
     broker: &BrokerState,
     context: &RequestContext,
     request: DescribeQuorumRequest,
 ) -> DescribeQuorumResponse {
-    if let Err(error) = context.authorize_cluster(AclOperation::Describe) {
-        return DescribeQuorumResponse {
-            error_code: error.code(),
-            error_message: Some(error.message().to_owned()),
-            ..DescribeQuorumResponse::default()
-        };
-    }
-    let of_topic = |topic: tidemill_protocol::messages::describe_quorum::DescribeQuorumRequestTopicData| {
-        let of_partition = |index: i32| match topic.topic_name == METADATA_TOPIC && index == 0 {
-            true => metadata_partition(broker),
+    let status = match quorum_status(broker, context).await {
+        Ok(status) => status,
+        Err(Refusal { error, message }) => {
+            return DescribeQuorumResponse {
+                error_code: error.code(),
+                error_message: Some(message),
+                ..Default::default()
+            };
+        }
+    };
+    let of_topic = |topic: DescribeQuorumRequestTopicData| {
+        let of_partition = |index: i32| match topic.topic_name == RESERVED_NAME && index == 0 {
+            true => metadata_partition(&status, context.version, broker.clock.now().wall_ms),
             false => DescribeQuorumResponsePartitionData {
                 partition_index: index,
                 error_code: ErrorCode::UnknownTopicOrPartition.code(),
@@ -43,28 +50,75 @@ pub(super) async fn handle(
         DescribeQuorumResponseTopicData { topic_name: topic.topic_name, partitions }
     };
     let topics = request.topics.into_iter().map(of_topic).collect();
-    let Advertised { host, port } = broker.advertised(&context.endpoint);
-    let name = context.endpoint.listener.to_string();
-    let listeners = vec![Listener { name, host, port: u16::try_from(port).unwrap_or_default() }];
-    let nodes = (context.version >= NODES_SINCE).then_some(Node { node_id: broker.node_id, listeners });
-    DescribeQuorumResponse { topics, nodes: nodes.into_iter().collect(), ..DescribeQuorumResponse::default() }
+    let name = broker
+        .cluster
+        .as_ref()
+        .map_or(&*context.endpoint.listener, |cluster| &cluster.config.quorum_listener.name);
+    let nodes = status.voters.into_iter().filter(|_| context.version >= NODES_SINCE).map(|(id, voter, _)| {
+        let Address { host, port } = voter.address;
+        Node { node_id: id.node_id, listeners: vec![Listener { name: name.to_owned(), host, port }] }
+    });
+    DescribeQuorumResponse { topics, nodes: nodes.collect(), ..DescribeQuorumResponse::default() }
 }
 
-fn metadata_partition(broker: &BrokerState) -> DescribeQuorumResponsePartitionData {
+/// Authorizes the client, and asks the active controller.
+pub(super) async fn quorum_status(
+    broker: &BrokerState,
+    context: &RequestContext,
+) -> Result<QuorumStatus, Refusal> {
+    context.authorize_cluster(AclOperation::Describe)?;
+    if let Some(cluster) = &broker.cluster {
+        let mut status: QuorumStatus = cluster
+            .client
+            .call_within(ControllerRequest::DescribeQuorum, cluster.config.session_timeout)
+            .await?;
+        for (id, voter, _) in &mut status.voters {
+            voter.address = cluster.config.voter_address(id.node_id, &voter.address);
+        }
+        return Ok(status);
+    }
     let image = broker.metadata.image();
-    let now_ms = broker.clock.now().wall_ms;
-    let this_broker = ReplicaState {
-        replica_id: broker.node_id,
-        log_end_offset: image.end_offset(),
-        last_fetch_timestamp: now_ms,
-        last_caught_up_timestamp: now_ms,
-        ..ReplicaState::default()
+    let own = broker.advertised(&image, broker.node_id, &context.endpoint);
+    let address =
+        own.map(|own| Address { host: own.host, port: u16::try_from(own.port).unwrap_or_default() });
+    let id = VoterId { node_id: broker.node_id, directory: Uuid::ZERO };
+    let voter = Voter { address: address.unwrap_or_default(), has_standalone_data: true };
+    let end = image.end_offset().unsigned_abs();
+    Ok(QuorumStatus {
+        leader: broker.node_id,
+        term: image.leader_epoch().unsigned_abs().into(),
+        committed_end: end,
+        voters: vec![(id, voter, ReplicaProgress { end, silent_ms: Some(0) })],
+        observers: Vec::new(),
+    })
+}
+
+fn metadata_partition(
+    status: &QuorumStatus,
+    version: i16,
+    now_ms: i64,
+) -> DescribeQuorumResponsePartitionData {
+    let state = |replica_id: i32, directory: Uuid, progress: &ReplicaProgress| {
+        let heard_at_ms =
+            progress.silent_ms.map_or(-1, |silent_ms| now_ms.saturating_sub_unsigned(silent_ms));
+        ReplicaState {
+            replica_id,
+            replica_directory_id: if version >= NODES_SINCE { directory } else { Uuid::ZERO },
+            log_end_offset: progress.end.cast_signed(),
+            last_fetch_timestamp: heard_at_ms,
+            last_caught_up_timestamp: if progress.end >= status.committed_end { heard_at_ms } else { -1 },
+        }
     };
     DescribeQuorumResponsePartitionData {
-        leader_id: broker.node_id,
-        leader_epoch: image.leader_epoch(),
-        high_watermark: image.end_offset(),
-        current_voters: vec![this_broker],
+        leader_id: status.leader,
+        leader_epoch: i32::try_from(status.term).unwrap_or(i32::MAX),
+        high_watermark: status.committed_end.cast_signed(),
+        current_voters: status
+            .voters
+            .iter()
+            .map(|(id, _, progress)| state(id.node_id, id.directory, progress))
+            .collect(),
+        observers: status.observers.iter().map(|(id, progress)| state(*id, Uuid::ZERO, progress)).collect(),
         ..DescribeQuorumResponsePartitionData::default()
     }
 }

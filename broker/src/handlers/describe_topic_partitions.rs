@@ -16,7 +16,7 @@ use tidemill_protocol::{ErrorCode, Uuid};
 
 use super::RequestContext;
 use crate::broker_state::BrokerState;
-use crate::catalog::image::TopicImage;
+use crate::catalog::image::{MetadataImage, TopicImage};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=0;
 
@@ -59,7 +59,7 @@ pub(super) async fn handle(
         left -= (end - start).max(0);
         response.topics.push(DescribeTopicPartitionsResponseTopic {
             topic_authorized_operations,
-            ..describe(broker, topic, start..end)
+            ..describe(broker, &image, topic, start..end)
         });
         if end < topic.partition_count() {
             response.next_cursor = Some(NextCursor { topic_name: name, partition_index: end });
@@ -71,25 +71,23 @@ pub(super) async fn handle(
 
 fn describe(
     broker: &BrokerState,
+    image: &MetadataImage,
     topic: &TopicImage,
     indexes: std::ops::Range<i32>,
 ) -> DescribeTopicPartitionsResponseTopic {
     let first = usize::try_from(indexes.start).unwrap_or(usize::MAX);
     let partitions = indexes
         .zip(topic.partitions.iter().skip(first))
-        .map(|(partition_index, replicas)| {
-            let failed = broker.has_failed(topic.id, partition_index);
-            DescribeTopicPartitionsResponsePartition {
-                error_code: 0,
-                partition_index,
-                leader_id: broker.node_id,
-                leader_epoch: broker.metadata_leader_epoch(),
-                replica_nodes: replicas.clone(),
-                isr_nodes: replicas.clone(),
-                eligible_leader_replicas: Some(Vec::new()),
-                last_known_elr: Some(Vec::new()),
-                offline_replicas: if failed { replicas.clone() } else { Vec::new() },
-            }
+        .map(|(partition_index, state)| DescribeTopicPartitionsResponsePartition {
+            error_code: 0,
+            partition_index,
+            leader_id: state.leader.unwrap_or(-1),
+            leader_epoch: state.leader_epoch,
+            replica_nodes: state.replicas.clone(),
+            isr_nodes: state.isr.clone(),
+            eligible_leader_replicas: Some(state.elr.clone()),
+            last_known_elr: Some(state.last_known_elr.clone()),
+            offline_replicas: broker.offline_replicas(image, topic.id, partition_index, state),
         })
         .collect();
     DescribeTopicPartitionsResponseTopic {

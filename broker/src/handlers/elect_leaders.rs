@@ -1,5 +1,6 @@
-//! ElectLeaders: the one broker leads every partition, so no election is ever needed (KIP-183, KIP-460).
+//! ElectLeaders (KIP-183, KIP-460): elects the preferred replica or, for an offline partition, the one with the longest log.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use tidemill_access::AclOperation;
@@ -9,9 +10,16 @@ use tidemill_protocol::messages::elect_leaders::{
 };
 
 use super::RequestContext;
+use super::refusal::{Refusal, code_and_message, commit_entries};
 use crate::broker_state::BrokerState;
+use crate::catalog::change::TopicId;
+use crate::catalog::partition_change::PartitionChange;
+use crate::cluster::proposals;
+use crate::peer::messages::{ControllerRequest, PartitionKey};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=2;
+const PREFERRED: i8 = 0;
+const UNCLEAN: i8 = 1;
 
 pub(super) async fn handle(
     broker: &BrokerState,
@@ -19,44 +27,83 @@ pub(super) async fn handle(
     request: ElectLeadersRequest,
 ) -> ElectLeadersResponse {
     let allowed = context.authorize_cluster(AclOperation::Alter);
+    let is_for_all = request.topic_partitions.is_none();
+    let asked: Vec<(String, Vec<i32>)> = match request.topic_partitions {
+        Some(topics) => topics.into_iter().map(|topic| (topic.topic, topic.partitions)).collect(),
+        None => {
+            let image = broker.metadata.image();
+            let topics = image.topics().filter(|_| allowed.is_ok());
+            topics.map(|topic| (topic.name.to_string(), (0..topic.partition_count()).collect())).collect()
+        }
+    };
+    let distinct: BTreeSet<_> = asked
+        .iter()
+        .flat_map(|(topic, indexes)| indexes.iter().map(|index| (topic.as_str(), *index)))
+        .collect();
+    let partitions = Vec::from_iter(distinct);
+    let results = match (allowed, request.election_type) {
+        (Ok(()), PREFERRED) => elect_preferred(broker, &partitions).await,
+        (Ok(()), UNCLEAN) => elect_unclean(broker, &partitions).await,
+        _ => vec![Err(allowed.err().unwrap_or(ErrorCode::InvalidRequest).into()); partitions.len()],
+    };
+    let results: BTreeMap<_, _> = partitions.into_iter().zip(results).collect();
+    let replica_election_results = asked.iter().map(|(topic, indexes)| {
+        let results = indexes.iter().map(|&partition_id| {
+            let (error_code, error_message) =
+                code_and_message(results[&(topic.as_str(), partition_id)].clone());
+            PartitionResult { partition_id, error_code, error_message }
+        });
+        // For a request for all partitions, Kafka lists every topic and omits partitions that need no election.
+        let listed =
+            results.filter(|result| !is_for_all || result.error_code != ErrorCode::ElectionNotNeeded.code());
+        ReplicaElectionResult { topic: topic.clone(), partition_result: listed.collect() }
+    });
     // Version 0 has no error code for the whole request.
     let error_code = allowed.err().filter(|_| context.version > 0).unwrap_or(ErrorCode::None).code();
-    let image = broker.metadata.image();
-    let Some(asked) = request.topic_partitions else {
-        // For a request for all partitions, Kafka lists every topic and omits partitions that need no
-        // election.
-        let of_topic = |topic: &std::sync::Arc<crate::catalog::image::TopicImage>| ReplicaElectionResult {
-            topic: topic.name.to_string(),
-            ..ReplicaElectionResult::default()
-        };
-        let replica_election_results = image.topics().filter(|_| allowed.is_ok()).map(of_topic).collect();
-        return ElectLeadersResponse {
-            error_code,
-            replica_election_results,
-            ..ElectLeadersResponse::default()
-        };
-    };
-    let replica_election_results = asked
-        .into_iter()
-        .map(|topic| {
-            let count = image.topic(&topic.topic).map_or(0, |topic| topic.partition_count());
-            let of_partition = |partition_id: i32| {
-                let error = match allowed {
-                    Err(error) => error,
-                    Ok(()) if (0..count).contains(&partition_id) => ErrorCode::ElectionNotNeeded,
-                    Ok(()) => ErrorCode::UnknownTopicOrPartition,
-                };
-                PartitionResult {
-                    partition_id,
-                    error_code: error.code(),
-                    error_message: Some(error.message().to_owned()),
-                }
-            };
-            ReplicaElectionResult {
-                topic: topic.topic,
-                partition_result: topic.partitions.into_iter().map(of_partition).collect(),
+    ElectLeadersResponse {
+        error_code,
+        replica_election_results: replica_election_results.collect(),
+        throttle_time_ms: 0,
+    }
+}
+
+async fn elect_preferred(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<Result<(), Refusal>> {
+    let elected = commit_entries(broker, partitions, |image, (topic, index)| {
+        let change = image.topic(topic).and_then(|topic| PartitionChange::new(image, topic, *index));
+        let mut change = change.ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        change.elect_preferred()?;
+        Ok((change.finish().into_iter().collect(), ()))
+    });
+    elected.await
+}
+
+/// Only the controller knows the length of the replicas' logs, so it decides.
+async fn elect_unclean(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<Result<(), Refusal>> {
+    let offline = commit_entries(broker, partitions, |image, &(topic, index)| {
+        let topic = image.topic(topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        match topic.partition(index).ok_or(ErrorCode::UnknownTopicOrPartition)?.leader {
+            Some(_) => Err(ErrorCode::ElectionNotNeeded.into()),
+            None => Ok((Vec::new(), PartitionKey { topic: TopicId(topic.id), index })),
+        }
+    });
+    let offline = offline.await;
+    let request = ControllerRequest::ElectUnclean { partitions: offline.iter().flatten().copied().collect() };
+    let mut asked = Ok(());
+    if let Some(cluster) = &broker.cluster {
+        match cluster.client.call_within(request, proposals::TIMEOUT).await {
+            Ok(end_offset) => {
+                drop(tokio::time::timeout(proposals::TIMEOUT, broker.metadata.reaches(end_offset)).await)
             }
-        })
-        .collect();
-    ElectLeadersResponse { error_code, replica_election_results, ..ElectLeadersResponse::default() }
+            Err(error) => asked = Err(Refusal::from(error)),
+        }
+    }
+    let image = broker.metadata.image();
+    let outcome = |key: PartitionKey| {
+        asked.clone()?;
+        let leader = image.partition(key.topic.0, key.index).and_then(|state| state.leader);
+        leader
+            .map(drop)
+            .ok_or_else(|| Refusal::new(ErrorCode::EligibleLeadersNotAvailable, "no replica is running"))
+    };
+    offline.into_iter().map(|key| key.and_then(outcome)).collect()
 }

@@ -29,6 +29,7 @@ pub(super) fn of_topic(error: &TopicError) -> ErrorCode {
 pub(crate) fn of_commit(error: &CommitError) -> ErrorCode {
     tracing::error!(error = crate::error_chain::chain(error), "metadata change failed");
     match error {
+        CommitError::Unconfirmed { .. } => ErrorCode::RequestTimedOut,
         CommitError::Apply(_) => ErrorCode::UnknownServerError,
         // Kafka's code for a request that needs too many metadata records.
         CommitError::Log(MetadataLogError::Append(AppendError::Invalid(ValidationError::TooLarge {
@@ -48,6 +49,7 @@ pub(crate) fn of_append(failure: &AppendFailure) -> ErrorCode {
 pub(crate) fn of_closed(closed: Closed) -> ErrorCode {
     match closed {
         Closed::SyncFailed => ErrorCode::KafkaStorageError,
+        Closed::NotEnoughReplicas => ErrorCode::NotEnoughReplicasAfterAppend,
         Closed::Gone => ErrorCode::NotLeaderOrFollower,
     }
 }

@@ -23,15 +23,14 @@ pub(super) async fn handle(
     request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
     let validate_only = request.validate_only;
-    let responses = request
-        .resources
-        .into_iter()
-        .map(|resource| tokio::task::block_in_place(|| alter(broker, context, resource, validate_only)))
-        .collect();
+    let mut responses = Vec::with_capacity(request.resources.len());
+    for resource in request.resources {
+        responses.push(alter(broker, context, resource, validate_only).await);
+    }
     IncrementalAlterConfigsResponse { responses, ..IncrementalAlterConfigsResponse::default() }
 }
 
-fn alter(
+async fn alter(
     broker: &BrokerState,
     context: &RequestContext,
     resource: AlterConfigsResource,
@@ -53,16 +52,18 @@ fn alter(
         resource.resource_type,
         &resource.resource_name,
     );
-    let result = target.and_then(|target| {
-        target.change(broker, validate_only, |target, current, layers| match target {
+    let result = async {
+        let target = target?;
+        let changed = target.change(broker, validate_only, |current, layers| match target {
             Target::Topic(_) => alter::alter_topic(current, &alterations, layers),
             Target::ThisBroker => alter::alter_broker(BrokerResource::ThisBroker, current, &alterations),
             Target::ClusterDefault => {
                 alter::alter_broker(BrokerResource::ClusterDefault, current, &alterations)
             }
-        })
-    });
-    let (error_code, error_message) = code_and_message(result);
+        });
+        changed.await
+    };
+    let (error_code, error_message) = code_and_message(result.await);
     AlterConfigsResourceResponse {
         error_code,
         error_message,

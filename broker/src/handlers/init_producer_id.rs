@@ -55,8 +55,7 @@ async fn initialize(
         current => Some(current),
     };
     let Some(transactional_id) = request.transactional_id else {
-        let given = tokio::task::block_in_place(|| broker.producer_ids.next(broker));
-        return given.map(|id| Producer { id, epoch: 0 }).map_err(|error| errors::of_commit(&error));
+        return broker.producer_ids.next(broker).await.map(|id| Producer { id, epoch: 0 });
     };
     let timeout_ms = request.transaction_timeout_ms;
     let ask = |fresh_id| TransactionRequest::Initialize {

@@ -15,9 +15,9 @@ use tidemill_protocol::messages::list_offsets::{
     ListOffsetsTopicResponse,
 };
 
-use super::{RequestContext, errors, fetch};
+use super::{RequestContext, errors};
 use crate::broker_state::BrokerState;
-use crate::partition::partition::Partition;
+use crate::partition::leader::Leader;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 1..=11;
 
@@ -29,6 +29,8 @@ const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 /// First version whose response includes the leader epoch.
 const LEADER_EPOCH_SINCE: i16 = 4;
+/// First version that supports OFFSET_NOT_AVAILABLE.
+const OFFSET_NOT_AVAILABLE_SINCE: i16 = 5;
 /// The first version that supports each sentinel below -2.
 const SPECIAL_SINCE: [(i64, i16); 4] =
     [(MAX_TIMESTAMP, 7), (EARLIEST_LOCAL, 8), (LATEST_TIERED, 9), (EARLIEST_PENDING_UPLOAD, 11)];
@@ -47,7 +49,7 @@ pub(super) async fn handle(
 ) -> ListOffsetsResponse {
     let committed = request.isolation_level == 1;
     // A timestamp lookup reads batches from disk, so it must not block the network runtime.
-    tokio::task::block_in_place(|| {
+    crate::environment::blocking(|| {
         let topics = request
             .topics
             .into_iter()
@@ -55,7 +57,7 @@ pub(super) async fn handle(
                 let allowed = context.authorize_topic(AclOperation::Describe, &topic.name);
                 let answer = |wanted: &ListOffsetsPartition| {
                     let found = allowed
-                        .and_then(|()| broker.partition_by_name(&topic.name, wanted.partition_index))
+                        .and_then(|()| broker.leader_by_name(&topic.name, wanted.partition_index))
                         .and_then(|partition| find(&partition, wanted, committed, context.version));
                     partition_response(wanted.partition_index, context.version, found)
                 };
@@ -68,18 +70,19 @@ pub(super) async fn handle(
 }
 
 fn find(
-    partition: &Partition,
+    partition: &Leader,
     wanted: &ListOffsetsPartition,
     committed: bool,
     version: i16,
 ) -> Result<Option<Answer>, ErrorCode> {
-    fetch::check_leader_epoch(partition, wanted.current_leader_epoch)?;
+    partition.check_epoch(wanted.current_leader_epoch)?;
     if SPECIAL_SINCE.iter().any(|(special, since)| *special == wanted.timestamp && version < *since) {
         return Err(ErrorCode::UnsupportedVersion);
     }
     let leader_epoch = partition.leader_epoch();
     let without_time = |offset| Some(Answer { timestamp: -1, offset, leader_epoch });
-    partition.with_log(|log| {
+    let is_catching_up = partition.is_catching_up()?;
+    let found = partition.with_log(|log| {
         let visible_end = match committed {
             true => log.last_stable_offset(partition.high_watermark()),
             false => partition.high_watermark(),
@@ -101,7 +104,16 @@ fn find(
             offset: found.offset,
             leader_epoch: found.leader_epoch,
         }))
-    })
+    })?;
+    // The previous leader may have returned a later offset, and offsets must not go back (KIP-207).
+    let depends_on_end =
+        [LATEST, MAX_TIMESTAMP].contains(&wanted.timestamp) || (wanted.timestamp >= 0 && found.is_none());
+    match (partition.is_current(), is_catching_up && depends_on_end) {
+        (false, _) => Err(ErrorCode::NotLeaderOrFollower),
+        (true, true) if version >= OFFSET_NOT_AVAILABLE_SINCE => Err(ErrorCode::OffsetNotAvailable),
+        (true, true) => Err(ErrorCode::LeaderNotAvailable),
+        (true, false) => Ok(found),
+    }
 }
 
 fn partition_response(

@@ -3,6 +3,7 @@
 //! A null topic list (an empty one in version 0) means all topics, and an empty list means none. An
 //! auto-created topic is included in the same response, so the client need not retry.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use tidemill_access::{AclOperation, ResourceType};
@@ -13,8 +14,9 @@ use tidemill_protocol::messages::metadata::{
 use tidemill_protocol::{ErrorCode, Uuid};
 
 use super::{RequestContext, errors};
-use crate::broker_state::BrokerState;
+use crate::broker_state::{Advertised, BrokerState};
 use crate::catalog::image::{MetadataImage, TopicImage};
+use crate::catalog::metadata::CommitError;
 use crate::catalog::topics::{self, NewTopic, TopicError};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=13;
@@ -29,12 +31,21 @@ pub(super) async fn handle(
         Some(topics) => context.version == 0 && topics.is_empty(),
     };
     let allow_creation = request.allow_auto_topic_creation || context.version < 4;
-    let mut topics = if all {
-        let image = broker.metadata.image();
+    let wanted = request.topics.unwrap_or_default();
+    let creations = create_missing(broker, context, &wanted, allow_creation).await;
+    // One image for brokers and topics, so that every leader is listed.
+    let image = broker.metadata.image();
+    let brokers = broker.active_brokers(&image, &context.endpoint);
+    let describe = |topic: &TopicImage| describe(broker, &image, &brokers, topic);
+    let mut topics: Vec<_> = if all {
         let visible = image.topics().filter(|topic| context.may_describe(ResourceType::Topic, &topic.name));
-        visible.map(|topic| describe(broker, topic)).collect()
+        visible.map(|topic| describe(topic)).collect()
     } else {
-        named(broker, context, request.topics.unwrap_or_default(), allow_creation)
+        let answer = |wanted| {
+            find(&image, context, &wanted, &creations)
+                .map_or_else(|error| failed(context, wanted, error), describe)
+        };
+        wanted.into_iter().map(answer).collect()
     };
     if request.include_topic_authorized_operations {
         for topic in
@@ -46,16 +57,12 @@ pub(super) async fn handle(
             }
         }
     }
-    let advertised = broker.advertised(&context.endpoint);
+    let listed =
+        |Advertised { node_id, rack, host, port }| MetadataResponseBroker { node_id, host, port, rack };
     let mut response = MetadataResponse {
-        brokers: vec![MetadataResponseBroker {
-            node_id: broker.node_id,
-            host: advertised.host,
-            port: advertised.port,
-            rack: broker.config.rack.clone(),
-        }],
+        controller_id: broker.admin_broker(&brokers),
+        brokers: brokers.into_iter().map(listed).collect(),
         cluster_id: Some(broker.cluster_id().to_owned()),
-        controller_id: broker.node_id,
         topics,
         ..MetadataResponse::default()
     };
@@ -65,92 +72,97 @@ pub(super) async fn handle(
     response
 }
 
-fn named(
-    broker: &BrokerState,
+fn find<'a>(
+    image: &'a MetadataImage,
     context: &RequestContext,
-    wanted: Vec<MetadataRequestTopic>,
-    allow_creation: bool,
-) -> Vec<MetadataResponseTopic> {
-    let answer = |wanted: MetadataRequestTopic| {
-        let image = broker.metadata.image();
-        let Some(name) = &wanted.name else {
-            let found = image.topic_by_id(wanted.topic_id).ok_or(ErrorCode::UnknownTopicId);
-            return match found.and_then(|topic| {
-                context.authorize_topic(AclOperation::Describe, &topic.name).map(|()| topic)
-            }) {
-                Ok(topic) => describe(broker, topic),
-                Err(error) => MetadataResponseTopic {
-                    error_code: error.code(),
-                    // The name is not nullable before version 12.
-                    name: (context.version < 12).then(String::new),
-                    topic_id: wanted.topic_id,
-                    ..MetadataResponseTopic::default()
-                },
-            };
-        };
-        let described =
-            context.authorize_topic(AclOperation::Describe, name).and_then(|()| match image.topic(name) {
-                Some(topic) => Ok(describe(broker, topic)),
-                None => create_missing(broker, context, name, allow_creation),
-            });
-        described.unwrap_or_else(|error| MetadataResponseTopic {
-            error_code: error.code(),
-            name: wanted.name,
-            topic_id: Uuid::ZERO,
-            ..MetadataResponseTopic::default()
-        })
+    wanted: &MetadataRequestTopic,
+    failed_creations: &BTreeMap<String, ErrorCode>,
+) -> Result<&'a TopicImage, ErrorCode> {
+    let Some(name) = &wanted.name else {
+        let topic = image.topic_by_id(wanted.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+        return context.authorize_topic(AclOperation::Describe, &topic.name).map(|()| &**topic);
     };
-    wanted.into_iter().map(answer).collect()
+    context.authorize_topic(AclOperation::Describe, name)?;
+    image.topic(name).map(|topic| &**topic).ok_or_else(|| match failed_creations.get(name) {
+        Some(error) => *error,
+        None if topics::check_name(name).is_err() => ErrorCode::InvalidTopicException,
+        None => ErrorCode::UnknownTopicOrPartition,
+    })
 }
 
-fn create_missing(
+fn failed(context: &RequestContext, wanted: MetadataRequestTopic, error: ErrorCode) -> MetadataResponseTopic {
+    MetadataResponseTopic {
+        error_code: error.code(),
+        topic_id: if wanted.name.is_some() { Uuid::ZERO } else { wanted.topic_id },
+        // The name is not nullable before version 12.
+        name: wanted.name.or((context.version < 12).then(String::new)),
+        ..MetadataResponseTopic::default()
+    }
+}
+
+/// Creates the unknown topics with the broker's defaults, if that is allowed. Returns the errors by topic.
+async fn create_missing(
     broker: &BrokerState,
     context: &RequestContext,
-    name: &str,
+    wanted: &[MetadataRequestTopic],
     allow_creation: bool,
-) -> Result<MetadataResponseTopic, ErrorCode> {
-    let creates = allow_creation && broker.config.topics.auto_create;
-    if creates {
-        context.authorize_cluster_or_topic(AclOperation::Create, name)?;
+) -> BTreeMap<String, ErrorCode> {
+    let mut failed = BTreeMap::new();
+    let mut has_controller = true;
+    for name in wanted
+        .iter()
+        .filter_map(|topic| topic.name.as_ref())
+        .filter(|_| allow_creation && broker.config.topics.auto_create)
+    {
+        if broker.metadata.image().topic(name).is_some() || !context.may_describe(ResourceType::Topic, name) {
+            continue;
+        }
+        let created = match context.authorize_cluster_or_topic(AclOperation::Create, name) {
+            Ok(()) if has_controller => create(broker, name).await,
+            Ok(()) => Err(ErrorCode::LeaderNotAvailable),
+            denied => denied,
+        };
+        if let Err(error) = created {
+            has_controller &= error != ErrorCode::LeaderNotAvailable;
+            failed.insert(name.clone(), error);
+        }
     }
-    topics::check_name(name).map_err(|_| ErrorCode::InvalidTopicException)?;
-    let image = if creates { Some(create(broker, name)?) } else { None };
-    let topic =
-        image.as_ref().and_then(|image| image.topic(name)).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-    Ok(describe(broker, topic))
+    failed
 }
 
-/// Creates a topic with the broker's defaults. Succeeds if it was created concurrently.
-fn create(broker: &BrokerState, name: &str) -> Result<std::sync::Arc<MetadataImage>, ErrorCode> {
-    let topic = NewTopic { name: name.to_owned(), ..NewTopic::default() };
-    let created = tokio::task::block_in_place(|| broker.create_topic(&topic, false));
-    match created.map_err(|error| errors::of_commit(&error))? {
-        Ok(()) | Err(TopicError::Exists { .. }) => Ok(broker.metadata.image()),
-        Err(error) => Err(errors::of_topic(&error)),
+/// Succeeds if the topic was created concurrently.
+async fn create(broker: &BrokerState, name: &str) -> Result<(), ErrorCode> {
+    match broker.create_topic(&NewTopic { name: name.to_owned(), ..NewTopic::default() }, false).await {
+        Ok(Ok(()) | Err(TopicError::Exists { .. })) => Ok(()),
+        Ok(Err(error)) => Err(errors::of_topic(&error)),
+        Err(CommitError::Unconfirmed { .. }) => Err(ErrorCode::LeaderNotAvailable),
+        Err(error) => Err(errors::of_commit(&error)),
     }
 }
 
-fn describe(broker: &BrokerState, topic: &TopicImage) -> MetadataResponseTopic {
-    let partitions = (0..)
-        .zip(&topic.partitions)
-        .map(|(index, replicas)| {
-            let failed = broker.has_failed(topic.id, index);
-            MetadataResponsePartition {
-                error_code: 0,
-                partition_index: index,
-                leader_id: broker.node_id,
-                leader_epoch: broker.metadata_leader_epoch(),
-                replica_nodes: replicas.clone(),
-                isr_nodes: replicas.clone(),
-                offline_replicas: if failed { replicas.clone() } else { Vec::new() },
-            }
-        })
-        .collect();
+fn describe(
+    broker: &BrokerState,
+    image: &MetadataImage,
+    brokers: &[Advertised],
+    topic: &TopicImage,
+) -> MetadataResponseTopic {
+    let partitions = topic.indexed_partitions().map(|(index, state)| {
+        let leader = state.leader.filter(|leader| brokers.iter().any(|listed| listed.node_id == *leader));
+        MetadataResponsePartition {
+            error_code: leader.map_or(ErrorCode::LeaderNotAvailable, |_| ErrorCode::None).code(),
+            partition_index: index,
+            leader_id: leader.unwrap_or(-1),
+            leader_epoch: state.leader_epoch,
+            replica_nodes: state.replicas.clone(),
+            isr_nodes: state.isr.clone(),
+            offline_replicas: broker.offline_replicas(image, topic.id, index, state),
+        }
+    });
     MetadataResponseTopic {
         name: Some(topic.name.to_string()),
         topic_id: topic.id,
         is_internal: topic.is_internal(),
-        partitions,
+        partitions: partitions.collect(),
         ..MetadataResponseTopic::default()
     }
 }

@@ -50,12 +50,14 @@ mod elect_leaders;
 mod end_txn;
 pub(crate) mod errors;
 mod fetch;
+mod fetch_reader;
 mod find_coordinator;
 mod group_access;
 mod heartbeat;
 mod incremental_alter_configs;
 mod init_producer_id;
 mod join_group;
+mod leader_hints;
 mod leave_group;
 mod list_config_resources;
 mod list_groups;
@@ -67,17 +69,29 @@ mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
+mod peer;
 mod produce;
+mod raft_voters;
 mod refusal;
 mod sasl_authenticate;
 mod sasl_handshake;
 mod sync_group;
 mod throttle;
 mod txn_offset_commit;
+mod unregister_broker;
 mod write_txn_markers;
 
 pub(crate) use call::RequestError;
 pub(crate) use context::RequestContext;
+
+/// The listed APIs that a controller listener serves.
+const ON_CONTROLLERS: [ApiKey; 5] = [
+    ApiKey::ApiVersions,
+    ApiKey::DescribeCluster,
+    ApiKey::DescribeQuorum,
+    ApiKey::SaslHandshake,
+    ApiKey::SaslAuthenticate,
+];
 
 /// Declares the supported APIs and the module that handles each. The responses of the second list have no throttle time.
 macro_rules! registry {
@@ -163,6 +177,7 @@ registry! {
     AddPartitionsToTxn => add_partitions_to_txn,
     AddOffsetsToTxn => add_offsets_to_txn,
     EndTxn => end_txn,
+    UnregisterBroker => unregister_broker,
     DescribeTransactions => describe_transactions,
     ListTransactions => list_transactions;
     DescribeQuorum => describe_quorum,
@@ -186,7 +201,13 @@ pub(crate) async fn start<'a>(
     frame: Bytes,
 ) -> Result<Pending<'a>, RequestError> {
     let size_bytes = frame.len();
+    if let Some(pending) = start_unlisted(broker, context, &frame) {
+        return Ok(pending);
+    }
     let mut call = Call::read(frame)?;
+    if context.endpoint.is_controller && !ON_CONTROLLERS.contains(&call.api) {
+        return Err(call.unsupported());
+    }
     #[cfg(test)]
     assert!(call.client_id() != Some("planted"), "a bug, planted by a test");
     context.begin(broker, &call);
@@ -215,6 +236,27 @@ pub(crate) async fn start<'a>(
             Ok(Box::pin(async move { outcome(answer(broker, &context, call).await) }))
         }
     }
+}
+
+/// Starts a request whose API is not in [`ApiKey`]. Programs match that enum exhaustively, so it cannot grow.
+fn start_unlisted<'a>(
+    broker: &'a BrokerState,
+    context: &mut RequestContext,
+    frame: &Bytes,
+) -> Option<Pending<'a>> {
+    let is_peer = frame.starts_with(&crate::peer::messages::PREFIX);
+    if !is_peer && !raft_voters::is_request(frame) {
+        return None;
+    }
+    context.update_permissions(broker);
+    let (context, frame) = (context.clone(), frame.clone());
+    Some(Box::pin(async move {
+        let response = match is_peer {
+            true => Ok(peer::handle(broker, &context, &frame).await),
+            false => raft_voters::handle(broker, &context, frame).await,
+        };
+        response.map_or_else(Outcome::Close, Outcome::RespondRaw)
+    }))
 }
 
 fn outcome(response: Result<EncodedResponse, RequestError>) -> Outcome {

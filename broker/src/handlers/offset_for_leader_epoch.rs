@@ -10,7 +10,7 @@ use tidemill_protocol::messages::offset_for_leader_epoch::{
     OffsetForLeaderTopicResult,
 };
 
-use super::{RequestContext, fetch};
+use super::RequestContext;
 use crate::broker_state::BrokerState;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 2..=4;
@@ -44,9 +44,10 @@ fn find(
 ) -> EpochEndOffset {
     let mut answer = EpochEndOffset { partition: wanted.partition, ..EpochEndOffset::default() };
     let found = topic.and_then(|topic| {
-        let partition = broker.partition_by_name(topic, wanted.partition)?;
-        fetch::check_leader_epoch(&partition, wanted.current_leader_epoch)?;
-        Ok(partition.with_log(|log| log.end_offset_for_epoch(wanted.leader_epoch)))
+        let partition = broker.leader_by_name(topic, wanted.partition)?;
+        partition.check_epoch(wanted.current_leader_epoch)?;
+        let end = partition.end_offset_for_epoch(wanted.leader_epoch);
+        if partition.is_current() { Ok(end) } else { Err(ErrorCode::NotLeaderOrFollower) }
     });
     match found {
         Ok(Some(ours)) => (answer.leader_epoch, answer.end_offset) = (ours.epoch, ours.offset),

@@ -8,33 +8,36 @@
 //! one waits too.
 
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tidemill_access::AclOperation;
-use tidemill_log::{AppendError, AppendOptions, AppendOrigin, AppendedInfo, ValidationError};
+use tidemill_log::{AppendError, AppendOrigin, AppendedInfo, ValidationError};
 use tidemill_protocol::messages::produce::{
-    BatchIndexAndErrorMessage, PartitionProduceData, PartitionProduceResponse, ProduceRequest,
-    ProduceResponse, TopicProduceData, TopicProduceResponse,
+    BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceData,
+    PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceData, TopicProduceResponse,
 };
 use tidemill_protocol::records::{Compression, RecordBatch};
 use tidemill_protocol::{ErrorCode, Records, Uuid};
 use tokio::sync::oneshot;
 
+use super::leader_hints::{Hint, LeaderHints};
 use super::{RequestContext, errors};
-use crate::broker_state::BrokerState;
+use crate::broker_state::{Advertised, BrokerState, Endpoint};
 use crate::catalog::image::MetadataImage;
 use crate::catalog::topics;
 use crate::config::flush_policy::FlushPolicy;
 use crate::error_chain::chain;
 use crate::partition::group_commit::AppendFailure;
-use crate::partition::partition::{Partition, PartitionId};
+use crate::partition::leader::Leader;
+use crate::partition::partition::PartitionId;
 use crate::transaction::admission::TransactionalProduce;
 
 pub(super) const ADVERTISED: RangeInclusive<i16> = 0..=13;
 /// First version that identifies topics by id.
 const TOPIC_IDS_SINCE: i16 = 13;
+/// First version that names the current leader (KIP-951).
+const HINTS_SINCE: i16 = 10;
 /// First version that supports Zstandard (KIP-110).
 const ZSTD_SINCE: i16 = 7;
 
@@ -49,6 +52,8 @@ pub(super) enum Answer {
 pub(super) struct Submitted {
     acks: Acks,
     timeout: Duration,
+    /// `None` if the response cannot have leader hints.
+    endpoint: Option<Endpoint>,
     topics: Vec<SubmittedTopic>,
 }
 
@@ -67,7 +72,7 @@ struct SubmittedTopic {
 
 /// A batch that has not been submitted yet.
 struct Target {
-    partition: Arc<Partition>,
+    partition: Leader,
     records: Bytes,
     /// `None` until the transaction coordinator has admitted the batch.
     origin: Option<AppendOrigin>,
@@ -89,7 +94,7 @@ impl Target {
 }
 
 struct Appending {
-    partition: Arc<Partition>,
+    partition: Leader,
     size_bytes: usize,
     appended: oneshot::Receiver<Result<AppendedInfo, AppendFailure>>,
 }
@@ -133,7 +138,7 @@ pub(super) async fn submit(
             for data in topic.partition_data {
                 let index = data.index;
                 let target =
-                    id.map_err(Refusal::from).and_then(|id| find_partition(broker, id, data, version));
+                    id.map_err(Refusal::from).and_then(|id| find_partition(broker, id, data, version, acks?));
                 let target = target.and_then(|target| {
                     let transaction = (&mut transaction, version, &request.transactional_id);
                     note_transaction(target, transaction)
@@ -161,7 +166,8 @@ pub(super) async fn submit(
         topics.push(SubmittedTopic { name, topic_id, partitions });
     }
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
-    Submitted { acks: acks.unwrap_or(Acks::Leader), timeout, topics }
+    let endpoint = (version >= HINTS_SINCE && broker.cluster.is_some()).then(|| context.endpoint.clone());
+    Submitted { acks: acks.unwrap_or(Acks::Leader), timeout, endpoint, topics }
 }
 
 /// Authorizes the transactional id if any batch is transactional.
@@ -198,7 +204,7 @@ fn note_transaction(
 async fn append(broker: &BrokerState, target: Target, origin: AppendOrigin) -> Appending {
     let Target { partition, records, .. } = target;
     let size_bytes = records.len();
-    let options = AppendOptions { origin, leader_epoch: partition.leader_epoch() };
+    let options = partition.append_options(origin);
     let appended = broker.group_commit.submit(&partition, records, options).await;
     Appending { partition, size_bytes, appended }
 }
@@ -229,9 +235,13 @@ fn find_partition(
     topic_id: Uuid,
     data: PartitionProduceData,
     version: i16,
+    acks: Acks,
 ) -> Result<Target, Refusal> {
     let id = PartitionId { topic_id, index: data.index };
-    let partition = broker.partitions.get(id).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+    let partition = broker.leader(id)?;
+    if acks == Acks::All {
+        partition.check_min_isr()?;
+    }
     let Some(Records::Inline(records)) = data.records else {
         let message = Some("the request contains no records for this partition".to_owned());
         return Err(Refusal { error: ErrorCode::InvalidRecord, message, record_errors: Vec::new() });
@@ -277,10 +287,28 @@ impl Submitted {
             Acks::None if failed => Answer::Close,
             Acks::None => Answer::Silence,
             Acks::Leader | Acks::All => {
-                Answer::Respond(ProduceResponse { responses, throttle_time_ms, ..ProduceResponse::default() })
+                let mut response =
+                    ProduceResponse { responses, throttle_time_ms, ..ProduceResponse::default() };
+                if let Some(endpoint) = self.endpoint.filter(|_| failed) {
+                    add_hints(LeaderHints::new(broker, &endpoint), &mut response);
+                }
+                Answer::Respond(response)
             }
         }
     }
+}
+
+fn add_hints(mut hints: LeaderHints<'_>, response: &mut ProduceResponse) {
+    for topic in &mut response.responses {
+        for partition in &mut topic.partition_responses {
+            let hint = hints.find(partition.error_code, topic.topic_id, &topic.name, partition.index);
+            if let Some(Hint { leader_id, leader_epoch }) = hint {
+                partition.current_leader = LeaderIdAndEpoch { leader_id, leader_epoch };
+            }
+        }
+    }
+    let endpoint = |Advertised { node_id, rack, host, port }| NodeEndpoint { node_id, host, port, rack };
+    response.node_endpoints = hints.into_leaders().map(endpoint).collect();
 }
 
 /// Waits for one batch.

@@ -6,7 +6,11 @@ use super::errors;
 use crate::broker_state::BrokerState;
 use crate::catalog::change::Change;
 use crate::catalog::image::MetadataImage;
+use crate::catalog::metadata::CommitError;
+use crate::catalog::topics::TopicError;
+use crate::cluster::controller_client::ControllerError;
 use crate::error_chain::chain;
+use crate::peer::messages::Rejection;
 
 /// Why an entry of a request has failed.
 #[derive(Debug, Clone)]
@@ -31,6 +35,29 @@ impl From<ErrorCode> for Refusal {
     }
 }
 
+impl From<CommitError> for Refusal {
+    fn from(error: CommitError) -> Self {
+        Self::new(errors::of_commit(&error), chain(&error))
+    }
+}
+
+impl From<TopicError> for Refusal {
+    fn from(error: TopicError) -> Self {
+        Self::new(errors::of_topic(&error), error)
+    }
+}
+
+impl From<ControllerError> for Refusal {
+    fn from(error: ControllerError) -> Self {
+        match error {
+            ControllerError::Rejected(Rejection::Refused { code, message }) => {
+                Self::new(ErrorCode::from_code(code), message)
+            }
+            error => Self::new(ErrorCode::RequestTimedOut, error),
+        }
+    }
+}
+
 /// Converts a result into a response's error code and message.
 pub(super) fn code_and_message<T>(result: Result<T, Refusal>) -> (i16, Option<String>) {
     match result {
@@ -42,25 +69,31 @@ pub(super) fn code_and_message<T>(result: Result<T, Refusal>) -> (i16, Option<St
 /// Stores the changes of all valid entries in one metadata record, and returns the result of each entry.
 ///
 /// `decide` returns an entry's changes and its result.
-pub(super) fn commit_entries<E, T>(
+pub(super) async fn commit_entries<E, T>(
     broker: &BrokerState,
     entries: &[E],
     decide: impl Fn(&MetadataImage, &E) -> Result<(Vec<Change>, T), Refusal>,
 ) -> Vec<Result<T, Refusal>> {
-    let commit = || {
-        broker.change_metadata(|image| {
-            let mut all = Vec::new();
-            let results = entries.iter().map(|entry| {
-                let (changes, result) = decide(image, entry)?;
-                all.extend(changes);
-                Ok(result)
-            });
-            let results = results.collect();
-            (all, results)
-        })
-    };
-    tokio::task::block_in_place(commit).unwrap_or_else(|error| {
-        let refusal = Refusal::new(errors::of_commit(&error), chain(&error));
-        entries.iter().map(|_| Err(refusal.clone())).collect()
-    })
+    let committed = broker.change_metadata(|image| {
+        let mut all = Vec::new();
+        let results = entries.iter().map(|entry| {
+            let (changes, result) = decide(image, entry)?;
+            all.extend(changes);
+            Ok(result)
+        });
+        let results = results.collect();
+        (all, results)
+    });
+    committed
+        .await
+        .map_err(Refusal::from)
+        .unwrap_or_else(|refusal| entries.iter().map(|_| Err(refusal.clone())).collect())
+}
+
+/// Stores the changes of `decide` in one metadata record, and returns its result.
+pub(super) async fn commit<T>(
+    broker: &BrokerState,
+    decide: impl Fn(&MetadataImage) -> Result<(Vec<Change>, T), Refusal>,
+) -> Result<T, Refusal> {
+    commit_entries(broker, &[()], |image, ()| decide(image)).await.pop().expect("each entry has a result")
 }

@@ -9,6 +9,7 @@ use super::RequestContext;
 use super::group_access::AuthorizedTopics;
 use crate::broker_state::BrokerState;
 use crate::group::api::txn_offset_commit;
+use crate::transaction::admission::admit_noting;
 use crate::transaction::service::{Admission, AdmissionMode};
 
 pub(super) use crate::group::api::txn_offset_commit::VERSIONS;
@@ -28,7 +29,7 @@ pub(super) async fn handle(
         .authorize_transaction(AclOperation::Write, &request.transactional_id)
         .and_then(|()| context.authorize_group(AclOperation::Read, &request.group_id));
     let admitted = match allowed {
-        Ok(()) => admit(broker, &request, version).await.map_err(|error| error_for(error, version)),
+        Ok(()) => admit(broker, &request, version).await,
         Err(error) => Err(error),
     };
     let topics = AuthorizedTopics::new(broker, context, AclOperation::Read).within(allowed);
@@ -42,8 +43,7 @@ async fn admit(
 ) -> Result<i64, ErrorCode> {
     let mode = if version >= ADDS_SINCE { AdmissionMode::Add } else { AdmissionMode::Verify };
     let (topic, index) = broker.offsets_partition(&request.group_id)?;
-    let partition =
-        broker.partition_by_name(&topic, index).map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
+    let partition = broker.leader_by_name(&topic, index).map_err(|_| ErrorCode::NotCoordinator)?;
     let admission = Admission {
         transactional_id: request.transactional_id.clone(),
         producer_id: request.producer_id,
@@ -51,7 +51,13 @@ async fn admit(
         partitions: vec![(topic, index)],
         mode,
     };
-    broker.transactions.admit_noting(admission, || partition.with_log(|log| log.end_offset())).await
+    let asked_at = admit_noting(broker, admission, || partition.with_log(|log| log.end_offset())).await;
+    // After a leader change, the log may have other records below that offset.
+    if partition.is_current() {
+        asked_at.map_err(|error| error_for(error, version))
+    } else {
+        Err(ErrorCode::NotCoordinator)
+    }
 }
 
 /// Maps an error to a code that clients of this version handle.

@@ -13,7 +13,8 @@ use tidemill_protocol::messages::write_txn_markers::{
 
 use super::RequestContext;
 use crate::broker_state::BrokerState;
-use crate::transaction::markers::{Marker, MarkerInFlight};
+use crate::transaction::marker_log::{self, Marker};
+use crate::transaction::records;
 use crate::transaction::transactional_id::Producer;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 1..=2;
@@ -44,32 +45,27 @@ async fn write(
         committed: request.transaction_result,
         coordinator_epoch: request.coordinator_epoch,
     };
-    // Submit all markers before waiting for any.
-    let mut in_flight = Vec::new();
+    // A future epoch would fence the current coordinator and leave its transactions open.
+    let image = broker.metadata.image();
+    let coordinators = image.topic(records::TOPIC).into_iter().flat_map(|topic| &topic.partitions);
+    let latest_epoch = coordinators.map(|state| state.leader_epoch).max().unwrap_or(image.leader_epoch());
+    let allowed = allowed
+        .and((marker.coordinator_epoch <= latest_epoch).then_some(()).ok_or(ErrorCode::InvalidRequest));
+    let mut topics = Vec::with_capacity(request.topics.len());
     for topic in request.topics {
-        let name: Arc<str> = topic.name.into();
-        let mut partitions = Vec::with_capacity(topic.partition_indexes.len());
-        for index in topic.partition_indexes {
-            let submitted = if let Err(error) = allowed {
-                MarkerInFlight::Failed(error)
-            } else if marker.coordinator_epoch > broker.metadata_leader_epoch() {
-                // A future epoch would fence the current coordinator and leave its transactions open.
-                MarkerInFlight::Failed(ErrorCode::InvalidRequest)
-            } else {
-                broker.submit_marker(&(Arc::clone(&name), index), marker).await
-            };
-            partitions.push((index, submitted));
-        }
-        in_flight.push((name, partitions));
-    }
-    let mut topics = Vec::with_capacity(in_flight.len());
-    for (name, in_flight) in in_flight {
-        let mut partitions = Vec::with_capacity(in_flight.len());
-        for (partition_index, submitted) in in_flight {
-            let error = broker.finish_marker(submitted).await.err().unwrap_or(ErrorCode::None);
-            partitions.push(WritableTxnMarkerPartitionResult { partition_index, error_code: error.code() });
-        }
-        topics.push(WritableTxnMarkerTopicResult { name: name.to_string(), partitions });
+        let name: Arc<str> = topic.name.as_str().into();
+        let targets: Vec<_> =
+            topic.partition_indexes.iter().map(|index| ((Arc::clone(&name), *index), -1)).collect();
+        let errors = match allowed {
+            Ok(()) => marker_log::write(broker, marker, &targets).await,
+            Err(error) => vec![error; targets.len()],
+        };
+        let result = |(partition_index, error): (i32, ErrorCode)| WritableTxnMarkerPartitionResult {
+            partition_index,
+            error_code: error.code(),
+        };
+        let partitions = topic.partition_indexes.into_iter().zip(errors).map(result).collect();
+        topics.push(WritableTxnMarkerTopicResult { name: topic.name, partitions });
     }
     WritableTxnMarkerResult { producer_id: request.producer_id, topics }
 }

@@ -5,7 +5,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use rustix::net::SendFlags;
 use tidemill_credentials::{UnusableKey, explain_handshake_error};
 use tidemill_protocol::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 use tidemill_protocol::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
@@ -161,7 +160,9 @@ impl Authenticator<'_, '_> {
                     self.respond(&call, &SaslAuthenticateResponse { auth_bytes: message.into(), ..response })
                         .await?
                 }
-                None => self.send_bare(message.as_bytes()).await?,
+                None => {
+                    self.transport.send_frame(message.as_bytes()).await.map_err(ConnectionError::Write)?
+                }
             }
             if let Some(session) = session {
                 return Ok(session);
@@ -171,7 +172,7 @@ impl Authenticator<'_, '_> {
 
     fn step(&self, exchange: &mut Exchange<'_>, message: &[u8]) -> Result<Step, AuthenticationError> {
         let (image, now) = (self.broker.metadata.image(), self.broker.clock.now());
-        let step = tokio::task::block_in_place(|| exchange.step(message, image.security(), now));
+        let step = crate::environment::blocking(|| exchange.step(message, image.security(), now));
         match step.map_err(AuthenticationError::Rejected)? {
             Step::Done { user, .. } if self.current_user.is_some_and(|current| current != user) => {
                 Err(AuthenticationError::PrincipalChanged)
@@ -190,12 +191,6 @@ impl Authenticator<'_, '_> {
         ResponseWriter::send(self.transport, call.encode(response, Vec::new())?)
             .await
             .map_err(ConnectionError::Write)
-    }
-
-    async fn send_bare(&mut self, message: &[u8]) -> Result<(), ConnectionError> {
-        let size = u32::try_from(message.len()).expect("a challenge is about as long as a client's frame");
-        let frame = [&size.to_be_bytes(), message].concat();
-        self.transport.send(&frame, SendFlags::empty()).await.map_err(ConnectionError::Write)
     }
 }
 

@@ -23,7 +23,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tidemill_protocol::ApiKey;
-use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
 
@@ -45,6 +44,8 @@ const MAX_REQUESTS_IN_FLIGHT: usize = 16;
 pub(crate) enum Outcome {
     /// Send this response.
     Respond(EncodedResponse),
+    /// Send these bytes as a frame, for an API that the protocol crate does not list.
+    RespondRaw(Vec<u8>),
     /// Send nothing (Produce with acks=0).
     Silence,
     /// Close the connection, as Kafka does for this error.
@@ -100,7 +101,7 @@ struct Connection<'a> {
 }
 
 /// Serves one connection until the peer closes it, an error occurs or the broker shuts down.
-pub(crate) async fn serve(stream: TcpStream, options: ConnectionOptions) -> Result<(), ConnectionError> {
+pub(crate) async fn serve(stream: Transport, options: ConnectionOptions) -> Result<(), ConnectionError> {
     let ConnectionOptions { broker, security, peer, endpoint, mut stopping } = options;
     let opening = Box::pin(Connection::open(stream, &broker, &security, RequestContext::new(peer, endpoint)));
     let mut connection = tokio::select! {
@@ -119,20 +120,20 @@ pub(crate) async fn serve(stream: TcpStream, options: ConnectionOptions) -> Resu
 impl<'a> Connection<'a> {
     /// Performs the TLS handshake and the SASL exchange, if the listener has them.
     async fn open(
-        stream: TcpStream,
+        stream: Transport,
         broker: &'a BrokerState,
         security: &'a ListenerSecurity,
         mut context: RequestContext,
     ) -> Result<Self, ConnectionError> {
-        let transport = match &security.tls {
-            Some(tls) => {
+        let transport = match (&security.tls, stream) {
+            (Some(tls), Transport::Plaintext(stream)) => {
                 let stream = authentication::accept_tls(stream, tls).await?;
                 if let (None, Some(user)) = (&security.sasl, authentication::certificate_user(&stream, tls)) {
                     context.set_user(&user?);
                 }
                 Transport::Tls(Box::new(stream))
             }
-            None => Transport::Plaintext(stream),
+            (_, stream) => stream,
         };
         let limit =
             FrameLimit { bytes: broker.config.network.request_max_bytes, key: "socket.request.max.bytes" };
@@ -221,6 +222,10 @@ impl<'a> Connection<'a> {
         match outcome {
             Outcome::Respond(response) => {
                 self.responses.write(&mut self.transport, response).await.map_err(ConnectionError::Write)
+            }
+            Outcome::RespondRaw(body) => {
+                self.flush().await?;
+                self.transport.send_frame(&body).await.map_err(ConnectionError::Write)
             }
             Outcome::Silence => Ok(()),
             Outcome::Close(error) => Err(error.into()),

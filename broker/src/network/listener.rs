@@ -5,29 +5,65 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use super::connection::{self, ConnectionError, ConnectionOptions};
 use super::connections_by_address::override_for;
+use super::transport::Transport;
 use crate::broker_state::{BrokerState, Endpoint};
 use crate::error_chain::chain;
 use crate::security::listeners::SecuredListener;
 
-/// Accepts on `listener` until `stopping` turns true, then waits for the connections to finish.
+/// The limit on the connections of a controller listener.
+const MAX_CONTROLLER_CONNECTIONS: usize = 4096;
+
+/// A listening socket.
+pub(crate) enum Acceptor {
+    Tcp(TcpListener),
+    #[cfg(test)]
+    Simulated(turmoil::net::TcpListener),
+}
+
+impl Acceptor {
+    async fn accept(&self) -> io::Result<(Transport, SocketAddr)> {
+        match self {
+            Self::Tcp(listener) => {
+                listener.accept().await.map(|(stream, peer)| (Transport::Plaintext(stream), peer))
+            }
+            #[cfg(test)]
+            Self::Simulated(listener) => listener
+                .accept()
+                .await
+                .map(|(stream, peer)| (Transport::Simulated(tokio::io::BufReader::new(stream)), peer)),
+        }
+    }
+}
+
+/// Accepts on `listener` until the broker stops, then waits for the connections to finish.
 ///
-/// Above `max.connections`, new connections wait in the kernel's queue.
+/// Above `max.connections`, new connections wait in the kernel's queue. That limit does not apply to a controller listener,
+/// so that clients cannot keep a broker from sending its heartbeats.
 pub(crate) async fn run(
-    listener: TcpListener,
+    listener: Acceptor,
     secured: Arc<SecuredListener>,
     broker: Arc<BrokerState>,
-    mut stopping: watch::Receiver<bool>,
+    is_controller: bool,
 ) {
+    let mut stopping = broker.stopping.clone();
     let mut connections = JoinSet::new();
+    let controller_places = Arc::new(Semaphore::new(MAX_CONTROLLER_CONNECTIONS));
     while !*stopping.borrow() {
         tokio::select! {
             accepted = listener.accept() => match accepted {
+                Ok((stream, peer)) if is_controller => {
+                    let Ok(place) = Arc::clone(&controller_places).try_acquire_owned() else { continue };
+                    let served = serve(stream, peer, Arc::clone(&secured), Arc::clone(&broker), true);
+                    connections.spawn(async move { served.await; drop(place) });
+                }
+                // Closing the connection makes the client try another broker.
+                Ok(_) if broker.cluster.as_ref().is_some_and(|cluster| !cluster.has_opened_logs()) => {}
                 Ok((stream, peer)) => {
                     let limit = limit_for(&broker, peer.ip());
                     let Some(admitted) = broker.connections_by_address.admit(peer.ip(), limit) else {
@@ -35,7 +71,7 @@ pub(crate) async fn run(
                         continue;
                     };
                     let Some(place) = broker.connection_limit.acquire(&broker).await else { break };
-                    let served = serve(stream, peer, Arc::clone(&secured), Arc::clone(&broker), stopping.clone());
+                    let served = serve(stream, peer, Arc::clone(&secured), Arc::clone(&broker), false);
                     connections.spawn(async move { served.await; drop((place, admitted)) });
                 }
                 Err(error) => {
@@ -85,16 +121,23 @@ fn prepare(stream: &TcpStream, send_buffer_bytes: Option<usize>) -> io::Result<S
 }
 
 async fn serve(
-    stream: TcpStream,
+    stream: Transport,
     peer: SocketAddr,
     listener: Arc<SecuredListener>,
     broker: Arc<BrokerState>,
-    stopping: watch::Receiver<bool>,
+    is_controller: bool,
 ) {
+    let stopping = broker.stopping.clone();
     let span = tracing::debug_span!("connection", %peer);
     async move {
-        let endpoint = match prepare(&stream, broker.config.network.send_buffer_bytes) {
-            Ok(address) => Endpoint { listener: listener.config.name.as_str().into(), address },
+        let prepared = match &stream {
+            Transport::Plaintext(stream) => prepare(stream, broker.config.network.send_buffer_bytes),
+            _ => Ok(peer),
+        };
+        let endpoint = match prepared {
+            Ok(address) => {
+                Endpoint { listener: listener.config.name.as_str().into(), address, is_controller }
+            }
             Err(error) => return tracing::debug!(%error, "connection ended before its first request"),
         };
         broker.metrics.connections.inc();

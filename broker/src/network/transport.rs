@@ -2,12 +2,12 @@
 
 use std::future::poll_fn;
 use std::io;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::task::Poll;
 
 use bytes::BytesMut;
 use rustix::net::SendFlags;
-use tokio::io::{AsyncBufRead, AsyncReadExt, AsyncWriteExt, BufReader, Interest};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, Interest};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
@@ -21,6 +21,8 @@ pub(super) const TLS_READ_BYTES: usize = 32 * 1024;
 pub(crate) enum Transport {
     Plaintext(TcpStream),
     Tls(Box<TlsSocket>),
+    #[cfg(test)]
+    Simulated(BufReader<turmoil::net::TcpStream>),
 }
 
 impl Transport {
@@ -28,11 +30,9 @@ impl Transport {
     pub(super) async fn readable(&mut self) -> io::Result<()> {
         match self {
             Self::Plaintext(stream) => stream.readable().await,
-            Self::Tls(stream) => {
-                let filled =
-                    poll_fn(|context| Pin::new(&mut *stream).poll_fill_buf(context).map_ok(drop)).await;
-                ignore_missing_close_notify(filled)
-            }
+            Self::Tls(stream) => ignore_missing_close_notify(stream.fill_buf().await.map(drop)),
+            #[cfg(test)]
+            Self::Simulated(stream) => stream.fill_buf().await.map(drop),
         }
     }
 
@@ -43,6 +43,8 @@ impl Transport {
             match self {
                 Self::Plaintext(stream) => stream.read_buf(buffer).await,
                 Self::Tls(stream) => ignore_missing_close_notify(stream.read_buf(buffer).await),
+                #[cfg(test)]
+                Self::Simulated(stream) => stream.read_buf(buffer).await,
             }
         });
         poll_fn(|context| match reading.as_mut().poll(context) {
@@ -52,10 +54,18 @@ impl Transport {
         .await
     }
 
+    /// Sends `body` after its size.
+    pub(super) async fn send_frame(&mut self, body: &[u8]) -> io::Result<()> {
+        let size = i32::try_from(body.len()).map_err(io::Error::other)?;
+        self.send(&[&size.to_be_bytes(), body].concat(), SendFlags::empty()).await
+    }
+
     /// Sends bytes. [`SendFlags::MORE`] lets the kernel put them in the same packet as the data that follows.
     pub(super) async fn send(&mut self, mut bytes: &[u8], flags: SendFlags) -> io::Result<()> {
         let stream = match self {
             Self::Plaintext(stream) => &*stream,
+            #[cfg(test)]
+            Self::Simulated(stream) => return stream.write_all(bytes).await,
             Self::Tls(stream) => {
                 stream.write_all(bytes).await?;
                 return stream.flush().await;

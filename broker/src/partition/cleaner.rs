@@ -64,10 +64,7 @@ struct Work {
 impl Cleaner {
     pub(super) fn new(broker: Arc<BrokerState>, pace: Arc<IoPace>) -> Self {
         let checkpoint_path = cleaner_checkpoint::path(broker.data_dir_path());
-        let stored = cleaner_checkpoint::load(&**broker.partitions.storage(), &checkpoint_path);
-        let present = broker.partitions.all();
-        let present: HashSet<PartitionId> = present.iter().map(|partition| partition.id()).collect();
-        let cleaned = stored.into_iter().filter(|(id, _)| present.contains(id)).collect();
+        let cleaned = cleaner_checkpoint::load(&**broker.partitions.storage(), &checkpoint_path);
         let seed = {
             let mut random = broker.random.lock();
             (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64())
@@ -147,6 +144,7 @@ impl Cleaner {
             if progress.busy.contains(&id) || progress.uncleanable.contains(&id) || tried.contains(&id) {
                 continue;
             }
+            self.forget_replaced(&partition, &mut progress.cleaned);
             let (high_watermark, checkpoint) =
                 (partition.high_watermark(), progress.cleaned.get(&id).copied());
             let found = partition.with_log(|log| {
@@ -182,6 +180,23 @@ impl Cleaner {
         dirtiest
     }
 
+    /// Counts the records that a follower has copied anew as dirty. Otherwise a pass would drop tombstones among them
+    /// without dropping the values that they delete.
+    fn forget_replaced(&self, partition: &Partition, cleaned: &mut CleanedOffsets) {
+        let replaced_from = partition.take_replaced_from();
+        if let Some(offset) = cleaned.get_mut(&partition.id()).filter(|offset| **offset > replaced_from) {
+            *offset = replaced_from;
+            self.store_checkpoint(cleaned);
+        }
+    }
+
+    fn store_checkpoint(&self, cleaned: &CleanedOffsets) {
+        let storage: &dyn Storage = &**self.broker.partitions.storage();
+        if let Err(error) = cleaner_checkpoint::store(storage, &self.checkpoint_path, cleaned) {
+            tracing::warn!(error = chain(&error), "cannot write the cleaner checkpoint");
+        }
+    }
+
     /// Runs one compaction pass. Returns `None` if it was interrupted and can be retried later.
     fn compact(&self, work: &Work, config: &CleanerConfig) -> Result<Option<CompactionReport>, PassError> {
         let partition = &work.partition;
@@ -201,7 +216,10 @@ impl Cleaner {
         let goes_on = || !partition.is_closed() && self.config() == *config;
         let mut pace = |bytes| self.pace.spend(bytes, config.bytes_per_second, goes_on);
         let now = self.broker.clock.now();
-        let mut pass = partition.with_log(|log| log.begin_compaction(&work.state, options, now))?;
+        let mut pass = partition.with_log_mut(|log| {
+            log.keep_deletions_from(partition.copied_by_all());
+            log.begin_compaction(&work.state, options, now)
+        })?;
         match pass.map_keys(&mut pace) {
             Err(CompactionError::Stopped) => return Ok(None),
             result => result?,
@@ -262,9 +280,6 @@ impl Cleaner {
         let partitions = self.broker.partitions.all();
         let present: HashSet<PartitionId> = partitions.iter().map(|partition| partition.id()).collect();
         progress.cleaned.retain(|id, _| present.contains(id));
-        let storage: &dyn Storage = &**self.broker.partitions.storage();
-        if let Err(error) = cleaner_checkpoint::store(storage, &self.checkpoint_path, &progress.cleaned) {
-            tracing::warn!(error = chain(&error), "cannot write the cleaner checkpoint");
-        }
+        self.store_checkpoint(&progress.cleaned);
     }
 }

@@ -17,7 +17,7 @@ use tidemill_environment::Clock;
 use tidemill_log::{AppendError, AppendOptions, AppendedInfo};
 use tokio::sync::{Semaphore, oneshot};
 
-use super::partition::Partition;
+use super::partition::{MustSync, Partition};
 use super::shard::{AppendJob, Shard};
 
 /// An append failure.
@@ -26,20 +26,23 @@ pub(crate) enum AppendFailure {
     /// The log rejected the batch.
     #[error(transparent)]
     Refused(#[from] AppendError),
-    /// The partition was deleted or the broker is shutting down.
+    /// The leader changed, the partition was deleted, or the broker is shutting down.
     #[error("the partition is closed")]
     Closed,
 }
 
 /// The append and sync threads of all shards.
 pub(crate) struct GroupCommit {
+    /// Empty on a single-threaded runtime.
     shards: Vec<Shard>,
+    clock: Arc<dyn Clock>,
     /// Limits concurrent inline appends.
     callers: Semaphore,
 }
 
 /// Options for [`GroupCommit::start`].
 pub(crate) struct GroupCommitOptions {
+    /// With 0, the caller's runtime does all the work.
     pub(crate) shards: usize,
     /// `queued.max.requests`: batches that may wait for one shard's append thread.
     pub(crate) queue_length: usize,
@@ -53,10 +56,10 @@ impl GroupCommit {
     /// # Errors
     /// If a thread cannot be spawned.
     pub(crate) fn start(options: &GroupCommitOptions, clock: &Arc<dyn Clock>) -> std::io::Result<Self> {
-        let shards = (0..options.shards.max(1))
+        let shards = (0..options.shards)
             .map(|number| Shard::start(number, options.queue_length, Arc::clone(clock)))
             .collect::<Result<_, _>>()?;
-        Ok(Self { shards, callers: Semaphore::new(options.callers) })
+        Ok(Self { shards, clock: Arc::clone(clock), callers: Semaphore::new(options.callers) })
     }
 
     /// Appends batches to the partition: inline if the shard is idle, otherwise on the shard's thread,
@@ -71,11 +74,29 @@ impl GroupCommit {
     ) -> oneshot::Receiver<Result<AppendedInfo, AppendFailure>> {
         let (answer, answered) = oneshot::channel();
         let job = AppendJob { partition: Arc::clone(partition), records, options, answer };
+        if self.shards.is_empty() {
+            self.append_without_threads(job);
+            return answered;
+        }
         let shard = self.shard_of(partition);
         if let Err(job) = self.append_here(shard, job) {
             shard.enqueue(job).await;
         }
         answered
+    }
+
+    /// Appends inline, and syncs a moment later in another task.
+    fn append_without_threads(&self, job: AppendJob) {
+        let AppendJob { partition, records, options, answer } = job;
+        let appended = partition.append(records, options, self.clock.now());
+        if matches!(appended, Ok((_, MustSync(true)))) {
+            let clock = Arc::clone(&self.clock);
+            tokio::spawn(async move {
+                tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+                partition.sync(clock.now().monotonic);
+            });
+        }
+        drop(answer.send(appended.map(|(appended, _)| appended)));
     }
 
     fn append_here(&self, shard: &Shard, job: AppendJob) -> Result<(), AppendJob> {

@@ -1,10 +1,11 @@
 //! The broker's partitions: logs, high watermarks, waiting requests and background maintenance.
 //!
 //! Reading order:
-//! * `partition`: one log with its high watermark; `waiters`: the requests parked on it;
+//! * `partition`: one replica with its role and high watermark; `waiters`: the requests parked on it;
+//! * `leader`: the operations of a leader; `leadership`: its view of the followers;
 //! * `group_commit`: orders appends and syncs; `shard` and `sync_list` own its threads;
 //! * `partitions`: the set of all partitions, opened in `parallel` at startup after `strays` are moved aside;
-//!   `log_config` configures their logs;
+//!   `log_config` configures their logs, and `high_watermarks` stores their high watermarks;
 //! * `background`: runs `cleaner` (compaction) and `scrubber`, each throttled by an `io_pace`; see also
 //!   `cleaner_checkpoint` and `cleaner_metrics`.
 //!
@@ -15,7 +16,10 @@ mod cleaner;
 mod cleaner_checkpoint;
 pub(crate) mod cleaner_metrics;
 pub(crate) mod group_commit;
+pub(crate) mod high_watermarks;
 mod io_pace;
+pub(crate) mod leader;
+pub(crate) mod leadership;
 pub(crate) mod log_config;
 mod parallel;
 #[expect(clippy::module_inception, reason = "holds `Partition`, the main type of this module")]

@@ -15,7 +15,7 @@ const ITEMS_PER_THREAD: usize = 4;
 /// If `work` does.
 pub(super) fn for_each<T: Send>(items: Vec<T>, work: impl Fn(T) + Sync) {
     let threads = (items.len() / ITEMS_PER_THREAD).min(MAX_THREADS);
-    if threads < 2 {
+    if threads < 2 || crate::environment::is_single_threaded() {
         return items.into_iter().for_each(work);
     }
     let items = Mutex::new(items.into_iter());

@@ -1,23 +1,26 @@
-//! One partition: its log, its high watermark, and the requests that wait for the high watermark to advance.
+//! One replica of a partition: its log, its role, its high watermark, and the requests that wait for it.
 //!
-//! Appends are serialized (see `group_commit`), and reads may come from any thread. A reader holds the log's
-//! lock only to look up file positions. The data is sent as file regions after the lock is released.
+//! Appends are serialized (see `group_commit`), and reads may come from any thread. The role changes only under the log's
+//! write lock, so an operation that holds the lock and has checked the leader epoch completes within that epoch.
+//! Locks are taken in the order log, leadership, waiters.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use tidemill_environment::Now;
 use tidemill_log::{
-    AbortedTransaction, AppendError, AppendOptions, AppendedInfo, LogRead, PartitionLog, ReadError,
-    SyncError, ValidatedBatches,
+    AppendError, AppendOptions, AppendOrigin, AppendedInfo, MaintenanceError, PartitionLog, SyncError,
+    ValidatedBatches,
 };
 use tidemill_protocol::Uuid;
-use tokio::sync::oneshot;
 
-use super::waiters::{Closed, FetchWaiter, Waiters};
-use crate::config::broker_config::FlushBeforeAck;
+use super::group_commit::AppendFailure;
+use super::leadership::Leadership;
+use super::waiters::{Closed, Waiters};
+use crate::catalog::cluster::PartitionImage;
 use crate::config::flush_policy::FlushPolicy;
 use crate::error_chain::chain;
 
@@ -28,25 +31,46 @@ pub(crate) struct PartitionId {
     pub(crate) index: i32,
 }
 
-/// Which batches a reader may see.
+/// The role of a replica in one leader epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Isolation {
-    /// Everything below the high watermark.
-    ReadUncommitted,
-    /// Everything below the last stable offset.
-    ReadCommitted,
+pub(crate) enum Role {
+    Leader {
+        epoch: i32,
+    },
+    Follower {
+        epoch: i32,
+    },
+    /// The partition has no leader, or this broker is not registered.
+    Idle,
 }
 
-/// A partition this broker leads.
+/// The metadata and configuration that apply to a replica.
+#[derive(Debug, Clone)]
+pub(crate) struct Assignment {
+    pub(crate) node_id: i32,
+    pub(crate) state: Arc<PartitionImage>,
+    /// Capped at the replication factor.
+    pub(crate) min_isr: usize,
+    /// Whether records count as replicated only after an fsync.
+    pub(crate) syncs: bool,
+}
+
+/// A replica on this broker.
 #[derive(Debug)]
 pub(crate) struct Partition {
     id: PartitionId,
     topic: Arc<str>,
-    leader_epoch: i32,
-    flush_before_ack: FlushBeforeAck,
+    role: Mutex<Role>,
+    /// `Some` while this broker is the leader.
+    leadership: Mutex<Option<Leadership>>,
+    syncs: AtomicBool,
     flush_policy: Mutex<FlushPolicy>,
     log: RwLock<PartitionLog>,
     high_watermark: AtomicI64,
+    /// The offset below which every replica, in sync or not, is known to have the log.
+    copied_by_all: AtomicI64,
+    /// The lowest offset from which the log was replaced since the cleaner last asked.
+    replaced_from: AtomicI64,
     waiters: Mutex<Waiters>,
     /// Set while the partition is in its shard's sync list.
     awaits_sync: AtomicBool,
@@ -60,51 +84,23 @@ pub(crate) struct Partition {
     background: Mutex<()>,
 }
 
-/// Options for [`Partition::new`].
-pub(crate) struct PartitionOptions {
-    pub(crate) id: PartitionId,
-    pub(crate) topic: Arc<str>,
-    pub(crate) leader_epoch: i32,
-    pub(crate) flush_before_ack: FlushBeforeAck,
-}
-
-/// The result of a read, with the partition's offsets at that time.
-#[derive(Debug)]
-pub(crate) struct PartitionRead {
-    pub(crate) read: LogRead,
-    pub(crate) high_watermark: i64,
-    pub(crate) last_stable_offset: i64,
-    pub(crate) log_start_offset: i64,
-    /// Aborted transactions that a read_committed consumer must skip, ordered by first offset.
-    pub(crate) aborted_transactions: Option<Vec<AbortedTransaction>>,
-}
-
-/// Options for [`Partition::read`].
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct ReadOptions {
-    pub(crate) fetch_offset: i64,
-    pub(crate) max_bytes: u32,
-    pub(crate) isolation: Isolation,
-    /// Return the first batch even if it exceeds `max_bytes` (KIP-74).
-    pub(crate) at_least_one: bool,
-}
-
 /// Whether a partition must be put on its shard's list of logs to sync.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct MustSync(pub(super) bool);
 
 impl Partition {
-    /// Wraps an opened log. Its contents have been recovered, so the high watermark starts at the log end
-    /// offset.
-    pub(crate) fn new(options: PartitionOptions, log: PartitionLog) -> Self {
-        let PartitionOptions { id, topic, leader_epoch, flush_before_ack } = options;
+    /// Wraps an opened log. The replica is idle until [`Self::assign`] gives it a role.
+    pub(crate) fn new(id: PartitionId, topic: Arc<str>, log: PartitionLog, high_watermark: i64) -> Self {
         Self {
             id,
             topic,
-            leader_epoch,
-            flush_before_ack,
+            role: Mutex::new(Role::Idle),
+            leadership: Mutex::default(),
+            syncs: AtomicBool::new(true),
             flush_policy: Mutex::default(),
-            high_watermark: AtomicI64::new(log.end_offset()),
+            high_watermark: AtomicI64::new(high_watermark.clamp(log.start_offset(), log.end_offset())),
+            copied_by_all: AtomicI64::new(0),
+            replaced_from: AtomicI64::new(log.end_offset()),
             log: RwLock::new(log),
             waiters: Mutex::default(),
             awaits_sync: AtomicBool::new(false),
@@ -123,8 +119,8 @@ impl Partition {
         &self.topic
     }
 
-    pub(crate) fn leader_epoch(&self) -> i32 {
-        self.leader_epoch
+    pub(crate) fn role(&self) -> Role {
+        *self.role.lock()
     }
 
     pub(crate) fn flush_policy(&self) -> FlushPolicy {
@@ -150,6 +146,92 @@ impl Partition {
         change(&mut self.log.write())
     }
 
+    /// Applies the partition's committed metadata. Blocks on disk I/O if the replica must now sync its log.
+    pub(crate) fn assign(&self, assignment: Assignment, now: Duration) {
+        let Assignment { node_id, state, min_isr, syncs } = assignment;
+        let log = self.log.write();
+        let role = match state.leader {
+            Some(leader) if leader == node_id => Role::Leader { epoch: state.leader_epoch },
+            Some(_) => Role::Follower { epoch: state.leader_epoch },
+            None => Role::Idle,
+        };
+        self.syncs.store(syncs, Ordering::Release);
+        self.set_role(role);
+        if matches!(role, Role::Leader { .. }) {
+            let mut leadership = self.leadership.lock();
+            let leadership = leadership
+                .get_or_insert_with(|| Leadership::new(node_id, Arc::clone(&state), log.end_offset()));
+            leadership.follow(state, min_isr, now);
+            self.advance(&log, leadership, now);
+            if leadership.is_under_min_isr() {
+                self.waiters().close(Closed::NotEnoughReplicas);
+            }
+        }
+        let must_sync = syncs && log.synced_offset() < log.end_offset();
+        drop(log);
+        if must_sync {
+            self.sync(now);
+        }
+    }
+
+    /// Gives up the role, because the broker's registration has ended.
+    pub(crate) fn make_idle(&self) {
+        let _log = self.log.write();
+        self.set_role(Role::Idle);
+    }
+
+    /// The caller holds the log's write lock.
+    fn set_role(&self, role: Role) {
+        if std::mem::replace(&mut *self.role.lock(), role) != role {
+            *self.leadership.lock() = None;
+            self.copied_by_all.store(0, Ordering::Release);
+            // The awaited offsets may be truncated and then hold other records.
+            self.waiters().close(Closed::Gone);
+        }
+    }
+
+    /// Calls `change` if this broker is the leader, then advances the high watermark as far as possible.
+    pub(crate) fn lead<T>(
+        &self,
+        now: Duration,
+        change: impl FnOnce(&PartitionLog, &mut Leadership) -> T,
+    ) -> Option<T> {
+        let log = self.log.read();
+        let mut leadership = self.leadership.lock();
+        let leadership = leadership.as_mut()?;
+        let result = change(&log, leadership);
+        self.advance(&log, leadership, now);
+        Some(result)
+    }
+
+    /// Returns the leader's state, which is `None` on other replicas.
+    pub(super) fn leadership(&self) -> MutexGuard<'_, Option<Leadership>> {
+        self.leadership.lock()
+    }
+
+    pub(super) fn waiters(&self) -> MutexGuard<'_, Waiters> {
+        self.waiters.lock()
+    }
+
+    /// Raises a leader's high watermark, and releases the requests that waited for it.
+    fn advance(&self, log: &PartitionLog, leadership: &Leadership, now: Duration) {
+        let own_end_offset = if self.syncs() { log.synced_offset() } else { log.end_offset() };
+        self.copied_by_all.store(leadership.copied_by_all(), Ordering::Release);
+        let committed = leadership.committed_offset(own_end_offset, now);
+        #[cfg(test)]
+        let committed = crate::simulation::Bug::EarlyHighWatermark.instead(committed, Some(own_end_offset));
+        if let Some(offset) = committed
+            && offset > self.high_watermark.fetch_max(offset, Ordering::AcqRel)
+        {
+            self.waiters().advance(offset);
+        }
+    }
+
+    /// Returns whether records count as replicated only after an fsync.
+    pub(crate) fn syncs(&self) -> bool {
+        self.syncs.load(Ordering::Acquire)
+    }
+
     /// Appends batches and returns whether the caller must add the partition to its shard's sync list.
     ///
     /// The caller must hold the shard's append lock. Batches are validated before the log is locked, so that
@@ -159,28 +241,30 @@ impl Partition {
         records: Bytes,
         options: AppendOptions,
         now: Now,
-    ) -> Result<(AppendedInfo, MustSync), AppendError> {
+    ) -> Result<(AppendedInfo, MustSync), AppendFailure> {
         let config = self.with_log(|log| log.config().clone());
         let batches = ValidatedBatches::new(records, options.origin, &config, now)?;
-        let (appended, end_offset, closed_segments) = {
-            let mut log = self.log.write();
-            let appended = log.append_validated(batches, options, now);
-            self.log_write_state(&appended);
-            (appended?, log.end_offset(), log.has_unsynced_closed_segments())
-        };
-        let wanted = match self.flush_before_ack {
-            FlushBeforeAck::Never if self.flush_policy() == FlushPolicy::Unset => {
-                self.raise_high_watermark(end_offset);
-                closed_segments
-            }
-            FlushBeforeAck::All | FlushBeforeAck::Never => true,
-        };
+        let (epoch, is_replica) = (options.leader_epoch, options.origin == AppendOrigin::Replica);
+        let mut log = self.log.write();
+        if self.role() != if is_replica { Role::Follower { epoch } } else { Role::Leader { epoch } } {
+            return Err(AppendFailure::Closed);
+        }
+        let appended = log.append_validated(batches, options, now);
+        self.log_write_state(&appended);
+        let appended = appended?;
+        if let Some(leadership) = &*self.leadership.lock() {
+            self.advance(&log, leadership, now.monotonic);
+        }
+        // A follower syncs by itself, before its next fetch.
+        let wanted = (self.syncs() && !is_replica) || log.has_unsynced_closed_segments();
+        drop(log);
+        self.waiters().wake_followers();
         // Only the first append adds the partition to the list, where it stays until the sync begins.
         Ok((appended, MustSync(wanted && !self.awaits_sync.swap(true, Ordering::AcqRel))))
     }
 
-    /// Syncs what was appended before the call and makes it visible.
-    pub(super) fn sync(&self) {
+    /// Syncs the records that were appended before the call. Blocks on disk I/O.
+    pub(crate) fn sync(&self, now: Duration) {
         // Cleared first: an append during the sync puts the partition on the list again.
         self.awaits_sync.store(false, Ordering::Release);
         let ticket = {
@@ -193,55 +277,53 @@ impl Partition {
             log.begin_sync()
         };
         let outcome = ticket.run();
-        let synced = {
-            let mut log = self.log.write();
-            log.complete_sync(outcome).map(|()| log.synced_offset())
-        };
+        let synced = self.log.write().complete_sync(outcome);
         match synced {
-            Ok(synced_offset) => self.raise_high_watermark(synced_offset),
+            Ok(()) => drop(self.lead(now, |_, _| {})),
             Err(_) if self.is_closed() => {}
             Err(error) => self.fail(&error),
         }
     }
 
-    /// Waits until everything below `end_offset` may be acknowledged.
-    pub(crate) fn when_durable(&self, end_offset: i64) -> oneshot::Receiver<Result<(), Closed>> {
-        let mut waiters = self.waiters.lock();
-        let waiter = waiters.park_durable(end_offset);
-        // Checked under the waiters' lock, so that an advance between the check and the park is not missed.
-        if self.closed.load(Ordering::Acquire) {
-            waiters.close(Closed::Gone);
-        } else if self.high_watermark() >= end_offset {
-            waiters.advance(self.high_watermark());
+    /// Calls `change` on a follower's log, unless the leader epoch has changed. Blocks on disk I/O.
+    ///
+    /// `change` may truncate the log at either end. The high watermark then stays inside it.
+    pub(crate) fn repair(
+        &self,
+        epoch: i32,
+        change: impl FnOnce(&mut PartitionLog) -> Result<(), MaintenanceError>,
+    ) -> Result<(), MaintenanceError> {
+        let mut log = self.log.write();
+        if self.role() != (Role::Follower { epoch }) || self.is_closed() {
+            return Ok(());
         }
-        waiter
+        let changed = change(&mut log);
+        let high_watermark = self.high_watermark().clamp(log.start_offset(), log.end_offset());
+        self.high_watermark.store(high_watermark, Ordering::Release);
+        self.replaced_from.fetch_min(log.end_offset(), Ordering::AcqRel);
+        if let Err(error) = log.check_writable() {
+            self.fail(&error);
+        }
+        changed
     }
 
-    /// Parks a fetch until the high watermark advances. Call it before reading, so that no wake-up is missed.
-    pub(crate) fn park_fetch(&self, waiter: &Arc<FetchWaiter>) {
-        self.waiters.lock().park_fetch(waiter);
-    }
-
-    /// Reads whole batches that `isolation` lets the reader see.
-    pub(crate) fn read(&self, options: ReadOptions) -> Result<PartitionRead, ReadError> {
+    /// Adopts the offsets in a leader's fetch response, unless the leader epoch has changed.
+    pub(crate) fn follow_leader(&self, epoch: i32, high_watermark: i64, copied_by_all: i64) {
         let log = self.log.read();
-        let high_watermark = self.high_watermark();
-        let last_stable_offset = log.last_stable_offset(high_watermark);
-        let end_offset = match options.isolation {
-            Isolation::ReadUncommitted => high_watermark,
-            Isolation::ReadCommitted => last_stable_offset,
-        };
-        let read = log.read(options.fetch_offset, options.max_bytes, end_offset, options.at_least_one)?;
-        // Under the same lock, because retention removes transaction index entries together with their
-        // records.
-        let aborted_transactions = match options.isolation {
-            Isolation::ReadUncommitted => None,
-            Isolation::ReadCommitted => {
-                Some(log.aborted_transactions(options.fetch_offset..read.end_offset)?)
-            }
-        };
-        let log_start_offset = log.start_offset();
-        Ok(PartitionRead { read, high_watermark, last_stable_offset, log_start_offset, aborted_transactions })
+        if self.role() == (Role::Follower { epoch }) {
+            self.high_watermark.fetch_max(high_watermark.min(log.end_offset()), Ordering::AcqRel);
+            self.copied_by_all.store(copied_by_all, Ordering::Release);
+        }
+    }
+
+    /// Returns the offset below which every replica, in sync or not, is known to have the log.
+    pub(crate) fn copied_by_all(&self) -> i64 {
+        self.copied_by_all.load(Ordering::Acquire)
+    }
+
+    /// Returns the lowest offset that may hold other records than at the previous call.
+    pub(super) fn take_replaced_from(&self) -> i64 {
+        self.replaced_from.swap(i64::MAX, Ordering::AcqRel)
     }
 
     /// Fails every waiting request and all later appends and waits. Returns once no append is running.
@@ -282,13 +364,6 @@ impl Partition {
     /// Consumes the partition and returns its log.
     pub(super) fn into_log(self) -> PartitionLog {
         self.log.into_inner()
-    }
-
-    fn raise_high_watermark(&self, offset: i64) {
-        let before = self.high_watermark.fetch_max(offset, Ordering::AcqRel);
-        if offset > before {
-            self.waiters.lock().advance(offset);
-        }
     }
 
     fn fail(&self, error: &SyncError) {

@@ -1,6 +1,6 @@
 //! The set of all partitions on this broker: opened at startup, and created or deleted as metadata changes.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ use tidemill_log::{
 use tidemill_protocol::Uuid;
 
 use super::parallel;
-use super::partition::{Partition, PartitionId, PartitionOptions};
+use super::partition::{Assignment, Partition, PartitionId};
 use super::waiters::Closed;
 use crate::catalog::image::{MetadataImage, TopicImage};
 use crate::config::broker_config::FlushBeforeAck;
@@ -26,14 +26,14 @@ use crate::error_chain::chain;
 pub(crate) type LogConfigOf =
     Box<dyn Fn(&TopicImage, &MetadataImage) -> (LogConfig, FlushPolicy) + Send + Sync>;
 
-/// Every partition that this broker leads.
+/// Every replica on this broker.
 pub(crate) struct Partitions {
-    by_id: RwLock<HashMap<PartitionId, Arc<Partition>>>,
+    by_id: RwLock<BTreeMap<PartitionId, Arc<Partition>>>,
     node_id: i32,
     storage: Arc<dyn Storage>,
     data_dir: PathBuf,
     clock: Arc<dyn Clock>,
-    flush_before_ack: FlushBeforeAck,
+    flush_before_ack: Option<FlushBeforeAck>,
     log_config_of: LogConfigOf,
 }
 
@@ -43,7 +43,8 @@ pub(crate) struct PartitionsOptions {
     pub(crate) storage: Arc<dyn Storage>,
     pub(crate) data_dir: PathBuf,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) flush_before_ack: FlushBeforeAck,
+    /// `None` syncs the partitions that have fewer than three replicas.
+    pub(crate) flush_before_ack: Option<FlushBeforeAck>,
     pub(crate) log_config_of: LogConfigOf,
 }
 
@@ -75,11 +76,21 @@ pub(crate) enum OpenPartitionReason {
     SameDirectory(Arc<str>),
 }
 
+/// The replication factor from which replication replaces fsync by default.
+const UNSYNCED_FROM_REPLICAS: usize = 3;
+
 /// Whether a partition is new or must exist.
 #[derive(Debug, Clone, Copy)]
-enum Opening {
+pub(crate) enum Opening<'a> {
     New,
-    Existing { clean: bool },
+    Existing {
+        clean: bool,
+    },
+    /// A replica in a cluster, which is created if it does not exist.
+    Replica {
+        clean: bool,
+        high_watermarks: &'a BTreeMap<PartitionId, i64>,
+    },
 }
 
 /// The partitions of `new` that `old` does not have.
@@ -89,6 +100,14 @@ fn added<'a>(old: &MetadataImage, new: &'a MetadataImage) -> Vec<(&'a TopicImage
         (known..topic.partition_count()).map(move |index| (topic.as_ref(), index))
     };
     new.topics().flat_map(indexes).collect()
+}
+
+/// The topics of `new` that `old` does not have in the same state.
+fn changed<'a>(old: &MetadataImage, new: &'a MetadataImage) -> impl Iterator<Item = &'a TopicImage> {
+    let is_changed = |topic: &&Arc<TopicImage>| {
+        !old.topic_by_id(topic.id).is_some_and(|before| Arc::ptr_eq(before, topic))
+    };
+    new.topics().filter(is_changed).map(Arc::as_ref)
 }
 
 impl Partitions {
@@ -108,7 +127,7 @@ impl Partitions {
         &self.storage
     }
 
-    /// Returns all partitions, in unspecified order.
+    /// Returns all replicas.
     pub(crate) fn all(&self) -> Vec<Arc<Partition>> {
         self.by_id.read().values().cloned().collect()
     }
@@ -129,11 +148,13 @@ impl Partitions {
 
     /// Deletes the partitions that `new` has and `old` does not.
     pub(crate) fn discard_added(&self, old: &MetadataImage, new: &MetadataImage) {
+        self.delete(added(old, new));
+    }
+
+    fn delete(&self, partitions: Vec<(&TopicImage, i32)>) {
         // Rename all directories before deleting any, so that a crash leaves few that look like strays.
         let deleted = Mutex::new(Vec::new());
-        parallel::for_each(added(old, new), |(topic, index)| {
-            deleted.lock().extend(self.detach(topic, index))
-        });
+        parallel::for_each(partitions, |(topic, index)| deleted.lock().extend(self.detach(topic, index)));
         parallel::for_each(deleted.into_inner(), |path| {
             if let Err(error) = PartitionLog::delete_directory(&*self.storage, &path) {
                 tracing::error!(error = chain(&error), "cannot delete a partition's directory");
@@ -141,34 +162,78 @@ impl Partitions {
         });
     }
 
-    /// Deletes the partitions that `new` no longer has, and applies its configuration to the others.
+    /// Deletes the replicas that `new` no longer assigns to this broker, and applies its roles and configuration to the
+    /// others.
     pub(crate) fn follow(&self, old: &MetadataImage, new: &MetadataImage) {
-        self.discard_added(new, old);
-        let defaults_changed = old.cluster_overrides() != new.cluster_overrides()
-            || old.broker_overrides(self.node_id) != new.broker_overrides(self.node_id);
-        for topic in new.topics() {
-            let before = old.topic_by_id(topic.id);
-            if before.is_none_or(|before| Arc::ptr_eq(before, topic) && !defaults_changed) {
-                continue;
-            }
+        let is_gone = |&(topic, index): &(&TopicImage, i32)| {
+            !new.partition(topic.id, index).is_some_and(|state| state.replicas.contains(&self.node_id))
+        };
+        self.delete(changed(new, old).flat_map(|topic| self.assigned(topic)).filter(is_gone).collect());
+        let defaults_changed = new.alters_broker(old, self.node_id);
+        let none = MetadataImage::default();
+        for topic in changed(if defaults_changed { &none } else { old }, new) {
             let (config, flush_policy) = (self.log_config_of)(topic, new);
-            let partition = |index| self.get(PartitionId { topic_id: topic.id, index });
-            for partition in (0..topic.partition_count()).filter_map(partition) {
+            for partition in (0..topic.partition_count())
+                .filter_map(|index| self.get(PartitionId { topic_id: topic.id, index }))
+            {
                 partition.with_log_mut(|log| log.set_config(config.clone()));
-                partition.set_flush_policy(flush_policy);
+                self.assign(&partition, new, topic, flush_policy);
             }
         }
+    }
+
+    /// Opens the replicas that are assigned to this broker but not open, in the topics that changed since `old`.
+    pub(crate) fn open_assigned(
+        &self,
+        old: &MetadataImage,
+        new: &MetadataImage,
+        opening: Opening<'_>,
+    ) -> Result<(), OpenPartitionError> {
+        let is_missing = |&(topic, index): &(&TopicImage, i32)| {
+            self.get(PartitionId { topic_id: topic.id, index }).is_none()
+        };
+        self.open_each(
+            new,
+            changed(old, new).flat_map(|topic| self.assigned(topic)).filter(is_missing).collect(),
+            opening,
+        )
+    }
+
+    /// Returns the partitions of a topic that have a replica on this broker.
+    fn assigned<'a>(&self, topic: &'a TopicImage) -> impl Iterator<Item = (&'a TopicImage, i32)> {
+        let own = topic.indexed_partitions().filter(|(_, state)| state.replicas.contains(&self.node_id));
+        own.map(move |(index, _)| (topic, index))
+    }
+
+    fn assign(
+        &self,
+        partition: &Partition,
+        image: &MetadataImage,
+        topic: &TopicImage,
+        flush_policy: FlushPolicy,
+    ) {
+        let Some(state) = topic.partition(partition.id().index).cloned() else { return };
+        let syncs = flush_policy != FlushPolicy::Unset
+            || match self.flush_before_ack {
+                Some(mode) => mode == FlushBeforeAck::All,
+                None => state.replication_factor() < UNSYNCED_FROM_REPLICAS,
+            };
+        let min_isr = state.min_isr(image.min_isr(topic));
+        partition.set_flush_policy(flush_policy);
+        partition
+            .assign(Assignment { node_id: self.node_id, state, min_isr, syncs }, self.clock.now().monotonic);
     }
 
     fn open_each(
         &self,
         image: &MetadataImage,
         wanted: Vec<(&TopicImage, i32)>,
-        opening: Opening,
+        opening: Opening<'_>,
     ) -> Result<(), OpenPartitionError> {
         let failed = Mutex::new(None);
         parallel::for_each(wanted, |(topic, index)| {
-            let go_on = failed.lock().is_none();
+            // One broken replica must not keep a broker in a cluster from serving the others.
+            let go_on = failed.lock().is_none() || matches!(opening, Opening::Replica { .. });
             if go_on && let Err(error) = self.open(image, topic, index, opening) {
                 failed.lock().get_or_insert(error);
             }
@@ -190,7 +255,7 @@ impl Partitions {
             // An idle partition may get no further sync. Unsynced closed segments keep files open and are not
             // compacted.
             if partition.with_log(PartitionLog::has_unsynced_closed_segments) {
-                partition.sync();
+                partition.sync(now.monotonic);
             }
             match deleted {
                 Ok(0) => {}
@@ -218,7 +283,7 @@ impl Partitions {
         image: &MetadataImage,
         topic: &TopicImage,
         index: i32,
-        opening: Opening,
+        opening: Opening<'_>,
     ) -> Result<(), OpenPartitionError> {
         let path = self.directory(&topic.name, index);
         let failed = |reason: OpenPartitionReason| OpenPartitionError {
@@ -233,6 +298,9 @@ impl Partitions {
         let storage = Arc::clone(&self.storage);
         let opened = match opening {
             Opening::New => PartitionLog::open(storage, &path, config, OpenOptions { clean: true }, now),
+            Opening::Replica { clean, .. } => {
+                PartitionLog::open(storage, &path, config, OpenOptions { clean }, now)
+            }
             Opening::Existing { clean } => {
                 PartitionLog::open_existing(storage, &path, config, OpenOptions { clean }, now)
             }
@@ -243,14 +311,14 @@ impl Partitions {
             metadata.write(&*self.storage, &path).map_err(|error| failed(error.into()))?;
         }
         log_recovery(&topic.name, index, &report);
-        let options = PartitionOptions {
-            id: PartitionId { topic_id: topic.id, index },
-            topic: Arc::clone(&topic.name),
-            leader_epoch: image.leader_epoch(),
-            flush_before_ack: self.flush_before_ack,
+        let id = PartitionId { topic_id: topic.id, index };
+        let high_watermark = match opening {
+            Opening::Replica { high_watermarks, .. } => high_watermarks.get(&id).copied().unwrap_or(0),
+            // A standalone broker has committed everything that it has recovered.
+            Opening::New | Opening::Existing { .. } => log.end_offset(),
         };
-        let partition = Arc::new(Partition::new(options, log));
-        partition.set_flush_policy(flush_policy);
+        let partition = Arc::new(Partition::new(id, Arc::clone(&topic.name), log, high_watermark));
+        self.assign(&partition, image, topic, flush_policy);
         self.by_id.write().insert(partition.id(), partition);
         Ok(())
     }
@@ -262,7 +330,7 @@ impl Partitions {
         image: &MetadataImage,
         topic_id: Uuid,
         path: &Path,
-        opening: Opening,
+        opening: Opening<'_>,
     ) -> Result<bool, OpenPartitionReason> {
         let Some(found) = PartitionMetadata::read(&*self.storage, path)?.map(|found| found.topic_id) else {
             return Ok(false);
@@ -272,8 +340,8 @@ impl Partitions {
             (Opening::Existing { .. }, _) => {
                 Err(OpenPartitionReason::OtherTopic { found, expected: topic_id })
             }
-            (Opening::New, Some(owner)) => Err(OpenPartitionReason::SameDirectory(Arc::clone(&owner.name))),
-            (Opening::New, None) => {
+            (_, Some(owner)) => Err(OpenPartitionReason::SameDirectory(Arc::clone(&owner.name))),
+            (_, None) => {
                 tracing::warn!(path = %path.display(), topic_id = %found, "removing the remains of a deleted topic");
                 PartitionLog::delete_directory(&*self.storage, path)?;
                 Ok(false)

@@ -94,7 +94,7 @@ impl Shard {
             .spawn(move || for_appends.append_all(queue))?;
         let syncs = std::thread::Builder::new()
             .name(format!("sync-{number}"))
-            .spawn(move || for_syncs.syncs.run())?;
+            .spawn(move || for_syncs.syncs.run(&*for_syncs.clock))?;
         Ok(Self { jobs, lane, threads: Mutex::new(vec![appends, syncs]) })
     }
 
@@ -165,7 +165,7 @@ impl Lane {
         } else {
             // A panic on one batch must not stop the shard's other partitions.
             match panic::catch_unwind(AssertUnwindSafe(append)) {
-                Ok(result) => result.map_err(AppendFailure::from),
+                Ok(result) => result,
                 Err(_) => {
                     partition.close(Closed::Gone);
                     tracing::error!(topic = %partition.topic(), partition = partition.id().index,

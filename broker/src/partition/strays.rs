@@ -62,6 +62,24 @@ pub(crate) fn clean_up(
     Ok(())
 }
 
+/// Deletes the replicas that were removed or reassigned while this broker was down. `image` must be current, and come from
+/// the quorum that the directory belongs to.
+pub(crate) fn delete_unassigned(storage: &dyn Storage, data_dir: &Path, image: &MetadataImage, node_id: i32) {
+    let entries = storage.list(data_dir).unwrap_or_default();
+    for name in entries.into_iter().filter(|entry| entry.is_directory).map(|entry| entry.name) {
+        let is_unassigned = parse_partition_directory_name(&name).is_some_and(|(topic, index)| {
+            let state = image.topic(topic).and_then(|topic| topic.partition(index));
+            name != metadata_log::DIRECTORY && !state.is_some_and(|state| state.replicas.contains(&node_id))
+        });
+        if is_unassigned || is_deleted_directory_name(&name) {
+            tracing::info!(directory = name, "deleting a replica that is no longer assigned to this broker");
+            if let Err(error) = PartitionLog::delete_directory(storage, &data_dir.join(&name)) {
+                tracing::warn!(directory = name, %error, "cannot delete the directory");
+            }
+        }
+    }
+}
+
 /// Returns whether a directory contains only the files of a partition that was never written to.
 fn is_unused(storage: &dyn Storage, path: &Path) -> bool {
     storage.list(path).is_ok_and(|entries| {

@@ -4,6 +4,7 @@ use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
 
 use parking_lot::{Condvar, Mutex};
+use tidemill_environment::Clock;
 
 use super::partition::Partition;
 use super::waiters::Closed;
@@ -33,7 +34,7 @@ impl SyncList {
     }
 
     /// Syncs the listed logs until the list is stopped and empty.
-    pub(super) fn run(&self) {
+    pub(super) fn run(&self, clock: &dyn Clock) {
         loop {
             let batch = {
                 let mut state = self.state.lock();
@@ -45,14 +46,14 @@ impl SyncList {
             if batch.is_empty() {
                 return;
             }
-            batch.iter().for_each(|partition| sync(partition));
+            batch.iter().for_each(|partition| sync(partition, clock));
         }
     }
 }
 
 /// Syncs one partition. A panic must not stop the syncs of the shard's other partitions.
-fn sync(partition: &Partition) {
-    if panic::catch_unwind(AssertUnwindSafe(|| partition.sync())).is_err() {
+fn sync(partition: &Partition, clock: &dyn Clock) {
+    if panic::catch_unwind(AssertUnwindSafe(|| partition.sync(clock.now().monotonic))).is_err() {
         // The state on disk is unknown, so acknowledge nothing further.
         partition.close(Closed::SyncFailed);
         tracing::error!(topic = %partition.topic(), partition = partition.id().index,

@@ -29,6 +29,8 @@ impl FetchWaiter {
 #[derive(Debug, Default)]
 pub(crate) struct Waiters {
     fetches: Vec<Weak<FetchWaiter>>,
+    /// Fetches of followers, which wait for an append.
+    followers: Vec<Weak<FetchWaiter>>,
     durable: Vec<DurableWaiter>,
 }
 
@@ -45,7 +47,10 @@ pub(crate) enum Closed {
     /// A sync failed. Writes since the last successful sync may be lost.
     #[error("the log could not be synced")]
     SyncFailed,
-    /// The topic was deleted or the broker is shutting down.
+    /// The ISR is smaller than `min.insync.replicas`. The records may still be committed later.
+    #[error("the partition has fewer in-sync replicas than min.insync.replicas")]
+    NotEnoughReplicas,
+    /// The leader changed, the topic was deleted, or the broker is shutting down.
     #[error("the partition was closed")]
     Gone,
 }
@@ -53,16 +58,24 @@ pub(crate) enum Closed {
 impl Waiters {
     /// Parks a fetch. Completed fetches are pruned at a later park or wake.
     pub(crate) fn park_fetch(&mut self, waiter: &Arc<FetchWaiter>) {
-        // Amortised: the list at most doubles between two clean-ups.
-        if self.fetches.len() == self.fetches.capacity() {
-            self.fetches.retain(|parked| parked.strong_count() > 0);
-        }
-        self.fetches.push(Arc::downgrade(waiter));
+        park(&mut self.fetches, waiter);
+    }
+
+    /// Parks a follower's fetch.
+    pub(crate) fn park_follower(&mut self, waiter: &Arc<FetchWaiter>) {
+        park(&mut self.followers, waiter);
+    }
+
+    pub(crate) fn wake_followers(&mut self) {
+        wake(&mut self.followers);
     }
 
     /// Parks until `end_offset` is durable; the receiver fails if the partition is dropped.
     pub(crate) fn park_durable(&mut self, end_offset: i64) -> oneshot::Receiver<Result<(), Closed>> {
         let (release, released) = oneshot::channel();
+        if self.durable.len() == self.durable.capacity() {
+            self.durable.retain(|waiter| !waiter.release.is_closed());
+        }
         self.durable.push(DurableWaiter { end_offset, release });
         released
     }
@@ -73,20 +86,29 @@ impl Waiters {
             // The receiver is dropped if the connection closed.
             let _ = waiter.release.send(Ok(()));
         }
-        self.wake_fetches();
+        wake(&mut self.fetches);
     }
 
-    /// Releases all waiters because the partition is closing.
+    /// Releases all waiters with an error.
     pub(crate) fn close(&mut self, reason: Closed) {
         for waiter in self.durable.drain(..) {
             let _ = waiter.release.send(Err(reason));
         }
-        self.wake_fetches();
+        wake(&mut self.fetches);
+        self.wake_followers();
     }
+}
 
-    fn wake_fetches(&mut self) {
-        self.fetches.drain(..).filter_map(|parked| parked.upgrade()).for_each(|waiter| waiter.wake());
+fn park(parked: &mut Vec<Weak<FetchWaiter>>, waiter: &Arc<FetchWaiter>) {
+    // Amortised: the list at most doubles between two clean-ups.
+    if parked.len() == parked.capacity() {
+        parked.retain(|parked| parked.strong_count() > 0);
     }
+    parked.push(Arc::downgrade(waiter));
+}
+
+fn wake(parked: &mut Vec<Weak<FetchWaiter>>) {
+    parked.drain(..).filter_map(|parked| parked.upgrade()).for_each(|waiter| waiter.wake());
 }
 
 #[cfg(test)]

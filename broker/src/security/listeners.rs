@@ -25,6 +25,12 @@ pub(crate) struct ListenerError {
     error: UnusableKey,
 }
 
+impl ListenerError {
+    pub(super) fn new(listener: &Listener, error: UnusableKey) -> Self {
+        Self { listener: listener.name.clone(), error }
+    }
+}
+
 /// How one listener authenticates its clients.
 pub(crate) struct ListenerSecurity {
     pub(crate) tls: Option<Tls>,
@@ -48,9 +54,10 @@ pub(crate) struct SecuredListener {
     last_read: Mutex<Inputs>,
 }
 
+/// The security keys of a listener, and the content of the files that they name.
 #[derive(PartialEq, Eq)]
-struct Inputs {
-    keys: Properties,
+pub(super) struct Inputs {
+    pub(super) keys: Properties,
     files: Vec<Option<Vec<u8>>>,
 }
 
@@ -95,7 +102,7 @@ impl SecuredListener {
 }
 
 impl Inputs {
-    fn read(listener: &Listener, layers: BrokerLayers<'_>) -> Self {
+    pub(super) fn read(listener: &Listener, layers: BrokerLayers<'_>) -> Self {
         const PREFIXES: [&str; 6] =
             ["ssl.", "sasl.", "java.security.", "principal.", "connection", "socket.connection."];
         if listener.protocol == SecurityProtocol::Plaintext {
@@ -123,7 +130,7 @@ impl Inputs {
 
 impl ListenerSecurity {
     fn new(listener: &Listener, keys: &Properties) -> Result<Self, ListenerError> {
-        Self::read(listener, keys).map_err(|error| ListenerError { listener: listener.name.clone(), error })
+        Self::read(listener, keys).map_err(|error| ListenerError::new(listener, error))
     }
 
     fn read(listener: &Listener, keys: &Properties) -> Result<Self, UnusableKey> {

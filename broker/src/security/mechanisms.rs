@@ -14,7 +14,7 @@ use crate::config::registry;
 /// The key that names a JAAS file. Kafka takes it as a Java system property.
 pub(crate) const JAAS_FILE: &str = "java.security.auth.login.config";
 const ENABLED: &str = "sasl.enabled.mechanisms";
-const JAAS: &str = "sasl.jaas.config";
+pub(super) const JAAS: &str = "sasl.jaas.config";
 
 /// The SASL settings of a listener.
 pub(crate) struct Mechanisms {
@@ -96,11 +96,7 @@ fn unknown_mechanism(found: &str) -> UnusableKey {
 
 /// Returns the `user_<name>` options of the PLAIN login module.
 fn plain_users(listener: &str, settings: &Settings<'_>) -> Result<BTreeMap<String, String>, UnusableKey> {
-    let entries = match (settings.optional(JAAS), settings.optional(JAAS_FILE)) {
-        (Some(text), _) => vec![JaasEntry::parse(text).map_err(|error| UnusableKey::new(JAAS, error))?],
-        (None, Some(path)) => server_section(listener, Path::new(path))?,
-        (None, None) => Vec::new(),
-    };
+    let entries = jaas_entries(listener, settings)?;
     let options = entries.into_iter().filter(|entry| entry.module.ends_with("PlainLoginModule"));
     let users: BTreeMap<String, String> = options
         .flat_map(|entry| entry.options)
@@ -113,6 +109,15 @@ fn plain_users(listener: &str, settings: &Settings<'_>) -> Result<BTreeMap<Strin
         return Err(UnusableKey::new(JAAS, reason));
     }
     Ok(users)
+}
+
+/// Returns the JAAS entries of a listener, from its key or else from the JAAS file.
+pub(super) fn jaas_entries(listener: &str, settings: &Settings<'_>) -> Result<Vec<JaasEntry>, UnusableKey> {
+    Ok(match (settings.optional(JAAS), settings.optional(JAAS_FILE)) {
+        (Some(text), _) => vec![JaasEntry::parse(text).map_err(|error| UnusableKey::new(JAAS, error))?],
+        (None, Some(path)) => server_section(listener, Path::new(path))?,
+        (None, None) => Vec::new(),
+    })
 }
 
 fn server_section(listener: &str, path: &Path) -> Result<Vec<JaasEntry>, UnusableKey> {

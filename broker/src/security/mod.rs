@@ -12,5 +12,6 @@ pub(crate) mod exchange;
 pub(crate) mod initial_users;
 pub(crate) mod listeners;
 pub(crate) mod mechanisms;
+pub(crate) mod outgoing;
 pub(crate) mod quotas;
 pub(crate) mod unused_keys;

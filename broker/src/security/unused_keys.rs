@@ -55,7 +55,7 @@ fn unused_listener_key(name: &str, listeners: &[Listener]) -> Option<&'static st
         listeners.iter().filter(is_addressed).map(|listener| listener.protocol.name()).collect();
     let any = |layer: &str| protocols.iter().any(|protocol| protocol.contains(layer));
     match key.name.split('.').next() {
-        _ if protocols.is_empty() => Some("No client listener has this name, which must be in lower case."),
+        _ if protocols.is_empty() => Some("No listener in use has this name, which must be in lower case."),
         Some("ssl") => (!any("SSL")).then_some("It applies only to listeners with TLS."),
         Some("socket" | "principal") => {
             (!any("SSL") && !any("SASL")).then_some("It does not apply to PLAINTEXT.")

@@ -9,6 +9,7 @@
 //! The log itself rejects unadmitted batches, so that no batch can open a hanging transaction.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tidemill_log::{Admission, AppendOrigin};
 use tidemill_protocol::ErrorCode;
@@ -17,7 +18,10 @@ use tidemill_protocol::records::BatchHeader;
 use super::service::{self, AdmissionMode};
 use super::transactional_id::Producer;
 use crate::broker_state::BrokerState;
-use crate::partition::partition::Partition;
+use crate::coordinators;
+use crate::group::api::find_coordinator::CoordinatorKind;
+use crate::partition::leader::Leader;
+use crate::peer::messages::PeerRequest;
 
 /// First Produce version that supports TRANSACTION_ABORTABLE.
 const ABORTABLE_SINCE: i16 = 11;
@@ -31,7 +35,7 @@ pub(crate) struct TransactionalProduce {
     transactional_id: String,
     producer: Option<Producer>,
     /// The partitions to verify with the coordinator.
-    unknown: Vec<Arc<Partition>>,
+    unknown: Vec<Leader>,
 }
 
 impl TransactionalProduce {
@@ -48,7 +52,7 @@ impl TransactionalProduce {
     pub(crate) fn note(
         &mut self,
         header: &BatchHeader,
-        partition: &Arc<Partition>,
+        partition: &Leader,
     ) -> Result<Option<AppendOrigin>, ErrorCode> {
         let producer = Producer { id: header.producer_id, epoch: header.producer_epoch };
         if *self.producer.get_or_insert(producer) != producer {
@@ -61,7 +65,7 @@ impl TransactionalProduce {
             Some((epoch, _)) if producer.epoch < epoch => Err(ErrorCode::InvalidProducerEpoch),
             Some((epoch, true)) if producer.epoch == epoch => Ok(Some(AppendOrigin::Client)),
             _ => {
-                self.unknown.push(Arc::clone(partition));
+                self.unknown.push(partition.clone());
                 Ok(None)
             }
         }
@@ -86,11 +90,49 @@ impl TransactionalProduce {
         let admission =
             service::Admission { transactional_id, producer_id, producer_epoch, partitions, mode };
         let ends = || unknown.iter().map(|partition| partition.with_log(|log| log.end_offset())).collect();
-        let admitted: Result<Vec<i64>, _> = broker.transactions.admit_noting(admission, ends).await;
+        let admitted: Result<Vec<i64>, _> = admit_noting(broker, admission, ends).await;
         let origin = |asked_at| AppendOrigin::AdmittedClient(Admission { asked_at, begins_at_zero });
         admitted
             .map(|ends| ends.into_iter().map(origin).collect())
             .map_err(|error| produce_error(error, version))
+    }
+}
+
+/// Asks the transaction coordinator, on whichever broker it runs, to verify or add partitions.
+///
+/// If the previous transaction's markers are still being written, an add is retried for up to
+/// `add.partitions.to.txn.retry.backoff.max.ms`, which saves the client a retry. Calls `note` before each attempt and returns
+/// its value from the successful one.
+pub(crate) async fn admit_noting<T>(
+    broker: &BrokerState,
+    admission: service::Admission,
+    mut note: impl FnMut() -> T,
+) -> Result<T, ErrorCode> {
+    let config = &broker.config.transactions;
+    let mut waited = Duration::ZERO;
+    loop {
+        let noted = note();
+        match ask_coordinator(broker, admission.clone()).await {
+            Err(ErrorCode::ConcurrentTransactions)
+                if admission.mode == AdmissionMode::Add && waited < config.add_retry_limit =>
+            {
+                tokio::time::sleep(config.add_retry_backoff).await;
+                waited += config.add_retry_backoff;
+            }
+            admitted => return admitted.map(|()| noted),
+        }
+    }
+}
+
+async fn ask_coordinator(broker: &BrokerState, admission: service::Admission) -> Result<(), ErrorCode> {
+    let coordinator = coordinators::find(broker, CoordinatorKind::Transaction, &admission.transactional_id)?;
+    if coordinator == broker.node_id {
+        return broker.transactions.admit(admission).await;
+    }
+    let code = broker.call_broker(coordinator, &PeerRequest::Admit(admission)).await;
+    match code.map_or(ErrorCode::CoordinatorNotAvailable, ErrorCode::from_code) {
+        ErrorCode::None => Ok(()),
+        error => Err(error),
     }
 }
 

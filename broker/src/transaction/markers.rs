@@ -1,225 +1,198 @@
-//! Writes commit and abort markers to the partitions of decided transactions.
+//! Sends commit and abort markers to the partitions of decided transactions.
 //!
 //! ```text
-//! shard --decided, durable--> writer of the shard --control batch--> every partition --all durable--> shard
+//! shard --decided, durable--> writer of the shard --marker--> leader of every partition --all durable--> shard
 //! ```
 //! A marker is retried until it is durable or its partition is deleted. Each shard has one writer, which runs
 //! one task per transaction (`marker_tasks`). When a shard is reloaded, its old tasks are stopped before new
 //! ones start, because a late marker would end the producer's next transaction.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use bytes::Bytes;
-use tidemill_log::{AppendOptions, AppendOrigin, AppendedInfo};
+use futures_util::future::join_all;
 use tidemill_protocol::ErrorCode;
-use tidemill_protocol::records::{BatchBuilder, BatchOptions, EndTransactionMarker, ProducerIdentity};
-use tokio::sync::oneshot;
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 
-use super::coordinator::{DecidedTransaction, TransactionReply, TransactionRequest};
+use super::coordinator::{DecidedTransaction, TransactionReply, TransactionRequest, TransactionShard};
+use super::marker_log::{self, Marker, MarkerWrite};
 use super::marker_tasks::MarkerTasks;
-use super::transactional_id::{Producer, TopicPartition};
+use super::transactional_id::TopicPartition;
 use crate::broker_state::BrokerState;
-use crate::coordinator_shard::step::OffsetsMarker;
-use crate::group::offsets_topic;
-use crate::handlers::errors;
-use crate::partition::group_commit::AppendFailure;
-use crate::partition::partition::Partition;
+use crate::catalog::image::MetadataImage;
+use crate::coordinator_shard::shards::ShardHandle;
+use crate::peer::messages::PeerRequest;
 
-/// Backoff before retrying a marker write or a request to a shard.
-const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+/// The first backoff before retrying a marker write or a request to a shard.
+const RETRY_BACKOFF: Duration = Duration::from_millis(20);
 /// Limit of the exponential backoff. A log that rejects writes may do so until the broker is restarted.
 const MAX_RETRY_BACKOFF: Duration = Duration::from_secs(3);
-/// Sequence number of a control batch.
-const NO_SEQUENCE: i32 = -1;
 
-/// The outcome of a producer's transaction, for one partition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Marker {
-    pub(crate) producer: Producer,
-    pub(crate) committed: bool,
-    pub(crate) coordinator_epoch: i32,
+/// The marker writer of one shard in one coordinator epoch.
+struct Writer {
+    broker: Arc<BrokerState>,
+    shard: ShardHandle<TransactionShard>,
+    attempts: AtomicU64,
 }
 
-impl Marker {
-    fn batch(self, now_ms: i64) -> Bytes {
-        let Self { producer, committed, coordinator_epoch } = self;
-        let producer =
-            ProducerIdentity { id: producer.id, epoch: producer.epoch, base_sequence: NO_SEQUENCE };
-        let mut batch = BatchBuilder::new(BatchOptions {
-            producer: Some(producer),
-            transactional: true,
-            control: true,
-            ..BatchOptions::default()
-        });
-        let marker = EndTransactionMarker { committed, coordinator_epoch };
-        let appended = batch.try_append(now_ms, Some(&marker.key()), Some(&marker.value()), &[]);
-        assert!(appended.is_some(), "an empty batch accepts a record of any size");
-        batch.build().expect("building an uncompressed batch cannot fail")
-    }
-}
-
-impl From<Marker> for OffsetsMarker {
-    fn from(marker: Marker) -> Self {
-        let Marker { producer, committed, coordinator_epoch } = marker;
-        Self { producer_id: producer.id, producer_epoch: producer.epoch, coordinator_epoch, committed }
-    }
-}
-
-/// A marker that has been submitted but is not yet durable.
-pub(crate) enum MarkerInFlight {
-    /// Submitted to a regular partition, which fixes its append order.
-    Appending { partition: Arc<Partition>, appended: oneshot::Receiver<Result<AppendedInfo, AppendFailure>> },
-    /// A partition of `__consumer_offsets`: its shard writes the marker.
-    Offsets { index: i32, marker: Marker },
-    /// The submission failed.
-    Failed(ErrorCode),
-}
-
-impl BrokerState {
-    /// Submits a marker to its partition.
-    pub(crate) async fn submit_marker(&self, partition: &TopicPartition, marker: Marker) -> MarkerInFlight {
-        let (topic, index) = partition;
-        if **topic == *offsets_topic::TOPIC {
-            return MarkerInFlight::Offsets { index: *index, marker };
-        }
-        match self.partition_by_name(topic, *index) {
-            Ok(partition) => {
-                let leader_epoch = partition.leader_epoch();
-                let options = AppendOptions { origin: AppendOrigin::Coordinator, leader_epoch };
-                let batch = marker.batch(self.clock.now().wall_ms);
-                let appended = self.group_commit.submit(&partition, batch, options).await;
-                MarkerInFlight::Appending { partition, appended }
-            }
-            Err(error) => MarkerInFlight::Failed(error),
-        }
-    }
-
-    /// Waits until a marker is durable.
-    ///
-    /// # Errors
-    /// The error code of the failed append or sync.
-    pub(crate) async fn finish_marker(&self, marker: MarkerInFlight) -> Result<(), ErrorCode> {
-        match marker {
-            MarkerInFlight::Failed(error) => Err(error),
-            MarkerInFlight::Offsets { index, marker } => {
-                self.groups.end_transaction(index, marker.into()).await
-            }
-            MarkerInFlight::Appending { partition, appended } => {
-                let appended = appended.await.unwrap_or(Err(AppendFailure::Closed));
-                let appended = appended.map_err(|failure| errors::of_append(&failure))?;
-                match partition.when_durable(appended.last_offset + 1).await {
-                    Ok(durable) => durable.map_err(errors::of_closed),
-                    Err(_) => Err(ErrorCode::NotLeaderOrFollower),
-                }
-            }
-        }
-    }
-
-    /// Returns whether a partition still exists in the metadata.
-    fn has_partition(&self, (topic, index): &TopicPartition) -> bool {
-        self.metadata.image().topic(topic).is_some_and(|topic| (0..topic.partition_count()).contains(index))
-    }
-}
-
-/// Writes the markers of every shard until the broker stops.
+/// Runs a writer for every shard on this broker, for the life of the broker.
 pub(crate) async fn write_all(broker: Arc<BrokerState>) {
-    let mut stopping = broker.stopping.clone();
-    let mut started = broker.transactions.started();
-    tokio::select! {
-        _ = started.wait_for(|started| *started) => {}
-        _ = stopping.wait_for(|stopping| *stopping) => return,
-    }
-    let mut writers = JoinSet::new();
-    for index in 0..broker.transactions.shard_count() {
-        writers.spawn(write_of_shard(Arc::clone(&broker), index));
-    }
-    tokio::select! {
-        () = async { while writers.join_next().await.is_some() {} } => {}
-        _ = stopping.wait_for(|stopping| *stopping) => {}
-    }
-}
-
-/// Writes the markers of one shard. Never returns.
-async fn write_of_shard(broker: Arc<BrokerState>, index: i32) {
-    let write = |decided| write_markers(Arc::clone(&broker), index, decided);
-    let mut tasks = MarkerTasks::new(write, RETRY_BACKOFF);
-    let mut shard_life = None;
+    let mut running = broker.transactions.running();
+    let mut tasks = JoinSet::new();
+    let mut writers: BTreeMap<(i32, i32), AbortHandle> = BTreeMap::new();
     loop {
-        let next = broker.transactions.ask_at(index, TransactionRequest::NextDecided);
-        tokio::pin!(next);
-        // Never cancel the request: its reply may carry transactions that are handed out only once.
-        let answer = loop {
-            tokio::select! {
-                answer = &mut next => break answer,
-                Some(()) = tasks.tend() => {}
-            }
+        let shards = running.borrow_and_update().clone();
+        let has_ended = |(index, epoch): &(i32, i32), _: &mut _| {
+            shards.get(index).is_none_or(|shard| shard.epoch != *epoch)
         };
-        match answer {
-            Ok(TransactionReply::Decided(decided)) => {
-                if shard_life.replace(decided.shard_life) != Some(decided.shard_life) {
-                    tasks.end_all().await;
+        writers.extract_if(.., has_ended).for_each(|(_, writer)| writer.abort());
+        for (index, shard) in shards {
+            writers.entry((index, shard.epoch)).or_insert_with(|| {
+                tasks.spawn(
+                    Arc::new(Writer { broker: Arc::clone(&broker), shard, attempts: AtomicU64::new(0) })
+                        .run(),
+                )
+            });
+        }
+        while tasks.try_join_next().is_some() {}
+        if running.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+impl Writer {
+    /// Never returns.
+    async fn run(self: Arc<Self>) {
+        let mut tasks = MarkerTasks::new(|decided| Arc::clone(&self).complete(decided), RETRY_BACKOFF);
+        let mut shard_life = None;
+        loop {
+            let next = self.shard.ask(TransactionRequest::NextDecided);
+            tokio::pin!(next);
+            // Never cancel the request: its reply may carry transactions that are handed out only once.
+            let answer = loop {
+                tokio::select! {
+                    answer = &mut next => break answer,
+                    Some(()) = tasks.tend() => {}
                 }
-                decided.transactions.into_iter().for_each(|decided| tasks.begin(decided));
-            }
-            // The shard is loading or the broker is shutting down.
-            _ => {
-                tasks.end_all().await;
-                tokio::time::sleep(RETRY_BACKOFF).await;
+            };
+            match answer {
+                Ok(TransactionReply::Decided(decided)) => {
+                    if shard_life.replace(decided.shard_life) != Some(decided.shard_life) {
+                        tasks.end_all().await;
+                    }
+                    decided.transactions.into_iter().for_each(|decided| tasks.begin(decided));
+                }
+                // The shard is loading or has ended.
+                _ => {
+                    tasks.end_all().await;
+                    tokio::time::sleep(RETRY_BACKOFF).await;
+                }
             }
         }
     }
-}
 
-/// Writes a transaction's marker to all its partitions, then reports completion to the shard.
-async fn write_markers(broker: Arc<BrokerState>, index: i32, decided: DecidedTransaction) {
-    let DecidedTransaction { transactional_id, handed, producer, committed, partitions } = decided;
-    let marker = Marker { producer, committed, coordinator_epoch: broker.metadata_leader_epoch() };
-    let mut missing = partitions;
-    let mut pause = RETRY_BACKOFF;
-    loop {
-        missing = write_once(&broker, marker, missing).await;
-        if missing.is_empty() {
-            break;
+    /// Writes a transaction's marker to all its partitions, then reports completion to the shard.
+    async fn complete(self: Arc<Self>, decided: DecidedTransaction) {
+        let DecidedTransaction { transactional_id, handed, producer, committed, partitions } = decided;
+        let marker = Marker { producer, committed, coordinator_epoch: self.shard.epoch };
+        let (mut missing, mut pause) = (partitions, RETRY_BACKOFF);
+        loop {
+            let mut images = self.broker.metadata.subscribe();
+            let failed = self.write_once(marker, &mut missing).await;
+            if missing.is_empty() {
+                break;
+            }
+            if let Some(((topic, index), error)) = failed.filter(|_| pause == MAX_RETRY_BACKOFF) {
+                tracing::warn!(%topic, partition = index, transactional_id, error = error.name(), "retrying a marker write");
+            }
+            tokio::time::sleep(RETRY_BACKOFF).await;
+            // New metadata may have a new leader.
+            if tokio::time::timeout(pause, images.changed()).await.is_err() {
+                pause = (pause * 2).min(MAX_RETRY_BACKOFF);
+            }
         }
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(MAX_RETRY_BACKOFF);
+        // If the shard was discarded, its successor hands the transaction out again.
+        let _ = self.shard.ask(TransactionRequest::MarkersWritten { transactional_id, handed }).await;
     }
-    let written = TransactionRequest::MarkersWritten { transactional_id, handed };
-    // If the shard was discarded, its successor hands the transaction out again.
-    let _ = broker.transactions.ask_at(index, written).await;
-}
 
-/// Writes a marker to all `partitions` concurrently and returns those that need a retry.
-async fn write_once(
-    broker: &BrokerState,
-    marker: Marker,
-    partitions: BTreeSet<TopicPartition>,
-) -> BTreeSet<TopicPartition> {
-    let mut in_flight = Vec::with_capacity(partitions.len());
-    for partition in partitions {
-        let submitted = broker.submit_marker(&partition, marker).await;
-        in_flight.push((partition, submitted));
-    }
-    let mut missing = BTreeSet::new();
-    for (partition, submitted) in in_flight {
-        let Err(error) = broker.finish_marker(submitted).await else { continue };
-        let (topic, index) = (&partition.0, partition.1);
-        match error {
-            ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced => {
-                // The partition has seen a newer epoch, so it will never accept this marker.
-                tracing::error!(%topic, partition = index, ?marker, error = error.name(), "skipped a marker");
-            }
-            _ if !broker.has_partition(&partition) => {
-                tracing::info!(%topic, partition = index, "skipped the marker of a partition that was deleted");
-            }
-            _ => {
-                tracing::warn!(%topic, partition = index, error = error.name(), "retrying a marker write");
-                missing.insert(partition);
+    /// Sends the marker to the leaders of the `missing` partitions, and removes the partitions that need no retry. Returns
+    /// one of the errors.
+    async fn write_once(
+        &self,
+        marker: Marker,
+        missing: &mut BTreeSet<TopicPartition>,
+    ) -> Option<(TopicPartition, ErrorCode)> {
+        let image = self.without_deleted(missing).await;
+        let (mut by_leader, mut failed) = (BTreeMap::<i32, Vec<_>>::new(), None);
+        for partition in missing.iter() {
+            let state = image.topic(&partition.0).and_then(|topic| topic.partition(partition.1));
+            match state.and_then(|state| Some((state.leader?, state.leader_epoch))) {
+                Some((leader, epoch)) => {
+                    by_leader.entry(leader).or_default().push((partition.clone(), epoch))
+                }
+                None => failed = Some((partition.clone(), ErrorCode::LeaderNotAvailable)),
             }
         }
+        let attempt = self.attempts.fetch_add(1, Ordering::Relaxed);
+        let sends = by_leader.iter().map(|(leader, partitions)| {
+            self.send(*leader, MarkerWrite { marker, attempt, partitions: partitions.clone() })
+        });
+        for (partitions, errors) in by_leader.values().zip(join_all(sends).await) {
+            for ((partition, _), error) in partitions.iter().zip(errors) {
+                if self.is_settled(partition, marker, error) {
+                    missing.remove(partition);
+                } else {
+                    failed = Some((partition.clone(), error));
+                }
+            }
+        }
+        failed
     }
-    missing
+
+    fn is_settled(&self, (topic, index): &TopicPartition, marker: Marker, error: ErrorCode) -> bool {
+        let is_outdated = match error {
+            // The producer has a later epoch, so this transaction has ended in the partition.
+            ErrorCode::InvalidProducerEpoch => true,
+            // In a cluster, a successor has taken over, and this coordinator must not complete anything.
+            ErrorCode::TransactionCoordinatorFenced => self.broker.cluster.is_none(),
+            _ => false,
+        };
+        if is_outdated {
+            tracing::warn!(%topic, partition = index, ?marker, error = error.name(), "skipped an outdated marker");
+        }
+        is_outdated || error == ErrorCode::None
+    }
+
+    /// Removes the deleted partitions, and returns the current image. A partition that this broker has not heard of yet is
+    /// not deleted, so the controller must confirm the image.
+    async fn without_deleted(&self, partitions: &mut BTreeSet<TopicPartition>) -> Arc<MetadataImage> {
+        let exists = |image: &MetadataImage, (topic, index): &TopicPartition| {
+            image.topic(topic).is_some_and(|topic| topic.partition(*index).is_some())
+        };
+        let image = self.broker.metadata.image();
+        if partitions.iter().all(|partition| exists(&image, partition))
+            || self.broker.change_metadata(|_| (Vec::new(), ())).await.is_err()
+        {
+            return image;
+        }
+        let image = self.broker.metadata.image();
+        for (topic, index) in partitions.extract_if(.., |partition| !exists(&image, partition)) {
+            tracing::info!(%topic, partition = index, "skipped the marker of a partition that was deleted");
+        }
+        image
+    }
+
+    async fn send(&self, leader: i32, request: MarkerWrite) -> Vec<ErrorCode> {
+        if leader == self.broker.node_id {
+            return marker_log::write_in_order(&self.broker, request).await;
+        }
+        let count = request.partitions.len();
+        match self.broker.call_broker::<Vec<i16>>(leader, &PeerRequest::WriteMarkers(request)).await {
+            Some(codes) => codes.into_iter().map(ErrorCode::from_code).collect(),
+            None => vec![ErrorCode::BrokerNotAvailable; count],
+        }
+    }
 }

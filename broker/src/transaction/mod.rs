@@ -23,11 +23,12 @@
 //! * [`coordinator`]: a shard, which holds all transactional ids of one partition of `__transaction_state`;
 //! * [`service`]: runs the shards and verifies partitions for producers;
 //! * [`admission`]: verification of the batches in a produce request;
-//! * [`markers`]: the marker writers;
+//! * [`markers`]: the marker writers; [`marker_log`]: their counterpart on a partition's leader;
 //! * `marker_tasks`: supervision of their tasks.
 
 pub(crate) mod admission;
 pub(crate) mod coordinator;
+pub(crate) mod marker_log;
 mod marker_tasks;
 pub(crate) mod markers;
 pub(crate) mod records;

@@ -1,11 +1,11 @@
 //! The transaction coordinator service: starts the shards, routes requests and verifies partitions for
 //! producers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
-use tidemill_environment::{Clock, Random};
+use serde::{Deserialize, Serialize};
+use tidemill_environment::Clock;
 use tidemill_protocol::ErrorCode;
 use tokio::sync::watch;
 
@@ -13,11 +13,10 @@ use super::coordinator::{TransactionReply, TransactionRequest, TransactionShard}
 use super::transactional_id::{Producer, TopicPartition};
 use crate::broker_state::BrokerState;
 use crate::config::broker_config::TransactionConfig;
-use crate::coordinator_shard::shard_log::ShardLog;
-use crate::coordinator_shard::shards::Shards;
+use crate::coordinator_shard::shards::{ShardHandle, Shards};
 
 /// How partitions join a transaction.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum AdmissionMode {
     /// The producer must have added them (protocol version 1).
     Verify,
@@ -26,7 +25,7 @@ pub(crate) enum AdmissionMode {
 }
 
 /// A producer that is about to write to partitions in its transaction.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Admission {
     pub(crate) transactional_id: String,
     pub(crate) producer_id: i64,
@@ -40,37 +39,28 @@ pub(crate) struct Admission {
 /// It has no shards, and therefore no transactional ids, until `__transaction_state` exists.
 pub(crate) struct TransactionService {
     shards: Shards<TransactionShard>,
-    config: TransactionConfig,
-    started: watch::Sender<bool>,
+    /// The running shards, by partition.
+    running: watch::Sender<BTreeMap<i32, ShardHandle<TransactionShard>>>,
 }
 
 impl TransactionService {
     /// Creates a coordinator with no shards.
     pub(crate) fn new(config: TransactionConfig, clock: Arc<dyn Clock>) -> Self {
-        Self { shards: Shards::new(config, clock), config, started: watch::Sender::new(false) }
+        Self { shards: Shards::new(config, clock), running: watch::Sender::default() }
     }
 
-    /// Starts one shard for each partition of `__transaction_state`, in order of their indexes, and loads it.
-    ///
-    /// Does nothing if the shards are already running. Call inside the network runtime.
-    pub(crate) fn start<L: ShardLog>(&self, logs: Vec<L>, random: &mut dyn Random) {
-        self.shards.start(logs, random);
-        self.started.send_replace(true);
+    pub(crate) fn shards(&self) -> &Shards<TransactionShard> {
+        &self.shards
     }
 
-    /// Returns a receiver that becomes true when the shards start.
-    pub(crate) fn started(&self) -> watch::Receiver<bool> {
-        self.started.subscribe()
+    /// Tells the marker writers that shards may have been loaded or unloaded.
+    pub(crate) fn note_assignment(&self) {
+        self.running.send_replace(self.shards.handles());
     }
 
-    /// Returns whether the shards are running.
-    pub(crate) fn is_started(&self) -> bool {
-        self.shards.is_started()
-    }
-
-    /// Returns the number of shards, or 0 if they are not running.
-    pub(crate) fn shard_count(&self) -> i32 {
-        self.shards.count()
+    /// Returns a receiver of the running shards.
+    pub(super) fn running(&self) -> watch::Receiver<BTreeMap<i32, ShardHandle<TransactionShard>>> {
+        self.running.subscribe()
     }
 
     /// Stops every shard and releases the logs. Pending requests fail with COORDINATOR_NOT_AVAILABLE.
@@ -90,18 +80,6 @@ impl TransactionService {
         refused_as_error(self.shards.ask(transactional_id, request).await)
     }
 
-    /// Sends a request to the shard of partition `index`.
-    ///
-    /// # Errors
-    /// As [`Self::ask`].
-    pub(crate) async fn ask_at(
-        &self,
-        index: i32,
-        request: TransactionRequest,
-    ) -> Result<TransactionReply, ErrorCode> {
-        refused_as_error(self.shards.ask_at(index, request).await)
-    }
-
     /// Sends a request to every shard.
     pub(crate) async fn ask_all(
         &self,
@@ -112,19 +90,11 @@ impl TransactionService {
 
     /// Verifies that partitions are in the producer's open transaction, or adds them.
     ///
-    /// If the previous transaction's markers are still being written, an add is retried for up to
-    /// `add.partitions.to.txn.retry.backoff.max.ms`, which saves the client a retry. Calls `note` before each
-    /// attempt and returns its value from the successful one.
-    ///
     /// # Errors
     /// TRANSACTION_ABORTABLE if a partition is not in the transaction and may not be added. Otherwise the
     /// coordinator's error: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS, or an
     /// unavailability code.
-    pub(crate) async fn admit_noting<T>(
-        &self,
-        admission: Admission,
-        mut note: impl FnMut() -> T,
-    ) -> Result<T, ErrorCode> {
+    pub(crate) async fn admit(&self, admission: Admission) -> Result<(), ErrorCode> {
         let Admission { transactional_id, producer_id, producer_epoch, partitions, mode } = admission;
         let producer = Producer { id: producer_id, epoch: producer_epoch };
         let partitions: BTreeSet<_> = partitions.into_iter().collect();
@@ -133,22 +103,9 @@ impl TransactionService {
             AdmissionMode::Verify => TransactionRequest::Verify { transactional_id, producer, partitions },
             AdmissionMode::Add => TransactionRequest::Add { transactional_id, producer, partitions },
         };
-        let mut waited = Duration::ZERO;
-        loop {
-            let noted = note();
-            match self.ask(&id, request.clone()).await {
-                Ok(TransactionReply::Missing(missing)) if !missing.is_empty() => {
-                    return Err(ErrorCode::TransactionAbortable);
-                }
-                Ok(_) => return Ok(noted),
-                Err(ErrorCode::ConcurrentTransactions)
-                    if mode == AdmissionMode::Add && waited < self.config.add_retry_limit =>
-                {
-                    tokio::time::sleep(self.config.add_retry_backoff).await;
-                    waited += self.config.add_retry_backoff;
-                }
-                Err(error) => return Err(error),
-            }
+        match self.ask(&id, request).await? {
+            TransactionReply::Missing(missing) if !missing.is_empty() => Err(ErrorCode::TransactionAbortable),
+            _ => Ok(()),
         }
     }
 }
@@ -173,8 +130,7 @@ impl BrokerState {
     ) -> Result<TransactionReply, ErrorCode> {
         match self.transactions.ask(transactional_id, request(None)).await? {
             TransactionReply::NeedsProducerId => {
-                let fresh_id = tokio::task::block_in_place(|| self.producer_ids.next(self));
-                let fresh_id = fresh_id.map_err(|error| crate::handlers::errors::of_commit(&error))?;
+                let fresh_id = self.producer_ids.next(self).await?;
                 self.transactions.ask(transactional_id, request(Some(fresh_id))).await
             }
             reply => Ok(reply),

@@ -18,7 +18,7 @@ pub(crate) const EPOCH_PER_TRANSACTION: i16 = 2;
 pub(crate) type TopicPartition = (Arc<str>, i32);
 
 /// A producer id and one of its epochs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Producer {
     pub(crate) id: i64,
     pub(crate) epoch: i16,

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use tidemill_protocol::ApiKey;
 use tidemill_protocol::messages::api_versions::ApiVersionsRequest;
+use tidemill_protocol::{ApiKey, unlisted};
 
 use crate::wire::TestBroker;
 
@@ -63,8 +63,17 @@ fn page_lists_every_api_with_its_advertised_versions() {
     };
     let response = broker.connect().newest(&request);
     assert_eq!(response.error_code, 0);
-    let advertised: BTreeMap<i16, (i16, i16)> =
+    let mut advertised: BTreeMap<i16, (i16, i16)> =
         response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version))).collect();
+    for (name, key) in
+        [("AddRaftVoter", unlisted::ADD_RAFT_VOTER), ("RemoveRaftVoter", unlisted::REMOVE_RAFT_VOTER)]
+    {
+        let versions = match advertised.remove(&key).unwrap() {
+            (0, 0) => "0".to_owned(),
+            (min, max) => format!("{min}-{max}"),
+        };
+        assert!(page().contains(&format!("{name} ({versions})")), "{name} in docs/compatibility/broker.md");
+    }
     let served: BTreeMap<String, Option<(i16, i16)>> =
         ApiKey::ALL.iter().map(|key| (format!("{key:?}"), advertised.get(&key.code()).copied())).collect();
     assert_eq!(advertised.len(), served.values().flatten().count(), "an API without a name is advertised");

@@ -70,7 +70,11 @@ const CASES: &[Case] = &[
 ];
 
 /// The dynamic keys without a case, and the reason.
-const WITHOUT_CASE: [(&str, &str); 9] = [
+const WITHOUT_CASE: [(&str, &str); 13] = [
+    (".replication.throttled.", "`tests/cluster` throttles a move"),
+    ("cordoned.log.dirs", "`tests/cluster` decommissions a broker"),
+    ("min.insync.replicas", "it needs replicas; `tests/cluster` writes to a minority"),
+    ("unclean.leader.election.enable", "it needs replicas; `tests/cluster` elects an outdated one"),
     ("max.connections", "`limits` and `configs` observe the connection limits"),
     ("ssl.", "`tests/broker-security` replaces a listener's key store"),
     ("sasl.", "the client's `secured_broker` tests change a listener's mechanisms"),

@@ -4,8 +4,9 @@ use tidemill_environment::SeededRandom;
 
 use super::*;
 
+static BROKERS: [Candidate; 1] = [Candidate::new(1, None)];
 const ONE_BROKER: Placement<'_> =
-    Placement { brokers: &[1], default_partitions: 3, default_replication_factor: 1 };
+    Placement { brokers: &BROKERS, default_partitions: 3, default_replication_factor: 1 };
 
 fn create_in(image: &MetadataImage, topic: &NewTopic) -> Result<MetadataImage, TopicError> {
     let changes = create(image, topic, ONE_BROKER, &mut SeededRandom::new(1))?;
@@ -29,7 +30,9 @@ fn names_follow_kafkas_rules() {
 #[test]
 fn omitted_counts_use_the_broker_defaults() {
     let image = create_in(&MetadataImage::default(), &named("orders")).unwrap();
-    assert_eq!(image.topic("orders").unwrap().partitions, vec![vec![1]; 3]);
+    let replicas: Vec<_> =
+        image.topic("orders").unwrap().partitions.iter().map(|state| state.replicas.clone()).collect();
+    assert_eq!(replicas, [[1], [1], [1]]);
 }
 
 #[test]
@@ -79,13 +82,13 @@ fn a_manual_assignment_must_be_dense_known_and_free_of_repetition() {
 fn partitions_grow_and_never_shrink() {
     let image = create_in(&MetadataImage::default(), &named("orders")).unwrap();
     let topic = image.topic("orders").unwrap();
-    let grown = image.after(&grow(topic, 5, None, ONE_BROKER).unwrap()).unwrap();
+    let grown = image.after(&grow(&image, topic, 5, None, ONE_BROKER).unwrap()).unwrap();
     assert_eq!(grown.topic("orders").unwrap().partition_count(), 5);
     for count in [3, 2, 0, -1] {
         let refused = TopicError::NotAnIncrease { current: 3, requested: count };
-        assert_eq!(grow(topic, count, None, ONE_BROKER), Err(refused));
+        assert_eq!(grow(&image, topic, count, None, ONE_BROKER), Err(refused));
     }
     let two_for_one = [vec![1], vec![1]];
-    let refused = grow(topic, 4, Some(&two_for_one), ONE_BROKER);
+    let refused = grow(&image, topic, 4, Some(&two_for_one), ONE_BROKER);
     assert!(matches!(refused, Err(TopicError::InvalidAssignment { .. })));
 }

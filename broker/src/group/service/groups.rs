@@ -43,6 +43,10 @@ impl GroupService {
         self.shards.start(logs, random);
     }
 
+    pub(crate) fn shards(&self) -> &Shards<GroupShard> {
+        &self.shards
+    }
+
     /// Returns whether the shards are running.
     #[must_use]
     pub fn is_started(&self) -> bool {

@@ -13,8 +13,9 @@ use tidemill_protocol::Uuid;
 use tidemill_protocol::records::{BatchBuilder, BatchOptions};
 
 use super::*;
-use crate::config::broker_config::FlushBeforeAck;
-use crate::partition::partition::{PartitionId, PartitionOptions};
+use crate::catalog::cluster::PartitionImage;
+use crate::partition::leader::Leader;
+use crate::partition::partition::{Assignment, PartitionId};
 use crate::partition::waiters::Closed;
 
 const OPTIONS: AppendOptions = AppendOptions { origin: AppendOrigin::Client, leader_epoch: 0 };
@@ -25,13 +26,10 @@ fn partition(storage: Arc<dyn Storage>, index: i32) -> Arc<Partition> {
     let open = OpenOptions { clean: true };
     let (log, _) = PartitionLog::open(storage, Path::new(&directory), config, open, Now::at_ms(0)).unwrap();
     let id = PartitionId { topic_id: Uuid([7; 16]), index };
-    let options = PartitionOptions {
-        id,
-        topic: "topic".into(),
-        leader_epoch: 0,
-        flush_before_ack: FlushBeforeAck::All,
-    };
-    Arc::new(Partition::new(options, log))
+    let partition = Partition::new(id, "topic".into(), log, 0);
+    let state = Arc::new(PartitionImage::new(vec![1], 0));
+    partition.assign(Assignment { node_id: 1, state, min_isr: 1, syncs: true }, std::time::Duration::ZERO);
+    Arc::new(partition)
 }
 
 fn disk() -> Arc<dyn Storage> {
@@ -105,14 +103,14 @@ fn after_the_stop_nothing_is_appended() {
 fn a_panic_while_syncing_closes_its_partition_and_no_other() {
     let faulty = partition(Arc::new(PanickingDisk(SimulatedDisk::new(1, SimulatedFaults::default()))), 0);
     let (commit, sound) = (started(1), partition(disk(), 1));
-    let durable = faulty.when_durable(1);
+    let durable = Leader::of(Arc::clone(&faulty)).unwrap().when_durable(1);
     submit(&commit, &faulty, batch(10)).blocking_recv().unwrap().unwrap();
     assert_eq!(durable.blocking_recv().unwrap(), Err(Closed::SyncFailed));
     // Further appends fail, but the shard's other partition is unaffected.
     let refused = submit(&commit, &faulty, batch(10)).blocking_recv().unwrap();
     assert!(matches!(refused, Err(AppendFailure::Closed)));
     submit(&commit, &sound, batch(10)).blocking_recv().unwrap().unwrap();
-    assert_eq!(sound.when_durable(1).blocking_recv().unwrap(), Ok(()));
+    assert_eq!(Leader::of(Arc::clone(&sound)).unwrap().when_durable(1).blocking_recv().unwrap(), Ok(()));
     commit.stop();
     // Its log counts as not closed, so the next start verifies it.
     let log = Arc::into_inner(faulty).unwrap().into_log();

@@ -1,0 +1,138 @@
+//! Builds the cluster state of a starting node from its configuration and its data directory.
+
+use std::sync::Arc;
+
+use tidemill_access::{
+    AclBinding, AclEntry, AclOperation, CLUSTER_NAME, PatternType, Permission, ResourcePattern, ResourceType,
+};
+use tidemill_environment::Random;
+
+use super::node::{BrokerRole, Cluster};
+use crate::broker::StartError;
+use crate::catalog::change::Change;
+use crate::catalog::cluster::{Address, Registration};
+use crate::catalog::image::MetadataImage;
+use crate::catalog::metadata::Metadata;
+use crate::config::layers::BrokerLayers;
+use crate::config::listeners::Listener;
+use crate::data_dir::{DataDir, random_id};
+use crate::environment::Environment;
+use crate::opening::{Plan, listen_error, metadata_error};
+use crate::partition::high_watermarks;
+use crate::peer::messages::Register;
+use crate::peer::pool::Peers;
+use crate::quorum::log_store::LogStore;
+use crate::quorum::node::VoterFiles;
+use crate::quorum::state_machine::StateMachine;
+use crate::quorum::stored::VoterId;
+use crate::security::initial_users;
+use crate::security::outgoing::OutgoingSecurity;
+
+/// Returns `None` for a standalone broker. Otherwise `metadata` is left with the image that applies until the node has the
+/// cluster's.
+pub(crate) fn open(
+    plan: &Plan,
+    environment: &Environment,
+    data_dir: &DataDir,
+    metadata: &Metadata,
+    random: &mut dyn Random,
+) -> Result<Option<Cluster>, StartError> {
+    let Some(config) = plan.cluster.clone() else { return Ok(None) };
+    let (path, node_id, storage) = (&plan.data_dir, plan.config.node_id, &environment.storage);
+    let local = metadata.image();
+    let has_records = local.end_offset() > i64::from(local.has_moved_to_quorum());
+    let standalone = (has_records && data_dir.quorum_id().is_none()).then(|| MetadataImage::clone(&local));
+    if standalone.is_some() && !(config.is_controller && config.is_broker) {
+        let reason = "the directory has the topics of a standalone broker, so the node must start the cluster as a voter \
+                      with process.roles=broker,controller";
+        return Err(metadata_error(path, reason));
+    }
+    let peers = |listener: &Listener, mechanism_key| {
+        let security =
+            OutgoingSecurity::new(listener, mechanism_key, BrokerLayers::of_static(&plan.config.fixed));
+        let security = Arc::new(security.map_err(|error| listen_error(listener, error))?);
+        Ok::<_, StartError>(Peers::new(data_dir.cluster_id(), Arc::clone(&environment.network), security))
+    };
+    let controllers = peers(&config.quorum_listener, "sasl.mechanism.controller.protocol")?;
+    let mut broker = None;
+    if let Some(inter_broker) = &config.inter_broker_listener {
+        let checkpoint =
+            high_watermarks::load(&**storage, path).map_err(|error| metadata_error(path, error))?;
+        let lost = checkpoint.iter().filter(|replica| replica.is_lost(&**storage, path));
+        let register = Register {
+            broker: node_id,
+            registration: registration(plan, inter_broker, data_dir, random.next_u64()),
+            quorum_id: data_dir.quorum_id(),
+            clean_epoch: data_dir.clean_epoch(),
+            lost: lost.map(|replica| replica.id().into()).collect(),
+        };
+        let high_watermarks = checkpoint.iter().map(|replica| (replica.id(), replica.offset)).collect();
+        broker = Some(BrokerRole {
+            register,
+            peers: peers(inter_broker, "sasl.mechanism.inter.broker.protocol")?,
+            high_watermarks,
+        });
+    }
+    let own = advertised(plan, &config.quorum_listener.name, &config.advertised_controllers);
+    let (controller_address, is_controller) = (config.voter_address(node_id, &own), config.is_controller);
+    let mut cluster = Cluster::new(config, controllers, broker, controller_address);
+    if is_controller {
+        let id = VoterId { node_id, directory: random_id(random) };
+        let log = LogStore::open(Arc::clone(storage), path, id, Arc::clone(&environment.clock));
+        let files = log
+            .and_then(|log| Ok(VoterFiles { log, metadata: StateMachine::open(Arc::clone(storage), path)? }));
+        *cluster.voter_files.get_mut() = Some(files.map_err(|error| metadata_error(path, error))?);
+    }
+    // A standalone broker's directory stays usable as such until its quorum is formed.
+    if standalone.is_none() && !local.has_moved_to_quorum() {
+        metadata.move_to_quorum(environment.clock.now()).map_err(|error| metadata_error(path, error))?;
+    }
+    cluster.standalone = standalone;
+    metadata.publish(Arc::new(provisional_image(plan)?));
+    Ok(Some(cluster))
+}
+
+/// Returns the users and ACLs for the time before the node has the cluster's: the configured SCRAM users can log in, and
+/// only super users are authorized.
+fn provisional_image(plan: &Plan) -> Result<MetadataImage, StartError> {
+    let mut changes =
+        initial_users::changes(&plan.config.fixed).map_err(|error| metadata_error(&plan.data_dir, error))?;
+    let name = CLUSTER_NAME.to_owned();
+    let pattern =
+        ResourcePattern { resource_type: ResourceType::Cluster, pattern_type: PatternType::Literal, name };
+    let (principal, host) = ("User:*".to_owned(), "*".to_owned());
+    let entry = AclEntry { principal, host, operation: AclOperation::All, permission: Permission::Deny };
+    changes.push(Change::AclCreated { acl: AclBinding { pattern, entry } });
+    MetadataImage::from_changes(&changes, 0).map_err(|error| metadata_error(&plan.data_dir, error))
+}
+
+fn registration(plan: &Plan, inter_broker: &Listener, data_dir: &DataDir, incarnation: u64) -> Registration {
+    let address = |name: &str| advertised(plan, name, &plan.config.advertised_listeners);
+    Registration {
+        incarnation,
+        directory_id: data_dir.directory_id(),
+        listeners: plan
+            .config
+            .listeners
+            .iter()
+            .map(|listener| (listener.name.clone(), address(&listener.name)))
+            .collect(),
+        inter_broker: address(&inter_broker.name),
+        rack: plan.config.rack.clone(),
+    }
+}
+
+/// Returns the address at which others reach a listener. As in Kafka, the bound address or else the host name supplies any
+/// part that is not configured.
+fn advertised(plan: &Plan, name: &str, configured: &[Listener]) -> Address {
+    let known = || configured.iter().chain(&plan.listeners).filter(|listener| listener.name == name);
+    let host = known()
+        .map(|listener| listener.host.clone())
+        .find(|host| !["", "0.0.0.0", "::"].contains(&host.as_str()));
+    let host_name =
+        || std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_else(|_| "localhost".to_owned());
+    Address {
+        host: host.unwrap_or_else(|| host_name().trim().to_owned()),
+        port: known().map(|listener| listener.port).find(|port| *port != 0).unwrap_or(0),
+    }
+}

@@ -1,0 +1,118 @@
+//! Makes a node follow the committed metadata, and then publishes it to the handlers.
+//!
+//! Logs are opened, deleted or given a role only from an image that contains the broker's current registration. An older
+//! image may lack topics that the directory already has.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use super::health::Problem;
+use super::node::{Cluster, Startup};
+use crate::broker_state::BrokerState;
+use crate::catalog::image::MetadataImage;
+use crate::coordinators;
+use crate::environment::blocking;
+use crate::error_chain::chain;
+use crate::partition::partitions::Opening;
+use crate::partition::strays;
+
+/// The interval between attempts to open a replica, for example on a full disk.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The progress of the replicas.
+#[derive(Default)]
+struct Applied {
+    image: Arc<MetadataImage>,
+    /// Whether some replica of `image` could not be opened.
+    is_incomplete: bool,
+}
+
+/// Runs for the life of the node, or until its logs cannot be opened at startup.
+pub(crate) async fn run(broker: &BrokerState, cluster: &Cluster) {
+    let (mut committed, mut epochs) = (cluster.committed.subscribe(), cluster.epoch.subscribe());
+    let mut applied = Applied::default();
+    loop {
+        let image = Arc::clone(&committed.borrow_and_update());
+        let registered = image.brokers().get(&broker.node_id).map(|own| own.epoch);
+        let epoch = epochs.borrow_and_update().filter(|epoch| Some(*epoch) == registered);
+        if image.quorum_id().is_some() {
+            let followed = blocking(|| match &cluster.broker {
+                Some(_) => applied.follow(broker, cluster, &image, epoch),
+                None => bind_to_quorum(broker, &image),
+            });
+            if let Err(message) = followed {
+                cluster.startup.send_replace(Startup::Failed(message));
+                return;
+            }
+            let is_ready = cluster.broker.is_none()
+                || epoch.is_some_and(|epoch| image.is_active_in(broker.node_id, epoch));
+            let before = broker.metadata.image();
+            coordinators::follow(broker, &image);
+            broker.forget_deleted_topics(&before, &image).await;
+            broker.metadata.publish(Arc::clone(&image));
+            blocking(|| broker.reload_listeners_if_altered(&before, &image));
+            cluster.applied_epoch.send_if_modified(|applied| std::mem::replace(applied, epoch) != epoch);
+            if is_ready {
+                cluster
+                    .startup
+                    .send_if_modified(|startup| std::mem::replace(startup, Startup::Ready) != Startup::Ready);
+            }
+        }
+        tokio::select! {
+            _ = committed.changed() => {}
+            _ = epochs.changed() => {}
+            () = tokio::time::sleep(RETRY_INTERVAL), if applied.is_incomplete => {}
+        }
+    }
+}
+
+impl Applied {
+    /// Returns an error only at startup.
+    fn follow(
+        &mut self,
+        broker: &BrokerState,
+        cluster: &Cluster,
+        image: &Arc<MetadataImage>,
+        epoch: Option<i64>,
+    ) -> Result<(), String> {
+        let partitions = &broker.partitions;
+        if epoch.is_none() {
+            partitions.all().iter().for_each(|partition| partition.make_idle());
+            return Ok(());
+        }
+        let is_first = !cluster.has_opened_logs();
+        if is_first {
+            bind_to_quorum(broker, image)?;
+            strays::delete_unassigned(&**partitions.storage(), broker.data_dir_path(), image, broker.node_id);
+        }
+        partitions.follow(&self.image, image);
+        let none = MetadataImage::default();
+        let is_new_epoch = *cluster.applied_epoch.borrow() != epoch;
+        if is_new_epoch {
+            partitions.follow(&none, image);
+        }
+        let clean = is_first && broker.data_dir.was_clean();
+        let no_checkpoint = Default::default();
+        let high_watermarks =
+            cluster.broker.as_ref().filter(|_| is_first).map_or(&no_checkpoint, |role| &role.high_watermarks);
+        let known = if self.is_incomplete { &none } else { &self.image };
+        let opened = partitions.open_assigned(known, image, Opening::Replica { clean, high_watermarks });
+        *self = Self { image: Arc::clone(image), is_incomplete: opened.is_err() };
+        match opened.map_err(|error| chain(&error)) {
+            Ok(()) => cluster.health.clear(Problem::Replicas),
+            Err(error) if is_first => {
+                return Err(format!(
+                    "{error}. If the partition has other replicas, remove the directory to copy it anew"
+                ));
+            }
+            Err(error) => cluster.health.report(Problem::Replicas, error),
+        }
+        cluster.has_opened_logs.store(true, Ordering::Release);
+        Ok(())
+    }
+}
+
+fn bind_to_quorum(broker: &BrokerState, image: &MetadataImage) -> Result<(), String> {
+    image.quorum_id().map_or(Ok(()), |id| broker.data_dir.bind_to_quorum(id)).map_err(|error| chain(&error))
+}

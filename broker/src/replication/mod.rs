@@ -1,0 +1,13 @@
+//! Replication of partitions between brokers, by Kafka's protocol: followers fetch from the leader, and their fetch offsets
+//! advance its high watermark.
+//!
+//! Reading order: `fetchers` runs one `fetcher` per leader; `follower` applies a leader's response to a log; `isr` sends a
+//! leader's ISR changes to the controller; `throttle` limits the traffic of reassignments. The leader's side of a fetch is
+//! in `handlers::fetch` and `partition::leadership`.
+
+mod fetcher;
+pub(crate) mod fetchers;
+mod follower;
+pub(crate) mod isr;
+pub(crate) mod metrics;
+pub(crate) mod throttle;

@@ -1,0 +1,170 @@
+//! Whole clusters in a seeded simulation. The brokers are the real ones, on a simulated clock, disk and network (`turmoil`).
+//!
+//! `nodes` runs them, `faults` breaks them, and `workload` uses them through `client`. A run passes if the history checker
+//! finds no anomaly, the cluster recovers in time, and all replicas end with the same log. Compaction, TLS and the threads of
+//! the write path are not simulated.
+//!
+//! `make simulate` runs many seeds, and `SEED=n make simulate` replays one. A plain `cargo test` cannot seed Tokio's
+//! scheduler, so its few runs are valid but not repeatable.
+
+mod client;
+mod faults;
+mod nodes;
+mod workload;
+
+use std::cell::Cell;
+use std::panic::{self, AssertUnwindSafe};
+use std::rc::Rc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tidemill_environment::{Random, SeededRandom};
+use tidemill_history::Statistics;
+
+use self::faults::Faults;
+use self::nodes::Nodes;
+use self::workload::{Phase, Workload};
+
+/// The simulated time in which faults occur.
+const FAULT_TIME: Duration = Duration::from_secs(15);
+/// The simulated time that the cluster gets to start, and to recover.
+const RECOVERY_TIME: Duration = Duration::from_secs(40);
+
+/// A defect that a test switches on, to show that the simulation finds it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Bug {
+    /// A leader commits records without waiting for its followers.
+    EarlyHighWatermark,
+    /// A follower keeps records that the new leader does not have.
+    MissingTruncation,
+    /// A coordinator acknowledges its pending writes although another broker has taken over.
+    UnfencedCoordinator,
+}
+
+thread_local! {
+    static PLANTED: Cell<Option<Bug>> = const { Cell::new(None) };
+}
+
+impl Bug {
+    /// Returns `wrong` if this bug is planted.
+    pub(crate) fn instead<T>(self, right: T, wrong: T) -> T {
+        if PLANTED.get() == Some(self) { wrong } else { right }
+    }
+}
+
+/// A run without findings.
+#[derive(Debug, PartialEq, Eq)]
+struct Run {
+    statistics: Statistics,
+    faults: usize,
+    history: String,
+}
+
+fn run(seed: u64) -> Result<Run, String> {
+    let mut random = SeededRandom::new(seed);
+    let mut sim = turmoil::Builder::new()
+        .rng_seed(random.next_u64())
+        .enable_random_order()
+        .simulation_duration(Duration::MAX)
+        .tick_duration(Duration::from_millis(5))
+        .max_message_latency(Duration::from_millis(5 + random.below(40)))
+        .tcp_capacity(1024)
+        .build();
+    let nodes = Nodes::start(&mut sim, &mut random);
+    let workload = Rc::new(Workload::new(nodes.count()));
+    sim.client("clients", Rc::clone(&workload).run(random.next_u64()));
+    let mut faults = Faults::new(&nodes, random);
+
+    let wait_until = |sim: &mut turmoil::Sim<'_>, goal: &str, is_reached: &dyn Fn() -> Result<(), String>| {
+        let deadline = sim.elapsed() + RECOVERY_TIME;
+        while let Err(obstacle) = is_reached() {
+            if sim.elapsed() > deadline {
+                return Err(format!("{goal} within {RECOVERY_TIME:?}: {obstacle}"));
+            }
+            nodes.advance(sim, Duration::from_millis(100))?;
+        }
+        Ok(())
+    };
+    wait_until(&mut sim, "the cluster did not start", &|| {
+        workload.is_in(Phase::Working).and(nodes.are_in_sync())
+    })?;
+    let end = sim.elapsed() + FAULT_TIME;
+    while sim.elapsed() < end {
+        faults.step(&mut sim);
+        nodes.advance(&mut sim, Duration::from_millis(25))?;
+    }
+    faults.end_all(&mut sim);
+    wait_until(&mut sim, "the cluster did not recover", &|| nodes.are_in_sync())?;
+    workload.enter(Phase::Finishing);
+    wait_until(&mut sim, "the clients did not finish", &|| workload.is_in(Phase::Done))?;
+    let (statistics, history) = workload.check()?;
+    wait_until(&mut sim, "the replicas did not converge", &|| nodes.have_equal_logs())?;
+    Ok(Run { statistics, faults: faults.count(), history })
+}
+
+/// Runs a seed, and treats a panic in a broker as a finding.
+fn run_with(seed: u64, bug: Option<Bug>) -> Result<Run, String> {
+    PLANTED.set(bug);
+    let outcome =
+        panic::catch_unwind(AssertUnwindSafe(|| run(seed))).unwrap_or_else(|_| Err("a panic".to_owned()));
+    PLANTED.set(None);
+    outcome
+}
+
+fn variable(name: &str) -> Option<u64> {
+    std::env::var(name).ok().filter(|text| !text.is_empty()).map(|text| text.parse().expect("a number"))
+}
+
+#[test]
+fn seeds_are_clean() {
+    let only = variable("SEED");
+    let first = only.or(variable("FIRST_SEED")).unwrap_or(0);
+    let end = first + only.map_or(variable("SEEDS").unwrap_or(2), |_| 1);
+    let (next, runs, findings) = (AtomicU64::new(first), Mutex::new(Vec::new()), Mutex::new(Vec::new()));
+    let work = || {
+        let _logging = only.map(|_| nodes::log_with_simulated_time());
+        loop {
+            let seed = next.fetch_add(1, Ordering::Relaxed);
+            if seed >= end || findings.lock().len() >= 10 {
+                return;
+            }
+            match run_with(seed, None) {
+                Ok(run) => runs.lock().push((run.statistics.acknowledged, run.faults)),
+                Err(finding) => findings.lock().push(format!("SEED={seed}: {finding}")),
+            }
+        }
+    };
+    let threads = std::thread::available_parallelism().map_or(1, usize::from);
+    std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(work))));
+    let (runs, findings) = (runs.into_inner(), findings.into_inner());
+    let (acknowledged, faults) = runs.iter().fold((0, 0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
+    println!(
+        "simulation: {} clean seeds from {first}, {faults} faults, {acknowledged} acknowledged records",
+        runs.len()
+    );
+    assert!(findings.is_empty(), "{}", findings.join("\n\n"));
+    assert!(acknowledged > 20 * (end - first), "the clients made too little progress");
+}
+
+#[cfg(tokio_unstable)]
+#[test]
+fn a_seed_repeats_exactly() {
+    for seed in 0..20 {
+        let [first, second] = [(); 2].map(|()| run_with(seed, None).unwrap());
+        let difference = first.history.lines().zip(second.history.lines()).find(|(one, other)| one != other);
+        assert!(first == second, "seed {seed} differs at {difference:?}");
+    }
+}
+
+#[cfg(tokio_unstable)]
+#[test]
+fn planted_bugs_are_found() {
+    for bug in [Bug::EarlyHighWatermark, Bug::MissingTruncation, Bug::UnfencedCoordinator] {
+        let (seed, finding) =
+            (0..500).find_map(|seed| Some((seed, run_with(seed, Some(bug)).err()?))).expect("a finding");
+        assert!(run_with(seed, None).is_ok(), "seed {seed} fails without {bug:?} too");
+        let summary = finding.lines().find(|line| line.starts_with("FOUND")).or(finding.lines().next());
+        println!("simulation: {bug:?} is found by seed {seed}: {}", summary.unwrap_or_default());
+    }
+}
