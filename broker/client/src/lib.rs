@@ -30,8 +30,9 @@ pub mod acl {
 pub use admin::{
     Admin, AdminError, AlterOperation, BlockingAdmin, ClusterDescription, ConfigAlteration,
     ConfigDescription, ConfigEntry, ConfigResource, ConfigSource, CreateTopicsOptions, CreatedTopic,
-    GroupDescription, GroupListing, GroupMember, HangingTransaction, ItemResults, LogDirDescription,
-    NewPartitions, NewTopic, OffsetSpec, ProducerDescription, QuotaEntity, ReplicaSize, ResourceType,
+    ElectionType, GroupDescription, GroupListing, GroupMember, HangingTransaction, ItemResults,
+    LogDirDescription, NewPartitions, NewTopic, OffsetSpec, ProducerDescription, QuorumDescription,
+    QuorumReplica, QuotaEntity, Reassignment, RegisteredBroker, ReplicaSize, ResourceType,
     ScramCredentialListing, TransactionDescription, TransactionFilter, TransactionListing,
 };
 pub use cluster::{BrokerMetadata, Metadata, PartitionMetadata, SharedConnections, TopicMetadata};

@@ -7,9 +7,10 @@ use tidemill_credentials::{SaltedPassword, ScramHash};
 
 use super::{
     Admin, AdminError, ClusterDescription, ConfigAlteration, ConfigDescription, ConfigResource,
-    CreateTopicsOptions, CreatedTopic, GroupDescription, GroupListing, HangingTransaction, ItemResults,
-    LogDirDescription, NewPartitions, NewTopic, OffsetSpec, ProducerDescription, QuotaEntity,
-    ScramCredentialListing, TransactionDescription, TransactionFilter, TransactionListing,
+    CreateTopicsOptions, CreatedTopic, ElectionType, GroupDescription, GroupListing, HangingTransaction,
+    ItemResults, LogDirDescription, NewPartitions, NewTopic, OffsetSpec, ProducerDescription,
+    QuorumDescription, QuotaEntity, Reassignment, RegisteredBroker, ScramCredentialListing,
+    TransactionDescription, TransactionFilter, TransactionListing,
 };
 use crate::cluster::TopicMetadata;
 use crate::network::block_on;
@@ -115,6 +116,77 @@ impl BlockingAdmin {
         alterations: &[(ConfigResource, Vec<ConfigAlteration>)],
     ) -> Result<ItemResults<ConfigResource, ()>, AdminError> {
         block_on(self.admin.incremental_alter_configs(alterations))
+    }
+
+    /// See [`Admin::alter_partition_reassignments`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn alter_partition_reassignments(
+        &self,
+        targets: &BTreeMap<TopicPartition, Option<Vec<i32>>>,
+    ) -> Result<ItemResults<TopicPartition, ()>, AdminError> {
+        block_on(self.admin.alter_partition_reassignments(targets))
+    }
+
+    /// See [`Admin::list_partition_reassignments`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn list_partition_reassignments(&self) -> Result<BTreeMap<TopicPartition, Reassignment>, AdminError> {
+        block_on(self.admin.list_partition_reassignments())
+    }
+
+    /// See [`Admin::elect_leaders`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn elect_leaders(
+        &self,
+        kind: ElectionType,
+        partitions: &[TopicPartition],
+    ) -> Result<ItemResults<TopicPartition, ()>, AdminError> {
+        block_on(self.admin.elect_leaders(kind, partitions))
+    }
+
+    /// See [`Admin::list_brokers`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn list_brokers(&self) -> Result<Vec<RegisteredBroker>, AdminError> {
+        block_on(self.admin.list_brokers())
+    }
+
+    /// See [`Admin::unregister_broker`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn unregister_broker(&self, broker_id: i32) -> Result<(), AdminError> {
+        block_on(self.admin.unregister_broker(broker_id))
+    }
+
+    /// See [`Admin::describe_quorum`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn describe_quorum(&self) -> Result<QuorumDescription, AdminError> {
+        block_on(self.admin.describe_quorum())
+    }
+
+    /// See [`Admin::add_voter`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn add_voter(&self, voter_id: i32) -> Result<(), AdminError> {
+        block_on(self.admin.add_voter(voter_id))
+    }
+
+    /// See [`Admin::remove_voter`].
+    ///
+    /// # Errors
+    /// The same as for the async method.
+    pub fn remove_voter(&self, voter_id: i32) -> Result<(), AdminError> {
+        block_on(self.admin.remove_voter(voter_id))
     }
 
     /// See [`Admin::describe_cluster`].

@@ -1,7 +1,7 @@
 //! The admin client: topics, configurations, groups, offsets, transactions, ACLs, users and quotas.
 //!
 //! `handle` holds the client and routes requests, `retry` bounds retries, `errors` defines the error type and
-//! `blocking` is the blocking wrapper. The calls are grouped by subject in `topics`, `configs`, `brokers`,
+//! `blocking` is the blocking wrapper. The calls are grouped by subject in `topics`, `configs`, `brokers`, `nodes`, `replicas`,
 //! `groups`, `group_offsets`, `offsets`, `transactions`, `acls`, `users` and `quotas`.
 
 mod acls;
@@ -12,8 +12,10 @@ mod errors;
 mod group_offsets;
 mod groups;
 mod handle;
+mod nodes;
 mod offsets;
 mod quotas;
+mod replicas;
 mod retry;
 mod topics;
 mod transactions;
@@ -28,8 +30,10 @@ pub use configs::{
 pub use errors::AdminError;
 pub use groups::{GroupDescription, GroupListing, GroupMember};
 pub use handle::{Admin, ItemResults};
+pub use nodes::{QuorumDescription, QuorumReplica, RegisteredBroker};
 pub use offsets::OffsetSpec;
 pub use quotas::QuotaEntity;
+pub use replicas::{ElectionType, Reassignment};
 pub use topics::{CreateTopicsOptions, CreatedTopic, NewPartitions, NewTopic};
 pub use transactions::{
     HangingTransaction, ProducerDescription, TransactionDescription, TransactionFilter, TransactionListing,

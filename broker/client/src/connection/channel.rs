@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use tidemill_protocol::frame::{self, FramePart, SIZE_PREFIX_BYTES};
-use tidemill_protocol::{ApiKey, Message, Reader, Request, RequestHeader, ResponseHeader};
+use tidemill_protocol::{ApiKey, Message, Reader, Request, RequestHeader, ResponseHeader, unlisted};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::{MutexGuard, Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
@@ -179,6 +179,33 @@ impl Channel {
         }
     }
 
+    /// Calls version 0 of a quorum API that [`ApiKey`] does not list. Errors name DescribeQuorum in its place.
+    pub(crate) async fn call_unlisted<T: Message>(
+        &self,
+        api_key: i16,
+        request: &impl Message,
+        timeout: Duration,
+    ) -> Result<T, CallError> {
+        const API: ApiKey = ApiKey::DescribeQuorum;
+        let correlation_id = self.next_correlation_id.fetch_add(1, Ordering::Relaxed);
+        let body = unlisted::Header::new(api_key, 0, correlation_id).encode_request(&self.client_id, request);
+        let body = body.map_err(|source| CallError::Encode { api: API, source })?;
+        let size = Bytes::copy_from_slice(&u32::try_from(body.len()).unwrap_or(u32::MAX).to_be_bytes());
+        let call = async {
+            let session = self.enter_session().await?;
+            let pending =
+                self.queue_frame([size, body].into_iter().collect(), correlation_id, API, 0).await?;
+            drop(session);
+            self.frame(pending).await
+        };
+        let timed_out = |_| CallError::Timeout { address: self.address.clone(), api: API, timeout };
+        let mut reader = Reader::new(
+            tokio::time::timeout(timeout, call).await.inspect_err(|_| self.close()).map_err(timed_out)??,
+        );
+        let response = ResponseHeader::decode(&mut reader, API, 0).and_then(|_| T::decode(&mut reader, 0));
+        response.map_err(|source| CallError::Decode { address: self.address.clone(), api: API, source })
+    }
+
     /// Queues `request`. Requests are written in the order of these calls.
     pub(crate) async fn send<R: Request>(&self, request: &R, version: i16) -> Result<PendingCall, CallError> {
         let _session = self.enter_session().await?;
@@ -204,13 +231,23 @@ impl Channel {
     }
 
     async fn queue<R: Request>(&self, request: &R, version: i16) -> Result<PendingCall, CallError> {
-        let disconnected = || self.disconnected(R::API_KEY);
         let (frame, correlation_id) = self.encode(request, version)?;
+        self.queue_frame(frame, correlation_id, R::API_KEY, version).await
+    }
+
+    async fn queue_frame(
+        &self,
+        frame: Unsent,
+        correlation_id: i32,
+        api: ApiKey,
+        version: i16,
+    ) -> Result<PendingCall, CallError> {
+        let disconnected = || self.disconnected(api);
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| disconnected())?;
         let (reply, received) = oneshot::channel();
         let awaiting = Some(Awaiting { correlation_id, reply, _permit: permit });
-        self.hand_over(Outgoing { frame, awaiting }, R::API_KEY).await?;
-        Ok(PendingCall { version, api: R::API_KEY, reply: received })
+        self.hand_over(Outgoing { frame, awaiting }, api).await?;
+        Ok(PendingCall { version, api, reply: received })
     }
 
     /// Queues a request that has no response (Produce with `acks=0`).
