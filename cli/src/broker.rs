@@ -40,10 +40,13 @@ pub(crate) struct BrokerArguments {
 
 pub(crate) fn run(arguments: &BrokerArguments) -> anyhow::Result<ExitCode> {
     let config = configuration(arguments)?;
-    let termination = Termination::watch()?;
+    let mut termination = Termination::watch()?;
     let broker = Broker::start(config)?;
-    output::write(&format!("READY kafka={}\n", broker.address()))?;
-    termination.wait();
+    if termination.wait_for(&broker)? {
+        let role = if broker.has_broker_role() { "kafka" } else { "controller" };
+        output::write(&format!("READY {role}={}\n", broker.address()))?;
+        termination.wait();
+    }
     broker.shutdown();
     Ok(ExitCode::SUCCESS)
 }

@@ -1,6 +1,7 @@
 //! `tidemill dev`: runs a broker, a Schema Registry, a Connect worker and a SQL server in one process, with
 //! generated sample data.
 
+mod brokers;
 mod secure;
 
 use std::fs;
@@ -21,7 +22,7 @@ use crate::interrupt::Termination;
 use crate::logging;
 use crate::output;
 use crate::rest_access::client_of;
-use crate::sql::embedded::{self, FOLDER, start_broker, start_registry, start_sql};
+use crate::sql::embedded::{self, FOLDER, start_registry, start_sql};
 use crate::sql::{Service, Settings};
 
 /// Declares the streams and the table over the sample topics.
@@ -66,6 +67,9 @@ pub(crate) struct DevArguments {
     /// Listen address of the Schema Registry [default: 127.0.0.1:8081, or a free port if that is in use or another listener has port 0]
     #[arg(long, value_name = "HOST:PORT")]
     registry_listen: Option<String>,
+    /// Run a cluster of this many brokers, on consecutive ports; a data directory keeps the brokers that it has
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9), conflicts_with = "secure")]
+    brokers: u16,
     /// Do not start the Schema Registry
     #[arg(long, conflicts_with = "registry_listen")]
     no_registry: bool,
@@ -100,11 +104,16 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
         ]));
         anyhow::Ok(keys)
     };
-    let termination = Termination::watch()?;
+    let mut termination = Termination::watch()?;
     // If a server fails to start, the earlier ones are dropped in reverse order.
     let broker_keys = secured.as_ref().map(|secured| secured.broker(kafka_listen)).transpose()?;
-    let broker = start_broker(data_dir, kafka_listen, broker_keys.unwrap_or_default())?;
-    let bootstrap_servers = local(&broker.bootstrap_servers());
+    let brokers = brokers::start(data_dir, kafka_listen, arguments.brokers, broker_keys.unwrap_or_default())?;
+    for broker in &brokers {
+        if !termination.wait_for(broker)? {
+            return Ok(ExitCode::SUCCESS);
+        }
+    }
+    let bootstrap_servers = local(&brokers[0].bootstrap_servers());
     let registry_listen = arguments.registry_address();
     let keys = (!arguments.no_registry).then(|| server_keys(registry_listen)).transpose()?;
     let registry = keys.and_then(|keys| start_registry(&bootstrap_servers, registry_listen, keys));
@@ -128,32 +137,43 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
         registry.as_ref().map(|registry| format!(" registry={}", registry.address())).unwrap_or_default();
     output::write(&format!(
         "READY kafka={} connect={} sql={}{more}\n",
-        broker.address(),
+        brokers[0].address(),
         worker.address(),
         sql.address()
     ))?;
     let client_file = secured.as_ref().map(|secured| secured.client_file().display().to_string());
     client_file.iter().for_each(|file| eprintln!("The client file of the user admin is {file}"));
     let file_option = client_file.map(|file| format!(" --client-config {file}")).unwrap_or_default();
-    match samples {
-        None => {}
-        Some(Ok(())) => eprintln!(
-            "Generating sample orders, page views and users. Try in another terminal:\n  \
-             tidemill sql --server {}{file_option} -e 'SELECT * FROM orders EMIT CHANGES LIMIT 3;'\n  \
-             tidemill consume users --bootstrap-server {bootstrap_servers}{file_option} --follow\n  \
-             tidemill connector list --connect-url {}{file_option}",
-            local(&sql.url()),
-            local(&worker.url())
-        ),
-        // A topic of the same name may already exist with other contents.
-        Some(Err(error)) => eprintln!("cannot create the sample data: {}", output::error_line(&error)),
+    if let Some(samples) = samples {
+        report_samples(samples, &bootstrap_servers, &sql.url(), &worker.url(), &file_option);
     }
     termination.wait();
     sql.shutdown();
     worker.shutdown();
     drop(registry);
-    broker.shutdown();
+    drop(brokers);
     Ok(ExitCode::SUCCESS)
+}
+
+fn report_samples(
+    created: anyhow::Result<()>,
+    bootstrap_servers: &str,
+    sql_url: &str,
+    connect_url: &str,
+    file_option: &str,
+) {
+    match created {
+        Ok(()) => eprintln!(
+            "Generating sample orders, page views and users. Try in another terminal:\n  \
+             tidemill sql --server {}{file_option} -e 'SELECT * FROM orders EMIT CHANGES LIMIT 3;'\n  \
+             tidemill consume users --bootstrap-server {bootstrap_servers}{file_option} --follow\n  \
+             tidemill connector list --connect-url {}{file_option}",
+            local(sql_url),
+            local(connect_url)
+        ),
+        // A topic of the same name may already exist with other contents.
+        Err(error) => eprintln!("cannot create the sample data: {}", output::error_line(&error)),
+    }
 }
 
 fn warn_about_variables() {

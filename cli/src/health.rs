@@ -1,18 +1,18 @@
-//! `tidemill health`: checks that the cluster responds, every partition has a leader and no disk is full.
+//! `tidemill health`: checks that the cluster responds and has a quorum, every partition has a leader and no disk is full.
 
 use std::process::ExitCode;
 
 use clap::Args;
 use serde::Serialize;
 use tidemill_broker::FULL_DISK_BYTES;
-use tidemill_client::BlockingAdmin;
+use tidemill_client::{BlockingAdmin, ErrorCode};
 
 use crate::arguments::Output;
 use crate::connection::Connection;
 use crate::output::{self, Row};
 
 /// Exit code for an unhealthy cluster, the same as rpk's.
-const UNHEALTHY: u8 = 10;
+pub(crate) const UNHEALTHY: u8 = 10;
 
 /// Arguments of `tidemill health`.
 #[derive(Debug, Args)]
@@ -91,6 +91,7 @@ fn check(connection: &Connection) -> anyhow::Result<HealthRow> {
     let full_disks = cluster.brokers.iter().map(|broker| count_full_disks(&admin, broker.node_id)).sum();
     Ok(HealthRow {
         healthy: controller.is_some()
+            && has_quorum(&admin)
             && leaderless_partitions == 0
             && offline_replicas == 0
             && full_disks == 0,
@@ -103,6 +104,13 @@ fn check(connection: &Connection) -> anyhow::Result<HealthRow> {
         offline_replicas,
         full_disks,
     })
+}
+
+/// Reports a missing quorum on stderr. Many clusters deny or lack this request, which says nothing about their health.
+fn has_quorum(admin: &BlockingAdmin) -> bool {
+    let missing =
+        admin.describe_quorum().err().filter(|error| error.code() == Some(ErrorCode::RequestTimedOut));
+    missing.inspect(|error| eprintln!("unhealthy: {error}")).is_none()
 }
 
 /// Reports the full log directories of a broker on stderr, and returns their number.

@@ -3,19 +3,38 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use anyhow::Context;
+use tidemill_broker::Broker;
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// Exit code after a second signal: 128 + SIGINT, by shell convention.
 const SECOND_SIGNAL_EXIT_CODE: i32 = 130;
 
+/// The interval between checks for a signal while a broker is joining its cluster.
+const READY_POLL: Duration = Duration::from_millis(100);
+
 /// The signals that shut a server down.
 pub(crate) struct Termination {
     runtime: Runtime,
+    signals: Signals,
+}
+
+struct Signals {
     interrupted: Signal,
     terminated: Signal,
+}
+
+impl Signals {
+    /// Waits for a signal, and returns its name.
+    async fn next(&mut self) -> &'static str {
+        tokio::select! {
+            _ = self.interrupted.recv() => "SIGINT",
+            _ = self.terminated.recv() => "SIGTERM",
+        }
+    }
 }
 
 impl Termination {
@@ -27,17 +46,26 @@ impl Termination {
             let _inside = runtime.enter();
             (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?)
         };
-        Ok(Self { runtime, interrupted, terminated })
+        Ok(Self { runtime, signals: Signals { interrupted, terminated } })
+    }
+
+    /// Waits until a broker has joined its cluster. Returns false if a signal arrives first.
+    pub(crate) fn wait_for(&mut self, broker: &Broker) -> anyhow::Result<bool> {
+        while !broker.wait_until_ready(READY_POLL)? {
+            if self
+                .runtime
+                .block_on(async { tokio::time::timeout(READY_POLL / 10, self.signals.next()).await })
+                .is_ok()
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Waits for a signal.
     pub(crate) fn wait(mut self) {
-        let signal = self.runtime.block_on(async {
-            tokio::select! {
-                _ = self.interrupted.recv() => "SIGINT",
-                _ = self.terminated.recv() => "SIGTERM",
-            }
-        });
+        let signal = self.runtime.block_on(self.signals.next());
         tracing::info!(signal, "stopping");
     }
 }
@@ -53,13 +81,10 @@ impl Interrupt {
     pub(crate) fn watch() -> anyhow::Result<Self> {
         let interrupt = Self::default();
         let asked = Arc::clone(&interrupt.asked);
-        let Termination { runtime, mut interrupted, mut terminated } = Termination::watch()?;
+        let Termination { runtime, mut signals } = Termination::watch()?;
         let wait = async move {
             loop {
-                tokio::select! {
-                    _ = interrupted.recv() => {}
-                    _ = terminated.recv() => {}
-                }
+                signals.next().await;
                 if asked.swap(true, Ordering::Relaxed) {
                     std::process::exit(SECOND_SIGNAL_EXIT_CODE);
                 }

@@ -6,6 +6,7 @@
 mod acl;
 mod arguments;
 mod broker;
+mod cluster;
 mod config;
 mod connect;
 mod connection;
@@ -29,6 +30,7 @@ mod registry_access;
 mod rest_access;
 mod schema;
 mod sql;
+mod storage;
 mod streams;
 mod timestamp;
 mod topic;
@@ -83,6 +85,10 @@ enum Command {
     Acl(acl::AclArguments),
     /// Create, list and delete SCRAM users
     User(user::UserArguments),
+    /// Show the nodes of a cluster, move partitions, and add or remove nodes
+    Cluster(cluster::ClusterArguments),
+    /// Create a cluster id, or recover a quorum from one voter's data directory
+    Storage(storage::StorageArguments),
     /// Set, list and delete produce, fetch and request quotas
     Quota(quota::QuotaArguments),
     /// List and reset Tidemill Streams and Kafka Streams applications
@@ -126,6 +132,8 @@ fn main() -> ExitCode {
         Command::Group(arguments) => group::run(&arguments),
         Command::Acl(arguments) => acl::run(&arguments),
         Command::User(arguments) => user::run(&arguments),
+        Command::Cluster(arguments) => cluster::run(&arguments),
+        Command::Storage(arguments) => storage::run(&arguments),
         Command::Quota(arguments) => quota::run(&arguments),
         Command::Streams(arguments) => streams::run(&arguments),
         Command::Sql(arguments) => sql::run(&arguments),

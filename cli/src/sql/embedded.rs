@@ -30,6 +30,16 @@ pub(crate) const SECURITY_FOLDER: &str = "security";
 /// # Errors
 /// Fails if the broker cannot start, typically because another process has locked the directory.
 pub(crate) fn start_broker(folder: &Path, listen: &str, security: Properties) -> anyhow::Result<Broker> {
+    start_configured(folder, broker_config(folder, listen, security, Properties::new())?)
+}
+
+/// Returns the configuration of an embedded broker, with `security` and `more` on top of the usual keys.
+pub(crate) fn broker_config(
+    folder: &Path,
+    listen: &str,
+    security: Properties,
+    more: Properties,
+) -> anyhow::Result<BrokerConfig> {
     ensure!(
         !security.is_empty() || !folder.join(SECURITY_FOLDER).exists(),
         "{} belongs to `tidemill dev --secure` and would be served without authentication: run that command, or use \
@@ -44,8 +54,13 @@ pub(crate) fn start_broker(folder: &Path, listen: &str, security: Properties) ->
         ("offsets.topic.num.partitions", "1"),
         ("transaction.state.log.num.partitions", "1"),
     ]);
-    keys.extend(security);
-    Broker::start(BrokerConfig::from_properties(keys)?).map_err(|error| match error {
+    keys.extend(security.into_iter().chain(more));
+    Ok(BrokerConfig::from_properties(keys)?)
+}
+
+/// Starts a broker whose data is inside `folder`.
+pub(crate) fn start_configured(folder: &Path, config: BrokerConfig) -> anyhow::Result<Broker> {
+    Broker::start(config).map_err(|error| match error {
         StartError::DataDir(DataDirError::Locked { .. }) => anyhow!(
             "{} is in use by another `tidemill dev` or `tidemill sql`: connect to its server with \
              `tidemill sql --server URL`, or run in another directory",

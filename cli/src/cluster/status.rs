@@ -1,0 +1,121 @@
+//! `tidemill cluster status`: one row for each node on stdout, and the problems on stderr.
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+
+use serde::Serialize;
+use tidemill_client::{BlockingAdmin, QuorumDescription, TopicMetadata};
+
+use crate::arguments::OutputFormat;
+use crate::health::UNHEALTHY;
+use crate::output::{self, Row};
+
+/// A voter counts as down after this time without contact.
+const VOTER_SILENCE_MS: i64 = 3_000;
+/// The number of partitions that a problem names.
+const EXAMPLES: usize = 5;
+
+#[derive(Debug, Default, Serialize)]
+struct NodeRow {
+    id: i32,
+    /// `active` or `fenced`; `None` without the broker role.
+    broker: Option<&'static str>,
+    /// `leader`, `voter`, `down` or `observer`; `None` if unknown.
+    quorum: Option<&'static str>,
+    address: Option<String>,
+    rack: Option<String>,
+    leaders: usize,
+    replicas: usize,
+    out_of_sync: usize,
+}
+
+impl Row for NodeRow {
+    const TITLES: &'static [&'static str] =
+        &["NODE", "BROKER", "QUORUM", "ADDRESS", "RACK", "LEADERS", "REPLICAS", "OUT OF SYNC"];
+
+    fn cells(&self) -> Vec<String> {
+        let texts = [self.broker, self.quorum, self.address.as_deref(), self.rack.as_deref()];
+        let texts = texts.map(|text| output::printable(&output::or_dash(text)));
+        let counts = [self.leaders, self.replicas, self.out_of_sync].map(|count| count.to_string());
+        [self.id.to_string()].into_iter().chain(texts).chain(counts).collect()
+    }
+}
+
+pub(super) fn print(admin: &BlockingAdmin, format: OutputFormat) -> anyhow::Result<ExitCode> {
+    let mut nodes = BTreeMap::new();
+    for registered in admin.list_brokers()? {
+        let (known, row) = (&registered.broker, node(&mut nodes, registered.broker.node_id));
+        row.broker = Some(if registered.is_fenced { "fenced" } else { "active" });
+        (row.address, row.rack) = (Some(format!("{}:{}", known.host, known.port)), known.rack.clone());
+    }
+    let topics = admin.list_topics()?;
+    for partition in topics.iter().flat_map(|topic| &topic.partitions) {
+        for id in &partition.replicas {
+            let row = node(&mut nodes, *id);
+            row.replicas += 1;
+            row.leaders += usize::from(partition.leader == Some(*id));
+            row.out_of_sync += usize::from(!partition.in_sync_replicas.contains(id));
+        }
+    }
+    let mut problems = partition_problems(&topics);
+    match admin.describe_quorum() {
+        Ok(quorum) => {
+            add_quorum(&mut nodes, &quorum);
+            let moving = admin.list_partition_reassignments()?.len() as u64;
+            if moving > 0 {
+                eprintln!(
+                    "moving {}; follow with `tidemill cluster rebalance`",
+                    output::counted(moving, "partition")
+                );
+            }
+        }
+        Err(error) => problems.push(error.to_string()),
+    }
+    let rows: Vec<NodeRow> = nodes.into_values().collect();
+    let down = rows.iter().filter(|row| row.broker == Some("fenced") || row.quorum == Some("down"));
+    problems.extend(down.map(|row| format!("node {} is down, cut off or starting", row.id)));
+    output::print(&rows, format)?;
+    problems.iter().for_each(|problem| eprintln!("unhealthy: {problem}"));
+    Ok(if problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(UNHEALTHY) })
+}
+
+fn node(nodes: &mut BTreeMap<i32, NodeRow>, id: i32) -> &mut NodeRow {
+    nodes.entry(id).or_insert_with(|| NodeRow { id, ..NodeRow::default() })
+}
+
+fn add_quorum(nodes: &mut BTreeMap<i32, NodeRow>, quorum: &QuorumDescription) {
+    quorum.observers.iter().for_each(|observer| node(nodes, observer.node_id).quorum = Some("observer"));
+    for voter in &quorum.voters {
+        let row = node(nodes, voter.node_id);
+        row.quorum = Some(match voter.silent_ms {
+            _ if voter.node_id == quorum.leader_id => "leader",
+            Some(..VOTER_SILENCE_MS) => "voter",
+            _ => "down",
+        });
+        row.address = row.address.take().or(voter.address.clone());
+    }
+}
+
+fn partition_problems(topics: &[TopicMetadata]) -> Vec<String> {
+    let (mut offline, mut behind) = (Vec::new(), Vec::new());
+    for topic in topics {
+        for partition in &topic.partitions {
+            let name = format!("{}-{}", topic.name, partition.partition);
+            if partition.leader.is_none() {
+                offline.push(name);
+            } else if partition.in_sync_replicas.len() < partition.replicas.len() {
+                behind.push(name);
+            }
+        }
+    }
+    let problems = [("offline partition", offline), ("under-replicated partition", behind)];
+    let describe = |(noun, names): (&str, Vec<String>)| {
+        let more = if names.len() > EXAMPLES { ", ..." } else { "" };
+        format!(
+            "{}: {}{more}",
+            output::counted(names.len() as u64, noun),
+            names[..names.len().min(EXAMPLES)].join(", ")
+        )
+    };
+    problems.into_iter().filter(|(_, names)| !names.is_empty()).map(describe).collect()
+}
