@@ -1,0 +1,95 @@
+"""The frozen data directory of release 0.1 becomes the first node of a cluster."""
+
+import json
+import subprocess
+from collections import Counter
+from pathlib import Path
+
+from checks import require
+from clients import text
+from cluster_case import ClusterCase
+from nodes import TIDEMILL, WAIT, succeeded, tidemill, wait_until
+from processes import Process, free_port
+
+FROZEN = Path(__file__).resolve().parents[2] / "compatibility/v0.1/data"
+
+
+def read_lines(name: str) -> list[dict]:
+    return [json.loads(line) for line in (FROZEN / name).read_text().splitlines()]
+
+
+def orders(name: str) -> list[dict]:
+    return [record for record in read_lines(name) if record["topic"] == "orders"]
+
+
+class UpgradeTest(ClusterCase):
+    def require_frozen_data(self) -> None:
+        events = [
+            (message.partition(), text(message.key()), text(message.value()), message.timestamp()[1])
+            for message in self.clients.read("events")
+        ]
+        expected = [
+            (event["partition"], event["key"], event["value"], event["timestamp"])
+            for event in read_lines("events.jsonl")
+        ]
+        self.assertCountEqual(events, expected)
+        self.assertEqual(self.clients.values("truncated"), ["third"])
+        self.assertEqual(self.clients.values("ledger"), ["committed"])
+        self.assertEqual(self.clients.committed_offsets("readers"), {("events", index): 5 for index in range(3)})
+        self.assertEqual(self.clients.committed_offsets("committed"), {("events", 0): 1})
+
+    def start_sql_server(self, state_directory: Path) -> Process:
+        address = f"127.0.0.1:{free_port()}"
+        self.sql_url = f"http://{address}"
+        command = [TIDEMILL, "sql", "-b", self.cluster.bootstrap, "--listen", address, f"-Xstate.dir={state_directory}"]
+        server = Process(command, self.cluster.directory / "sql.log")
+        self.addCleanup(server.wait)
+        self.addCleanup(server.kill)
+        return server
+
+    def wait_for_totals(self, records: list[dict]) -> None:
+        expected = Counter()
+        for record in records:
+            expected[record["value"]["customer"]] += record["value"]["cents"]
+
+        def require_totals() -> None:
+            output = succeeded(tidemill("sql", "--server", self.sql_url, "-o", "jsonl", "-e", "SELECT * FROM totals;"))
+            totals = {row["CUSTOMER"]: row["TOTAL"] for row in map(json.loads, output.splitlines())}
+            require(totals == expected, f"{totals} instead of {dict(expected)}")
+
+        wait_until(require_totals, 2 * WAIT)
+
+    def test_standalone_broker_grows_to_three_nodes_and_survives_the_loss_of_the_first(self) -> None:
+        cluster = self.define(3)
+        cluster.settings.clear()
+        # RocksDB state with an old modification time would expire.
+        subprocess.run(["tar", "-xmzf", FROZEN / "data.tar.gz", "-C", cluster.directory], check=True)
+        (cluster.directory / ".tidemill/broker").rename(cluster[1].data_directory)
+        meta = dict(line.split("=") for line in (cluster[1].data_directory / "meta.properties").read_text().split())
+        self.assertEqual(meta["node.id"], "1")
+        cluster.settings["cluster.id"] = meta["cluster.id"]
+        cluster.start()
+        self.assertEqual([partition.replicas for partition in self.clients.partitions("events")], [[1]] * 3)
+        self.require_frozen_data()
+
+        self.succeed("cluster", "rebalance", "--min-replicas", 3)
+        cluster.wait_until_healthy()
+        admin = self.clients.admin()
+        for name, topic in admin.list_topics(timeout=WAIT).topics.items():
+            for partition in topic.partitions.values():
+                self.assertCountEqual(partition.isrs, [1, 2, 3], name)
+        server = self.start_sql_server(cluster.directory / ".tidemill/state")
+        self.wait_for_totals(orders("before.jsonl"))
+
+        cluster[1].wipe()
+        self.require_frozen_data()
+        for order in orders("after.jsonl"):
+            options = ["--key", order["key"], "--value", json.dumps(order["value"]), "--timestamp", order["timestamp"]]
+            self.succeed("produce", "orders", *options)
+        all_orders = orders("before.jsonl") + orders("after.jsonl")
+        self.wait_for_totals(all_orders)
+
+        # A server without local state restores the queries from the replicas on nodes 2 and 3.
+        server.require_clean_shutdown()
+        self.start_sql_server(cluster.directory / "new-state")
+        self.wait_for_totals(all_orders)
