@@ -22,6 +22,7 @@ use crate::catalog::topics::RESERVED_NAME;
 use crate::cluster;
 use crate::config::broker_config::{BrokerConfig, FlushBeforeAck};
 use crate::config::cluster_config::ClusterConfig;
+use crate::config::consumer_groups::ConsumerGroupConfig;
 use crate::config::flush_policy::FlushPolicy;
 use crate::config::layers::BrokerLayers;
 use crate::config::listeners::Listener;
@@ -112,10 +113,12 @@ pub(crate) fn open(
         // Keep one network thread free of disk I/O.
         callers: config.network.threads.saturating_sub(1),
     };
+    let consumer_groups = ConsumerGroupConfig::new(BrokerLayers::of_static(&config.fixed))
+        .map_err(|error| metadata_error(path, error))?;
     Ok(BrokerState {
         node_id: config.node_id,
         group_commit: Arc::new(GroupCommit::start(&commit_options, clock).map_err(StartError::Threads)?),
-        groups: GroupService::new(config.groups, Arc::clone(clock)),
+        groups: GroupService::with_consumer_config(config.groups, consumer_groups, Arc::clone(clock)),
         fetch_sessions: FetchSessions::new(config.network.max_fetch_sessions, random.next_u64()),
         transactions: TransactionService::new(config.transactions, Arc::clone(clock)),
         marker_attempts: MarkerAttempts::default(),

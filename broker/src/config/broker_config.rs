@@ -190,6 +190,7 @@ impl BrokerConfig {
         if layers.optional_integer("broker.id")?.is_some_and(|other| other >= 0 && other != i64::from(id)) {
             warnings.push("broker.id has no effect. node.id is also set and takes precedence.".to_owned());
         }
+        super::consumer_groups::ConsumerGroupConfig::new(layers)?;
         Ok(Self {
             node_id: id,
             rack: layers.value("broker.rack")?,

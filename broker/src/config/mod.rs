@@ -29,5 +29,6 @@ pub mod properties;
 pub mod registry;
 pub mod topic_config;
 
+pub(crate) mod consumer_groups;
 #[cfg(test)]
 mod tests;

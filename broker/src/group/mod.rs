@@ -7,6 +7,7 @@
 //! Reading order:
 //! * [`turn`]: the context and output of one step (records, replies, timers);
 //! * [`classic_group`]: the classic rebalance protocol;
+//! * `consumer_group`: the consumer rebalance protocol (KIP-848);
 //! * [`offsets`]: committed offsets;
 //! * [`pending_offsets`]: offsets of open transactions;
 //! * [`records`]: the record format of `__consumer_offsets`;
@@ -15,12 +16,10 @@
 //! * [`api`]: the group APIs in all their versions;
 //! * [`service`]: runs the shards on [`crate::coordinator_shard`];
 //! * `offsets_topic`: the definition of `__consumer_offsets`.
-//!
-//! The consumer protocol (KIP-848) is not implemented. It would go in sibling modules, since only the shard
-//! knows a group's type.
 
 pub mod api;
 pub mod classic_group;
+pub(crate) mod consumer_group;
 pub mod coordinator;
 pub mod offsets;
 pub(crate) mod offsets_topic;

@@ -6,7 +6,7 @@
 //! ```
 //! Offset values are written in version 3, or version 1 if the commit has its own expiry time. Group values
 //! are written in version 3. Kafka 2.3 and later read these. All versions are accepted on read, and keys of
-//! other types (KIP-848 groups and later) are skipped. The batch header indicates whether a record is
+//! other types are left to `consumer_group`. The batch header indicates whether a record is
 //! transactional.
 
 use bytes::{Buf, Bytes};
@@ -142,6 +142,14 @@ impl From<OffsetCommitValue> for CommittedOffset {
 
 fn group_key(group_id: &str) -> Bytes {
     encode(GroupMetadataKey::RECORD_TYPE, &GroupMetadataKey { group: group_id.to_owned() }, KEY_VERSION)
+}
+
+/// Decodes a record whose type is known.
+pub(super) fn decode_pair<K: Message, V: Message>(
+    record: CoordinatorRecord,
+) -> Result<(K, Option<V>), RecordError> {
+    let (key_type, fields) = split_number(record.key, "key")?;
+    Ok((decode(fields, KEY_VERSION, "key", key_type)?, decode_value(record.value, key_type)?))
 }
 
 fn decode_value<M: Message>(value: Option<Bytes>, key_type: i16) -> Result<Option<M>, RecordError> {

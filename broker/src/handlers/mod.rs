@@ -27,6 +27,8 @@ mod alter_user_scram_credentials;
 pub(crate) mod api_versions;
 pub(crate) mod call;
 mod configs;
+mod consumer_group_describe;
+mod consumer_group_heartbeat;
 mod context;
 mod create_acls;
 mod create_partitions;
@@ -155,6 +157,8 @@ registry! {
     SyncGroup => sync_group,
     Heartbeat => heartbeat,
     LeaveGroup => leave_group,
+    ConsumerGroupHeartbeat => consumer_group_heartbeat,
+    ConsumerGroupDescribe => consumer_group_describe,
     OffsetCommit => offset_commit,
     OffsetFetch => offset_fetch,
     OffsetDelete => offset_delete,

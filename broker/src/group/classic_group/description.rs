@@ -36,14 +36,24 @@ impl ClassicGroup {
     /// everything; case and surrounding whitespace are ignored.
     #[must_use]
     pub fn list(&self, states: &[String], types: &[String]) -> Option<ListedGroup> {
-        let passes = |filter: &[String], name: &str| {
-            filter.is_empty() || filter.iter().any(|wanted| wanted.trim().eq_ignore_ascii_case(name))
-        };
-        (passes(states, self.state.name()) && passes(types, GROUP_TYPE)).then(|| ListedGroup {
+        let entry = ListedGroup {
             group_id: self.group_id.clone(),
             protocol_type: self.protocol_type.clone().unwrap_or_default(),
             group_state: self.state.name().to_owned(),
             group_type: GROUP_TYPE.to_owned(),
-        })
+        };
+        filtered(entry, states, types)
     }
+}
+
+/// Applies the filters of [`ClassicGroup::list`] to the entry of any group.
+pub(in crate::group) fn filtered(
+    entry: ListedGroup,
+    states: &[String],
+    types: &[String],
+) -> Option<ListedGroup> {
+    let passes = |filter: &[String], name: &str| {
+        filter.is_empty() || filter.iter().any(|wanted| wanted.trim().eq_ignore_ascii_case(name))
+    };
+    (passes(states, &entry.group_state) && passes(types, &entry.group_type)).then_some(entry)
 }

@@ -26,5 +26,6 @@ mod rebalance;
 mod state;
 mod sync;
 
+pub(super) use description::filtered;
 pub(super) use join::{Join, UNKNOWN_MEMBER_ID};
 pub use state::{ClassicGroup, GroupState, OffsetRetention};

@@ -6,12 +6,14 @@ use tidemill_protocol::ErrorCode;
 use tidemill_protocol::messages::delete_groups::DeletableGroupResult;
 use tidemill_protocol::messages::describe_groups::DescribedGroup;
 
+use super::any_group::AnyGroup;
 use super::shard::GroupShard;
-use crate::group::classic_group::ClassicGroup;
+use crate::group::consumer_group;
 use crate::group::offsets::{OffsetExpiry, OffsetKey};
 use crate::group::records;
 use crate::group::timers::TimerKey;
 use crate::group::turn::Turn;
+use tidemill_protocol::messages::consumer_group_describe;
 
 /// The state that DescribeGroups reports for an unknown group.
 const DEAD: &str = "Dead";
@@ -20,21 +22,34 @@ impl GroupShard {
     /// Describes a group. One that does not exist is `Dead` with GROUP_ID_NOT_FOUND (KIP-1043); versions before 6
     /// drop the error.
     pub(super) fn describe(&self, group_id: &str) -> DescribedGroup {
-        self.groups.get(group_id).map_or_else(
-            || DescribedGroup {
+        match self.any_group(group_id) {
+            Some(AnyGroup::Classic(group)) => group.describe(),
+            Some(AnyGroup::Consumer(group)) => {
+                consumer_group::describe_as_classic(group, &self.consumer_config)
+            }
+            None => DescribedGroup {
                 error_code: ErrorCode::GroupIdNotFound.code(),
                 error_message: Some(format!("group {group_id} not found")),
                 group_id: group_id.to_owned(),
                 group_state: DEAD.to_owned(),
                 ..DescribedGroup::default()
             },
-            ClassicGroup::describe,
-        )
+        }
+    }
+
+    pub(crate) fn describe_consumer_group(
+        &self,
+        group_id: &str,
+    ) -> Result<consumer_group_describe::DescribedGroup, ErrorCode> {
+        let Some(AnyGroup::Consumer(group)) = self.any_group(group_id) else {
+            return Err(ErrorCode::GroupIdNotFound);
+        };
+        Ok(consumer_group::describe(group, &self.consumer_config))
     }
 
     /// Deletes an empty group and its offsets, including pending transactional offsets.
     pub(super) fn delete(&mut self, turn: &mut Turn<'_>, group_id: &str) -> DeletableGroupResult {
-        let checked = match self.groups.get(group_id) {
+        let checked = match self.any_group(group_id) {
             None => Err(ErrorCode::GroupIdNotFound),
             Some(group) => group.check_delete(),
         };
@@ -54,6 +69,9 @@ impl GroupShard {
     fn remove_group(&mut self, turn: &mut Turn<'_>, group_id: &str) {
         turn.append(records::group_tombstone(group_id));
         self.groups.remove(group_id);
+        if let Some(group) = self.consumer_groups.remove(group_id) {
+            group.delete(turn);
+        }
         // Session timers of pending member ids are not cancelled. They do nothing once the group is removed.
         turn.cancel(TimerKey::Join { group_id: group_id.to_owned() });
         turn.cancel(TimerKey::Sync { group_id: group_id.to_owned() });
@@ -62,10 +80,10 @@ impl GroupShard {
     /// Deletes expired offsets, and empty groups without offsets. Offsets with a pending transactional commit
     /// are kept, as are their groups.
     pub(super) fn expire_offsets(&mut self, turn: &mut Turn<'_>) {
-        let group_ids: Vec<String> = self.groups.keys().cloned().collect();
+        let group_ids: Vec<String> = self.group_ids().into_iter().cloned().collect();
         let mut forgotten = 0;
         for group_id in group_ids {
-            let Some(group) = self.groups.get(&group_id) else {
+            let Some(group) = self.any_group(&group_id) else {
                 continue;
             };
             let mut expired = self.offsets.expired(

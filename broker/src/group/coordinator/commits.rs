@@ -13,6 +13,7 @@ use tidemill_protocol::messages::offset_fetch::{
     OffsetFetchResponseTopics,
 };
 
+use super::any_group::AnyGroup;
 use super::shard::GroupShard;
 use crate::group::offsets::{CommittedOffset, OffsetKey};
 use crate::group::records::{self, MAX_TEXT_BYTES};
@@ -56,8 +57,16 @@ impl GroupShard {
     /// group.
     fn check_commit(&self, request: &OffsetCommitRequest, version: i16) -> Result<(), ErrorCode> {
         let generation_id = request.generation_id_or_member_epoch;
-        match self.groups.get(&request.group_id) {
-            Some(group) => {
+        match self.any_group(&request.group_id) {
+            Some(AnyGroup::Consumer(group)) if generation_id < 0 && group.is_empty() => Ok(()),
+            Some(AnyGroup::Consumer(group)) => {
+                let topics = request.topics.iter();
+                let partitions = topics.flat_map(|topic| {
+                    topic.partitions.iter().map(|one| (topic.name.as_str(), one.partition_index))
+                });
+                group.check_member(&request.member_id, generation_id, partitions)
+            }
+            Some(AnyGroup::Classic(group)) => {
                 let instance_id = request.group_instance_id.as_deref();
                 group.check_offset_commit(&request.member_id, instance_id, generation_id)
             }
@@ -139,6 +148,16 @@ impl GroupShard {
         require_stable: bool,
     ) -> OffsetFetchResponseGroup {
         let group_id = &request.group_id;
+        if let (Some(AnyGroup::Consumer(group)), Some(member_id), 0..) =
+            (self.any_group(group_id), &request.member_id, request.member_epoch)
+            && let Err(error) = group.check_member(member_id, request.member_epoch, std::iter::empty())
+        {
+            return OffsetFetchResponseGroup {
+                group_id: group_id.clone(),
+                topics: Vec::new(),
+                error_code: error.code(),
+            };
+        }
         let fetched = |topic: &str, index, offset| {
             if require_stable && self.pending.contains(group_id, topic, index) {
                 OffsetFetchResponsePartitions {
@@ -185,7 +204,7 @@ impl GroupShard {
         turn: &mut Turn<'_>,
         request: &OffsetDeleteRequest,
     ) -> OffsetDeleteResponse {
-        let refused = match self.groups.get(&request.group_id) {
+        let refused = match self.any_group(&request.group_id) {
             None => Err(ErrorCode::GroupIdNotFound),
             Some(group) => group.check_offset_delete(),
         };
@@ -194,7 +213,7 @@ impl GroupShard {
         }
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {
-            let group = self.groups.get(&request.group_id);
+            let group = self.any_group(&request.group_id);
             let is_subscribed = group.is_some_and(|group| group.is_subscribed_to(&topic.name));
             let error = if is_subscribed { ErrorCode::GroupSubscribedToTopic } else { ErrorCode::None };
             let mut partitions = Vec::with_capacity(topic.partitions.len());

@@ -1,4 +1,5 @@
-//! Routes JoinGroup, SyncGroup, Heartbeat and LeaveGroup requests to their group.
+//! Routes JoinGroup, SyncGroup, Heartbeat, LeaveGroup and ConsumerGroupHeartbeat requests to their group. A group changes its
+//! protocol only while it is empty.
 
 use std::time::Duration;
 
@@ -12,11 +13,49 @@ use tidemill_protocol::messages::sync_group::{SyncGroupRequest, SyncGroupRespons
 
 use super::shard::GroupShard;
 use crate::group::classic_group::{ClassicGroup, Join, UNKNOWN_MEMBER_ID};
+use crate::group::consumer_group::{ConsumerGroup, Heartbeat, Refusal};
 use crate::group::turn::{Reply, ReplyToken, Turn};
+use tidemill_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 
 impl GroupShard {
     /// Handles a JoinGroup request. A client without a member id creates the group if it does not exist.
     pub(super) fn join(&mut self, turn: &mut Turn<'_>, join: &Join<'_>, random: &mut dyn Random) {
+        let group_id = &join.request.group_id;
+        if self.consumer_groups.get(group_id).is_some_and(|group| !group.is_empty()) {
+            return join.refuse(turn, &join.request.member_id, ErrorCode::InconsistentGroupProtocol);
+        }
+        self.join_classic(turn, join, random);
+        if self.groups.get(group_id).is_some_and(|group| !group.is_vacant())
+            && let Some(replaced) = self.consumer_groups.remove(group_id)
+        {
+            replaced.delete(turn);
+        }
+    }
+
+    pub(super) fn route_consumer_heartbeat(
+        &mut self,
+        turn: &mut Turn<'_>,
+        heartbeat: &Heartbeat,
+    ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
+        heartbeat.check(&self.consumer_config)?;
+        let group_id = &heartbeat.request.group_id;
+        if self.groups.get(group_id).is_some_and(|group| !group.is_vacant()) {
+            let message = format!(
+                "group {group_id} has members with group.protocol=classic; stop them all before changing the protocol"
+            );
+            return Err(Refusal::new(ErrorCode::GroupIdNotFound, message));
+        }
+        if heartbeat.is_joining() && !self.consumer_groups.contains_key(group_id) {
+            self.consumer_groups.insert(group_id.clone(), ConsumerGroup::new(group_id.clone()));
+        }
+        self.consumer_groups.get_mut(group_id).ok_or(ErrorCode::UnknownMemberId)?.heartbeat(
+            turn,
+            &self.consumer_config,
+            heartbeat,
+        )
+    }
+
+    fn join_classic(&mut self, turn: &mut Turn<'_>, join: &Join<'_>, random: &mut dyn Random) {
         let request = join.request;
         if let Err(error) = self.check_join(request.group_id.as_str(), request.session_timeout_ms) {
             join.refuse(turn, &request.member_id, error);

@@ -11,6 +11,7 @@
 //! delete, expiry).
 
 mod administration;
+mod any_group;
 mod commits;
 mod membership;
 mod request;

@@ -6,15 +6,19 @@ use std::time::Duration;
 use tidemill_environment::{Now, Random};
 use tidemill_protocol::ErrorCode;
 
+use super::any_group::AnyGroup;
 use super::request::GroupRequest;
 use crate::config::broker_config::GroupCoordinatorConfig;
+use crate::config::consumer_groups::ConsumerGroupConfig;
 use crate::coordinator_shard::timers::TimerQueue;
 use crate::group::classic_group::{ClassicGroup, Join};
+use crate::group::consumer_group::{self, ConsumerGroup, Heartbeat};
 use crate::group::offsets::{CommittedOffset, OffsetKey, OffsetStore};
 use crate::group::pending_offsets::PendingOffsets;
 use crate::group::records::{self, RecordError, StoredRecord};
 use crate::group::timers::TimerKey;
 use crate::group::turn::{CoordinatorRecord, LogEntry, Output, Reply, ReplyToken, TimerChange, Turn};
+use tidemill_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 
 /// All groups of one partition of `__consumer_offsets`.
 ///
@@ -22,8 +26,11 @@ use crate::group::turn::{CoordinatorRecord, LogEntry, Output, Reply, ReplyToken,
 #[derive(Debug)]
 pub struct GroupShard {
     pub(super) config: GroupCoordinatorConfig,
-    /// Groups that use the classic protocol. KIP-848 groups would need a separate map.
+    pub(super) consumer_config: ConsumerGroupConfig,
+    /// Groups that use the classic protocol, or only have offsets.
     pub(super) groups: BTreeMap<String, ClassicGroup>,
+    /// Groups that use the consumer protocol. Each hides a vacant classic group with the same id.
+    pub(super) consumer_groups: BTreeMap<String, ConsumerGroup>,
     pub(super) offsets: OffsetStore,
     /// Offsets of open transactions.
     pub(super) pending: PendingOffsets,
@@ -36,8 +43,17 @@ impl GroupShard {
     /// Creates an empty shard. The caller replays the partition into it, then calls [`Self::finish_loading`].
     #[must_use]
     pub fn new(config: GroupCoordinatorConfig) -> Self {
+        Self::with_consumer_config(config, ConsumerGroupConfig::default())
+    }
+
+    pub(crate) fn with_consumer_config(
+        config: GroupCoordinatorConfig,
+        consumer_config: ConsumerGroupConfig,
+    ) -> Self {
         Self {
             config,
+            consumer_config,
+            consumer_groups: BTreeMap::new(),
             groups: BTreeMap::new(),
             offsets: OffsetStore::default(),
             pending: PendingOffsets::default(),
@@ -68,7 +84,7 @@ impl GroupShard {
         record: CoordinatorRecord,
         transaction: Option<i64>,
     ) -> Result<(), RecordError> {
-        match records::read(record.key, record.value)? {
+        match records::read(record.key.clone(), record.value.clone())? {
             StoredRecord::Offset(key, offset) => {
                 let offset = offset.map(|offset| CommittedOffset { record_offset, ..offset });
                 self.apply_offset(key, offset, transaction);
@@ -82,7 +98,7 @@ impl GroupShard {
                 }
             }
             StoredRecord::Other { key_type } => {
-                tracing::debug!(key_type, "skipped a record of an unsupported group type")
+                consumer_group::records::replay(&mut self.consumer_groups, key_type, record)?;
             }
         }
         Ok(())
@@ -99,6 +115,9 @@ impl GroupShard {
         let mut turn = Turn::new(now, &config, self.next_offset);
         for group in self.groups.values_mut() {
             group.on_loaded(&mut turn);
+        }
+        for group in self.consumer_groups.values_mut() {
+            group.on_loaded(&mut turn, &self.consumer_config);
         }
         turn.schedule(TimerKey::OffsetExpiry, config.offsets_retention_check_interval);
         self.finish(turn)
@@ -155,7 +174,8 @@ impl GroupShard {
                 turn.reply(token, Reply::Describe(described));
             }
             GroupRequest::List { states, types } => {
-                let listed = self.groups.values().filter_map(|group| group.list(&states, &types)).collect();
+                let groups = self.group_ids().into_iter().filter_map(|id| self.any_group(id));
+                let listed = groups.filter_map(|group| group.list(&states, &types)).collect();
                 turn.reply(token, Reply::List(listed));
             }
             GroupRequest::Delete { group_id } => {
@@ -164,6 +184,18 @@ impl GroupShard {
             }
         }
         Ok(self.finish(turn))
+    }
+
+    /// Handles a ConsumerGroupHeartbeat. The response must wait for the records like any reply.
+    pub(crate) fn consumer_heartbeat(
+        &mut self,
+        now: Now,
+        heartbeat: &Heartbeat,
+    ) -> (Output, ConsumerGroupHeartbeatResponse) {
+        let config = self.config;
+        let mut turn = Turn::new(now, &config, self.next_offset);
+        let response = self.route_consumer_heartbeat(&mut turn, heartbeat).unwrap_or_else(Into::into);
+        (self.finish(turn), response)
     }
 
     /// Returns the monotonic time at which [`Self::on_time`] must next be called.
@@ -228,6 +260,18 @@ impl GroupShard {
         self.next_offset
     }
 
+    /// Returns the ids of the groups of both protocols.
+    pub(in crate::group) fn group_ids(&self) -> BTreeSet<&String> {
+        self.groups.keys().chain(self.consumer_groups.keys()).collect()
+    }
+
+    pub(super) fn any_group(&self, group_id: &str) -> Option<AnyGroup<'_>> {
+        let classic = self.groups.get(group_id);
+        let consumer =
+            self.consumer_groups.get(group_id).filter(|_| classic.is_none_or(ClassicGroup::is_vacant));
+        consumer.map(AnyGroup::Consumer).or(classic.map(AnyGroup::Classic))
+    }
+
     pub(super) fn group_or_new(&mut self, group_id: &str, now_ms: i64) -> &mut ClassicGroup {
         self.groups
             .entry(group_id.to_owned())
@@ -268,6 +312,9 @@ impl GroupShard {
             TimerKey::Session { group_id, member_id } => {
                 if let Some(group) = self.groups.get_mut(group_id) {
                     group.on_session_timer(turn, member_id);
+                }
+                if let Some(group) = self.consumer_groups.get_mut(group_id) {
+                    group.remove_member(turn, member_id);
                 }
             }
             TimerKey::OffsetExpiry => {

@@ -6,6 +6,7 @@ use tidemill_protocol::messages::txn_offset_commit::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
 
+use super::any_group::AnyGroup;
 use super::shard::GroupShard;
 use crate::group::offsets::{CommittedOffset, OffsetKey};
 use crate::group::records;
@@ -37,8 +38,26 @@ impl GroupShard {
     /// Checks that the sender may commit. A consumer with manual assignment (no generation) may create the
     /// group.
     fn check_transactional_commit(&self, request: &TxnOffsetCommitRequest) -> Result<(), ErrorCode> {
-        match self.groups.get(&request.group_id) {
-            Some(group) => {
+        match self.any_group(&request.group_id) {
+            Some(AnyGroup::Consumer(group))
+                if request.generation_id < 0 && (group.is_empty() || request.member_id.is_empty()) =>
+            {
+                Ok(())
+            }
+            Some(AnyGroup::Consumer(group)) => {
+                let topics = request.topics.iter();
+                let partitions = topics.flat_map(|topic| {
+                    topic.partitions.iter().map(|one| (topic.name.as_str(), one.partition_index))
+                });
+                // Producers know only the classic error.
+                group.check_member(&request.member_id, request.generation_id, partitions).map_err(|error| {
+                    match error {
+                        ErrorCode::StaleMemberEpoch => ErrorCode::IllegalGeneration,
+                        error => error,
+                    }
+                })
+            }
+            Some(AnyGroup::Classic(group)) => {
                 let instance_id = request.group_instance_id.as_deref();
                 group.check_transactional_commit(&request.member_id, instance_id, request.generation_id)
             }

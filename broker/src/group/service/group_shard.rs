@@ -78,7 +78,7 @@ impl Shard for GroupShard {
     }
 
     fn entry_count(&self) -> usize {
-        self.groups().count()
+        self.group_ids().len()
     }
 }
 

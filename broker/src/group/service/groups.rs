@@ -1,6 +1,5 @@
 //! The group coordinator service: starts the shards and routes requests to them.
 
-use std::future::Future;
 use std::sync::Arc;
 #[cfg(test)]
 use std::time::Duration;
@@ -8,26 +7,39 @@ use std::time::Duration;
 use tidemill_environment::{Clock, Random};
 use tidemill_protocol::ErrorCode;
 
+use super::served_shard::{ServedConfig, ServedReply, ServedRequest, ServedShard};
 use crate::config::broker_config::GroupCoordinatorConfig;
+use crate::config::consumer_groups::ConsumerGroupConfig;
 use crate::coordinator_shard::partitioning::partition_of;
 use crate::coordinator_shard::shard_log::ShardLog;
 use crate::coordinator_shard::shards::Shards;
 use crate::group::api::coordinator::Coordinator;
-use crate::group::coordinator::{GroupRequest, GroupShard};
+use crate::group::consumer_group::Heartbeat;
+use crate::group::coordinator::GroupRequest;
 use crate::group::turn::{OffsetsMarker, Reply};
+use tidemill_protocol::messages::consumer_group_describe::DescribedGroup;
+use tidemill_protocol::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatResponse;
 
 /// The group coordinator of a broker.
 ///
 /// It has no shards, and therefore no groups, until `__consumer_offsets` exists.
 pub struct GroupService {
-    shards: Shards<GroupShard>,
+    shards: Shards<ServedShard>,
 }
 
 impl GroupService {
     /// Creates a coordinator with no shards.
     #[must_use]
     pub fn new(config: GroupCoordinatorConfig, clock: Arc<dyn Clock>) -> Self {
-        Self { shards: Shards::new(config, clock) }
+        Self::with_consumer_config(config, ConsumerGroupConfig::default(), clock)
+    }
+
+    pub(crate) fn with_consumer_config(
+        common: GroupCoordinatorConfig,
+        consumer: ConsumerGroupConfig,
+        clock: Arc<dyn Clock>,
+    ) -> Self {
+        Self { shards: Shards::new(ServedConfig { common, consumer }, clock) }
     }
 
     /// Sets the backoff before reloading a shard whose log failed.
@@ -43,7 +55,7 @@ impl GroupService {
         self.shards.start(logs, random);
     }
 
-    pub(crate) fn shards(&self) -> &Shards<GroupShard> {
+    pub(crate) fn shards(&self) -> &Shards<ServedShard> {
         &self.shards
     }
 
@@ -62,9 +74,32 @@ impl GroupService {
     /// COORDINATOR_NOT_AVAILABLE or COORDINATOR_LOAD_IN_PROGRESS, which are retriable. INVALID_PRODUCER_EPOCH
     /// or TRANSACTION_COORDINATOR_FENCED if the log has seen a later epoch; nothing is written.
     pub async fn end_transaction(&self, index: i32, marker: OffsetsMarker) -> Result<(), ErrorCode> {
-        match self.shards.ask_at(index, GroupRequest::EndTransaction(marker)).await? {
+        match self
+            .shards
+            .ask_at(index, ServedRequest::Common(GroupRequest::EndTransaction(marker)))
+            .await?
+            .into_common()
+        {
             Reply::TransactionEnded => Ok(()),
             other => unreachable!("unexpected reply to a transaction marker: {other:?}"),
+        }
+    }
+
+    pub(crate) async fn consumer_heartbeat(
+        &self,
+        heartbeat: Heartbeat,
+    ) -> Result<ConsumerGroupHeartbeatResponse, ErrorCode> {
+        let group_id = heartbeat.request.group_id.clone();
+        match self.shards.ask(&group_id, ServedRequest::Heartbeat(Box::new(heartbeat))).await? {
+            ServedReply::Heartbeat(response) => Ok(response),
+            _ => unreachable!("the reply matches the request"),
+        }
+    }
+
+    pub(crate) async fn describe_consumer_group(&self, group_id: &str) -> Result<DescribedGroup, ErrorCode> {
+        match self.shards.ask(group_id, ServedRequest::Describe { group_id: group_id.to_owned() }).await? {
+            ServedReply::Describe(group) => Ok(group),
+            _ => unreachable!("the reply matches the request"),
         }
     }
 
@@ -86,15 +121,12 @@ impl GroupService {
 }
 
 impl Coordinator for GroupService {
-    fn ask(
-        &self,
-        group_id: &str,
-        request: GroupRequest,
-    ) -> impl Future<Output = Result<Reply, ErrorCode>> + Send {
-        self.shards.ask(group_id, request)
+    async fn ask(&self, group_id: &str, request: GroupRequest) -> Result<Reply, ErrorCode> {
+        self.shards.ask(group_id, ServedRequest::Common(request)).await.map(ServedReply::into_common)
     }
 
-    fn ask_all(&self, request: GroupRequest) -> impl Future<Output = Vec<Result<Reply, ErrorCode>>> + Send {
-        self.shards.ask_all(request)
+    async fn ask_all(&self, request: GroupRequest) -> Vec<Result<Reply, ErrorCode>> {
+        let replies = self.shards.ask_all(ServedRequest::Common(request)).await;
+        replies.into_iter().map(|reply| reply.map(ServedReply::into_common)).collect()
     }
 }

@@ -4,6 +4,7 @@
 
 mod group_shard;
 mod groups;
+mod served_shard;
 #[cfg(test)]
 mod tests;
 
