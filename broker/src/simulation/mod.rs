@@ -13,14 +13,14 @@ mod nodes;
 mod workload;
 
 use std::cell::Cell;
-use std::panic::{self, AssertUnwindSafe};
+use std::process::Command;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use tidemill_environment::{Random, SeededRandom};
-use tidemill_history::Statistics;
 
 use self::faults::Faults;
 use self::nodes::Nodes;
@@ -31,8 +31,12 @@ const FAULT_TIME: Duration = Duration::from_secs(15);
 /// The simulated time that the cluster gets to start, and to recover.
 const RECOVERY_TIME: Duration = Duration::from_secs(40);
 
+/// The variable that names the bug for a child process, and the prefix of that process's result.
+const BUG: &str = "SIMULATION_BUG";
+const OUTCOME: &str = "outcome: ";
+
 /// A defect that a test switches on, to show that the simulation finds it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Bug {
     /// A leader commits records without waiting for its followers.
     EarlyHighWatermark,
@@ -54,11 +58,11 @@ impl Bug {
 }
 
 /// A run without findings.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Run {
-    statistics: Statistics,
+    acknowledged: u64,
     faults: usize,
-    history: String,
+    history_checksum: u32,
 }
 
 fn run(seed: u64) -> Result<Run, String> {
@@ -100,16 +104,31 @@ fn run(seed: u64) -> Result<Run, String> {
     wait_until(&mut sim, "the clients did not finish", &|| workload.is_in(Phase::Done))?;
     let (statistics, history) = workload.check()?;
     wait_until(&mut sim, "the replicas did not converge", &|| nodes.have_equal_logs())?;
-    Ok(Run { statistics, faults: faults.count(), history })
+    Ok(Run {
+        acknowledged: statistics.acknowledged,
+        faults: faults.count(),
+        history_checksum: crc32c::crc32c(history.as_bytes()),
+    })
 }
 
-/// Runs a seed, and treats a panic in a broker as a finding.
-fn run_with(seed: u64, bug: Option<Bug>) -> Result<Run, String> {
-    PLANTED.set(bug);
-    let outcome =
-        panic::catch_unwind(AssertUnwindSafe(|| run(seed))).unwrap_or_else(|_| Err("a panic".to_owned()));
-    PLANTED.set(None);
-    outcome
+/// Runs a seed in a new process, as `SEED=` does. Tokio drops the tasks of a crashed node in the order of their ids, which
+/// count up for the whole process, so only a process's first run is repeatable.
+fn run_apart(seed: u64, bug: Option<Bug>) -> Result<Run, String> {
+    let mut child = Command::new(std::env::current_exe().unwrap());
+    child.args(["--exact", "simulation::seeds_are_clean", "--nocapture"]).env("SEED", seed.to_string());
+    let output = child.env(BUG, serde_json::to_string(&bug).unwrap()).output().unwrap();
+    match String::from_utf8_lossy(&output.stdout).lines().find_map(|line| line.split_once(OUTCOME)) {
+        Some((_, outcome)) => serde_json::from_str(outcome).unwrap(),
+        None => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
+    }
+}
+
+fn run_here(seed: u64) {
+    PLANTED.set(std::env::var(BUG).ok().and_then(|bug| serde_json::from_str(&bug).unwrap()));
+    let _logging = nodes::log_with_simulated_time();
+    let outcome = run(seed);
+    println!("{OUTCOME}{}", serde_json::to_string(&outcome).unwrap());
+    assert!(outcome.is_ok(), "SEED={seed}: {}", outcome.unwrap_err());
 }
 
 fn variable(name: &str) -> Option<u64> {
@@ -118,19 +137,20 @@ fn variable(name: &str) -> Option<u64> {
 
 #[test]
 fn seeds_are_clean() {
-    let only = variable("SEED");
-    let first = only.or(variable("FIRST_SEED")).unwrap_or(0);
-    let end = first + only.map_or(variable("SEEDS").unwrap_or(2), |_| 1);
+    if let Some(seed) = variable("SEED") {
+        return run_here(seed);
+    }
+    let first = variable("FIRST_SEED").unwrap_or(0);
+    let end = first + variable("SEEDS").unwrap_or(2);
     let (next, runs, findings) = (AtomicU64::new(first), Mutex::new(Vec::new()), Mutex::new(Vec::new()));
     let work = || {
-        let _logging = only.map(|_| nodes::log_with_simulated_time());
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             if seed >= end || findings.lock().len() >= 10 {
                 return;
             }
-            match run_with(seed, None) {
-                Ok(run) => runs.lock().push((run.statistics.acknowledged, run.faults)),
+            match run_apart(seed, None) {
+                Ok(run) => runs.lock().push((run.acknowledged, run.faults)),
                 Err(finding) => findings.lock().push(format!("SEED={seed}: {finding}")),
             }
         }
@@ -151,9 +171,7 @@ fn seeds_are_clean() {
 #[test]
 fn a_seed_repeats_exactly() {
     for seed in 0..20 {
-        let [first, second] = [(); 2].map(|()| run_with(seed, None).unwrap());
-        let difference = first.history.lines().zip(second.history.lines()).find(|(one, other)| one != other);
-        assert!(first == second, "seed {seed} differs at {difference:?}");
+        assert_eq!(run_apart(seed, None).unwrap(), run_apart(seed, None).unwrap(), "seed {seed}");
     }
 }
 
@@ -162,8 +180,8 @@ fn a_seed_repeats_exactly() {
 fn planted_bugs_are_found() {
     for bug in [Bug::EarlyHighWatermark, Bug::MissingTruncation, Bug::UnfencedCoordinator] {
         let (seed, finding) =
-            (0..500).find_map(|seed| Some((seed, run_with(seed, Some(bug)).err()?))).expect("a finding");
-        assert!(run_with(seed, None).is_ok(), "seed {seed} fails without {bug:?} too");
+            (0..500).find_map(|seed| Some((seed, run_apart(seed, Some(bug)).err()?))).expect("a finding");
+        assert!(run_apart(seed, None).is_ok(), "seed {seed} fails without {bug:?} too");
         let summary = finding.lines().find(|line| line.starts_with("FOUND")).or(finding.lines().next());
         println!("simulation: {bug:?} is found by seed {seed}: {}", summary.unwrap_or_default());
     }

@@ -206,6 +206,11 @@ impl Workload {
             firsts.push(writes[0].1);
             self.record(process, EventKind::Invoke, Function::Txn, sends.clone());
             let written = transactor.write(&writes).await;
+            if written == Err(ErrorCode::InvalidTxnState) {
+                self.findings
+                    .borrow_mut()
+                    .push(format!("producer {} got the fatal INVALID_TXN_STATE", transactor.id));
+            }
             let commits = written.is_ok() && transactor.client.below(5) > 0;
             let ended = if written.is_ok() {
                 transactor.end(commits).await
