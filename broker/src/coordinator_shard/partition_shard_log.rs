@@ -61,7 +61,10 @@ impl ShardLog for PartitionShardLog {
                     .with_log(|log| log.check_marker(marker.producer_id, marker.producer_epoch, &content))
             }
         };
-        checked.map_err(|error| errors::of_producer(&error))
+        checked.map_err(|error| match errors::of_producer(&error) {
+            ErrorCode::NotEnoughReplicas => ErrorCode::CoordinatorNotAvailable,
+            error => error,
+        })
     }
 
     fn end_offset(&self) -> i64 {

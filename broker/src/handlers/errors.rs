@@ -108,9 +108,9 @@ pub(crate) fn of_producer(error: &ProducerError) -> ErrorCode {
     match error {
         ProducerError::OldEpoch { .. } => ErrorCode::InvalidProducerEpoch,
         ProducerError::OutOfOrderSequence { .. } => ErrorCode::OutOfOrderSequenceNumber,
-        ProducerError::NotTransactional { .. } | ProducerError::NotAdmitted { .. } => {
-            ErrorCode::InvalidTxnState
-        }
+        // A marker overtook the verification. It may be a late duplicate, so the client retries and is verified again.
+        ProducerError::NotAdmitted { .. } => ErrorCode::NotEnoughReplicas,
+        ProducerError::NotTransactional { .. } => ErrorCode::InvalidTxnState,
         ProducerError::CoordinatorFenced { .. } => ErrorCode::TransactionCoordinatorFenced,
     }
 }

@@ -4,7 +4,7 @@
 //! ```text
 //! the partition has seen a later epoch       rejected without asking the coordinator (KAFKA-19690)
 //! the transaction is open in the partition   appended, if it is still open at append time
-//! otherwise                                  verified with the coordinator; appended unless a marker intervened
+//! otherwise                                  verified with the coordinator; retried by the client if a marker intervened
 //! ```
 //! The log itself rejects unadmitted batches, so that no batch can open a hanging transaction.
 
