@@ -87,7 +87,8 @@ async fn form(broker: &BrokerState, cluster: &Cluster, controller: &Controller) 
     if answers.iter().any(|(_, answer)| matches!(answer, Ok(VoterIdentity { has_log: true, .. }))) {
         return match own.has_standalone_data {
             true => Err("the data directory has the topics of a standalone broker, and cannot join a cluster that was formed \
-                         without it; empty the directories of the other voters, or this one"
+                         without it; empty this directory and lose those topics, or, if the other voters have no data \
+                         worth keeping, empty theirs"
                 .to_owned()),
             false => Ok(Progress::HasQuorum),
         };
@@ -182,7 +183,7 @@ async fn announce(
 /// Reports a difference between the configured and the actual voters. The quorum works regardless.
 fn note_voters(cluster: &Cluster, controller: &Controller, status: &QuorumStatus) {
     let own = controller.quorum.id();
-    if !status.voters.iter().any(|(id, ..)| *id == own) {
+    if !status.voters.iter().any(|(id, ..)| id.node_id == own.node_id) {
         let message = format!(
             "this controller is not a voter; add it with `tidemill cluster add-voter {}`",
             own.node_id

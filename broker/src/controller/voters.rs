@@ -8,6 +8,7 @@ use tidemill_protocol::ErrorCode;
 use super::service::Controller;
 use super::sessions::Announcement;
 use crate::catalog::cluster::Address;
+use crate::cluster::controller_client::RETRY_BACKOFF;
 use crate::peer::messages::{PeerRequest, QuorumStatus, Rejection, ReplicaProgress, VoterIdentity};
 use crate::quorum::node::millis;
 use crate::quorum::stored::{Voter, VoterId};
@@ -60,6 +61,11 @@ pub(super) async fn add(controller: &Arc<Controller>, node_id: i32) -> Result<()
             ErrorCode::DuplicateVoter,
             format!("node {node_id} is already a voter"),
         ));
+    }
+    // A node that has just started may not have announced itself yet.
+    let deadline = controller.now() + controller.config.election_timeout * 2;
+    while controller.now() < deadline && !controller.sessions.lock().controllers.contains_key(&node_id) {
+        tokio::time::sleep(RETRY_BACKOFF).await;
     }
     change(controller, with_observer(controller, node_id).await?).await
 }

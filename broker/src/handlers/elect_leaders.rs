@@ -20,6 +20,7 @@ use crate::peer::messages::{ControllerRequest, PartitionKey};
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=2;
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
+const UNCLEAN_ATTEMPTS: usize = 6;
 
 pub(super) async fn handle(
     broker: &BrokerState,
@@ -87,16 +88,7 @@ async fn elect_unclean(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<
         }
     });
     let offline = offline.await;
-    let request = ControllerRequest::ElectUnclean { partitions: offline.iter().flatten().copied().collect() };
-    let mut asked = Ok(());
-    if let Some(cluster) = &broker.cluster {
-        match cluster.client.call_within(request, proposals::TIMEOUT).await {
-            Ok(end_offset) => {
-                drop(tokio::time::timeout(proposals::TIMEOUT, broker.metadata.reaches(end_offset)).await)
-            }
-            Err(error) => asked = Err(Refusal::from(error)),
-        }
-    }
+    let asked = ask_controller(broker, offline.iter().flatten().copied().collect()).await;
     let image = broker.metadata.image();
     let outcome = |key: PartitionKey| {
         asked.clone()?;
@@ -106,4 +98,23 @@ async fn elect_unclean(broker: &BrokerState, partitions: &[(&str, i32)]) -> Vec<
             .ok_or_else(|| Refusal::new(ErrorCode::EligibleLeadersNotAvailable, "no replica is running"))
     };
     offline.into_iter().map(|key| key.and_then(outcome)).collect()
+}
+
+/// A replica reports its log with a heartbeat, so the request is repeated for a few heartbeat intervals.
+async fn ask_controller(broker: &BrokerState, mut partitions: Vec<PartitionKey>) -> Result<(), Refusal> {
+    let Some(cluster) = &broker.cluster else { return Ok(()) };
+    for _ in 0..UNCLEAN_ATTEMPTS {
+        let request = ControllerRequest::ElectUnclean { partitions: partitions.clone() };
+        let end_offset = cluster.client.call_within(request, proposals::TIMEOUT).await?;
+        drop(tokio::time::timeout(proposals::TIMEOUT, broker.metadata.reaches(end_offset)).await);
+        let image = broker.metadata.image();
+        partitions.retain(|key| {
+            image.partition(key.topic.0, key.index).is_some_and(|state| state.leader.is_none())
+        });
+        if partitions.is_empty() {
+            break;
+        }
+        tokio::time::sleep(cluster.config.heartbeat_interval).await;
+    }
+    Ok(())
 }
