@@ -1,0 +1,32 @@
+"""The data directories of an earlier build open completely, at new addresses."""
+
+import tarfile
+
+from clients import numbered
+from cluster_case import ClusterCase
+from nodes import WAIT
+from stored_cluster import ARCHIVES, ASSIGNMENT, CLUSTER_ID, ROUNDS
+
+
+class StoredFormatTest(ClusterCase):
+    def test_stored_cluster_opens_and_replaces_a_disk(self) -> None:
+        cluster = self.define(3, {"cluster.id": CLUSTER_ID})
+        with tarfile.open(ARCHIVES / "three-nodes-1.tar.gz") as archive:
+            archive.extractall(cluster.directory)
+        cluster.start()
+
+        admin = self.clients.admin()
+        topics = [name for name in admin.list_topics(timeout=WAIT).topics if not name.startswith("__")]
+        self.assertCountEqual(topics, ["events", "ledger", "single"])
+        self.assertEqual([partition.replicas for partition in self.clients.partitions("events")], ASSIGNMENT)
+        self.assertIn("12345", self.succeed("config", "get", "log.cleaner.backoff.ms"))
+        self.assertIn("stored-user", self.succeed("user", "list"))
+        self.assertEqual(self.clients.values("ledger"), ["committed"])
+        self.assertEqual(self.clients.values("single"), ["only replica"])
+
+        # The empty node installs the stored snapshot and copies the stored logs.
+        cluster[1].wipe()
+        cluster.start()
+        cluster[3].kill()
+        values = self.clients.produce("events", numbered("new", 10))
+        self.clients.require_values("events", [*values, *(value for records in ROUNDS for value in records)])
