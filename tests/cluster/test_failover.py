@@ -1,5 +1,7 @@
 """Records, offsets and transactions when nodes with default settings crash, pause or restart."""
 
+import json
+
 from checks import require, require_records
 from clients import BackgroundProducer, numbered, results_of
 from cluster_case import ClusterCase
@@ -96,7 +98,8 @@ class FailoverTest(ClusterCase):
         settings = {"enable.idempotence": False, "acks": "all", "message.timeout.ms": 6000}
         (error,) = self.clients.try_produce("events", [("key", "minority")], settings)
         self.assertIsNotNone(error)
-        self.assertEqual(self.clients.values("events"), ["before"])
+        (partition,) = json.loads(self.succeed("topic", "describe", "events", "-o", "json"))
+        self.assertEqual(partition["end_offset"], 1, "the high watermark has advanced")
 
         cluster[3].resume()
         self.clients.produce("events", ["after"])

@@ -1,6 +1,7 @@
 """The frozen data directory of release 0.1 becomes the first node of a cluster."""
 
 import json
+import shutil
 import subprocess
 from collections import Counter
 from pathlib import Path
@@ -78,7 +79,8 @@ class UpgradeTest(ClusterCase):
         for name, topic in admin.list_topics(timeout=WAIT).topics.items():
             for partition in topic.partitions.values():
                 self.assertCountEqual(partition.isrs, [1, 2, 3], name)
-        server = self.start_sql_server(cluster.directory / ".tidemill/state")
+        state = cluster.directory / ".tidemill/state"
+        server = self.start_sql_server(state)
         self.wait_for_totals(orders("before.jsonl"))
 
         cluster[1].wipe()
@@ -89,7 +91,12 @@ class UpgradeTest(ClusterCase):
         all_orders = orders("before.jsonl") + orders("after.jsonl")
         self.wait_for_totals(all_orders)
 
-        # A server without local state restores the queries from the replicas on nodes 2 and 3.
+        # The tasks are restored from the changelogs on nodes 2 and 3. The process ids stay, because a server with new
+        # ones would wait for the session timeout of its predecessor.
         server.require_clean_shutdown()
-        self.start_sql_server(cluster.directory / "new-state")
+        tasks = list(state.glob("*/[0-9]_[0-9]"))
+        self.assertTrue(tasks)
+        for task in tasks:
+            shutil.rmtree(task)
+        self.start_sql_server(state)
         self.wait_for_totals(all_orders)
