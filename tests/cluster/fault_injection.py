@@ -1,0 +1,111 @@
+"""The faults. Each starts on a healthy cluster and ends with all nodes running and connected."""
+
+import random
+import socket
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from checks import CheckFailed
+from fault_load import Load
+from fault_network import CLIENTS, Link, Network
+from fault_targets import ROLES
+from nodes import Cluster, Node, wait_until
+
+# Durations are on both sides of the broker session timeout of 3 s.
+PAUSE_SECONDS = (0.2, 4.5)
+PARTITION_SECONDS = (0.5, 5.0)
+# Beyond replica.lag.time.max.ms, so that a leader removes a follower that the controller has not fenced.
+LONG_PARTITION_SECONDS = (13.0, 16.0)
+
+
+def both_ways(links: list[Link]) -> list[Link]:
+    return links + [(receiver, sender) for sender, receiver in links]
+
+
+ISOLATION = "isolated from peers and clients"
+# Each function returns the links to cut, given the target and its peers.
+PARTITION_SHAPES: dict[str, Callable[[int, list[int]], list[Link]]] = {
+    ISOLATION: lambda target, peers: both_ways([(target, other) for other in [*peers, CLIENTS]]),
+    "isolated from peers": lambda target, peers: both_ways([(target, peer) for peer in peers]),
+    "cannot send to peers": lambda target, peers: [(target, peer) for peer in peers],
+    "cannot receive from peers": lambda target, peers: [(peer, target) for peer in peers],
+    "cut off from one peer": lambda target, peers: both_ways([(target, peers[0])]),
+    "cannot send to one peer": lambda target, peers: [(target, peers[0])],
+    "cannot send to peers and clients": lambda target, peers: [(target, other) for other in [*peers, CLIENTS]],
+}
+
+
+@dataclass
+class Injector:
+    cluster: Cluster
+    network: Network
+    load: Load
+    chooser: random.Random
+    log: Callable[[str], None]
+
+    def kill_leader(self) -> None:
+        node = self._target()
+        node.kill()
+        self._hold((0, 1), failover_probability=0.4)
+        node.start()
+
+    def pause(self) -> None:
+        node = self._target()
+        node.pause()
+        self._hold(PAUSE_SECONDS, failover_probability=0.15)
+        node.resume()
+
+    def partition(self) -> None:
+        node = self._target()
+        peers = [peer.id for peer in self.cluster if peer is not node]
+        self.chooser.shuffle(peers)
+        shape = self.chooser.choice(list(PARTITION_SHAPES))
+        links = PARTITION_SHAPES[shape](node.id, peers)
+        self.log(f"{shape}: {links}")
+        self.network.cut(links)
+        if (node.id, CLIENTS) in links:
+            self._require_unreachable(node)
+        seconds = LONG_PARTITION_SECONDS if self.chooser.random() < 0.2 else PARTITION_SECONDS
+        # Clients that still reach a cut-off node may keep its stale metadata, so only isolation requires a failover.
+        self._hold(seconds, failover_probability=float(shape == ISOLATION))
+        self.network.heal()
+
+    def rolling_restart(self) -> None:
+        for node in self.chooser.sample(self.cluster.nodes, len(self.cluster.nodes)):
+            self.log(f"restarting node {node.id}")
+            node.stop()
+            node.start()
+            self.cluster.wait_until_healthy()
+
+    def wipe_disk(self) -> None:
+        node = self._target()
+        node.wipe()
+        self._hold((0, 1), failover_probability=0.4)
+        node.start()
+
+    def _target(self) -> Node:
+        role = self.chooser.choice(list(ROLES))
+        node = wait_until(lambda: ROLES[role](self.cluster, self.chooser))
+        self.log(f"the target is node {node.id}, the {role}")
+        return node
+
+    def _hold(self, seconds: tuple[float, float], failover_probability: float) -> None:
+        """Keeps the fault in place, either until the load continues without the target or for a time in `seconds`."""
+        if self.chooser.random() >= failover_probability:
+            duration = self.chooser.uniform(*seconds)
+            self.log(f"the fault lasts {duration:.1f} s")
+            time.sleep(duration)
+            return
+        began = time.monotonic()
+        self.load.wait_for_progress()
+        self.log(f"the load continued without the target after {time.monotonic() - began:.1f} s")
+
+    @staticmethod
+    def _require_unreachable(node: Node) -> None:
+        """Proves that cutting a link drops its packets."""
+        try:
+            socket.create_connection((node.host, node.port), timeout=0.3).close()
+        except TimeoutError:
+            return
+        raise CheckFailed(f"node {node.id} is reachable although its link is cut")
