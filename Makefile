@@ -147,6 +147,14 @@ test-kafka: build ## Client and Streams tests against Apache Kafka; Streams, SQL
 	@tests/kafka-security/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count
 	@tests/kafka-cluster/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count
 
+.PHONY: test-cluster
+test-cluster: build ## Clusters of real processes: scaling, recovery, security and Kafka's tools; Streams, SQL and Connect on three nodes
+	@scripts/setup kafka jdk cdc
+	@tests/cluster/run $(TIDEMILL)
+	@tests/cluster/run $(TIDEMILL) slow_kafka_tools
+	@cargo build --workspace --example word_count
+	@tests/kafka-cluster/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count --brokers tidemill
+
 .PHONY: test-security
 test-security: build ## The secured broker and REST APIs with other projects' clients; authorization compared with Apache Kafka
 	@scripts/setup kafka jdk
