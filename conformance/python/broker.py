@@ -23,7 +23,7 @@ class Broker:
         self.folder = tempfile.mkdtemp(prefix="tidemill-conformance-")
         self.data, self.log_path = os.path.join(self.folder, "data"), os.path.join(self.folder, "broker.log")
         settings = DEFAULTS | (config or {})
-        command = [binary, "broker", "--data-dir", self.data, "--listen", listen]
+        command = [binary, "broker", "--data-dir", self.data] + (["--listen", listen] if listen else [])
         for key, value in settings.items():
             command += ["-X", f"{key}={value}"]
         with open(self.log_path, "wb") as log:
@@ -34,8 +34,9 @@ class Broker:
         line = self.process.stdout.readline()
         patience.cancel()
         if not line.startswith("READY kafka="):
+            last_words = self.last_words()
             self.close()
-            raise BrokerFailed(f"the broker did not say READY within {READY_SECONDS} s but {line!r}")
+            raise BrokerFailed(f"the broker did not say READY within {READY_SECONDS} s but {line!r}: {last_words}")
         self.address = line.removeprefix("READY kafka=").split()[0]
 
     def __enter__(self):
@@ -49,10 +50,13 @@ class Broker:
         status = self.process.poll()
         return "" if status is None else f"the broker ended with status {status}: {self.last_words()}"
 
+    def log(self) -> str:
+        with open(self.log_path, encoding="utf-8", errors="replace") as log:
+            return log.read()
+
     def last_words(self):
         """The last lines of the broker's log."""
-        with open(self.log_path, encoding="utf-8", errors="replace") as log:
-            return " ".join(log.read().splitlines()[-3:])
+        return " ".join(self.log().splitlines()[-3:])
 
     def stop(self):
         """Stops the broker and keeps its folder."""

@@ -4,7 +4,7 @@ import tomllib
 
 from outcome import FAIL, PASS
 
-TAGS = {"replication factor 3", "several brokers", "KIP-848", "Kafka before 4.0"}
+TAGS = {"replication factor 3", "several brokers", "group configurations", "fetch from follower", "Kafka before 4.0"}
 
 
 class Expectations:

@@ -1,4 +1,4 @@
-"""Runs librdkafka's remote tests: each in a process and with a broker of its own, in full mode, one repetition at most."""
+"""Runs librdkafka's remote tests: each in a process and with a broker or cluster of its own, in full mode, one repetition at most."""
 
 import os
 import re
@@ -13,9 +13,10 @@ import kafka_home
 import librdkafka_security
 import librdkafka_source
 from broker import Broker, BrokerFailed
+from broker_cluster import NODE_IDS, BrokerCluster
 from outcome import FAIL, PASS, SKIP, Outcome, one_line
 
-SUITE, RF1_SUITE = "librdkafka", "librdkafka-rf1"
+SUITE, RF1_SUITE, CLUSTER_SUITE = "librdkafka", "librdkafka-rf1", "librdkafka-cluster"
 KAFKA_VERSION = "4.1.0"
 LIMIT_SECONDS = 400
 # 0113 has twenty-five scenarios, some with a minute of waiting; 0081 takes over four minutes.
@@ -34,11 +35,16 @@ TEST_BROKER_CONFIG = {
     "0102": {"group.initial.rebalance.delay.ms": "1000"},
     "0113": {"group.initial.rebalance.delay.ms": "1000"},
 }
+# 0153 skips itself with the classic group protocol.
+TEST_ENVIRONMENT = {"0153": {"TEST_CONSUMER_GROUP_PROTOCOL": "consumer"}}
+# 0101 prints its failed assertions and then reports a pass.
+PRINTED_FAILURE = re.compile(r"rxbytes was not highest on broker corresponding to client\.rack|expecting rxbytes of client\.rack broker")
 # Kafka 4's kafka-topics refuses by itself what brokers of Kafka 3 took and this one takes: segments below 1 MiB.
 OWN_TOPICS_COMMAND = ("0077",)
 NOTES = {
     "0077": "the topic is made with tidemill topic create, since Kafka 4's kafka-topics refuses segments below 1 MiB itself",
     "0097": "with ssl.client.auth=requested; with required, the test accepts only the alert bad_certificate, and the broker sends certificate_required",
+    "0153": "with group.protocol=consumer",
 }
 TOPICS_SCRIPT = """#!/bin/sh
 while [ $# -gt 0 ]; do
@@ -59,6 +65,7 @@ class Runner:
 
     def __init__(self, suite_name, options):
         self.suite_name, self.options = suite_name, options
+        self.brokers = len(NODE_IDS) if suite_name == CLUSTER_SUITE else 1
         source = librdkafka_source.source(options.build_jobs)
         tests = librdkafka_source.remote_tests(source)
         if suite_name == RF1_SUITE:
@@ -100,13 +107,20 @@ class Runner:
                 after.reason = one_line(f"passed when repeated; first: {before.reason}")
         return second
 
+    def start(self, test: librdkafka_source.Test, security: librdkafka_security.Security) -> Broker | BrokerCluster:
+        """Starts the broker or the cluster for one test."""
+        config = BROKER_CONFIG[test.scenario] | TEST_BROKER_CONFIG.get(test.number, {}) | security.broker
+        if self.brokers > 1:
+            return BrokerCluster(self.options.binary, config, security.relays)
+        return Broker(self.options.binary, config, security.listen)
+
     def run(self, group):
         """Runs tests of one number once."""
         started = time.monotonic()
         try:
             with (
-                librdkafka_security.configure(group[0].number, group[0].mechanism) as security,
-                Broker(self.options.binary, BROKER_CONFIG[group[0].scenario] | TEST_BROKER_CONFIG.get(group[0].number, {}) | security.broker, security.listen) as broker,
+                librdkafka_security.configure(group[0].number, group[0].mechanism, self.brokers) as security,
+                self.start(group[0], security) as broker,
             ):
                 text = self.process(group[0], broker, security)
                 reason = broker.ended()
@@ -120,6 +134,8 @@ class Runner:
             result = FAIL if reason else STATES.get(state, FAIL)
             if result == PASS and "ALL TESTS PASSED" not in text:
                 result, note = FAIL, last_words(text)
+            if result == PASS and (printed := PRINTED_FAILURE.search(text)):
+                result, note = FAIL, printed[0]
             note = NOTES.get(test.number) or skipped_parts(text) if result == PASS else note
             name = f"{test.name} with {test.mechanism}" if test.mechanism else test.name
             outcomes.append(Outcome(self.suite_name, name, result, seconds, one_line(reason or note)))
@@ -143,7 +159,7 @@ class Runner:
             file.write(f"bootstrap.servers={broker.address}\n")
             file.writelines(f"{key}={value}\n" for key, value in security.client.items())
         environment = {key: value for key, value in os.environ.items() if not key.startswith(("TEST", "CI", "SUBTESTS"))}
-        environment |= security.environment | {
+        environment |= security.environment | TEST_ENVIRONMENT.get(test.number, {}) | {
             "LD_LIBRARY_PATH": self.libraries, "RDKAFKA_TEST_CONF": configuration, "TESTS": test.number,
             "TEST_KAFKA_VERSION": KAFKA_VERSION, "BROKERS": broker.address, "KAFKA_PATH": self.kafka_path(test, broker), "TEST_LEVEL": "2",
         }
@@ -169,8 +185,8 @@ class Runner:
         if self.options.logs:
             os.makedirs(self.options.logs, exist_ok=True)
             path = os.path.join(self.options.logs, f"{self.suite_name}-{test.number}-{test.scenario}{test.mechanism}")
-            with open(f"{path}.log", "w", encoding="utf-8") as file, open(broker.log_path, encoding="utf-8") as log:
-                file.write(f"{text}\n--- broker\n{log.read()}")
+            with open(f"{path}.log", "w", encoding="utf-8") as file:
+                file.write(f"{text}\n--- broker\n{broker.log()}")
 
 
 def end_group(process):

@@ -45,6 +45,7 @@ class Security:
     client: dict[str, str] = field(default_factory=dict)
     environment: dict[str, str] = field(default_factory=dict)
     listen: str = "127.0.0.1:0"
+    relays: list[SlowRelay] = field(default_factory=list)
 
     def use_protocol(self, protocol: str) -> None:
         # `tidemill broker --listen` names its listener PLAINTEXT.
@@ -53,7 +54,7 @@ class Security:
 
 
 @contextmanager
-def configure(number: str, mechanism: str = "") -> Iterator[Security]:
+def configure(number: str, mechanism: str = "", brokers: int = 1) -> Iterator[Security]:
     """Yields the settings of a test; its key files and identity provider exist until the block ends."""
     security = Security(broker=dict(BROKER_CONFIG.get(number, {})))
     if number in SLOW_TESTS:
@@ -65,7 +66,7 @@ def configure(number: str, mechanism: str = "") -> Iterator[Security]:
             enable_tls(security, directory)
             if authentication == "SSL":
                 enable_client_certificates(security, directory)
-                delay_handshakes(security, resources.enter_context(SlowRelay()))
+                delay_handshakes(security, [resources.enter_context(SlowRelay()) for _ in range(brokers)])
             elif authentication == "OAUTHBEARER":
                 enable_oidc(security, directory, resources.enter_context(oidc_endpoint.OidcEndpoint()))
             else:
@@ -118,15 +119,17 @@ def enable_client_certificates(security: Security, directory: Path) -> None:
     }
 
 
-def delay_handshakes(security: Security, relay: SlowRelay) -> None:
+def delay_handshakes(security: Security, relays: list[SlowRelay]) -> None:
     """Avoids a race in librdkafka that a fast broker on the same host wins.
 
     If the broker's certificate arrives during the client's first SSL_connect call, librdkafka reports a rejected
     certificate as a transport error, and the test expects an SSL error.
     """
-    security.listen = f"127.0.0.1:{relay.target_port}"
-    security.broker["advertised.listeners"] = f"PLAINTEXT://{relay.address}"
-    security.client["bootstrap.servers"] = relay.address
+    security.relays = relays
+    security.client["bootstrap.servers"] = ",".join(relay.address for relay in relays)
+    if len(relays) == 1:
+        security.listen = f"127.0.0.1:{relays[0].target_port}"
+        security.broker["advertised.listeners"] = f"PLAINTEXT://{relays[0].address}"
 
 
 def enable_sasl(security: Security, mechanism: str) -> None:

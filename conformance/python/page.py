@@ -8,8 +8,11 @@ The 99 tests of librdkafka 2.12.1 that need a broker (the source comes with the 
 each in a process and with a broker of its own, told that the broker is Kafka 4.1.0. What failed once was repeated once; the
 reason then says so. Kafka's scripts that some tests call are our own two-liners around Kafka 4.3.1's classes.
 The TLS, SASL and ACL tests get a secured broker (`conformance/python/librdkafka_security.py`).""",
+    "librdkafka-cluster": """The same, against three nodes
+The same 99 tests, unmodified, each against a new cluster of three nodes in three racks, with a default replication factor of 3.
+0101 reports a pass even if its assertions fail, so its result is taken from the assertions that it prints.""",
     "librdkafka-rf1": """The same, adapted to one broker
-Six of those tests create their topics with replication factor 3 and are expected to fail above. Here they are built again with
+Six of those tests create their topics with replication factor 3 and are expected to fail on one broker. Here they are built again with
 that number changed to 1, since their subjects (transactions, recreated topics, OIDC, re-authentication) need no second broker.
 0142 runs with SCRAM and again with OAUTHBEARER, because each mechanism skips the other's parts. 0081 is built to expect that
 the broker rejects group configurations (KIP-848); its other parts are unchanged. These runs count in no other sum.""",
@@ -58,7 +61,8 @@ def write(path, outcomes, seconds):
     """Writes the page; `seconds` says how long each suite took."""
     text = HEAD
     suites = {suite: [each for each in outcomes if each.suite == suite] for suite in SUITES}
-    suites["librdkafka"].sort(key=lambda each: each.test)
+    for suite in ("librdkafka", "librdkafka-cluster"):
+        suites[suite].sort(key=lambda each: each.test)
     for suite, rows in suites.items():
         title = SUITES[suite].partition("\n")[0]
         text += f"| {title} | {len(rows)} | {count(rows, PASS)} | {count(rows, FAIL)} | {count(rows, SKIP)} | {clock(seconds[suite])} |\n"

@@ -1,4 +1,4 @@
-"""Imports the certificate generator and the identity provider of the security suites in `tests/`."""
+"""Imports the certificate generator, the identity provider and the port allocator of the suites in `tests/`."""
 
 import importlib
 import sys
@@ -11,3 +11,4 @@ sys.path += [str(TESTS / suite) for suite in ("broker-security", "kafka-security
 
 certificates = importlib.import_module("certificates")
 identity_provider = importlib.import_module("identity_provider")
+processes = importlib.import_module("processes")
