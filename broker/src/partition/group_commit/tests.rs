@@ -8,12 +8,18 @@ use tidemill_environment::{Now, SystemClock};
 use tidemill_log::storage::{
     DirectoryEntry, FileHandle, OpenFiles, OpenMode, SimulatedDisk, SimulatedFaults,
 };
-use tidemill_log::{AppendOrigin, LogConfig, OpenOptions, PartitionLog, Storage, StorageError, StoredFile};
-use tidemill_protocol::Uuid;
-use tidemill_protocol::records::{BatchBuilder, BatchOptions};
+use tidemill_log::{
+    Admission, AppendOrigin, LogConfig, OpenOptions, PartitionLog, Storage, StorageError, StoredFile,
+};
+use tidemill_protocol::records::{BatchBuilder, BatchOptions, EndTransactionMarker, ProducerIdentity};
+use tidemill_protocol::{ErrorCode, Uuid};
 
 use super::*;
 use crate::catalog::cluster::PartitionImage;
+use crate::coordinator_shard::partition_shard_log::PartitionShardLog;
+use crate::coordinator_shard::shard_log::ShardLog;
+use crate::coordinator_shard::step::{ProducerCheck, TransactionProducer};
+use crate::handlers::errors;
 use crate::partition::leader::Leader;
 use crate::partition::partition::{Assignment, PartitionId};
 use crate::partition::waiters::Closed;
@@ -186,4 +192,39 @@ impl FileHandle for PanickingFile {
     fn as_fd(&self) -> Option<BorrowedFd<'_>> {
         None
     }
+}
+
+#[tokio::test]
+async fn a_write_that_a_marker_overtook_after_its_verification_is_retriable() {
+    let (commit, partition) = (Arc::new(started(0)), partition(disk(), 0));
+    let shard_log = PartitionShardLog::new(Leader::of(Arc::clone(&partition)).unwrap(), Arc::clone(&commit));
+    let producer = ProducerIdentity { id: 4, epoch: 0, base_sequence: 0 };
+    let marker = EndTransactionMarker { committed: true, coordinator_epoch: 0 };
+    let options = BatchOptions {
+        producer: Some(ProducerIdentity { base_sequence: -1, ..producer }),
+        transactional: true,
+        control: true,
+        ..Default::default()
+    };
+    let mut control = BatchBuilder::new(options);
+    control.try_append(0, Some(&marker.key()), Some(&marker.value()), &[]).unwrap();
+    shard_log.append(control.build().unwrap()).await.unwrap();
+
+    let check = |asked_at| {
+        shard_log
+            .check(ProducerCheck::Records { producer: TransactionProducer { id: 4, epoch: 0 }, asked_at })
+    };
+    assert_eq!([check(0), check(1)], [Err(ErrorCode::CoordinatorNotAvailable), Ok(())]);
+
+    let mut batch = BatchBuilder::new(BatchOptions {
+        producer: Some(producer),
+        transactional: true,
+        ..Default::default()
+    });
+    batch.try_append(0, None, Some(b"x"), &[]).unwrap();
+    let origin = AppendOrigin::AdmittedClient(Admission { asked_at: 0, begins_at_zero: false });
+    let appended =
+        commit.submit(&partition, batch.build().unwrap(), AppendOptions { origin, ..OPTIONS }).await;
+    assert_eq!(errors::of_append(&appended.await.unwrap().unwrap_err()), ErrorCode::NotEnoughReplicas);
+    tokio::task::spawn_blocking(move || commit.stop()).await.unwrap();
 }
