@@ -103,7 +103,7 @@ impl Applied {
             Ok(()) => cluster.health.clear(Problem::Replicas),
             Err(error) if is_first => {
                 return Err(format!(
-                    "{error}. If the partition has other replicas, remove the directory to copy it anew"
+                    "{error}. If the partition has other replicas, remove the directory to replicate it again"
                 ));
             }
             Err(error) => cluster.health.report(Problem::Replicas, error),

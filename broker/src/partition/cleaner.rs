@@ -180,7 +180,7 @@ impl Cleaner {
         dirtiest
     }
 
-    /// Counts the records that a follower has copied anew as dirty. Otherwise a pass would drop tombstones among them
+    /// Counts the records that a follower has fetched after a truncation as dirty. Otherwise a pass would drop tombstones among them
     /// without dropping the values that they delete.
     fn forget_replaced(&self, partition: &Partition, cleaned: &mut CleanedOffsets) {
         let replaced_from = partition.take_replaced_from();
