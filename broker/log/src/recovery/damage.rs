@@ -73,18 +73,15 @@ pub(super) fn looks_unwritten(
     let mut sector = vec![0; usize::try_from(SECTOR).expect("512 fits")];
     while start < end {
         let sector_end = (start / SECTOR + 1) * SECTOR;
-        let len = usize::try_from(sector_end.min(end) - start).expect("at most 512");
+        // The last sector is read beyond `end`: an intact batch may start in it with the zeros of its base offset.
+        let len = usize::try_from(sector_end.min(if start == position { end } else { size }) - start)
+            .expect("at most 512");
         let bytes = &mut sector[..len];
         file.read_exact_at(bytes, start)?;
         let is_zero = bytes.iter().all(|byte| *byte == 0);
         let offset_bytes = expected_offset.to_be_bytes();
         let should_differ = offset_bytes.iter().take(len).any(|byte| *byte != 0);
-        // A partial sector at the end of the file counts as whole. A sector shared with an intact batch was
-        // written.
-        let is_whole = start > position && (sector_end <= end || end == size);
-        let begins_unlike_a_batch = start == position && (should_differ || len as u64 >= ZERO_HEADER_BYTES);
-        let proves = len as u64 == SECTOR || is_whole || begins_unlike_a_batch;
-        if is_zero && proves {
+        if is_zero && (start > position || should_differ || len as u64 >= ZERO_HEADER_BYTES) {
             return Ok(true);
         }
         start = sector_end;

@@ -103,6 +103,26 @@ fn a_flipped_bit_before_valid_batches_refuses_and_names_the_place() {
 }
 
 #[test]
+fn a_lost_sector_is_truncated_even_if_the_next_batch_starts_in_it() {
+    const SECTOR: usize = 512;
+    // The first seven bytes of the next batch's base offset are zeros anyway.
+    for shared_bytes in 0..=7 {
+        let folder = LogFolder::new(LogConfig::default());
+        let mut log = folder.open(true);
+        let overhead = batch(&[&[1; 900]]).len() - 900;
+        append(&mut log, batch(&[&vec![1; 2 * SECTOR - shared_bytes - overhead]])).unwrap();
+        assert_eq!(log.size_bytes(), (2 * SECTOR - shared_bytes) as u64);
+        append(&mut log, batch(&[b"next"])).unwrap();
+        drop(log);
+        let path = folder.path().join(FIRST_LOG);
+        let mut content = fs::read(&path).unwrap();
+        content[SECTOR..2 * SECTOR].fill(0);
+        fs::write(&path, content).unwrap();
+        assert_eq!(folder.open(false).end_offset(), 0, "{shared_bytes} shared bytes");
+    }
+}
+
+#[test]
 fn damage_in_an_older_segment_refuses_as_well() {
     let folder = LogFolder::new(LogConfig { segment_bytes: 300, ..LogConfig::default() });
     let mut log = folder.open(true);
