@@ -133,7 +133,9 @@ pub(super) fn alter_isr(
             proposal.joining.iter().any(|joining| joining.0 == id && image.is_active_in(id, joining.1))
         };
         let is_member = |id: &i32| proposal.isr.contains(id) && (state.isr.contains(id) || may_join(*id));
-        change.set_isr(state.replicas.iter().copied().filter(is_member).collect());
+        let isr: Vec<i32> = state.replicas.iter().copied().filter(is_member).collect();
+        tracing::info!(topic = %change.topic().name, partition = key.index, from = ?state.isr, to = ?isr, "changing the ISR");
+        change.set_isr(isr);
         Some(change.finish_in_new_epoch())
     };
     proposals.iter().filter_map(alter).collect()

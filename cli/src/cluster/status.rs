@@ -18,7 +18,7 @@ const EXAMPLES: usize = 5;
 #[derive(Debug, Default, Serialize)]
 struct NodeRow {
     id: i32,
-    /// `active` or `fenced`; `None` without the broker role.
+    /// `active`, `fenced` or `unknown`; `None` without the broker role.
     broker: Option<&'static str>,
     /// `leader`, `voter`, `down` or `observer`; `None` if unknown.
     quorum: Option<&'static str>,
@@ -69,7 +69,14 @@ pub(super) fn print(admin: &BlockingAdmin, format: OutputFormat) -> anyhow::Resu
                 );
             }
         }
-        Err(error) => problems.push(error.to_string()),
+        Err(error) => {
+            // Without a quorum no broker is fenced, so the metadata does not show which are running.
+            nodes
+                .values_mut()
+                .filter(|row| row.broker == Some("active"))
+                .for_each(|row| row.broker = Some("unknown"));
+            problems.push(error.to_string());
+        }
     }
     let rows: Vec<NodeRow> = nodes.into_values().collect();
     let down = rows.iter().filter(|row| row.broker == Some("fenced") || row.quorum == Some("down"));
