@@ -7,6 +7,7 @@ use tidemill_protocol::ErrorCode;
 use crate::broker_state::BrokerState;
 use crate::catalog::image::{MIN_ISR, MetadataImage};
 use crate::catalog::topics::{NewTopic, TopicError};
+use crate::cluster::read_barrier;
 use crate::coordinator_shard::partition_shard_log::PartitionShardLog;
 use crate::coordinator_shard::partitioning::partition_of;
 use crate::coordinator_shard::shard::Shard;
@@ -51,6 +52,13 @@ pub(crate) async fn ensure_topic(broker: &BrokerState, kind: CoordinatorKind) ->
     };
     tracing::error!(topic = topic.name, error, "cannot create internal topic");
     Err(ErrorCode::CoordinatorNotAvailable)
+}
+
+/// Waits for a coordinator's topic that another broker has just created, and whose clients it has sent here.
+pub(crate) async fn await_topic(broker: &BrokerState, kind: CoordinatorKind) {
+    if shard_count(broker, kind) == 0 {
+        read_barrier::catch_up(broker).await;
+    }
 }
 
 fn definition(broker: &BrokerState, kind: CoordinatorKind) -> NewTopic {

@@ -3,8 +3,9 @@
 import json
 
 from checks import require, require_records
-from clients import BackgroundProducer, numbered, results_of
+from clients import BackgroundProducer, numbered, poll_values, results_of
 from cluster_case import ClusterCase
+from confluent_kafka import TopicPartition
 from confluent_kafka.admin import ConfigResource
 from nodes import WAIT, wait_until
 
@@ -105,6 +106,20 @@ class FailoverTest(ClusterCase):
         self.clients.produce("events", ["after"])
         # A write that timed out may still be committed.
         self.assertEqual([value for value in self.clients.values("events") if value != "minority"], ["before", "after"])
+
+    def test_leader_without_a_quorum_does_not_reset_a_consumer_that_is_ahead(self) -> None:
+        cluster = self.define(3).start()
+        self.clients.create_topic("events", [[1, 2, 3]])
+        self.clients.produce("events", ["first"])
+        cluster[2].kill()
+        cluster[3].kill()
+        # For all that node 1 knows, the other two have a new leader with this offset.
+        consumer = self.clients.consumer("unused")
+        self.addCleanup(consumer.close)
+        consumer.assign([TopicPartition("events", 0, 100)])
+        self.assertEqual([message.value() for message in consumer.consume(1, 4) if not message.error()], [])
+        cluster.start()
+        self.assertEqual(poll_values(consumer, 1), ["first"])
 
     def test_metrics_report_the_controller_and_under_replicated_partitions(self) -> None:
         cluster = self.define(3).start()

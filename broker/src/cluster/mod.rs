@@ -6,8 +6,9 @@
 //!      \--> replicas: opens logs, assigns roles, loads coordinators, then publishes the image to the handlers
 //! ```
 //!
-//! Reading order: `node` holds the state, which `opening` builds; `controller_client` finds the active controller; `lifecycle`, `metadata_feed` and
-//! `replicas` are the tasks above; `proposals` changes the metadata; `health` collects the problems to report.
+//! Reading order: `node` holds the state, which `opening` builds; `controller_client` finds the active controller;
+//! `lifecycle`, `metadata_feed` and `replicas` are the tasks above; `proposals` changes the metadata; `read_barrier` detects
+//! outdated metadata; `health` collects the problems to report.
 
 pub(crate) mod controller_client;
 pub(crate) mod health;
@@ -16,4 +17,5 @@ pub(crate) mod metadata_feed;
 pub(crate) mod node;
 pub(crate) mod opening;
 pub(crate) mod proposals;
+pub(crate) mod read_barrier;
 pub(crate) mod replicas;

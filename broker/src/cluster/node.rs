@@ -9,6 +9,7 @@ use tokio::sync::{Notify, watch};
 
 use super::controller_client::ControllerClient;
 use super::health::Health;
+use super::read_barrier::ReadBarrier;
 use crate::catalog::cluster::Address;
 use crate::catalog::image::MetadataImage;
 use crate::config::cluster_config::ClusterConfig;
@@ -69,6 +70,7 @@ pub(crate) struct Cluster {
     /// Notified when a leader has a new ISR proposal.
     pub(crate) isr_proposed: Notify,
     pub(crate) throttles: Throttles,
+    pub(super) read_barrier: ReadBarrier,
 }
 
 impl Cluster {
@@ -100,6 +102,7 @@ impl Cluster {
             proposing: tokio::sync::Mutex::default(),
             isr_proposed: Notify::new(),
             throttles: Throttles::default(),
+            read_barrier: ReadBarrier::default(),
         }
     }
 

@@ -106,6 +106,7 @@ impl Controller {
             Request::Propose { broker, id, base, changes } => {
                 encode(self.propose(broker, id, base, changes).await)
             }
+            Request::ReadIndex => encode(self.quorum.read_index().await),
             Request::AlterIsr { broker, proposals } => encode(
                 self.write(|image| Ok(decisions::alter_isr(image, broker, &proposals))).await.map(end_offset),
             ),
@@ -169,6 +170,9 @@ impl Controller {
         base: i64,
         mut changes: Vec<Change>,
     ) -> Result<Verdict, Rejection> {
+        if changes.is_empty() {
+            self.quorum.read_index().await?;
+        }
         let mut is_accepted = true;
         let written = self.write(|image| {
             if image.last_proposal(broker) == Some(id) {

@@ -44,5 +44,5 @@ async fn add(
         producer: Producer { id: request.producer_id, epoch: request.producer_epoch },
         partitions: BTreeSet::from([broker.offsets_partition(&request.group_id)?]),
     };
-    broker.transactions.ask(&transactional_id, ask).await.map(|_| ())
+    broker.ask_transaction_shard(&transactional_id, ask).await.map(|_| ())
 }

@@ -93,7 +93,7 @@ async fn add(
         let (transactional_id, partitions) = (transactional_id.clone(), partitions.clone());
         TransactionRequest::Add { transactional_id, producer, partitions }
     };
-    match broker.transactions.ask(&transactional_id, ask).await {
+    match broker.ask_transaction_shard(&transactional_id, ask).await {
         Ok(TransactionReply::Missing(missing)) => {
             results(partitions, |partition| match missing.contains(partition) {
                 true => ErrorCode::TransactionAbortable,

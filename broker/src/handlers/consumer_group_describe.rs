@@ -10,6 +10,8 @@ use tidemill_protocol::messages::consumer_group_describe::{
 
 use super::RequestContext;
 use crate::broker_state::BrokerState;
+use crate::coordinators;
+use crate::group::api::find_coordinator::CoordinatorKind;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=1;
 
@@ -39,6 +41,7 @@ async fn describe(
     group_id: &str,
 ) -> Result<DescribedGroup, ErrorCode> {
     context.authorize_group(AclOperation::Describe, group_id)?;
+    coordinators::await_topic(broker, CoordinatorKind::Group).await;
     let mut group = broker.groups.describe_consumer_group(group_id).await?;
     let image = broker.metadata.image();
     for assignment in

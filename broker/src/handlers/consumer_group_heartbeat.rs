@@ -9,6 +9,8 @@ use tidemill_protocol::messages::consumer_group_heartbeat::{
 
 use super::RequestContext;
 use crate::broker_state::BrokerState;
+use crate::coordinators;
+use crate::group::api::find_coordinator::CoordinatorKind;
 use crate::group::consumer_group::{Heartbeat, Refusal};
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=1;
@@ -35,6 +37,7 @@ async fn heartbeat(
     if context.version < OWN_MEMBER_ID_SINCE && request.member_epoch == 0 && request.member_id.is_empty() {
         request.member_id = crate::data_dir::random_id(broker.random.lock().as_mut()).to_string();
     }
+    coordinators::await_topic(broker, CoordinatorKind::Group).await;
     let heartbeat = Heartbeat {
         request,
         client_id: context.client_id.as_deref().unwrap_or_default().to_owned(),

@@ -28,7 +28,7 @@ pub(super) async fn handle(
             continue;
         }
         let ask = TransactionRequest::Describe { transactional_id: transactional_id.clone() };
-        let described = match broker.transactions.ask(&transactional_id, ask).await {
+        let described = match broker.ask_transaction_shard(&transactional_id, ask).await {
             Ok(TransactionReply::Described(transaction)) => Ok(transaction),
             Ok(reply) => Err(errors::of_wrong_reply(&reply)),
             Err(error) => Err(error),

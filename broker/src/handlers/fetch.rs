@@ -25,6 +25,7 @@ use super::leader_hints::{Hint, LeaderHints};
 use super::throttle::Throttle;
 use crate::broker_state::{Advertised, BrokerState};
 use crate::catalog::security::QuotaKind;
+use crate::cluster::read_barrier;
 use crate::partition::leader::{Isolation, Leader};
 use crate::partition::partition::PartitionId;
 use crate::partition::waiters::FetchWaiter;
@@ -130,6 +131,9 @@ async fn read(broker: &BrokerState, context: &RequestContext, request: &FetchReq
         let done = !wait || round.urgent || round.size_bytes >= min_bytes;
         if done || !may_find_more(broker, &waiter, deadline).await {
             if reader.isolation != Isolation::Follower {
+                if round.urgent {
+                    confirm_out_of_range(broker, &topics, &mut round.response).await;
+                }
                 count(broker, &topics, &round.response);
             }
             if round.urgent && context.version >= HINTS_SINCE {
@@ -147,6 +151,30 @@ async fn may_find_more(broker: &BrokerState, waiter: &FetchWaiter, deadline: tok
         () = waiter.changed() => true,
         _ = stopping.wait_for(|stopping| *stopping) => false,
         () = tokio::time::sleep_until(deadline) => false,
+    }
+}
+
+/// Keeps OFFSET_OUT_OF_RANGE for an offset beyond the log end only if no later leader can have that offset.
+async fn confirm_out_of_range(
+    broker: &BrokerState,
+    topics: &[(&FetchTopic, Vec<Target<'_>>)],
+    response: &mut FetchResponse,
+) {
+    let mut is_caught_up = None;
+    for ((_, targets), answers) in topics.iter().zip(&mut response.responses) {
+        for (Target { wanted, partition }, answer) in targets.iter().zip(&mut answers.partitions) {
+            if answer.error_code != ErrorCode::OffsetOutOfRange.code()
+                || wanted.fetch_offset < answer.log_start_offset
+            {
+                continue;
+            }
+            if is_caught_up.is_none() {
+                is_caught_up = Some(read_barrier::catch_up(broker).await);
+            }
+            if is_caught_up != Some(true) || !partition.as_ref().is_ok_and(Leader::is_current) {
+                *answer = Found::refused(wanted.partition, ErrorCode::NotLeaderOrFollower).data;
+            }
+        }
     }
 }
 

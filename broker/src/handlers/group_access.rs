@@ -8,15 +8,16 @@ use tidemill_protocol::{ErrorCode, Uuid};
 use super::RequestContext;
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
+use crate::coordinators;
 use crate::group::api::coordinator::Coordinator;
+use crate::group::api::find_coordinator::CoordinatorKind;
 use crate::group::api::topics::TopicView;
 use crate::group::coordinator::GroupRequest;
-use crate::group::service::GroupService;
 use crate::group::turn::Reply;
 
 /// A coordinator that rejects requests for groups on which the client lacks an operation.
 pub(super) struct AuthorizedGroups<'a> {
-    groups: &'a GroupService,
+    broker: &'a BrokerState,
     context: &'a RequestContext,
     operation: AclOperation,
 }
@@ -31,18 +32,19 @@ pub(super) struct AuthorizedTopics<'a> {
 
 impl<'a> AuthorizedGroups<'a> {
     pub(super) fn new(broker: &'a BrokerState, context: &'a RequestContext, operation: AclOperation) -> Self {
-        Self { groups: &broker.groups, context, operation }
+        Self { broker, context, operation }
     }
 }
 
 impl Coordinator for AuthorizedGroups<'_> {
     async fn ask(&self, group_id: &str, request: GroupRequest) -> Result<Reply, ErrorCode> {
         self.context.authorize_group(self.operation, group_id)?;
-        self.groups.ask(group_id, request).await
+        coordinators::await_topic(self.broker, CoordinatorKind::Group).await;
+        self.broker.groups.ask(group_id, request).await
     }
 
     async fn ask_all(&self, request: GroupRequest) -> Vec<Result<Reply, ErrorCode>> {
-        let mut replies = self.groups.ask_all(request).await;
+        let mut replies = self.broker.groups.ask_all(request).await;
         if !self.context.cluster_allows(self.operation) {
             for reply in &mut replies {
                 if let Ok(Reply::List(groups)) = reply {

@@ -6,6 +6,8 @@ use tidemill_protocol::messages::offset_commit::{OffsetCommitRequest, OffsetComm
 use super::RequestContext;
 use super::group_access::AuthorizedTopics;
 use crate::broker_state::BrokerState;
+use crate::coordinators;
+use crate::group::api::find_coordinator::CoordinatorKind;
 use crate::group::api::offset_commit;
 
 pub(super) use crate::group::api::offset_commit::VERSIONS;
@@ -17,5 +19,6 @@ pub(super) async fn handle(
 ) -> OffsetCommitResponse {
     let allowed = context.authorize_group(AclOperation::Read, &request.group_id);
     let topics = AuthorizedTopics::new(broker, context, AclOperation::Read).within(allowed);
+    coordinators::await_topic(broker, CoordinatorKind::Group).await;
     offset_commit::handle(&broker.groups, &topics, request, context.version).await
 }

@@ -57,7 +57,7 @@ async fn answer(
         }
         PeerRequest::Controller(request) => controller()?.handle(request).await,
         PeerRequest::Admit(admission) => {
-            encode(Ok(broker.transactions.admit(admission).await.err().unwrap_or(ErrorCode::None).code()))
+            encode(Ok(broker.admit_to_transaction(admission).await.err().unwrap_or(ErrorCode::None).code()))
         }
         PeerRequest::WriteMarkers(request) => {
             let errors = marker_log::write_in_order(broker, request).await;

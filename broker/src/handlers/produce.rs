@@ -26,6 +26,7 @@ use super::{RequestContext, errors};
 use crate::broker_state::{Advertised, BrokerState, Endpoint};
 use crate::catalog::image::MetadataImage;
 use crate::catalog::topics;
+use crate::cluster::read_barrier;
 use crate::config::flush_policy::FlushPolicy;
 use crate::error_chain::chain;
 use crate::partition::group_commit::AppendFailure;
@@ -319,8 +320,16 @@ async fn finish(
     deadline: tokio::time::Instant,
 ) -> Result<AppendedInfo, Refusal> {
     let Appending { partition, size_bytes, appended } = appending;
-    let appended =
-        appended.await.unwrap_or(Err(AppendFailure::Closed)).map_err(|failure| refusal_of(&failure))?;
+    let appended = match appended.await.unwrap_or(Err(AppendFailure::Closed)) {
+        Ok(appended) => appended,
+        Err(failure) => {
+            let refusal = refusal_of(&failure);
+            let may_be_stale =
+                matches!(refusal.error, ErrorCode::OutOfOrderSequenceNumber | ErrorCode::InvalidTxnState);
+            let is_final = !may_be_stale || read_barrier::confirm(broker, &partition).await;
+            return Err(if is_final { refusal } else { ErrorCode::NotLeaderOrFollower.into() });
+        }
+    };
     if !appended.duplicate {
         let records = u64::try_from(appended.last_offset - appended.base_offset + 1).unwrap_or(0);
         broker.metrics.count_produced(partition.topic(), records, u64::try_from(size_bytes).unwrap_or(0));

@@ -87,6 +87,8 @@ pub(crate) enum ControllerRequest {
         base: i64,
         changes: Vec<Change>,
     },
+    /// Confirms with a majority that no other controller has committed anything newer.
+    ReadIndex,
     /// A leader's ISR changes.
     AlterIsr {
         broker: i32,

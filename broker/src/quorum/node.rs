@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::rt::{Instant, WatchReceiver};
-use openraft::{ChangeMembers, Config, Raft, RaftMetrics, ServerState, SnapshotPolicy};
+use openraft::{ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
 use serde_json::value::{RawValue, to_raw_value};
 use tidemill_protocol::ErrorCode;
 
@@ -116,6 +116,15 @@ impl QuorumNode {
         let written = self.raft.client_write(Record { base, changes: Arc::new(changes) });
         match tokio::time::timeout(self.config.election_timeout * 5, written).await {
             Ok(Ok(response)) if response.data => Ok(()),
+            _ => Err(Rejection::NotController { leader: None }),
+        }
+    }
+
+    /// Returns the end offset of the metadata, once a majority has confirmed that this node still leads.
+    pub(crate) async fn read_index(&self) -> Result<i64, Rejection> {
+        let confirmed = self.raft.ensure_linearizable(ReadPolicy::ReadIndex);
+        match tokio::time::timeout(self.config.election_timeout, confirmed).await {
+            Ok(Ok(_)) => Ok(self.metadata().image().end_offset()),
             _ => Err(Rejection::NotController { leader: None }),
         }
     }

@@ -45,7 +45,6 @@ pub(super) struct Client {
     pub(super) has_lost_response: bool,
     connections: BTreeMap<i32, PeerConnection>,
     routes: BTreeMap<Route, i32>,
-    leader_epochs: BTreeMap<i32, i32>,
 }
 
 impl Client {
@@ -56,7 +55,6 @@ impl Client {
             has_lost_response: false,
             connections: BTreeMap::new(),
             routes: BTreeMap::new(),
-            leader_epochs: BTreeMap::new(),
         }
     }
 
@@ -95,11 +93,8 @@ impl Client {
                 let response =
                     self.send_to(any, &MetadataRequest { topics: None, ..Default::default() }, 9).await?;
                 let topic = response.topics.iter().find(|topic| topic.name.as_deref() == Some(TOPIC))?;
-                let partition = &topic.partitions[usize::try_from(index).unwrap()];
-                // Like real clients, ignore metadata that is older than the known leader epoch (KIP-320).
-                let known = self.leader_epochs.entry(index).or_default();
-                *known = partition.leader_epoch.max(*known);
-                return (partition.leader_epoch == *known).then_some(partition.leader_id);
+                // Like a client without KIP-320, follow outdated metadata too.
+                return Some(topic.partitions[usize::try_from(index).unwrap()].leader_id);
             }
             Route::Group(key) => (0, key),
             Route::Transaction(key) => (1, key),

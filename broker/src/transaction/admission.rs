@@ -127,7 +127,7 @@ pub(crate) async fn admit_noting<T>(
 async fn ask_coordinator(broker: &BrokerState, admission: service::Admission) -> Result<(), ErrorCode> {
     let coordinator = coordinators::find(broker, CoordinatorKind::Transaction, &admission.transactional_id)?;
     if coordinator == broker.node_id {
-        return broker.transactions.admit(admission).await;
+        return broker.admit_to_transaction(admission).await;
     }
     let code = broker.call_broker(coordinator, &PeerRequest::Admit(admission)).await;
     match code.map_or(ErrorCode::CoordinatorNotAvailable, ErrorCode::from_code) {

@@ -22,6 +22,7 @@ use super::marker_tasks::MarkerTasks;
 use super::transactional_id::TopicPartition;
 use crate::broker_state::BrokerState;
 use crate::catalog::image::MetadataImage;
+use crate::cluster::read_barrier;
 use crate::coordinator_shard::shards::ShardHandle;
 use crate::peer::messages::PeerRequest;
 
@@ -174,7 +175,7 @@ impl Writer {
         };
         let image = self.broker.metadata.image();
         if partitions.iter().all(|partition| exists(&image, partition))
-            || self.broker.change_metadata(|_| (Vec::new(), ())).await.is_err()
+            || !read_barrier::catch_up(&self.broker).await
         {
             return image;
         }

@@ -10,10 +10,15 @@ use tidemill_protocol::ErrorCode;
 use tokio::sync::watch;
 
 use super::coordinator::{TransactionReply, TransactionRequest, TransactionShard};
+use super::records;
 use super::transactional_id::{Producer, TopicPartition};
 use crate::broker_state::BrokerState;
+use crate::cluster::read_barrier;
 use crate::config::broker_config::TransactionConfig;
+use crate::coordinator_shard::partitioning::partition_of;
 use crate::coordinator_shard::shards::{ShardHandle, Shards};
+use crate::coordinators;
+use crate::group::api::find_coordinator::CoordinatorKind;
 
 /// How partitions join a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,24 +73,46 @@ impl TransactionService {
         self.shards.stop().await;
     }
 
-    /// Sends a request to the shard of a transactional id and returns the reply once it is durable.
-    ///
-    /// # Errors
-    /// The shard's error code, or the reason why the shard is unavailable.
-    pub(crate) async fn ask(
-        &self,
-        transactional_id: &str,
-        request: TransactionRequest,
-    ) -> Result<TransactionReply, ErrorCode> {
-        refused_as_error(self.shards.ask(transactional_id, request).await)
-    }
-
     /// Sends a request to every shard.
     pub(crate) async fn ask_all(
         &self,
         request: TransactionRequest,
     ) -> Vec<Result<TransactionReply, ErrorCode>> {
         self.shards.ask_all(request).await
+    }
+}
+
+/// Returns whether a reply ends the producer or its transaction.
+fn is_final(reply: &Result<TransactionReply, ErrorCode>) -> bool {
+    match reply {
+        Ok(reply) => matches!(reply, TransactionReply::Missing(missing) if !missing.is_empty()),
+        Err(error) => !error.is_retriable() && *error != ErrorCode::ConcurrentTransactions,
+    }
+}
+
+impl BrokerState {
+    /// Sends a request to the shard of a transactional id and returns the reply once it is durable.
+    ///
+    /// # Errors
+    /// The shard's error code, or the reason why the shard is unavailable.
+    pub(crate) async fn ask_transaction_shard(
+        &self,
+        transactional_id: &str,
+        request: TransactionRequest,
+    ) -> Result<TransactionReply, ErrorCode> {
+        coordinators::await_topic(self, CoordinatorKind::Transaction).await;
+        let shards = &self.transactions.shards;
+        let index = partition_of(transactional_id, shards.count());
+        let leader = self.leader_by_name(records::TOPIC, index);
+        let reply = match shards.ask_at(index, request).await {
+            Ok(TransactionReply::Refused(error)) => Err(error),
+            reply => reply,
+        };
+        match leader {
+            _ if !is_final(&reply) => reply,
+            Ok(leader) if read_barrier::confirm(self, &leader).await => reply,
+            _ => Err(ErrorCode::NotCoordinator),
+        }
     }
 
     /// Verifies that partitions are in the producer's open transaction, or adds them.
@@ -94,7 +121,7 @@ impl TransactionService {
     /// TRANSACTION_ABORTABLE if a partition is not in the transaction and may not be added. Otherwise the
     /// coordinator's error: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS, or an
     /// unavailability code.
-    pub(crate) async fn admit(&self, admission: Admission) -> Result<(), ErrorCode> {
+    pub(crate) async fn admit_to_transaction(&self, admission: Admission) -> Result<(), ErrorCode> {
         let Admission { transactional_id, producer_id, producer_epoch, partitions, mode } = admission;
         let producer = Producer { id: producer_id, epoch: producer_epoch };
         let partitions: BTreeSet<_> = partitions.into_iter().collect();
@@ -103,35 +130,26 @@ impl TransactionService {
             AdmissionMode::Verify => TransactionRequest::Verify { transactional_id, producer, partitions },
             AdmissionMode::Add => TransactionRequest::Add { transactional_id, producer, partitions },
         };
-        match self.ask(&id, request).await? {
+        match self.ask_transaction_shard(&id, request).await? {
             TransactionReply::Missing(missing) if !missing.is_empty() => Err(ErrorCode::TransactionAbortable),
             _ => Ok(()),
         }
     }
-}
 
-fn refused_as_error(reply: Result<TransactionReply, ErrorCode>) -> Result<TransactionReply, ErrorCode> {
-    match reply {
-        Ok(TransactionReply::Refused(error)) => Err(error),
-        reply => reply,
-    }
-}
-
-impl BrokerState {
     /// Sends a request to the shard of a transactional id, allocating a new producer id if the shard needs
     /// one.
     ///
     /// # Errors
-    /// As [`TransactionService::ask`]; KAFKA_STORAGE_ERROR if no producer id could be reserved.
+    /// As [`Self::ask_transaction_shard`]; KAFKA_STORAGE_ERROR if no producer id could be reserved.
     pub(crate) async fn ask_with_producer_id(
         &self,
         transactional_id: &str,
         request: impl Fn(Option<i64>) -> TransactionRequest,
     ) -> Result<TransactionReply, ErrorCode> {
-        match self.transactions.ask(transactional_id, request(None)).await? {
+        match self.ask_transaction_shard(transactional_id, request(None)).await? {
             TransactionReply::NeedsProducerId => {
                 let fresh_id = self.producer_ids.next(self).await?;
-                self.transactions.ask(transactional_id, request(Some(fresh_id))).await
+                self.ask_transaction_shard(transactional_id, request(Some(fresh_id))).await
             }
             reply => Ok(reply),
         }
