@@ -1,11 +1,12 @@
 /* Work that librdkafka's own performance program cannot do, done with librdkafka.
  *
- * usage: librdkafka produce|consume|latency|transact BOOTSTRAP TOPIC RECORDS SIZE ACKS
+ * usage: librdkafka produce|consume|latency|transact|steady BOOTSTRAP TOPIC RECORDS SIZE ACKS
  *   produce, consume   the peer of the native client, on partition 0 of the same broker
  *   latency            10,000 records a second to a consumer of the same process: from when a record was due to its arrival
  *   transact           transactions of 100 records, one after the other: from begin to committed
+ *   steady             100 records a second, idempotent: from send to acknowledgement; prints "steady" after the first 50
  * prints: one JSON object with records, failed, seconds, user_seconds, system_seconds of this process,
- *         and for the last two p50_ms, p99_ms, p999_ms
+ *         and for the last three p50_ms, p99_ms, p999_ms, max_ms
  */
 #define _GNU_SOURCE
 #include <librdkafka/rdkafka.h>
@@ -18,6 +19,7 @@
 
 #define RECORDS_PER_SECOND 10000
 #define RECORDS_PER_TRANSACTION 100
+#define STEADY_AFTER_RECORDS 50
 
 static long failed;
 
@@ -192,6 +194,34 @@ static void paced(rd_kafka_t *client, const char *bootstrap, const char *topic, 
     rd_kafka_topic_destroy(handle);
 }
 
+static void delivered_steadily(rd_kafka_t *client, const rd_kafka_message_t *message, void *opaque) {
+    static long count;
+    delivered(client, message, opaque);
+    /* The first records wait for connections and a producer id. */
+    if (++count > STEADY_AFTER_RECORDS)
+        taken[taken_count++] = (unsigned)rd_kafka_message_latency(message);
+}
+
+static void steady(rd_kafka_t *client, const char *topic, long records, size_t size) {
+    rd_kafka_topic_t *handle = rd_kafka_topic_new(client, topic, NULL);
+    char *value = calloc(1, size);
+    for (long sent = 1; sent <= records; sent++) {
+        if (rd_kafka_produce(handle, 0, RD_KAFKA_MSG_F_COPY, value, size, NULL, 0, NULL) != 0)
+            fail("produce", NULL);
+        if (sent == STEADY_AFTER_RECORDS) {
+            rd_kafka_flush(client, 60000);
+            puts("steady");
+            fflush(stdout);
+        }
+        nanosleep(&(struct timespec){0, 10000000}, NULL);
+        rd_kafka_poll(client, 0);
+    }
+    if (rd_kafka_flush(client, 100000))
+        fail("the records were not acknowledged", NULL);
+    free(value);
+    rd_kafka_topic_destroy(handle);
+}
+
 static int ascending(const void *one, const void *other) {
     unsigned a = *(const unsigned *)one, b = *(const unsigned *)other;
     return a < b ? -1 : a > b;
@@ -203,7 +233,7 @@ static double percentile_ms(double share) {
 
 int main(int argc, char **argv) {
     if (argc != 7) {
-        fprintf(stderr, "usage: %s produce|consume|latency|transact BOOTSTRAP TOPIC RECORDS SIZE ACKS\n", argv[0]);
+        fprintf(stderr, "usage: %s produce|consume|latency|transact|steady BOOTSTRAP TOPIC RECORDS SIZE ACKS\n", argv[0]);
         return 2;
     }
     const char *work = argv[1];
@@ -225,7 +255,10 @@ int main(int argc, char **argv) {
         set(conf, "socket.nagle.disable", at_once ? "true" : "false");
         if (strcmp(work, "transact") == 0)
             set(conf, "transactional.id", argv[3]);
-        rd_kafka_conf_set_dr_msg_cb(conf, delivered);
+        int is_steady = strcmp(work, "steady") == 0;
+        if (is_steady)
+            set(conf, "enable.idempotence", "true");
+        rd_kafka_conf_set_dr_msg_cb(conf, is_steady ? delivered_steadily : delivered);
     }
     char error[512];
     rd_kafka_t *client = rd_kafka_new(consuming ? RD_KAFKA_CONSUMER : RD_KAFKA_PRODUCER, conf, error, sizeof error);
@@ -240,6 +273,8 @@ int main(int argc, char **argv) {
         records = consume(client, argv[3], records);
     else if (strcmp(work, "transact") == 0)
         transact(client, argv[3], records, size);
+    else if (strcmp(work, "steady") == 0)
+        steady(client, argv[3], records, size);
     else if (strcmp(work, "latency") == 0)
         paced(client, argv[2], argv[3], records, size);
     else
@@ -252,8 +287,8 @@ int main(int argc, char **argv) {
            failed, took, seconds_of(usage.ru_utime), seconds_of(usage.ru_stime));
     if (taken_count) {
         qsort(taken, (size_t)taken_count, sizeof *taken, ascending);
-        printf(",\"p50_ms\":%.3f,\"p99_ms\":%.3f,\"p999_ms\":%.3f", percentile_ms(0.5), percentile_ms(0.99),
-               percentile_ms(0.999));
+        printf(",\"p50_ms\":%.3f,\"p99_ms\":%.3f,\"p999_ms\":%.3f,\"max_ms\":%.3f", percentile_ms(0.5),
+               percentile_ms(0.99), percentile_ms(0.999), percentile_ms(1));
     }
     printf("}\n");
     return failed ? 1 : 0;

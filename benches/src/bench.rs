@@ -316,15 +316,22 @@ pub(crate) fn create(peer: &Peer, topic: NewTopic) -> anyhow::Result<()> {
 
 /// Deletes a topic and waits until its segments are removed, freeing disk and page cache for the next run.
 pub(crate) fn delete_topic(peer: &Peer, topic: &str) -> anyhow::Result<()> {
-    for (name, result) in admin(peer)?.delete_topics(&[topic])? {
+    delete_topic_from(std::slice::from_ref(peer), topic)
+}
+
+/// As [`delete_topic`], for the nodes of a cluster.
+pub(crate) fn delete_topic_from(nodes: &[Peer], topic: &str) -> anyhow::Result<()> {
+    for (name, result) in admin(nodes.first().context("a cluster has nodes")?)?.delete_topics(&[topic])? {
         result.with_context(|| format!("cannot delete topic {name}"))?;
     }
-    let dir = peer.data_dir();
-    clock::until(DELETED, Duration::from_millis(10), || {
-        let left = folders(&dir)?.into_iter().any(|name| name.starts_with(&format!("{topic}-")));
-        Ok((!left).then_some(()))
-    })
-    .with_context(|| format!("segments of {topic} stay in {}", dir.display()))
+    for dir in nodes.iter().map(Peer::data_dir) {
+        clock::until(DELETED, Duration::from_millis(10), || {
+            let left = folders(&dir)?.into_iter().any(|name| name.starts_with(&format!("{topic}-")));
+            Ok((!left).then_some(()))
+        })
+        .with_context(|| format!("segments of {topic} stay in {}", dir.display()))?;
+    }
+    Ok(())
 }
 
 fn folders(dir: &Path) -> anyhow::Result<BTreeSet<String>> {

@@ -56,6 +56,8 @@ pub(crate) struct Ran {
     pub(crate) p99_ms: Option<f64>,
     #[serde(default)]
     pub(crate) p999_ms: Option<f64>,
+    #[serde(default)]
+    pub(crate) max_ms: Option<f64>,
 }
 
 /// The parameters of a produce or consume workload.
@@ -169,10 +171,19 @@ impl Programs {
 
     /// Runs a workload with `program`: either `benches/librdkafka.c` or the native client.
     pub(crate) fn work(&self, program: &Path, kind: &str, load: Load<'_>) -> anyhow::Result<Ran> {
-        let mut command = Command::new(program);
-        command.args([kind, load.address, load.topic, &load.records.to_string()]);
-        command.args([&load.record_bytes.to_string(), load.acks]);
-        json(&self.run_one(command)?)
+        json(&self.run_one(workload(program, kind, load))?)
+    }
+
+    /// Produces 100 records a second, and calls `disturb` when the first ones are acknowledged.
+    pub(crate) fn steady(
+        &self,
+        load: Load<'_>,
+        disturb: impl FnOnce() -> anyhow::Result<()>,
+    ) -> anyhow::Result<Ran> {
+        let mut producer = self.spawn(workload(&self.librdkafka, "steady", load), "steady")?;
+        producer.wait_for("steady", clock::now())?;
+        disturb()?;
+        json(&producer.output(LIMIT, None)?)
     }
 
     /// Produces records with `keys` distinct keys, or with unique keys if it is 0.
@@ -297,6 +308,13 @@ impl Drop for Running {
         drop(self.child.kill());
         drop(self.child.wait());
     }
+}
+
+fn workload(program: &Path, kind: &str, load: Load<'_>) -> Command {
+    let mut command = Command::new(program);
+    command.args([kind, load.address, load.topic, &load.records.to_string()]);
+    command.args([&load.record_bytes.to_string(), load.acks]);
+    command
 }
 
 fn tool(class: &str) -> Command {

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! `rows` defines the benchmarks, `bench` runs them, `measure` summarises the runs, `targets` sets the
-//! thresholds and `report` writes the results. `peers`, `workers`, `sql_server` and `database` start the
+//! thresholds and `report` writes the results. `peers`, `cluster`, `workers`, `sql_server` and `database` start the
 //! brokers, Connect workers, SQL server and external systems. `clients`, `workload`, `applications` and
 //! `nexmark` generate load, and `silence` measures output gaps during a rebalance. Each workload, broker,
 //! worker and server is a separate process, so that its CPU time and memory can be measured.
@@ -19,6 +19,7 @@ mod applications;
 mod bench;
 mod clients;
 mod clock;
+mod cluster;
 mod database;
 mod loopback;
 mod measure;

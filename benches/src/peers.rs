@@ -22,6 +22,7 @@ use crate::{clock, wire};
 
 /// Timeout for a broker to start responding or to stop.
 const PATIENCE: Duration = Duration::from_secs(120);
+const CLUSTER_ID: &str = "dGlkZW1pbGwtYmVuY2hlcw";
 const DELETE_DELAY: &str = "log.segment.delete.delay.ms=100";
 
 /// The system being measured.
@@ -57,6 +58,7 @@ pub(crate) enum Durability {
 pub(crate) struct Usage {
     pub(crate) cpu_seconds: f64,
     pub(crate) resident_bytes: u64,
+    pub(crate) peak_bytes: u64,
     pub(crate) descriptors: usize,
 }
 
@@ -83,18 +85,47 @@ impl Peer {
         dir: PathBuf,
         properties: impl FnOnce(&str) -> Vec<String>,
     ) -> anyhow::Result<Self> {
+        let peer = Self::new(side, durability, dir, properties)?;
+        peer.format_kafka("format", &peer.port.to_string())?;
+        Ok(peer)
+    }
+
+    /// Prepares a node of a cluster. `properties` must include its id, its listeners and the voters.
+    pub(crate) fn create_node(
+        side: Side,
+        durability: Durability,
+        dir: PathBuf,
+        properties: impl FnOnce(&str) -> Vec<String>,
+    ) -> anyhow::Result<Self> {
+        let mut peer = Self::new(side, durability, dir, properties)?;
+        peer.format_kafka("format-node", CLUSTER_ID)?;
+        peer.properties.push(format!("cluster.id={CLUSTER_ID}"));
+        Ok(peer)
+    }
+
+    fn new(
+        side: Side,
+        durability: Durability,
+        dir: PathBuf,
+        properties: impl FnOnce(&str) -> Vec<String>,
+    ) -> anyhow::Result<Self> {
         let port = free_port()?;
         let properties = properties(&format!("127.0.0.1:{port}"));
         std::fs::create_dir_all(&dir)?;
-        if side == Side::Kafka {
+        Ok(Self { side, durability, dir, port, properties, child: None })
+    }
+
+    /// Runs a format command of `scripts/kafka`. Tidemill needs none.
+    fn format_kafka(&self, subcommand: &str, argument: &str) -> anyhow::Result<()> {
+        if self.side == Side::Kafka {
             let mut command = Command::new("scripts/kafka");
-            command.arg("format").arg(&dir).arg(port.to_string()).arg(DELETE_DELAY).args(&properties);
-            if durability == Durability::Synced {
+            command.arg(subcommand).arg(&self.dir).args([argument, DELETE_DELAY]).args(&self.properties);
+            if self.durability == Durability::Synced {
                 command.arg("log.flush.interval.messages=1");
             }
             ensure!(command.status().context("scripts/kafka")?.success(), "Kafka's folder was not formatted");
         }
-        Ok(Self { side, durability, dir, port, properties, child: None })
+        Ok(())
     }
 
     /// Prepares and starts a broker.
@@ -106,6 +137,14 @@ impl Peer {
 
     /// Starts the process and returns the time until it responded to a request.
     pub(crate) fn start(&mut self) -> anyhow::Result<Duration> {
+        let started = clock::now();
+        self.launch()?;
+        self.wait_until_answering()?;
+        Ok(started.elapsed())
+    }
+
+    /// Starts the process without waiting for it.
+    pub(crate) fn launch(&mut self) -> anyhow::Result<()> {
         let log = OpenOptions::new().create(true).append(true).open(self.dir.join("broker.log"))?;
         let mut command = match self.side {
             Side::Tidemill => {
@@ -133,8 +172,11 @@ impl Peer {
             }
         };
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-        let started = clock::now();
         self.child = Some(command.spawn()?);
+        Ok(())
+    }
+
+    pub(crate) fn wait_until_answering(&mut self) -> anyhow::Result<()> {
         clock::until(PATIENCE, Duration::from_millis(1), || {
             if let Some(status) = self.child.as_mut().context("it was started")?.try_wait()? {
                 bail!(
@@ -145,8 +187,15 @@ impl Peer {
             }
             Ok(wire::is_answering(self.port).then_some(()))
         })
-        .with_context(|| format!("{} does not answer", self.side.name()))?;
-        Ok(started.elapsed())
+        .with_context(|| format!("{} does not answer", self.side.name()))
+    }
+
+    /// Ends the process with SIGKILL, if it runs.
+    pub(crate) fn kill(&mut self) {
+        if let Some(mut child) = self.child.take() {
+            drop(child.kill());
+            drop(child.wait());
+        }
     }
 
     /// Stops gracefully; returns how long it took.
@@ -178,6 +227,7 @@ impl Peer {
         Ok(Usage {
             cpu_seconds: Cpu::of(&id)?.total(),
             resident_bytes: process::resident_bytes(&id)?,
+            peak_bytes: process::peak_resident_bytes(&id)?,
             descriptors: process::descriptors(&id)?,
         })
     }
@@ -185,11 +235,8 @@ impl Peer {
 
 impl Drop for Peer {
     fn drop(&mut self) {
-        if let Some(child) = &mut self.child {
-            // Its data is discarded, so no graceful shutdown is needed.
-            drop(child.kill());
-            drop(child.wait());
-        }
+        // Its data is discarded, so no graceful shutdown is needed.
+        self.kill();
     }
 }
 

@@ -78,7 +78,7 @@ pub(crate) fn resident_bytes(process: &str) -> anyhow::Result<u64> {
 }
 
 /// Peak resident memory of a process in bytes.
-fn peak_resident_bytes(process: &str) -> anyhow::Result<u64> {
+pub(crate) fn peak_resident_bytes(process: &str) -> anyhow::Result<u64> {
     memory(process, "VmHWM:")
 }
 

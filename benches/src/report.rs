@@ -1,6 +1,6 @@
 //! Writes `benches/RESULTS.md`: the results, the targets and the text of `benches/EXPLANATION.md`.
 //!
-//! The report has one part each for the broker, Streams, Connect and SQL. A run replaces only the parts that
+//! The report has one part each for the broker, the cluster, Streams, Connect and SQL. A run replaces only the parts that
 //! it measured.
 
 use std::fmt::Write as _;
@@ -22,17 +22,19 @@ const EXPLANATION: &str = "benches/EXPLANATION.md";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Part {
     Broker,
+    Cluster,
     Streams,
     Connect,
     Sql,
 }
 
 impl Part {
-    const ALL: [Self; 4] = [Self::Broker, Self::Streams, Self::Connect, Self::Sql];
+    const ALL: [Self; 5] = [Self::Broker, Self::Cluster, Self::Streams, Self::Connect, Self::Sql];
 
     /// Returns the part that a row is in, by `group` or `group/name`.
     fn of(row: &str) -> Self {
         match row.split('/').next() {
+            Some("cluster") => Self::Cluster,
             Some("streams") => Self::Streams,
             Some("connect") => Self::Connect,
             Some("sql") => Self::Sql,
@@ -43,6 +45,7 @@ impl Part {
     fn heading(self) -> &'static str {
         match self {
             Self::Broker => "## Broker",
+            Self::Cluster => "## Cluster",
             Self::Streams => "## Streams",
             Self::Connect => "## Connect",
             Self::Sql => "## SQL",
@@ -95,7 +98,7 @@ pub(crate) fn write(bench: &Bench, path: &Path) -> anyhow::Result<()> {
     let explanation = std::fs::read_to_string(EXPLANATION).context(EXPLANATION)?;
     let before = std::fs::read_to_string(path).unwrap_or_default();
     let mut text = String::from(
-        "# Results\n\nWritten by `make bench`: Tidemill beside Apache Kafka 4.3.1 (KRaft, one node, its default settings and \
+        "# Results\n\nWritten by `make bench`: Tidemill beside Apache Kafka 4.3.1 (KRaft, its default settings and \
          heap), Kafka Streams, Kafka Connect and Flink SQL on the same machine in the same run, with the same clients. Compare columns, not runs.\n",
     );
     for part in Part::ALL {
@@ -117,6 +120,9 @@ fn measured(bench: &Bench, part: Part, explanation: &str) -> Result<String, std:
     let (runs, application_runs) = (bench.settings.runs, bench.settings.application_runs());
     let method = match part {
         Part::Broker => format!("Medians of {runs} interleaved runs after an untimed one."),
+        Part::Cluster => format!(
+            "Medians of {runs} interleaved runs, after three untimed ones for throughput and CPU; one run under CPU load."
+        ),
         Part::Streams => format!(
             "Medians of {application_runs} interleaved runs, of each the part after the first quarter; of one run are the rows on \
              Kafka's broker, what happens while a second process joins, and the memory under a budget."
@@ -146,6 +152,7 @@ fn measured(bench: &Bench, part: Part, explanation: &str) -> Result<String, std:
             throughput(&mut text, &bench.rows)?;
             latency(&mut text, &bench.rows)?;
         }
+        Part::Cluster => {}
         Part::Streams | Part::Connect | Part::Sql => applications(&mut text, part, &bench.applications)?,
     }
     facts(&mut text, bench.facts.iter().filter(|fact| Part::of(fact.group) == part))?;
@@ -280,6 +287,9 @@ fn applications(text: &mut String, part: Part, rows: &[ApplicationRow]) -> std::
 fn targets_of<'a>(text: &mut String, targets: impl Iterator<Item = &'a Target> + Clone) -> std::fmt::Result {
     let that_decide = |decides| targets.clone().filter(move |target| target.limit.decides == decides);
     targets_that(text, "Targets", that_decide(true))?;
+    if that_decide(false).next().is_none() {
+        return Ok(());
+    }
     targets_that(text, "Goals for throughput and latency", that_decide(false))?;
     writeln!(text, "\nThese move with what else the machine does: a run that misses them does not fail.")
 }

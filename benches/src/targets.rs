@@ -36,7 +36,7 @@ const fn at_least(what: &'static str, value: f64) -> Limit {
 }
 
 // Compared with Kafka, on a two-core machine.
-const PRODUCE_CPU: Limit = at_most("broker CPU for each GB, of Kafka's", 0.5);
+pub(crate) const PRODUCE_CPU: Limit = at_most("broker CPU for each GB, of Kafka's", 0.5);
 const FETCH_CPU: Limit = at_most("broker CPU for each GB, of Kafka's", 1.0 / 3.0);
 /// Both brokers serve fetches with `sendfile`, so its CPU cost is the floor.
 const FETCH_CPU_OF_SENDFILE: Limit = at_most("broker CPU for each GB, of what sendfile itself takes", 1.25);
@@ -55,6 +55,11 @@ pub(crate) const START: Limit = at_most("start time, of Kafka's", 0.05);
 // The best Rust broker known (krabka, 1 KiB records into the page cache).
 const ABSOLUTE_CPU: Limit = at_most("broker CPU seconds for each GB", 0.75);
 pub(crate) const ABSOLUTE_RESIDENT: Limit = at_most("resident MB", 33.0);
+
+// Three nodes compared with three Kafka nodes.
+pub(crate) const NODE_RESIDENT: Limit = at_most("resident MB", 100.0);
+pub(crate) const STALL: Limit = at_most("time, of Kafka's", 1.0 / 3.0);
+pub(crate) const FALSE_FAILOVERS: Limit = at_most("leader changes", 0.0);
 
 // 10,000 partitions, idle connections.
 pub(crate) const CREATED: Limit = at_most("seconds to create 10,000 partitions", 60.0);

@@ -1,6 +1,7 @@
 //! The benchmark groups, one per file, and the list that registers them. `sendfile` is the baseline for
 //! `fetch`.
 
+mod cluster;
 mod connect;
 mod fetch;
 mod life;
@@ -35,6 +36,7 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("paced", paced::measure),
     ("many", many::measure),
     ("native", native::measure),
+    ("cluster", cluster::measure),
     ("streams", streams::measure),
     ("state", state::measure),
     ("connect", connect::measure),

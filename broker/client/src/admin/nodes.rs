@@ -34,6 +34,8 @@ pub struct RegisteredBroker {
 pub struct QuorumDescription {
     /// The node id of the active controller.
     pub leader_id: i32,
+    /// The term of the active controller.
+    pub leader_epoch: i32,
     /// The voters.
     pub voters: Vec<QuorumReplica>,
     /// The other nodes that copy the metadata.
@@ -130,6 +132,7 @@ impl Admin {
         let voters = log.current_voters.into_iter().map(replica).collect();
         Ok(QuorumDescription {
             leader_id: log.leader_id,
+            leader_epoch: log.leader_epoch,
             voters,
             observers: log.observers.into_iter().map(replica).collect(),
         })
