@@ -78,8 +78,12 @@ impl ShardLog for PartitionShardLog {
             let durable = durable.await.map_err(|_| unavailable("the partition is closed".to_owned()))?;
             #[cfg(test)]
             let durable = match durable {
-                Err(crate::partition::waiters::Closed::Gone) => {
-                    crate::simulation::Bug::UnfencedCoordinator.instead(durable, Ok(()))
+                Err(crate::partition::waiters::Closed::Gone)
+                    if crate::simulation::Bug::UnfencedCoordinator.instead(false, true) =>
+                {
+                    // The caller may wait again at once, which would stop the simulated clock.
+                    tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+                    Ok(())
                 }
                 durable => durable,
             };
