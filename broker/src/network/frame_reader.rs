@@ -15,7 +15,7 @@ use tidemill_protocol::frame::{FrameSizeError, SIZE_PREFIX_BYTES, frame_size};
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::frame_buffers::{BUFFER_BYTES, FrameBuffers};
-use super::request_memory::{LARGE_REQUEST_BYTES, RequestMemory};
+use super::request_memory::RequestMemory;
 use super::transport::Transport;
 
 /// Minimum free space for a read, so that one read can return many small frames.
@@ -115,11 +115,9 @@ impl<'a> FrameReader<'a> {
         };
         if self.reservation.is_none() {
             self.reservation = Some(self.memory.reserve(size_bytes).await);
-            if size_bytes > LARGE_REQUEST_BYTES {
-                // Growing step by step would leave up to twice the reserved size with the allocator.
-                self.buffer.reserve(size_bytes + MIN_READ_BYTES - self.buffer.len());
-                self.buffer_bytes = size_bytes;
-            }
+            // Growing step by step would leave up to twice the reserved size with the allocator.
+            self.buffer.reserve((size_bytes + MIN_READ_BYTES).saturating_sub(self.buffer.len()));
+            self.buffer_bytes = self.buffer_bytes.max(size_bytes);
         }
         match tokio::time::timeout(STALL_LIMIT, stream.readable()).await {
             Ok(readable) => readable.map_err(FrameError::Io),

@@ -14,7 +14,7 @@ use crate::config::layers::BrokerLayers;
 use crate::config::properties::Properties;
 
 /// Requests above this size use the pool for large requests.
-pub(super) const LARGE_REQUEST_BYTES: usize = 4 << 20;
+const LARGE_REQUEST_BYTES: usize = 4 << 20;
 
 /// The two pools: a quarter of the limit for ordinary requests, the rest for large ones.
 #[derive(Debug)]

@@ -53,6 +53,8 @@ pub(crate) struct PeerConnection {
     socket: Box<dyn Socket>,
     /// The time from which the SASL session is too close to its end for another request.
     expires: Option<Instant>,
+    /// Reused once the previous response is dropped. The allocator would keep each freed buffer for a second.
+    buffer: BytesMut,
 }
 
 impl PeerConnection {
@@ -67,7 +69,7 @@ impl PeerConnection {
             let name = ServerName::try_from(address.host.clone()).map_err(io::Error::other)?;
             socket = Box::new(tls.connect(name, socket).await?);
         }
-        let mut connection = Self { socket, expires: None };
+        let mut connection = Self { socket, expires: None, buffer: BytesMut::new() };
         if let Some(login) = &credentials.login {
             connection.log_in(login).await?;
         }
@@ -105,14 +107,18 @@ impl PeerConnection {
         let mut prefix = [0; SIZE_PREFIX_BYTES];
         self.socket.read_exact(&mut prefix).await?;
         let size = frame::frame_size(prefix, MAX_RESPONSE_BYTES).map_err(malformed)?;
-        let mut response = BytesMut::with_capacity(size.min(FIRST_ALLOCATION_BYTES));
+        let first_bytes = size.min(FIRST_ALLOCATION_BYTES);
+        if !self.buffer.try_reclaim(first_bytes) {
+            self.buffer = BytesMut::with_capacity(first_bytes.next_power_of_two());
+        }
         let mut limited = (&mut self.socket).take(size as u64);
-        while response.len() < size {
-            if limited.read_buf(&mut response).await? == 0 {
+        while self.buffer.len() < size {
+            if limited.read_buf(&mut self.buffer).await? == 0 {
                 return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
             }
         }
-        Ok(response.freeze())
+        Ok(if size > FIRST_ALLOCATION_BYTES { std::mem::take(&mut self.buffer) } else { self.buffer.split() }
+            .freeze())
     }
 
     async fn log_in(&mut self, Login { scram, username, password }: &Login) -> Result<(), PeerError> {
