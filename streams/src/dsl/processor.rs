@@ -287,6 +287,13 @@ impl<'a, 'b, K2: Data, V2: Data> ProcessorContext<'a, 'b, K2, V2> {
         self.inner.time.wall_ms
     }
 
+    /// Returns whether the task has processed its input partitions to their ends, as far as its consumer knows. This tells an
+    /// idle input from a slow one. It is current only in a wall-clock punctuation.
+    #[must_use]
+    pub fn is_caught_up(&self) -> bool {
+        self.inner.time.is_caught_up
+    }
+
     /// Returns the id of the task.
     #[must_use]
     pub fn task_id(&self) -> TaskId {

@@ -28,6 +28,8 @@ pub(crate) struct TaskTime {
     pub(crate) stream_ms: i64,
     /// The wall-clock time, in milliseconds since the Unix epoch.
     pub(crate) wall_ms: i64,
+    /// Whether the task had no unprocessed input when the wall-clock punctuations last fired.
+    pub(crate) is_caught_up: bool,
 }
 
 /// The names and edges of the nodes around an operator. Nodes are identified by their index in the topology.

@@ -72,12 +72,16 @@ impl Nodes {
             failed_records: FailedRecords::default(),
             punctuations: Punctuations::default(),
             commit_requested: false,
-            time: TaskTime { stream_ms: -1, wall_ms: 0 },
+            time: TaskTime { stream_ms: -1, wall_ms: 0, is_caught_up: true },
             progress: Progress::since(-1),
             current_node: 0,
             topic: None,
             topology: topology.clone(),
         }
+    }
+
+    pub(crate) fn set_caught_up(&mut self, is_caught_up: bool) {
+        self.time.is_caught_up = is_caught_up;
     }
 
     /// Sets the wall-clock time.

@@ -299,6 +299,15 @@ impl Task {
         Ok(())
     }
 
+    /// Records whether the task has processed its topics to their ends, for the punctuations that are due at `wall_ms`.
+    pub(crate) fn note_lag(&mut self, wall_ms: i64, lag: impl Fn(&str) -> Option<i64>) {
+        if self.next_wall_clock_ms().is_some_and(|due_ms| due_ms <= wall_ms) {
+            self.nodes.set_caught_up(
+                self.queues.iter().all(|source| source.queue.len() == 0 && lag(&source.topic) == Some(0)),
+            );
+        }
+    }
+
     /// Returns the time of the next wall-clock punctuation; see
     /// [`advance_wall_clock`](Self::advance_wall_clock).
     pub(crate) fn next_wall_clock_ms(&self) -> Option<i64> {

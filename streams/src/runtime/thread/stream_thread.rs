@@ -327,7 +327,7 @@ impl StreamThread {
         let any = if self.options.status.is_paused() {
             false
         } else {
-            tasks.advance_wall_clock()?;
+            tasks.advance_wall_clock(&self.consumer)?;
             let time_left = self.time_until_commit(tasks).min(MAX_PROCESSING);
             tasks.process(&self.consumer, time_left)?
         };

@@ -326,9 +326,10 @@ impl ThreadTasks {
     ///
     /// # Errors
     /// [`ThreadError`] if a task fails or a record cannot be sent.
-    pub(crate) fn advance_wall_clock(&mut self) -> Result<(), ThreadError> {
+    pub(crate) fn advance_wall_clock(&mut self, consumer: &BlockingConsumer) -> Result<(), ThreadError> {
         let wall_ms = self.context.clock.now().wall_ms;
-        for task in self.running.values_mut() {
+        for (id, task) in &mut self.running {
+            task.note_lag(wall_ms, |topic| consumer.lag(&TopicPartition::new(topic, id.partition)));
             task.advance_wall_clock(wall_ms).map_err(ThreadError::Task)?;
             self.sender.send_all(task.take_output())?;
         }
