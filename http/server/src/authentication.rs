@@ -72,7 +72,7 @@ impl Authenticator {
         self.config.open_paths.iter().any(matches)
     }
 
-    async fn permissions(&self, caller: &Caller, host: IpAddr) -> Result<Permissions, Rejection> {
+    pub(crate) async fn permissions(&self, caller: &Caller, host: IpAddr) -> Result<Permissions, Rejection> {
         let identity = match caller.authorization() {
             // A health check must not depend on the cluster, and may do nothing else.
             None if caller.may_describe_server => return Ok(Permissions::none(Identity::anonymous(host))),
@@ -116,15 +116,18 @@ impl Authenticator {
         }
     }
 
-    fn reject(&self, rejection: &Rejection, host: IpAddr) -> Response {
-        tracing::info!(%host, "authentication failed: {rejection}");
+    fn schemes(&self) -> Vec<&str> {
         let enabled = [("Basic", self.config.passwords.is_some()), ("Bearer", self.config.tokens.is_some())];
-        let schemes: Vec<&str> =
-            enabled.into_iter().filter_map(|(scheme, is_enabled)| is_enabled.then_some(scheme)).collect();
-        let (status, message) = match rejection {
+        enabled.into_iter().filter_map(|(scheme, is_enabled)| is_enabled.then_some(scheme)).collect()
+    }
+
+    /// Logs a rejection, and returns the status and the message for the caller.
+    pub(crate) fn explain(&self, rejection: &Rejection, host: IpAddr) -> (StatusCode, String) {
+        tracing::info!(%host, "authentication failed: {rejection}");
+        match rejection {
             Rejection::Missing => (
                 StatusCode::UNAUTHORIZED,
-                format!("authentication is required: send {} credentials", schemes.join(" or ")),
+                format!("authentication is required: send {} credentials", self.schemes().join(" or ")),
             ),
             Rejection::Credentials(_) => (
                 StatusCode::UNAUTHORIZED,
@@ -134,11 +137,15 @@ impl Authenticator {
                 StatusCode::SERVICE_UNAVAILABLE,
                 "cannot check credentials at the moment; see the server's log".to_owned(),
             ),
-        };
+        }
+    }
+
+    fn reject(&self, rejection: &Rejection, host: IpAddr) -> Response {
+        let (status, message) = self.explain(rejection, host);
         let body = serde_json::json!({ "error_code": status.as_u16(), "message": message });
         let mut response =
             (status, [(header::CONTENT_TYPE, "application/json")], body.to_string()).into_response();
-        for scheme in schemes.iter().filter(|_| status == StatusCode::UNAUTHORIZED) {
+        for scheme in self.schemes().iter().filter(|_| status == StatusCode::UNAUTHORIZED) {
             let challenge = HeaderValue::from_str(&format!("{scheme} realm=\"{}\"", self.config.realm));
             response
                 .headers_mut()

@@ -100,7 +100,7 @@ impl ServerConfig {
             conflict: format!("{HTTPS_PREFIX}{error}"),
         };
         if is_https {
-            acceptor(&tls).map_err(prefixed)?;
+            acceptor(&tls, &[]).map_err(prefixed)?;
         }
         let own = settings.optional("tidemill.http.peer.credentials").map(basic_authorization);
         let mut peers = Client::new(Timeouts::default()).with_authorization(own.as_deref());

@@ -6,16 +6,19 @@
 //!
 //! Users and ACLs are the Kafka cluster's, and are reached through its public protocol. `config` reads the keys and
 //! `serve` assembles the layers. `authentication` identifies the `caller`, with `passwords` and `acls` from the cluster.
+//! `logins` offers the same to a listener with another protocol.
 
 mod acls;
 mod authentication;
 mod caller;
 mod config;
 mod listener;
+mod logins;
 mod passwords;
 mod serve;
 
 pub use caller::Caller;
 pub use config::{Endpoint, KEYS, ServerConfig};
-pub use listener::without_delay;
+pub use listener::{Socket, without_delay};
+pub use logins::Logins;
 pub use serve::{RunningServer, ServeError};

@@ -29,7 +29,7 @@ pub fn without_delay(listener: TcpListener) -> impl Listener<Addr = SocketAddr> 
 }
 
 /// A socket with or without TLS.
-pub(crate) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
+pub trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Socket for T {}
 
@@ -46,39 +46,46 @@ pub(crate) struct SecureListener<L> {
     handshakes: JoinSet<Option<Accepted>>,
 }
 
-struct Tls {
+/// The protocols of a REST API in ALPN.
+const HTTP: [&str; 2] = ["h2", "http/1.1"];
+
+/// An acceptor that follows changes of its stores.
+pub(crate) struct Tls {
     keys: Properties,
+    protocols: Vec<&'static str>,
     files: Vec<Option<Vec<u8>>>,
     checked: Instant,
     acceptor: TlsAcceptor,
 }
 
 /// Reads the stores that the `ssl.` keys name.
-pub(crate) fn acceptor(keys: &Properties) -> Result<TlsAcceptor, UnusableKey> {
+pub(crate) fn acceptor(keys: &Properties, protocols: &[&str]) -> Result<TlsAcceptor, UnusableKey> {
     let mut config = server_config(TlsKeys(keys))?;
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+    config.alpn_protocols = protocols.iter().map(|protocol| protocol.as_bytes().to_vec()).collect();
     Ok(Arc::new(config).into())
 }
 
 impl<L> SecureListener<L> {
     pub(crate) fn new(plain: L, tls_keys: Option<Properties>) -> Result<Self, UnusableKey> {
-        let tls = tls_keys.map(|keys| {
-            let files = TlsKeys(&keys).files();
-            Ok(Tls { acceptor: acceptor(&keys)?, files, checked: Instant::now(), keys })
-        });
+        let tls = tls_keys.map(|keys| Tls::new(keys, HTTP.into()));
         Ok(Self { plain, tls: tls.transpose()?, handshakes: JoinSet::new() })
     }
 }
 
 impl Tls {
+    pub(crate) fn new(keys: Properties, protocols: Vec<&'static str>) -> Result<Self, UnusableKey> {
+        let files = TlsKeys(&keys).files();
+        Ok(Self { acceptor: acceptor(&keys, &protocols)?, files, checked: Instant::now(), keys, protocols })
+    }
+
     /// Returns the acceptor, after reloading changed stores.
-    fn current(&mut self) -> &TlsAcceptor {
+    pub(crate) fn current(&mut self) -> &TlsAcceptor {
         if self.checked.elapsed() >= RELOAD_INTERVAL {
             self.checked = Instant::now();
             let files = TlsKeys(&self.keys).files();
             if files != self.files {
                 self.files = files;
-                match acceptor(&self.keys) {
+                match acceptor(&self.keys, &self.protocols) {
                     Ok(acceptor) => self.acceptor = acceptor,
                     Err(error) => tracing::error!(
                         "cannot reload listeners.https.{error}; the previous stores stay in use"

@@ -42,6 +42,7 @@ pub enum ServeError {
 /// A running server. Dropping it stops the server.
 pub struct RunningServer {
     local_client: Client,
+    pub(crate) authenticator: Option<Arc<Authenticator>>,
     _stop: oneshot::Sender<()>,
 }
 
@@ -65,7 +66,7 @@ impl ServerConfig {
         }
         let router = router
             .layer(DefaultBodyLimit::max(max_body_bytes))
-            .layer(from_fn_with_state(authenticator, identify));
+            .layer(from_fn_with_state(authenticator.clone(), identify));
         let service =
             self.guard.clone().protect(router, address).into_make_service_with_connect_info::<Peer>();
         let (stop, stopped) = oneshot::channel::<()>();
@@ -76,7 +77,7 @@ impl ServerConfig {
                 tracing::error!(%error, "the REST API has stopped");
             }
         });
-        Ok(RunningServer { local_client, _stop: stop })
+        Ok(RunningServer { local_client, authenticator, _stop: stop })
     }
 
     async fn authenticator(&self) -> Result<Option<Arc<Authenticator>>, ServeError> {
@@ -98,7 +99,7 @@ impl ServerConfig {
         client.with_tls(TlsKeys(&keys))
     }
 
-    fn risk(&self) -> Option<&'static str> {
+    pub(crate) fn risk(&self) -> Option<&'static str> {
         let client_auth = self.tls.as_ref().and_then(|keys| keys.get("ssl.client.auth"));
         match (&self.authentication, &self.tls) {
             (Some(_), Some(_)) => None,
