@@ -155,6 +155,13 @@ test-cluster: build ## Clusters of real processes: scaling, recovery, security a
 	@cargo build --workspace --example word_count
 	@tests/kafka-cluster/run $(TIDEMILL) $(CARGO_TARGET_DIR)/debug/examples/word_count --brokers tidemill
 
+.PHONY: test-views
+test-views: build setup-test ## Materialized views against Postgres: 2,000 generated queries, TPC-H and Nexmark; the JDBC driver
+	@scripts/setup jdk
+	@cargo build --quiet --workspace --example tpch
+	@tests/views/run $(TIDEMILL) slow_jdbc slow_nexmark slow_tpch
+	@ROUNDS=80 tests/views/run $(TIDEMILL)
+
 .PHONY: test-security
 test-security: build ## The secured broker and REST APIs with other projects' clients; authorization compared with Apache Kafka
 	@scripts/setup kafka jdk

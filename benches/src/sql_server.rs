@@ -97,7 +97,12 @@ impl SqlServer {
 
     /// Executes statements.
     pub(crate) fn execute(&self, statements: &str) -> anyhow::Result<()> {
-        ask(&self.address, "POST", "/ksql", Some(&json!({ "ksql": statements }))).map(|_| ())
+        self.ask(statements).map(drop)
+    }
+
+    /// Executes statements, and returns their entities.
+    pub(crate) fn ask(&self, statements: &str) -> anyhow::Result<serde_json::Value> {
+        ask(&self.address, "POST", "/ksql", Some(&json!({ "ksql": statements })))
     }
 
     /// Returns the output topic of a stream or table created by a query.

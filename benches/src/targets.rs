@@ -56,6 +56,11 @@ pub(crate) const START: Limit = at_most("start time, of Kafka's", 0.05);
 const ABSOLUTE_CPU: Limit = at_most("broker CPU seconds for each GB", 0.75);
 pub(crate) const ABSOLUTE_RESIDENT: Limit = at_most("resident MB", 33.0);
 
+// Materialized views.
+pub(crate) const VIEW_GROWTH: Limit = at_most("cost of a change, of that with a tenth of the state", 2.0);
+pub(crate) const VIEW_STATE: Limit = at_least("state, of the memory budget", 10.0);
+pub(crate) const VIEW_MEMORY: Limit = at_most("peak MiB above the budget", 128.0);
+
 // Three nodes compared with three Kafka nodes.
 pub(crate) const NODE_RESIDENT: Limit = at_most("resident MB", 100.0);
 pub(crate) const STALL: Limit = at_most("time, of Kafka's", 1.0 / 3.0);

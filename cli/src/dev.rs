@@ -23,7 +23,7 @@ use crate::logging;
 use crate::output;
 use crate::rest_access::client_of;
 use crate::sql::embedded::{self, FOLDER, start_registry, start_sql};
-use crate::sql::{Service, Settings};
+use crate::sql::{Service, Settings, postgres_field};
 
 /// Declares the streams and the table over the sample topics.
 const SOURCES: &str = "
@@ -67,6 +67,9 @@ pub(crate) struct DevArguments {
     /// Listen address of the Schema Registry [default: 127.0.0.1:8081, or a free port if that is in use or another listener has port 0]
     #[arg(long, value_name = "HOST:PORT")]
     registry_listen: Option<String>,
+    /// Listen address of the Postgres wire protocol [default: 127.0.0.1:8432, or a free port if that is in use or --sql-listen is changed]
+    #[arg(long, value_name = "HOST:PORT")]
+    pg_listen: Option<String>,
     /// Run a cluster of this many brokers, on consecutive ports; a data directory keeps the brokers that it has
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9), conflicts_with = "secure")]
     brokers: u16,
@@ -93,6 +96,7 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     check_free(connect_listen, "--connect-listen")?;
     check_free(sql_listen, "--sql-listen")?;
     arguments.registry_listen.iter().try_for_each(|address| check_free(address, "--registry-listen"))?;
+    arguments.pg_listen.iter().try_for_each(|address| check_free(address, "--pg-listen"))?;
     warn_about_variables();
     let secured = arguments.secure.then(|| Secured::open(data_dir, arguments.host_names())).transpose()?;
     let server_keys = |listen: &str| {
@@ -127,6 +131,7 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     let worker = start_worker(&bootstrap_servers, connect_listen, worker_keys)?;
     let mut sql_keys = server_keys(sql_listen)?;
     sql_keys.insert("ksql.connect.url".to_owned(), local(&worker.url()));
+    sql_keys.insert("tidemill.postgres.listener".to_owned(), arguments.postgres_address().to_owned());
     sql_keys.extend(registry_keys.into_iter().map(|(key, value)| (format!("ksql.{key}"), value)));
     let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, sql_keys)?;
     let admin = secured.as_ref().map(Secured::client).transpose()?.unwrap_or_default();
@@ -136,10 +141,11 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     let more =
         registry.as_ref().map(|registry| format!(" registry={}", registry.address())).unwrap_or_default();
     output::write(&format!(
-        "READY kafka={} connect={} sql={}{more}\n",
+        "READY kafka={} connect={} sql={}{more}{}\n",
         brokers[0].address(),
         worker.address(),
-        sql.address()
+        sql.address(),
+        postgres_field(&sql)
     ))?;
     let client_file = secured.as_ref().map(|secured| secured.client_file().display().to_string());
     client_file.iter().for_each(|file| eprintln!("The client file of the user admin is {file}"));
@@ -196,11 +202,19 @@ impl DevArguments {
         self.registry_listen.as_deref().unwrap_or_else(|| if is_taken() { "127.0.0.1:0" } else { USUAL })
     }
 
+    /// Only the process that has the usual SQL port tries the usual Postgres port, so that two cannot race for it.
+    fn postgres_address(&self) -> &str {
+        const USUAL: &str = "127.0.0.1:8432";
+        let is_free = || self.sql_listen.ends_with(":8088") && TcpListener::bind(USUAL).is_ok();
+        self.pg_listen.as_deref().unwrap_or_else(|| if is_free() { USUAL } else { "127.0.0.1:0" })
+    }
+
     /// Returns the names under which clients may reach the listeners.
     fn host_names(&self) -> Vec<String> {
         let listeners = [&self.kafka_listen, &self.connect_listen, &self.sql_listen]
             .into_iter()
-            .chain(&self.registry_listen);
+            .chain(&self.registry_listen)
+            .chain(&self.pg_listen);
         let listened =
             listeners.filter_map(|address| Some(address.rsplit_once(':')?.0.trim_matches(['[', ']'])));
         let names = listened.chain(self.allowed_hosts.split(',').map(str::trim));

@@ -38,6 +38,7 @@ use clap::{Args, Subcommand};
 use tidemill_client::{Properties, keys};
 
 pub(crate) use self::request::{Service, Settings};
+pub(crate) use self::server::postgres_field;
 use self::shell::Shell;
 use crate::arguments::{Output, ServerOptions};
 use crate::interrupt::Interrupt;

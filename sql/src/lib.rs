@@ -11,8 +11,8 @@
 //! In reading order: `schema` and `value` define types and rows, and `ast` the syntax tree. `expressions`
 //! compiles expressions, which call `functions` and `aggregates`. `catalog` holds streams, tables and types,
 //! and `formats` serializes rows. The `analyzer` turns a query into a `plan`, which the `engine` runs.
-//! `batch` runs standard SQL queries with DataFusion. `server` stores statements and runs their queries on a
-//! cluster, and `rest` is its HTTP API.
+//! `batch` runs standard SQL queries with DataFusion, and `views` maintains them incrementally.
+//! `server` stores statements and runs their queries on a cluster. `rest` and `postgres` are its protocols.
 
 mod aggregates;
 mod analyzer;
@@ -27,12 +27,15 @@ mod functions;
 pub mod fuzzing;
 mod parser;
 mod plan;
+mod postgres;
 mod reference;
 mod rest;
 mod schema;
 mod server;
 mod value;
+mod views;
 
+pub use batch::UserFunction;
 pub use engine::{
     ColumnDescription, ExecutedStatement, InsertedRecord, Query, Session, SourceDescription, SqlError,
     ValueCodec,
@@ -40,3 +43,4 @@ pub use engine::{
 pub use reference::{function_reference, sql_reference, statement_help};
 pub use server::{CONFIG_KEYS, SqlServer, SqlServerBuilder, SqlServerConfig, StartError};
 pub use tidemill_access::{Access, Operation, Resource};
+pub use value::SqlValue;

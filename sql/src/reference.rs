@@ -5,7 +5,7 @@
 
 use std::fmt::Write;
 
-use crate::analyzer::{PROPERTIES, PROPERTIES_OF_DEFINITIONS};
+use crate::analyzer::{PROPERTIES, PROPERTIES_OF_DEFINITIONS, PROPERTIES_OF_VIEWS};
 use crate::catalog::{PSEUDO_COLUMNS, WINDOW_BOUNDS};
 use crate::parser::{COMPOSED_TYPES, PLAIN_TYPES};
 use crate::{aggregates, formats, functions};
@@ -25,6 +25,11 @@ Properties
 
 `WITH (property = value, ...)` configures the topic and the serialization of a stream or table. The last three properties apply only to
 statements with a column list.";
+const VIEW_PROPERTIES_TITLE: &str = "\
+Properties of materialized views
+
+A [materialized view](materialized-views.md) accepts `KAFKA_TOPIC`, `PARTITIONS`, `REPLICAS`, `FORMAT`, `KEY_FORMAT` and
+`VALUE_FORMAT`, and the following properties.";
 const SETTINGS: &str = "
 ## Settings
 
@@ -65,6 +70,10 @@ pub fn sql_reference() -> String {
     }
     heading(&mut page, PROPERTIES_TITLE, "property");
     for (name, description) in PROPERTIES.iter().chain(PROPERTIES_OF_DEFINITIONS) {
+        row(&mut page, name, description);
+    }
+    heading(&mut page, VIEW_PROPERTIES_TITLE, "property");
+    for (name, description) in PROPERTIES_OF_VIEWS {
         row(&mut page, name, description);
     }
     heading(&mut page, "Pseudo columns", "column");

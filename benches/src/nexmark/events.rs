@@ -192,8 +192,12 @@ impl Writer {
         Ok(bytes)
     }
 
+    pub(crate) fn flush(&self) -> anyhow::Result<()> {
+        Ok(self.producer.flush()?)
+    }
+
     /// Sends a record and returns the size of its value in bytes.
-    fn send(&self, key: Option<u64>, value: &impl Serialize, time: i64) -> anyhow::Result<u64> {
+    pub(crate) fn send(&self, key: Option<u64>, value: &impl Serialize, time: i64) -> anyhow::Result<u64> {
         let (key, value) = (key.map(u64::to_be_bytes), serde_json::to_vec(value)?);
         let key = key.as_ref().map(|key| &key[..]);
         let record = RunRecord { key, value: Some(&value), timestamp: Some(time), ..RunRecord::default() };

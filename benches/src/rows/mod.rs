@@ -21,6 +21,7 @@ mod sql_shapes;
 mod sql_start;
 mod state;
 mod streams;
+mod views;
 
 use crate::bench::Bench;
 
@@ -48,4 +49,5 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
     ("sql/schemas", schemas::measure),
     ("sql/latency", sql_latency::measure),
     ("sql/load", sql_load::measure),
+    ("sql/views", views::measure),
 ];

@@ -18,7 +18,19 @@ const SOURCES: Columns = &[
 const SETTINGS: Columns = &[("NAME", "name"), ("VALUE", "value")];
 
 /// List responses: the `@type`, the field that holds the list, and its columns.
-const LISTS: [(&str, &str, Columns); 10] = [
+const LISTS: [(&str, &str, Columns); 11] = [
+    (
+        "materialized_views",
+        "views",
+        &[
+            ("NAME", "name"),
+            ("STATE", "state"),
+            ("PROGRESS", "progress"),
+            ("SOURCE LAG", "sourceLag"),
+            ("INTERNAL LAG", "internalLag"),
+            ("QUERY", "queryId"),
+        ],
+    ),
     ("streams", "streams", SOURCES),
     ("tables", "tables", SOURCES),
     (

@@ -16,8 +16,13 @@ pub(super) fn run(arguments: &SqlArguments) -> anyhow::Result<ExitCode> {
     let config = SqlServerConfig::from_properties(&properties)?;
     let termination = Termination::watch()?;
     let server = SqlServer::start(config).context("cannot start the SQL server")?;
-    output::write(&format!("READY sql={}\n", server.address()))?;
+    output::write(&format!("READY sql={}{}\n", server.address(), postgres_field(&server)))?;
     termination.wait();
     server.shutdown();
     Ok(ExitCode::SUCCESS)
+}
+
+/// Returns the end of the READY line.
+pub(crate) fn postgres_field(server: &SqlServer) -> String {
+    server.postgres_address().map(|address| format!(" pg={address}")).unwrap_or_default()
 }

@@ -377,7 +377,7 @@ pub(super) fn check_formats(
 ) -> Result<(), AnalysisError> {
     let check =
         |columns: Vec<Column>, info: &FormatInfo, wrapping| formats::rows(&columns, info, wrapping).map(drop);
-    let keys: Vec<Column> = schema.key().cloned().collect();
+    let keys = schema.record_key();
     if !keys.is_empty() {
         check(keys, &key.info, key.wrapping).map_err(|error| with.wrong_format("KEY", error.to_string()))?;
     }

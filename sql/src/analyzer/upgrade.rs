@@ -186,7 +186,7 @@ fn stateful_steps(plan: &Node) -> Result<Vec<StatefulStep>, AnalysisError> {
                 kept.push((class, properties));
                 return Ok(kept);
             }
-            Step::Aggregate(_) | Step::Join(_) => {
+            Step::Aggregate(_) | Step::Join(_) | Step::View(_) => {
                 let message = format!("Upgrades not yet supported for {}", class(&node.step));
                 return Err(AnalysisError::new(message));
             }

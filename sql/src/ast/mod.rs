@@ -21,6 +21,6 @@ pub(crate) use query::{
     AliasedSource, Emit, JoinKind, JoinWithin, JoinedSource, Query, SelectItem, WindowClause, WindowKind,
 };
 pub(crate) use statement::{
-    AssertSchema, AssertTopic, ColumnConstraint, ColumnDefinition, CreateSource, CreateSourceAs,
+    AssertSchema, AssertTopic, ColumnConstraint, ColumnDefinition, CreateSource, CreateSourceAs, CreateView,
     InsertValues, Pause, PrintTopic, Properties, Shown, SourceKind, Statement,
 };

@@ -22,8 +22,12 @@ pub(crate) enum Statement {
         properties: Properties,
         query: Query,
     },
+    CreateView(CreateView),
+    /// One row. A statement with several rows is parsed as several of these.
     InsertValues(InsertValues),
     DropSource {
+        /// `DROP MATERIALIZED VIEW`
+        is_view: bool,
         kind: SourceKind,
         name: Arc<str>,
         span: Span,
@@ -143,6 +147,21 @@ pub(crate) struct CreateSourceAs {
     pub(crate) query: Query,
 }
 
+/// `CREATE MATERIALIZED VIEW`
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct CreateView {
+    pub(crate) name: Arc<str>,
+    /// The span of the name.
+    pub(crate) span: Span,
+    pub(crate) if_not_exists: bool,
+    pub(crate) properties: Properties,
+    /// The text of the query, in standard SQL.
+    pub(crate) query: Arc<str>,
+    pub(crate) query_span: Span,
+    /// The line and column at which the query starts.
+    pub(crate) query_position: (usize, usize),
+}
+
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct InsertValues {
     pub(crate) target: Arc<str>,
@@ -173,6 +192,7 @@ pub(crate) struct PrintTopic {
 pub(crate) enum Shown {
     Streams,
     Tables,
+    Views,
     Topics,
     /// Includes internal topics.
     AllTopics,

@@ -50,7 +50,7 @@ fn members(fields: &[StructField]) -> Fields {
 }
 
 /// Returns the Arrow type of a SQL type.
-pub(super) fn arrow_type(kind: &SqlType) -> DataType {
+pub(crate) fn arrow_type(kind: &SqlType) -> DataType {
     match kind {
         SqlType::Boolean => DataType::Boolean,
         SqlType::Integer => DataType::Int32,
@@ -72,7 +72,7 @@ pub(super) fn arrow_type(kind: &SqlType) -> DataType {
 }
 
 /// Returns the SQL type of a result column, or `None` if no SQL type can represent it.
-pub(super) fn sql_type(data_type: &DataType) -> Option<SqlType> {
+pub(crate) fn sql_type(data_type: &DataType) -> Option<SqlType> {
     let decimal = |precision: &u8, scale: &i8| SqlType::Decimal {
         precision: u32::from((*precision).min(MAX_DIGITS)),
         scale: u32::try_from(*scale).unwrap_or_default(),
@@ -152,7 +152,7 @@ fn map_entries(value: &Value) -> &[(Value, Value)] {
 ///
 /// # Errors
 /// As [`batch`].
-pub(super) fn array(values: &[&Value], kind: &SqlType) -> Result<ArrayRef, ArrowError> {
+pub(crate) fn array(values: &[&Value], kind: &SqlType) -> Result<ArrayRef, ArrowError> {
     Ok(match kind {
         SqlType::Boolean => {
             let value = |value: &&Value| if let Value::Boolean(value) = value { Some(*value) } else { None };
@@ -246,7 +246,7 @@ pub(super) fn rows(batch: &RecordBatch, kinds: &[SqlType]) -> Result<Vec<Row>, A
 ///
 /// # Errors
 /// [`ArrowError`] if a value is too large for that type.
-pub(super) fn values_as(array: &ArrayRef, kind: &SqlType) -> Result<Vec<Value>, ArrowError> {
+pub(crate) fn values_as(array: &ArrayRef, kind: &SqlType) -> Result<Vec<Value>, ArrowError> {
     let options = CastOptions { safe: false, ..CastOptions::default() };
     Ok(values(&cast_with_options(array, &arrow_type(kind), &options)?, kind))
 }

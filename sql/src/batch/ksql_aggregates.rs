@@ -27,7 +27,7 @@ use crate::value::{Value, memory_bytes};
 const ORDERED: [&str; 4] = ["COLLECT_LIST", "COLLECT_SET", "EARLIEST_BY_OFFSET", "LATEST_BY_OFFSET"];
 
 /// Returns whether a function needs its rows in source order.
-pub(super) fn needs_order(name: &str) -> bool {
+pub(crate) fn needs_order(name: &str) -> bool {
     ORDERED.contains(&name)
 }
 

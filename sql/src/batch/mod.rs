@@ -16,25 +16,40 @@
 //! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
 //!   interface that the server implements. `columns` converts rows to and from Arrow.
 //! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions, and `bounded` limits the memory
-//!   of DataFusion's own.
+//!   of DataFusion's own. `time_windows` (with `window_syntax`) and `user_functions` add more.
+//! * Planning: `context` sets up DataFusion, also for materialized views, and `set_operations` corrects its plans.
 
 mod bounded;
 mod columns;
+mod context;
 mod ksql_aggregates;
 mod ksql_syntax;
 mod provenance;
 mod pushdown;
 mod query;
 mod reader;
+mod set_operations;
 mod shared;
 mod sort_columns;
 mod source_table;
 mod statement;
 mod syntax_check;
 mod table_state;
+mod time_windows;
 mod topic_scan;
+mod user_functions;
+mod window_syntax;
 
-pub(crate) use query::{BatchEngine, BatchLimits};
+pub(crate) use columns::{array, arrow_type, sql_type, values_as};
+pub(crate) use context::{logical_plan, session_context};
+pub(crate) use ksql_aggregates::needs_order;
+pub(crate) use query::{BatchEngine, BatchLimits, selected};
 pub(crate) use reader::{Offsets, Ranges, SourceReader};
+pub(crate) use shared::{QueryResources, Template};
+pub(crate) use source_table::{schema as source_schema, source_columns};
 pub(crate) use statement::{ParseError, StandardQuery};
 pub(crate) use syntax_check::Dialect;
+pub(crate) use table_state::values as row_values;
+pub(crate) use time_windows::{SESSION_END, SESSION_START, WINDOW_START, WINDOW_STARTS, interval_ms};
+pub use user_functions::UserFunction;
+pub(crate) use user_functions::UserFunctions;

@@ -3,7 +3,7 @@
 //! The response starts only after the first record batch or the end of the result, because most errors are
 //! known by then. A later failure is sent as the last row.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,9 +14,7 @@ use datafusion::execution::SendableRecordBatchStream;
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
 use datafusion::execution::memory_pool::{GreedyMemoryPool, MemoryConsumer};
 use datafusion::execution::runtime_env::{RuntimeEnv, RuntimeEnvBuilder};
-use datafusion::prelude::{SQLOptions, SessionConfig, SessionContext};
-use datafusion::sql::parser::Statement;
-use datafusion::sql::sqlparser::ast::VisitMut;
+use datafusion::prelude::SessionContext;
 use futures_util::StreamExt;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -24,12 +22,11 @@ use tokio::task::block_in_place;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::columns::{rows, sql_type};
-use super::provenance::Stars;
+use super::context::{logical_plan, session_context};
 use super::reader::SourceReader;
-use super::shared::{self, QueryResources};
+use super::shared::QueryResources;
 use super::source_table::SourceTable;
 use super::statement::StandardQuery;
-use super::{bounded, ksql_aggregates};
 use crate::analyzer::SelectedColumn;
 use crate::catalog::{Catalog, ROWOFFSET};
 use crate::engine::{AnswerRow, QueryError, Tally};
@@ -112,16 +109,16 @@ impl BatchEngine {
         tally: &Arc<Tally>,
     ) -> Result<BatchResult, QueryError> {
         let limits = self.limits;
-        let config = config().with_round_robin_repartition(!query.is_ordered);
-        let mut context = SessionContext::new_with_config_rt(config, Arc::clone(&self.environment));
-        let pool = Arc::clone(&self.environment.memory_pool);
-        ksql_aggregates::register(&context);
-        bounded::register(&context, &pool);
-        shared::register(&mut context, QueryResources { pool, tally: Arc::clone(tally) })
+        let resources =
+            QueryResources { pool: Arc::clone(&self.environment.memory_pool), tally: Arc::clone(tally) };
+        let context = session_context(Arc::clone(&self.environment), &resources, catalog.functions())
             .map_err(|error| limits.explain(&error))?;
-        let statement = prepared(query, catalog, &context, reader)?;
+        context.state_ref().write().config_mut().options_mut().optimizer.enable_round_robin_repartition =
+            !query.is_ordered;
+        register_sources(&query, catalog, &context, reader)?;
         let deadline = Instant::now() + limits.timeout;
-        let begun = self.threads.block_on(async { timeout_at(deadline, begin(&context, statement)).await });
+        let begun =
+            self.threads.block_on(async { timeout_at(deadline, begin(&context, query, catalog)).await });
         let begun = begun.map_err(|_| limits.exceeded())?.map_err(|error| limits.explain(&error))?;
         let (sender, received) = mpsc::channel(ROWS);
         let columns = begun.columns.clone();
@@ -141,45 +138,27 @@ impl BatchEngine {
     }
 }
 
-fn config() -> SessionConfig {
-    let mut config = SessionConfig::new();
-    let parser = &mut config.options_mut().sql_parser;
-    // `statement` has already normalized the case of identifiers.
-    parser.enable_ident_normalization = false;
-    parser.map_string_types_to_utf8view = false;
-    // As in ksqlDB, 0.1 is a decimal.
-    parser.parse_float_as_decimal = true;
-    config
-}
-
-/// Registers the sources of a query, and rewrites `*` to exclude pseudocolumns.
-fn prepared(
-    query: StandardQuery,
+fn register_sources(
+    query: &StandardQuery,
     catalog: &Catalog,
     context: &SessionContext,
     reader: &Arc<dyn SourceReader>,
-) -> Result<Statement, QueryError> {
+) -> Result<(), QueryError> {
     let failed = |error: DataFusionError| QueryError::DataFusion { message: error.message().into_owned() };
-    let mut hidden = BTreeMap::new();
     for name in &query.sources {
         let source = catalog.source(name).ok_or_else(|| QueryError::UnknownSource { name: name.clone() })?;
-        let table = SourceTable::new(source, &query.provenance, reader)?;
-        hidden.insert(name.clone(), table.provenance());
+        let table = SourceTable::new(source, query, reader)?;
         context.register_table(TableReference::bare(name.as_str()), Arc::new(table)).map_err(failed)?;
     }
-    let mut statement = query.statement;
-    if let Statement::Statement(statement) = &mut statement {
-        // The visitor never breaks.
-        let _ = statement.visit(&mut Stars { hidden });
-    }
-    Ok(statement)
+    Ok(())
 }
 
-async fn begin(context: &SessionContext, statement: Statement) -> Result<StartedExecution> {
-    let plan = context.state().statement_to_plan(statement).await?;
-    let only_reads =
-        SQLOptions::new().with_allow_ddl(false).with_allow_dml(false).with_allow_statements(false);
-    only_reads.verify_plan(&plan)?;
+async fn begin(
+    context: &SessionContext,
+    query: StandardQuery,
+    catalog: &Catalog,
+) -> Result<StartedExecution> {
+    let plan = logical_plan(context, query, catalog).await?;
     let frame = context.execute_logical_plan(plan).await?;
     let columns = selected(frame.schema())?;
     let mut rest = frame.execute_stream().await?;
@@ -188,7 +167,7 @@ async fn begin(context: &SessionContext, statement: Statement) -> Result<Started
 }
 
 /// Returns the result columns. As in ksqlDB, their names must be unique.
-fn selected(schema: &DFSchema) -> Result<Vec<SelectedColumn>> {
+pub(crate) fn selected(schema: &DFSchema) -> Result<Vec<SelectedColumn>> {
     if schema.fields().is_empty() {
         return Err(DataFusionError::Plan("the query selects no columns".to_owned()));
     }

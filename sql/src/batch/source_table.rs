@@ -1,6 +1,5 @@
 //! Exposes a stream or table to DataFusion as a `TableProvider` that streams record batches.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -18,11 +17,12 @@ use tokio::sync::mpsc;
 
 use super::pushdown::{Bound, pull_query};
 use super::reader::{Offsets, SourceReader};
+use super::statement::StandardQuery;
 use super::{columns, table_state, topic_scan};
 use crate::ast::SourceKind;
-use crate::catalog::{ROWOFFSET, Source, extended, is_pseudo, starred};
+use crate::catalog::{ROWOFFSET, Source, extended, starred};
 use crate::engine::{AnswerRow, QueryError};
-use crate::schema::{Column, SqlType};
+use crate::schema::{Column, SqlType, VIEW_KEY};
 
 /// The maximum number of rows in a record batch.
 const ROWS: usize = 1_000;
@@ -38,27 +38,36 @@ pub(super) struct SourceTable {
     reader: Arc<dyn SourceReader>,
 }
 
-fn schema(columns: &[Column]) -> SchemaRef {
+/// Returns the columns that a query sees: those of `*`, and the pseudocolumns that it names.
+pub(crate) fn source_columns(source: &Source, query: &StandardQuery) -> Vec<Column> {
+    let all = extended(&source.schema, source.topic.key.window.is_some());
+    // Tables do not store the offset of the record that produced a row.
+    let provenance =
+        query.provenance.iter().filter(|name| source.kind == SourceKind::Stream || **name != ROWOFFSET);
+    let visible = starred(&all).into_iter().filter(|name| !(source.is_view() && **name == *VIEW_KEY));
+    visible
+        .chain(provenance.map(|name| name.as_str().into()))
+        .filter_map(|name| all.find(&name).cloned())
+        .collect()
+}
+
+pub(crate) fn schema(columns: &[Column]) -> SchemaRef {
     let field = |column: &Column| Field::new(&*column.name, columns::arrow_type(&column.kind), true);
     Arc::new(Schema::new(columns.iter().map(field).collect::<Vec<_>>()))
 }
 
 impl SourceTable {
-    /// Creates the provider for a source, with the pseudocolumns in `provenance`. It blocks.
+    /// Creates the provider for a source of a query. It blocks.
     ///
     /// # Errors
     /// [`QueryError`] if the end offsets of a stream's topic cannot be listed.
     pub(super) fn new(
         source: &Arc<Source>,
-        provenance: &BTreeSet<String>,
+        query: &StandardQuery,
         reader: &Arc<dyn SourceReader>,
     ) -> Result<Self, QueryError> {
         let is_stream = source.kind == SourceKind::Stream;
-        let all = extended(&source.schema, source.topic.key.window.is_some());
-        // Tables do not store the offset of the record that produced a row.
-        let provenance = provenance.iter().filter(|name| is_stream || **name != ROWOFFSET);
-        let names = starred(&all).into_iter().chain(provenance.map(|name| name.as_str().into()));
-        let columns: Vec<Column> = names.filter_map(|name| all.find(&name).cloned()).collect();
+        let columns = source_columns(source, query);
         let ends = if is_stream { reader.ends(&source.topic.name)? } else { Offsets::new() };
         Ok(Self {
             source: Arc::clone(source),
@@ -67,12 +76,6 @@ impl SourceTable {
             ends,
             reader: Arc::clone(reader),
         })
-    }
-
-    /// Returns the names of its pseudocolumns.
-    pub(super) fn provenance(&self) -> Vec<String> {
-        let names = self.columns.iter().map(|column| column.name.to_string());
-        names.filter(|name| is_pseudo(name)).collect()
     }
 }
 

@@ -20,7 +20,7 @@ use super::syntax_check::check_size;
 use crate::catalog::is_pseudo;
 
 /// Bounds the depth of the syntax tree, so that dropping it cannot overflow any thread's stack.
-const MAX_TOKENS: usize = 5_000;
+pub(super) const MAX_TOKENS: usize = 5_000;
 
 /// A parsed query whose names have not been resolved yet.
 #[derive(Debug, Clone, PartialEq)]
@@ -72,6 +72,7 @@ impl StandardQuery {
         if tokens.len() > MAX_TOKENS {
             return Err(ParseError::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
         }
+        let tokens = super::window_syntax::with_windows(&tokens).map_err(ParseError::Invalid)?;
         let tokens = named(with_templates(&tokens).map_err(|error| ParseError::Syntax(error.message))?);
         let provenance = tokens.iter().filter_map(|token| match &token.token {
             Token::Word(word) if is_pseudo(&word.value) => Some(word.value.clone()),

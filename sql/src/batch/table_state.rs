@@ -19,7 +19,7 @@ use crate::value::{Decimal, Row, Value, parse_time_text};
 ///
 /// # Errors
 /// [`QueryError`] if the pull query failed or another server's row is malformed.
-pub(super) fn values(row: AnswerRow, kinds: &[SqlType]) -> Result<Option<Row>, QueryError> {
+pub(crate) fn values(row: AnswerRow, kinds: &[SqlType]) -> Result<Option<Row>, QueryError> {
     match row {
         AnswerRow::Values(values) => Ok(Some(values)),
         AnswerRow::Tombstone(_) => Ok(None),

@@ -125,6 +125,11 @@ pub(crate) struct TimestampColumn {
 }
 
 impl Source {
+    /// Returns whether it is a materialized view.
+    pub(crate) fn is_view(&self) -> bool {
+        self.is_read_only && self.schema.view_key().is_some()
+    }
+
     /// Returns whether its values are change events, which may omit unchanged columns.
     pub(crate) fn has_change_events(&self) -> bool {
         debezium::is_format(&self.topic.value.info.name)

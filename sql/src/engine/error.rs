@@ -20,6 +20,8 @@ pub(crate) enum LoweringError {
     Topology(#[from] TopologyError),
     #[error(transparent)]
     TimestampFormat(#[from] PatternError),
+    #[error("{}", .0.message())]
+    View(#[from] datafusion::error::DataFusionError),
     /// The analyzer should have rejected the statement.
     #[error("invalid plan: {0}")]
     InvalidPlan(&'static str),

@@ -6,7 +6,7 @@ use tidemill_streams::serde::{Presence, Serde, SerdeError};
 use tidemill_streams::{Window, Windowed};
 
 use super::LoweringError;
-use crate::catalog::{FormatInfo, KeyFormat, WINDOW_END, WINDOW_START, WindowType};
+use crate::catalog::{FormatInfo, KeyFormat, WINDOW_END, WINDOW_START, WindowType, Wrapping};
 use crate::formats::{self, ByteOrder, RowFormat};
 use crate::schema::{Column, Schema, SqlType};
 use crate::value::{Row, Value};
@@ -50,6 +50,8 @@ pub(super) struct KeySerde {
     format: Arc<dyn RowFormat>,
     window: Option<(WindowType, i64)>,
     has_bound_fields: bool,
+    /// Whether the serialized columns are the fields of one key column.
+    is_of_view: bool,
 }
 
 const BOUND_BYTES: usize = size_of::<i64>();
@@ -57,7 +59,10 @@ const BOUND_BYTES: usize = size_of::<i64>();
 impl KeySerde {
     /// Creates the serde for the key columns of a schema.
     pub(super) fn new(schema: &Schema, format: &KeyFormat) -> Result<Self, LoweringError> {
-        let mut columns: Vec<_> = schema.key().cloned().collect();
+        let (mut columns, is_of_view) = (schema.record_key(), schema.view_key().is_some());
+        // An unwrapped null would be no key.
+        let wrapping =
+            if is_of_view { (columns.len() == 1).then_some(Wrapping::Wrapped) } else { format.wrapping };
         let has_bound_fields = format.window.is_some() && formats::debezium::is_format(&format.info.name);
         if has_bound_fields {
             columns.extend([WINDOW_START, WINDOW_END].map(|name| Column::key(name, SqlType::Timestamp)));
@@ -66,7 +71,12 @@ impl KeySerde {
             format.window.filter(|_| !has_bound_fields).map(|window| (window.kind, window.size_ms()));
         let none = FormatInfo::new("NONE");
         let info = if columns.is_empty() { &none } else { &format.info };
-        Ok(Self { format: formats::rows(&columns, info, format.wrapping)?.into(), window, has_bound_fields })
+        Ok(Self {
+            format: formats::rows(&columns, info, wrapping)?.into(),
+            window,
+            has_bound_fields,
+            is_of_view,
+        })
     }
 
     /// Returns the serde for keys without their windows.
@@ -76,7 +86,7 @@ impl KeySerde {
 
     /// Returns how the order of serialized keys relates to their values, or `None` if it is unrelated.
     pub(super) fn byte_order(&self) -> Option<ByteOrder> {
-        self.format.byte_order()
+        self.format.byte_order().filter(|_| !self.is_of_view)
     }
 }
 
@@ -91,6 +101,7 @@ fn bound(bytes: &[u8]) -> Result<(&[u8], i64), SerdeError> {
 impl Serde<Key> for KeySerde {
     fn serialize(&self, key: &Key, output: &mut Vec<u8>) -> Result<Presence, SerdeError> {
         let Some(columns) = &key.columns else { return Ok(Presence::Null) };
+        let columns = if self.is_of_view { columns[0].elements() } else { columns };
         let invalid = |error: formats::FormatError| error.into_serde("a key");
         let with_bounds = key.window.filter(|_| self.has_bound_fields).map(|window| {
             columns
@@ -99,7 +110,7 @@ impl Serde<Key> for KeySerde {
                 .chain([window.start_ms, window.end_ms].map(Value::Timestamp))
                 .collect::<Row>()
         });
-        if !self.format.write(with_bounds.as_ref().unwrap_or(columns), output).map_err(invalid)? {
+        if !self.format.write(with_bounds.as_deref().unwrap_or(columns), output).map_err(invalid)? {
             return Ok(Presence::Null);
         }
         if let (Some((kind, _)), Some(window)) = (self.window, key.window) {
@@ -132,7 +143,8 @@ impl Serde<Key> for KeySerde {
         {
             window = Some(Window { start_ms, end_ms });
         }
-        Ok(Key { columns: columns.map(Into::into), window, problem: None })
+        let nested = |columns| if self.is_of_view { vec![Value::structure(columns)] } else { columns };
+        Ok(Key { columns: columns.map(nested).map(Into::into), window, problem: None })
     }
 
     fn is_null(&self, key: &Key) -> bool {

@@ -48,14 +48,14 @@ impl Flow {
 
 /// The state of lowering one plan.
 pub(super) struct Lowering {
-    builder: StreamsBuilder,
+    pub(super) builder: StreamsBuilder,
     pub(super) problems: Problems,
     /// The properties that configure functions and sources.
     pub(super) properties: BTreeMap<String, String>,
     /// The source columns that the plan reads.
     needed: Needed,
     /// The cache of decoded rows shared by the queries of a server.
-    rows: Option<Arc<SharedRows>>,
+    pub(super) rows: Option<Arc<SharedRows>>,
     /// Whether rows may be pre-aggregated before the repartition topic, which omits intermediate results.
     pub(super) pre_aggregates: bool,
     /// The most recently materialized table, if pull queries can read it.
@@ -175,6 +175,7 @@ impl Lowering {
             Step::FlatMap { input, functions } => self.flat_map(node, input, functions),
             Step::Aggregate(step) => aggregate::aggregate(self, node, step),
             Step::Join(step) => join::join(self, node, step),
+            Step::View(view) => super::view::lower(self, node, view),
         }
     }
 

@@ -6,7 +6,7 @@
 //!
 //! * Topologies: `lowering` walks the plan and delegates to `source`, `selection`, `aggregate` and `join`.
 //!   `partial_aggregator` pre-aggregates rows before the repartition topic, and `unchanged_columns` restores
-//!   TOASTed values in change events.
+//!   TOASTed values in change events. `view` builds the topology of a materialized view.
 //! * Serialization: `key` and `row_serde` encode rows for topics and stores, `shared_rows` caches decoded
 //!   values across queries, and `codec` converts values to and from JSON.
 //! * Statements: `session` executes them against a catalog, and `insert` builds the records of `INSERT INTO
@@ -42,6 +42,7 @@ mod shared_rows;
 mod source;
 mod tally;
 mod unchanged_columns;
+mod view;
 
 pub(crate) use aggregate::closes_at_ms;
 pub(crate) use answer::{AnswerRow, Pages, push_topology};

@@ -182,6 +182,16 @@ impl Problems {
         &self.tally
     }
 
+    pub(super) fn shared_tally(&self) -> Arc<Tally> {
+        Arc::clone(&self.tally)
+    }
+
+    /// Counts and logs a record that a watermark or a TTL removes.
+    pub(super) fn add_dropped(&self, kind: Kind, reason: &str) {
+        self.tally.add(kind, || reason.to_owned());
+        self.log(ProblemKind::Notice, None, format!("a record was dropped: {reason}"));
+    }
+
     /// Reports the late records of a topology.
     pub(super) fn watch(&self, topology: Topology) -> Topology {
         let problems = Self { step: "Aggregate", ..self.clone() };

@@ -111,15 +111,27 @@ fn places(expression: &Expression, rules: PullRules) -> Vec<(String, Span)> {
     found
 }
 
-/// Chooses the key lookups or range scans that cover `condition`. `columns` are the key columns.
+/// Chooses the key lookups or range scans that cover `condition`.
 fn wanted(
     condition: Option<&Expression>,
     kept: &MaterializedTable,
-    columns: &[Column],
+    schema: &crate::schema::Schema,
     window: Option<WindowInfo>,
 ) -> Wanted {
+    let columns = &schema.key().cloned().collect::<Vec<_>>();
     let Some(condition) = condition else { return Wanted::Ranges(vec![KeyRange::ALL]) };
-    let keys = lookup::keys(condition, columns).filter(|_| !kept.has_windows_in_keys(window.is_some()));
+    let mut keys = lookup::keys(condition, columns).filter(|_| !kept.has_windows_in_keys(window.is_some()));
+    if schema.view_key().is_some() {
+        // The fields of a view's key have the names and values of its columns. A generated key is no column.
+        let parts = schema.record_key();
+        let found = lookup::keys(condition, &parts)
+            .filter(|_| parts.iter().all(|part| schema.find(&part.name).is_some()));
+        keys = found.map(|keys| {
+            keys.into_iter()
+                .filter_map(|key| Some(super::key::Key::new([Value::Struct(key.columns?)])))
+                .collect()
+        });
+    }
     match keys {
         Some(keys) => {
             let size_ms = window.map_or(0, WindowInfo::size_ms);
@@ -148,7 +160,7 @@ pub(crate) fn pull(
     if !rules.allows_scans {
         lookup::check(query.condition(), &key_columns, rules.allows_ranges)?;
     }
-    let wanted = wanted(query.condition(), kept, &key_columns, source.topic.key.window);
+    let wanted = wanted(query.condition(), kept, &source.schema, source.topic.key.window);
     let mut found = kept.find(application, &wanted, standbys)?;
     let first = found.next().transpose()?;
     let rest = kept.rest(application, &wanted, &found)?;

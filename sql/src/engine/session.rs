@@ -2,11 +2,12 @@
 //! cluster.
 //!
 //! `definitions` creates, alters, rebuilds and drops streams and tables. `inference` and `subjects` connect them to a
-//! Schema Registry.
+//! Schema Registry. `views` creates materialized views.
 
 mod definitions;
 mod inference;
 mod subjects;
+mod views;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -131,6 +132,8 @@ pub struct Session {
     system: BTreeMap<String, String>,
     executed: usize,
     variables: HashMap<String, String>,
+    partition_counts: Option<views::PartitionCounts>,
+    stored_plan: Option<Arc<crate::views::plan::ViewPlan>>,
 }
 
 impl Session {
@@ -140,6 +143,15 @@ impl Session {
     pub fn new(properties: &BTreeMap<String, String>) -> Self {
         let registry = registry_of(properties).inspect_err(|error| tidemill_config::warn(error));
         Self::default().with_properties(properties).with_registry(registry.unwrap_or_default())
+    }
+
+    /// Adds a function for materialized views.
+    #[must_use]
+    pub fn with_function(mut self, function: crate::UserFunction) -> Self {
+        let mut functions = self.catalog.functions().clone();
+        functions.add(function);
+        self.catalog.set_functions(functions);
+        self
     }
 
     /// Sets the Schema Registry.
@@ -179,7 +191,10 @@ impl Session {
     ) -> Result<ExecutedStatement, SqlError> {
         if !matches!(
             parsed.statement,
-            Statement::CreateSource(_) | Statement::CreateSourceAs(_) | Statement::InsertInto { .. }
+            Statement::CreateSource(_)
+                | Statement::CreateSourceAs(_)
+                | Statement::CreateView(_)
+                | Statement::InsertInto { .. }
         ) {
             return self.execute_parsed(parsed, text);
         }
@@ -245,6 +260,7 @@ impl Session {
         match &parsed.statement {
             Statement::CreateSource(create) => self.create(create, &parsed.text)?,
             Statement::CreateSourceAs(create) => self.create_as(create, &parsed.text)?,
+            Statement::CreateView(create) => self.create_view(create, &parsed.text)?,
             Statement::InsertInto { target, target_span, properties, query } => {
                 let target = Target { name: target, span: *target_span, created: None, properties };
                 let query = self.planned(query, target)?;
@@ -253,7 +269,15 @@ impl Session {
             Statement::InsertValues(values) => {
                 return Ok(ExecutedStatement::Inserted(insert(&self.catalog, values)?));
             }
-            Statement::DropSource { kind, name, span, if_exists, .. } => {
+            Statement::DropSource { kind, name, span, if_exists, is_view, .. } => {
+                if self.catalog.source(name).is_some_and(|source| source.is_view() != *is_view) {
+                    let advice = if *is_view {
+                        "is not a materialized view; use DROP STREAM or DROP TABLE"
+                    } else {
+                        "is a materialized view; use DROP MATERIALIZED VIEW"
+                    };
+                    return Err(AnalysisError::at(*span, format!("{name} {advice}")));
+                }
                 self.drop_source(*kind, (name, *span), *if_exists)?
             }
             Statement::AlterSource { kind, name, span, columns } => {
@@ -302,13 +326,20 @@ impl Session {
 
     fn terminate(&mut self, id: Option<&Arc<str>>) -> Result<(), AnalysisError> {
         let Some(id) = id else {
-            Arc::make_mut(&mut self.queries).retain(|_, started| started.only_materializes);
+            Arc::make_mut(&mut self.queries)
+                .retain(|_, started| started.only_materializes || started.query.sink.is_view());
             return Ok(());
         };
         let started = self.queries.get(id).ok_or_else(|| self.unknown_query(id))?;
         if started.only_materializes {
             let message = format!("Cannot terminate query '{id}' as it is linked to a source table.");
             return Err(AnalysisError::new(message));
+        }
+        if started.query.sink.is_view() {
+            let name = &started.query.sink.name;
+            return Err(AnalysisError::new(format!(
+                "Cannot terminate query '{id}', which maintains a view; use PAUSE, or DROP MATERIALIZED VIEW {name}"
+            )));
         }
         Arc::make_mut(&mut self.queries).remove(id);
         Ok(())

@@ -14,7 +14,7 @@ const MAX_PULLED_BYTES: usize = 128 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct Tally {
     /// The count and the first message, by [`Kind`].
-    counts: Mutex<[(u64, String); 3]>,
+    counts: Mutex<[(u64, String); 4]>,
     notes: Mutex<Vec<String>>,
     failure: OnceLock<String>,
     pulled_bytes: AtomicUsize,
@@ -26,6 +26,7 @@ pub(crate) enum Kind {
     Late,
     /// An expression failed and is null.
     Failed,
+    Expired,
 }
 
 impl Tally {
@@ -75,6 +76,7 @@ impl Tally {
             "skipped records",
             "late records, dropped from closed windows",
             "failed expressions, returned as null",
+            "records removed by the TTL",
         ];
         let counts = self.counts.lock();
         let counted = labels.iter().zip(&*counts).filter(|(_, (count, _))| *count > 0);

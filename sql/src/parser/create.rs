@@ -19,6 +19,21 @@ impl Parser<'_> {
             return self.create_type();
         }
         let or_replace = self.take_all(&["OR", "REPLACE"]);
+        if self.is("MATERIALIZED") && or_replace {
+            return Err(self.invalid(
+                self.token().span,
+                "a materialized view cannot be replaced; drop it and create it again",
+            ));
+        }
+        if self.take_all(&["MATERIALIZED", "VIEW"]) {
+            return self.create_view();
+        }
+        if self.is("VIEW") {
+            return Err(self.invalid(
+                self.token().span,
+                "only materialized views are supported; write CREATE MATERIALIZED VIEW",
+            ));
+        }
         let is_source = self.take("SOURCE");
         if !or_replace && (is_source || self.take("SINK")) && self.take("CONNECTOR") {
             return self.create_connector(is_source);
@@ -207,6 +222,15 @@ impl Parser<'_> {
         }
         self.expect("(")?;
         let values = self.list_until(")", Self::value_expression)?;
+        while self.take(",") {
+            self.expect("(")?;
+            let values = self.list_until(")", Self::value_expression)?;
+            self.further_rows.push(InsertValues {
+                target: Arc::clone(&target),
+                columns: columns.clone(),
+                values,
+            });
+        }
         Ok(Statement::InsertValues(InsertValues { target, columns, values }))
     }
 
@@ -233,6 +257,6 @@ fn ends_option(parser: &Parser<'_>) -> bool {
     parser.is_after(2, ",") || parser.is_after(2, ";")
 }
 
-fn upper_case(properties: Properties) -> Properties {
+pub(super) fn upper_case(properties: Properties) -> Properties {
     properties.into_iter().map(|(name, value)| (name.to_uppercase().into(), value)).collect()
 }

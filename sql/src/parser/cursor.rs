@@ -29,6 +29,8 @@ pub(super) struct Parser<'a> {
     pub(super) qualifiers: Vec<(Arc<str>, Span)>,
     /// Span of the statement's first identifier or string.
     pub(super) subject: Option<Span>,
+    /// The rows after the first of an `INSERT`.
+    pub(super) further_rows: Vec<crate::ast::InsertValues>,
     /// `depth` counts the enclosing expressions; `height` is the tree height of the last parsed one.
     pub(super) depth: u32,
     pub(super) height: u32,
@@ -46,6 +48,7 @@ impl<'a> Parser<'a> {
             sources: Vec::new(),
             qualifiers: Vec::new(),
             subject: None,
+            further_rows: Vec::new(),
             depth: 0,
             height: 0,
         }

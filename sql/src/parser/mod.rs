@@ -3,7 +3,8 @@
 //!
 //! `variables` substitutes `${name}` before parsing, `lexer` produces tokens, `cursor` steps through them and
 //! `error` reports failures. The grammar is in `expression` and `primary` (expressions), `sql_type` (types),
-//! `query` (`SELECT`), `create` (`CREATE`, `INSERT`, `ALTER`) and `statement` (the remaining statements).
+//! `query` (`SELECT`), `create` (`CREATE`, `INSERT`, `ALTER`), `view` (materialized views) and
+//! `statement` (the remaining statements).
 
 mod create;
 mod cursor;
@@ -15,9 +16,11 @@ mod query;
 mod sql_type;
 mod statement;
 mod variables;
+mod view;
 
 pub(crate) use error::line_and_column;
 pub(crate) use primary::interval_unit;
 pub(crate) use sql_type::{COMPOSED_TYPES, PLAIN_TYPES};
-pub(crate) use statement::{ParsedStatement, parse, parse_expression};
+pub(crate) use statement::{ParsedStatement, parse, parse_expression, parse_type};
 pub(crate) use variables::substitute;
+pub(crate) use view::{continuous_queries, find_word, parse_duration, split_statements, token_texts};

@@ -62,7 +62,14 @@ pub(crate) fn parse(text: &str, types: TypeLookup<'_>) -> Result<Vec<ParsedState
         parser.end()?;
         let Span { start, end } = parser.span_from(start);
         let subject = parser.subject.take().unwrap_or_default();
-        statements.push(ParsedStatement { statement, text: text[start..end].into(), subject });
+        let text: Arc<str> = text[start..end].into();
+        let all =
+            std::iter::once(statement).chain(parser.further_rows.drain(..).map(Statement::InsertValues));
+        statements.extend(all.map(|statement| ParsedStatement {
+            statement,
+            text: Arc::clone(&text),
+            subject,
+        }));
     }
     Ok(statements)
 }
@@ -82,6 +89,19 @@ pub(crate) fn parse_expression(text: &str) -> Result<Expression, ParseError> {
     match parser.token().kind {
         TokenKind::End => Ok(expression),
         _ => Err(parser.syntax_error("", &["the end of the expression"])),
+    }
+}
+
+/// Parses `text` as a type.
+///
+/// # Errors
+/// As [`parse`].
+pub(crate) fn parse_type(text: &str) -> Result<crate::schema::SqlType, ParseError> {
+    let mut parser = Parser::new(text, &|_| None);
+    let kind = parser.sql_type()?;
+    match parser.token().kind {
+        TokenKind::End => Ok(kind),
+        _ => Err(parser.syntax_error("", &["the end of the type"])),
     }
 }
 
@@ -164,9 +184,10 @@ impl Parser<'_> {
     }
 
     fn show(&mut self) -> Parsed<Statement> {
-        const SIMPLE: [(&[&str], Shown); 13] = [
+        const SIMPLE: [(&[&str], Shown); 14] = [
             (&["STREAMS"], Shown::Streams),
             (&["TABLES"], Shown::Tables),
+            (&["MATERIALIZED", "VIEWS"], Shown::Views),
             (&["TOPICS"], Shown::Topics),
             (&["ALL", "TOPICS"], Shown::AllTopics),
             (&["QUERIES"], Shown::Queries),
@@ -238,7 +259,8 @@ impl Parser<'_> {
             self.changed_types.insert(Arc::clone(&name), None);
             return Ok(Statement::DropType { name, if_exists });
         }
-        let kind = self.source_kind()?;
+        let is_view = self.take_all(&["MATERIALIZED", "VIEW"]);
+        let kind = if is_view { SourceKind::Table } else { self.source_kind()? };
         let if_exists = self.take_all(&["IF", "EXISTS"]);
         let span = self.token().span;
         let name = self.source_name()?;
@@ -247,7 +269,9 @@ impl Parser<'_> {
             name,
             span,
             if_exists,
-            deletes_topic: self.take_all(&["DELETE", "TOPIC"]),
+            is_view,
+            // Rows that stayed in the topic would appear in the next view of this name.
+            deletes_topic: self.take_all(&["DELETE", "TOPIC"]) || is_view,
         })
     }
 

@@ -93,7 +93,7 @@ impl Node {
                     return topics
                         .extend((is_keyed && !source.has_schema_in_keys()).then_some(&*source.topic.name));
                 }
-                Step::SelectKey { .. } => false,
+                Step::SelectKey { .. } | Step::View(_) => false,
                 Step::Aggregate(step) => step.is_keyed,
                 Step::Join(_) => true,
                 Step::Filter { .. } | Step::Select { .. } | Step::FlatMap { .. } => is_keyed,

@@ -21,6 +21,7 @@ impl Step {
             Self::Aggregate(step) if step.window.is_some() => ("WINDOW_AGGREGATE", "Aggregate"),
             Self::Aggregate(_) => ("AGGREGATE", "Aggregate"),
             Self::Join(_) => ("JOIN", "Join"),
+            Self::View(_) => ("VIEW", "View"),
         }
     }
 }
@@ -32,6 +33,9 @@ pub(crate) fn logger(query: &str, step: &str) -> String {
 
 /// Formats the plan of a query. `sink` is `None` for a query that writes no topic.
 pub(crate) fn explain(query: &str, plan: &Node, sink: Option<&Source>) -> String {
+    if let Some(view) = plan.view() {
+        return view.plan.explain();
+    }
     let sink = sink.map(|sink| line(0, "SINK", &sink.schema, &logger(query, &sink.name)));
     let depth = usize::from(sink.is_some());
     sink.unwrap_or_default() + &steps(query, plan, depth)

@@ -17,6 +17,7 @@ pub(crate) use explain::{explain, logger};
 use crate::ast::{Expression, JoinKind, JoinWithin, SourceKind, WindowClause};
 use crate::catalog::{KeyFormat, Source};
 use crate::schema::Schema;
+use crate::views::View;
 
 /// A plan step and the description of its output.
 #[derive(Debug, Clone, PartialEq)]
@@ -33,7 +34,7 @@ impl Node {
     /// Returns the direct inputs of this step.
     pub(crate) fn inputs(&self) -> Vec<&Self> {
         match &self.step {
-            Step::Source(_) => Vec::new(),
+            Step::Source(_) | Step::View(_) => Vec::new(),
             Step::Filter { input, .. }
             | Step::Select { input, .. }
             | Step::SelectKey { input, .. }
@@ -47,8 +48,14 @@ impl Node {
     pub(crate) fn sources(&self) -> Vec<&Arc<Source>> {
         match &self.step {
             Step::Source(source) => vec![source],
+            Step::View(view) => view.sources.values().collect(),
             _ => self.inputs().into_iter().flat_map(Self::sources).collect(),
         }
+    }
+
+    /// Returns the view if this is the plan of one.
+    pub(crate) fn view(&self) -> Option<&View> {
+        if let Step::View(view) = &self.step { Some(view) } else { None }
     }
 
     /// Returns the source topics.
@@ -99,6 +106,8 @@ pub(crate) enum Step {
     },
     Aggregate(Aggregation),
     Join(Join),
+    /// The whole plan of a materialized view.
+    View(Arc<View>),
 }
 
 /// Aggregates the rows with the same key and window.

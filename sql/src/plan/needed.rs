@@ -26,7 +26,7 @@ fn needed_before(node: &Node, mut needed: Needed) -> Needed {
             source.timestamp.iter().for_each(|column| needed.add(&[&column.name], &Needed::Whole));
             needed
         }
-        Step::Source(_) | Step::Join(_) => Needed::Whole,
+        Step::Source(_) | Step::Join(_) | Step::View(_) => Needed::Whole,
         Step::Filter { input, condition } => {
             add_references(condition, &mut needed);
             needed_before(input, needed)

@@ -178,6 +178,7 @@ fn layout(description: &str) -> BTreeSet<String> {
 fn steps(node: &Node, found: &mut BTreeSet<&'static str>) {
     let (kind, inputs): (_, Vec<&Node>) = match &node.step {
         Step::Source(_) => ("source", Vec::new()),
+        Step::View(_) => ("view", Vec::new()),
         Step::Filter { input, .. } => ("filter", vec![input]),
         Step::Select { input, .. } => ("select", vec![input]),
         Step::SelectKey { input, .. } => ("select key", vec![input]),

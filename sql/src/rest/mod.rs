@@ -28,6 +28,9 @@ use axum::routing::{any, get, post};
 
 use crate::server::Instance;
 pub(crate) use connections::Connections;
+pub(crate) use response::blocking;
+pub(crate) use rows::Rows;
+pub(crate) use value_json::write as write_json;
 
 /// The maximum size of a request body, or of one line of `/inserts-stream`.
 pub(crate) const MAX_BODY_BYTES: usize = 10 << 20;

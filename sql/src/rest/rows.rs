@@ -115,20 +115,20 @@ fn lines(printed: mpsc::Receiver<String>) -> Body {
 }
 
 /// The rows of a query, up to its `LIMIT`.
-pub(super) struct Rows {
+pub(crate) struct Rows {
     answer: server::RowStream,
     /// The number of rows that may still be returned.
     left: usize,
 }
 
 impl Rows {
-    pub(super) fn of(answer: server::RowStream) -> Self {
+    pub(crate) fn of(answer: server::RowStream) -> Self {
         let left = answer.limit.map_or(usize::MAX, |limit| limit as usize);
         Self { answer, left }
     }
 
     /// Returns up to `most` rows, or an empty list at the end.
-    pub(super) async fn next(&mut self, most: usize) -> Vec<AnswerRow> {
+    pub(crate) async fn next(&mut self, most: usize) -> Vec<AnswerRow> {
         let mut rows = Vec::new();
         if self.left > 0 {
             let closed = Arc::clone(&self.answer.closed);

@@ -28,7 +28,7 @@ fn list<T>(
 }
 
 /// Appends the JSON of a value of type `kind`.
-pub(super) fn write(value: &Value, kind: &SqlType, output: &mut String) {
+pub(crate) fn write(value: &Value, kind: &SqlType, output: &mut String) {
     match (value, kind) {
         (Value::Null, _) => output.push_str("null"),
         (Value::Double(value), _) if value.is_finite() => output.push_str(&NumberText(*value).to_string()),

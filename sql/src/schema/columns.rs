@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::sql_type::{SqlType, quoted};
 
+/// The only key column of a materialized view: a struct of the columns that identify a row. A pull query's `*` omits it.
+pub(crate) const VIEW_KEY: &str = "_VIEW_KEY";
+
 /// The part of a record that stores a column.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Namespace {
@@ -53,6 +56,28 @@ impl Schema {
     /// Returns the key columns, without visiting the others.
     pub(crate) fn key(&self) -> impl Iterator<Item = &Column> {
         self.columns.iter().take_while(|column| column.namespace == Namespace::Key)
+    }
+
+    /// Returns the fields of the key if this is the schema of a materialized view.
+    pub(crate) fn view_key(&self) -> Option<&[super::StructField]> {
+        match self.key().next() {
+            Some(Column { name, kind: SqlType::Struct(fields), .. })
+                if **name == *VIEW_KEY && self.key().count() == 1 =>
+            {
+                Some(fields)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the columns of a record key. Those of a view's key are not nested, so that sink connectors can use them.
+    pub(crate) fn record_key(&self) -> Vec<Column> {
+        match self.view_key() {
+            Some(fields) => {
+                fields.iter().map(|field| Column::key(Arc::clone(&field.name), field.kind.clone())).collect()
+            }
+            None => self.key().cloned().collect(),
+        }
     }
 
     /// Returns the value and header columns.

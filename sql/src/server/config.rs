@@ -12,6 +12,7 @@ use tidemill_registry_client::RegistryClient;
 use super::keys::{self, FAIL_ON_PRODUCTION_ERROR, KEYS, full_name, is_per_query};
 use crate::batch::BatchLimits;
 
+pub(super) const POSTGRES_LISTENER: &str = "tidemill.postgres.listener";
 const ADVERTISED: &str = "ksql.advertised.listener";
 
 /// The configuration of a server. `docs/configuration.md` describes the keys.
@@ -21,6 +22,7 @@ pub struct SqlServerConfig {
     pub listen: String,
     /// `ksql.service.id`: servers with the same id share their statements. Default `default_`.
     pub service_id: String,
+    pub(crate) postgres_listen: Option<String>,
     pub(crate) advertised: Option<String>,
     /// The replication factor of the command topic.
     pub(crate) replicas: i16,
@@ -39,6 +41,7 @@ pub struct SqlServerConfig {
     pub(crate) state_memory_bytes: usize,
     pub(crate) http: ServerConfig,
     pub(crate) registry: Option<RegistryClient>,
+    pub(crate) functions: Vec<crate::UserFunction>,
     /// The keys that were set and take effect, under their full names.
     properties: Properties,
     warnings: Vec<String>,
@@ -82,6 +85,8 @@ impl SqlServerConfig {
         };
         let mut endpoint = |key: &str| Endpoint::first_of(key, settings.text(key), &mut warnings);
         let listener = endpoint("listeners")?;
+        let postgres =
+            settings.optional(POSTGRES_LISTENER).map(|_| endpoint(POSTGRES_LISTENER)).transpose()?;
         let advertised = settings.optional(ADVERTISED).map(|_| endpoint(ADVERTISED)).transpose()?;
         if advertised.as_ref().is_some_and(|advertised| advertised.is_https != listener.is_https) {
             return Err(InvalidSetting::new(
@@ -104,6 +109,7 @@ impl SqlServerConfig {
         let max_idle_seconds: u32 = settings.integer("ksql.idle.connection.timeout.seconds");
         Ok(Self {
             listen: listener.address,
+            postgres_listen: postgres.map(|postgres| postgres.address),
             http,
             registry,
             advertised: advertised.map(|advertised| advertised.address),
@@ -126,6 +132,7 @@ impl SqlServerConfig {
             },
             query_threads: settings.integer("tidemill.query.threads"),
             state_memory_bytes: settings.integer("ksql.streams.tidemill.state.memory.bytes"),
+            functions: Vec::new(),
             properties: settings.values().clone(),
             warnings: warnings.iter().map(ToString::to_string).collect(),
         })
@@ -146,7 +153,8 @@ impl SqlServerConfig {
 
     /// Returns a session without statements.
     pub(crate) fn session(&self) -> crate::engine::Session {
-        crate::engine::Session::new(&self.shared()).with_registry(self.registry.clone())
+        let session = crate::engine::Session::new(&self.shared()).with_registry(self.registry.clone());
+        self.functions.iter().cloned().fold(session, crate::engine::Session::with_function)
     }
 
     /// Returns the effective value of every key that is set or has a default.

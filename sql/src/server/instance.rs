@@ -176,6 +176,10 @@ fn describer(
         query_describer: Arc::clone(&query_describer),
         source_describer: Arc::clone(&source_describer),
         connectors: Arc::clone(&connectors),
+        views: super::describe::views::ViewListing {
+            context: Arc::clone(context),
+            persistent: Arc::clone(persistent),
+        },
     });
     (
         Arc::new(Describer {

@@ -44,7 +44,7 @@ pub(super) static KEYS: LazyLock<Catalog> = LazyLock::new(|| {
 });
 
 /// Returns the current name of a key, with `ksql.streams.` in front of a Streams or client key. An unknown name is unchanged.
-pub(super) fn full_name(name: &str) -> String {
+pub(crate) fn full_name(name: &str) -> String {
     let prefixed = format!("{STREAMS}{name}");
     let needs_prefix = SERVER_KEYS.find(name).is_none() && KEYS.find(&prefixed).is_some();
     let name = if needs_prefix { &prefixed } else { name };

@@ -86,6 +86,16 @@ impl RequestError {
         Self::Statement { message: error.0, text: text.to_owned() }
     }
 
+    /// Appends a line to the message of a statement error.
+    pub(super) fn with_hint(self, hint: Option<&str>) -> Self {
+        match (self, hint) {
+            (Self::Statement { message, text }, Some(hint)) => {
+                Self::Statement { message: format!("{message}\n{hint}"), text }
+            }
+            (other, _) => other,
+        }
+    }
+
     /// Adds the position of `span` in `text` to a bad request or statement error. Other errors are unchanged.
     pub(super) fn at(self, span: Span, text: &str, statement: &str) -> Self {
         let placed = |message: String| SqlError::in_text(&AnalysisError::at(span, message), text, statement);

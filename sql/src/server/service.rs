@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use tidemill_access::{Access, Authorizer};
-use tidemill_http_server::RunningServer;
+use tidemill_http_server::{Logins, RunningServer};
 use tidemill_streams::THREAD_STACK_BYTES;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Runtime};
 
-use super::config::SqlServerConfig;
+use super::config::{POSTGRES_LISTENER, SqlServerConfig};
 use super::instance::Instance;
 use super::statements::headless::execute_file;
 use crate::rest::{self, Connections};
@@ -69,6 +69,12 @@ impl SqlServerBuilder {
         self
     }
 
+    /// Adds a function for materialized views and batch queries. Every server of the service must have it.
+    pub fn function(mut self, function: crate::UserFunction) -> Self {
+        self.config.functions.push(function);
+        self
+    }
+
     /// Starts the server and resumes the persistent queries of its service.
     ///
     /// # Errors
@@ -85,6 +91,7 @@ pub struct SqlServer {
     batch_runtime: Option<Runtime>,
     instance: Arc<Instance>,
     address: SocketAddr,
+    postgres_address: Option<SocketAddr>,
     /// Dropping it stops the REST API.
     rest: Option<RunningServer>,
     follower: Option<JoinHandle<()>>,
@@ -136,6 +143,7 @@ impl SqlServer {
             batch_runtime: Some(batch_runtime),
             instance,
             address,
+            postgres_address: None,
             rest: None,
             follower: Some(follower),
         };
@@ -144,7 +152,10 @@ impl SqlServer {
         let serving = http.serve(Connections::new(listener, config.max_idle), router, rest::MAX_BODY_BYTES);
         let served =
             handle.block_on(serving).map_err(|error| StartError::Statements { reason: error.to_string() });
-        server.rest = Some(served?);
+        let rest = served?;
+        let postgres = handle.block_on(serve_postgres(&server.instance, &rest));
+        server.rest = Some(rest);
+        server.postgres_address = postgres.map_err(|reason| StartError::Statements { reason })?;
         let watching = Arc::clone(&server.instance);
         // The thread exits when the server stops.
         let watcher = std::thread::Builder::new().name("rebuilds".to_owned()).stack_size(THREAD_STACK_BYTES);
@@ -158,6 +169,12 @@ impl SqlServer {
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Returns the local address of the Postgres wire protocol, if `tidemill.postgres.listener` is set.
+    #[must_use]
+    pub fn postgres_address(&self) -> Option<SocketAddr> {
+        self.postgres_address
     }
 
     /// Returns the URL of the REST API.
@@ -185,6 +202,26 @@ impl SqlServer {
             runtime.shutdown_background();
         }
     }
+}
+
+/// Starts the Postgres listener, unless there is none or the server is headless. It ends with the runtime.
+async fn serve_postgres(
+    instance: &Arc<Instance>,
+    rest: &RunningServer,
+) -> Result<Option<SocketAddr>, String> {
+    let config = &instance.context.config;
+    let Some(listen) = &config.postgres_listen else { return Ok(None) };
+    if instance.context.is_headless() {
+        return Err(format!(
+            "a headless server (ksql.queries.file) accepts no statements; remove {POSTGRES_LISTENER}"
+        ));
+    }
+    let failed = |error: io::Error| format!("cannot listen on {listen} ({POSTGRES_LISTENER}): {error}");
+    let listener = TcpListener::bind(listen).await.map_err(failed)?;
+    let address = listener.local_addr().map_err(failed)?;
+    let logins = Logins::new(&config.http, rest, "postgresql", address).map_err(|error| error.to_string())?;
+    tokio::spawn(crate::postgres::serve(listener, Arc::clone(instance), logins));
+    Ok(Some(address))
 }
 
 fn runtime_with_threads(name: &str) -> Result<Runtime, StartError> {

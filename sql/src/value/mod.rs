@@ -1,7 +1,8 @@
 //! Runtime SQL values and rows. `decimal` implements `DECIMAL`, `size` the per-row memory limit, and `text`
-//! and `time_text` convert to and from strings.
+//! and `time_text` convert to and from strings. `public` has their form for user-defined functions.
 
 mod decimal;
+mod public;
 mod size;
 mod text;
 mod time_text;
@@ -12,6 +13,7 @@ use std::mem;
 use std::sync::Arc;
 
 pub(crate) use decimal::{Decimal, DecimalError, Rounding};
+pub use public::SqlValue;
 pub(crate) use size::MAX_ROW_BYTES;
 pub(crate) use text::simple_text;
 pub(crate) use time_text::{parse_time_text, time_text};

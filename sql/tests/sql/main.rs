@@ -24,4 +24,5 @@ mod schemas;
 mod statements;
 mod test_driver;
 mod unreachable_servers;
+mod user_functions;
 mod worker;

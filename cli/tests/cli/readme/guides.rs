@@ -15,6 +15,11 @@ fn the_sql_guide_prints_its_documented_results() {
 }
 
 #[test]
+fn the_guide_to_views_prints_its_documented_results() {
+    assert_eq!(Session::new().follow("docs/materialized-views.md"), 3);
+}
+
+#[test]
 fn the_schema_guide_accepts_one_change_and_rejects_another() {
     assert_eq!(Session::new().follow("docs/schemas.md"), 6);
 }

@@ -14,6 +14,7 @@ use datafusion::logical_expr::{
     ColumnarValue, Expr, ExprSchemable, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 
 use super::template::{Typed, placeholder, substituted, typed};
 use crate::ast::{Expression, ExpressionKind};
@@ -26,21 +27,61 @@ use crate::value::{MAX_ROW_BYTES, Value};
 const MAX_FUSED_NODES: usize = 64;
 /// The most levels of nested templates in a plan. DataFusion's planning time is cubic in the depth of nested calls.
 const MAX_DEPTH: usize = 32;
+/// The precision that the divisor of a [`Mode::Quotient`] counts as.
+const DIVISOR_PRECISION: u8 = 11;
 
 /// The resources of the query that a function runs in.
 #[derive(Debug, Clone)]
-pub(in crate::batch) struct QueryResources {
-    pub(in crate::batch) pool: Arc<dyn MemoryPool>,
-    pub(in crate::batch) tally: Arc<Tally>,
+pub(crate) struct QueryResources {
+    pub(crate) pool: Arc<dyn MemoryPool>,
+    pub(crate) tally: Arc<Tally>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum Mode {
     Plain,
     /// The result is null if any argument is null.
     Strict,
     /// Nested templates that have all their casts.
     Fused,
+    /// A division whose last argument is a wide decimal, such as a sum. The scale of a quotient grows with the precision of its
+    /// divisor, and would leave no digits before the point.
+    Quotient,
+}
+
+impl Mode {
+    fn is_fusable(self) -> bool {
+        matches!(self, Self::Plain | Self::Fused)
+    }
+}
+
+/// The stored form of a [`TemplateFunction`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Template {
+    text: String,
+    mode: Mode,
+}
+
+impl Template {
+    pub(crate) fn of(function: &ScalarUDF) -> Option<Self> {
+        function
+            .inner()
+            .downcast_ref::<TemplateFunction>()
+            .map(|known| Self { text: known.template.sql(), mode: known.mode })
+    }
+
+    pub(crate) fn call(&self, arguments: Vec<Expr>, resources: &QueryResources) -> Result<Expr> {
+        Ok(TemplateFunction::call(super::planner::parsed(&self.text)?, self.mode, arguments, resources))
+    }
+
+    /// Returns the expression with the text of its arguments.
+    pub(crate) fn text_with(&self, arguments: &[String]) -> String {
+        let parts = self.text.split('`').map(|part| {
+            part.parse().ok().and_then(|position: usize| arguments.get(position)).map_or(part, |text| text)
+        });
+        parts.collect()
+    }
 }
 
 /// A scalar function that evaluates one template.
@@ -82,10 +123,16 @@ impl TemplateFunction {
         if let Some((_, typed)) = last.as_ref().filter(|(known, _)| known == types) {
             return Ok(Arc::clone(typed));
         }
-        let typed = Arc::new(
+        let compile = |types: &[DataType]| {
             typed(&self.template, types, self.mode == Mode::Fused)
-                .map_err(|error| DataFusionError::Plan(error.message))?,
-        );
+                .map_err(|error| DataFusionError::Plan(error.message))
+        };
+        let mut typed = compile(types)?;
+        if let (Mode::Quotient, [dividend @ .., DataType::Decimal128(_, scale)]) = (self.mode, types) {
+            let divisor = DataType::Decimal128(DIVISOR_PRECISION.max(scale.unsigned_abs()), *scale);
+            typed = Typed { arguments: typed.arguments, ..compile(&[dividend, &[divisor]].concat())? };
+        }
+        let typed = Arc::new(typed);
         *last = Some((types.to_vec(), Arc::clone(&typed)));
         Ok(typed)
     }
@@ -107,7 +154,7 @@ impl TemplateFunction {
 fn fusable(expression: &Expr) -> Option<(&TemplateFunction, &[Expr])> {
     let Expr::ScalarFunction(call) = expression else { return None };
     let function = call.func.inner().downcast_ref::<TemplateFunction>()?;
-    (function.mode != Mode::Strict).then_some((function, &call.args))
+    function.mode.is_fusable().then_some((function, &call.args))
 }
 
 fn depth(expression: &Expr) -> usize {
@@ -182,7 +229,7 @@ impl ScalarUDFImpl for TemplateFunction {
             .is_ok();
         if is_changed
             && is_small
-            && self.mode != Mode::Strict
+            && self.mode.is_fusable()
             && typed(&template, &types_of(&fused, context)?, true)
                 .is_ok_and(|whole| arrow_type(&whole.returned) == arrow_type(&own.returned))
         {

@@ -14,7 +14,7 @@ mod template;
 mod tokens;
 mod tree;
 
-pub(super) use function::QueryResources;
+pub(crate) use function::{QueryResources, Template};
 pub(super) use planner::register;
 pub(super) use tokens::with_templates;
 pub(super) use tree::Templates;

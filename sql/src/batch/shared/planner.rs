@@ -57,6 +57,7 @@ impl ExprPlanner for Planner {
             (Custom(name), Expr::ScalarFunction(call)) if name == CARRIER => {
                 return self.carried(&call.args, schema).map(PlannerResult::Planned);
             }
+            (Divide, _) if is_wide_decimal(&raw.right, schema) => Mode::Quotient,
             (Plus | Minus | Multiply | Divide | Modulo | StringConcat, _) => Mode::Plain,
             (Eq | NotEq | Lt | LtEq | Gt | GtEq, _) if compares_differently(&raw, schema) => Mode::Strict,
             _ => return Ok(PlannerResult::Original(raw)),
@@ -141,7 +142,7 @@ impl Planner {
     }
 }
 
-fn parsed(template: &str) -> Result<Expression> {
+pub(super) fn parsed(template: &str) -> Result<Expression> {
     parse_expression(template).map_err(|error| DataFusionError::Plan(error.to_string()))
 }
 
@@ -158,6 +159,10 @@ fn compares_differently(raw: &RawBinaryExpr, schema: &DFSchema) -> bool {
         .iter()
         .any(|operand| matches!(operand, Expr::ScalarSubquery(_)) || operand.contains_outer());
     !may_join && !has_subquery && (is_special(&left, &right) || is_special(&right, &left))
+}
+
+fn is_wide_decimal(operand: &Expr, schema: &DFSchema) -> bool {
+    constant(operand).is_none() && matches!(operand.get_type(schema), Ok(DataType::Decimal128(21.., _)))
 }
 
 /// Returns a literal as continuous queries type it.

@@ -31,9 +31,9 @@ pub(crate) struct Definition {
     /// Whether it was created by `CREATE .. AS SELECT`.
     pub(crate) is_of_query: bool,
     /// The declared `PARTITIONS`, or else the declared count of the query's first source.
-    partitions: Option<i32>,
+    pub(super) partitions: Option<i32>,
     /// The sink topic according to the statement. A rebuild may have chosen a different one.
-    requested_topic: Option<Arc<str>>,
+    pub(super) requested_topic: Option<Arc<str>>,
 }
 
 fn word(kind: SourceKind) -> &'static str {
@@ -150,21 +150,26 @@ impl Session {
         }
     }
 
-    /// Plans a persistent query. It may not read or write a stream or table that is being rebuilt, because
-    /// the cutover would leave it on an abandoned topic.
+    /// Plans a persistent query.
     pub(super) fn planned(
         &self,
         query: &Query,
         target: Target<'_>,
     ) -> Result<PersistentQuery, AnalysisError> {
         let planned = persistent_query(query, target, &self.catalog, &self.defaults)?;
+        self.check_not_rebuilding(&planned).map(|()| planned)
+    }
+
+    /// A query may not read or write a stream or table that is being rebuilt, because the cutover would leave it on an
+    /// abandoned topic.
+    pub(super) fn check_not_rebuilding(&self, planned: &PersistentQuery) -> Result<(), AnalysisError> {
         let is_used = |name: &Arc<str>| planned.sink.name == *name || planned.sources.contains(name);
         match self.rebuilds().find(|(_, started, _)| is_used(&started.query.sink.name)) {
             Some((id, started, _)) => Err(AnalysisError::new(format!(
                 "{} is being rebuilt by {id}: wait for the rebuild to finish, or cancel it with TERMINATE {id};",
                 started.query.sink.name
             ))),
-            None => Ok(planned),
+            None => Ok(()),
         }
     }
 
@@ -176,9 +181,15 @@ impl Session {
         query: PersistentQuery,
         text: &Arc<str>,
     ) -> Result<(), AnalysisError> {
-        let only_materializes = id.starts_with("CST_");
-        queryable_topology(Problems::of(id), &query, only_materializes, None)
+        queryable_topology(Problems::of(id), &query, id.starts_with("CST_"), None)
             .map_err(|error| AnalysisError::new(error.to_string()))?;
+        self.register(id, query, text);
+        Ok(())
+    }
+
+    /// As [`Self::start`], without checking that the query has a topology.
+    pub(super) fn register(&mut self, id: &str, query: PersistentQuery, text: &Arc<str>) {
+        let only_materializes = id.starts_with("CST_");
         let (order, is_paused) = match self.queries.get(id) {
             Some(replaced) => (replaced.order, replaced.is_paused),
             None => {
@@ -196,10 +207,9 @@ impl Session {
             rebuild: None,
         };
         Arc::make_mut(&mut self.queries).insert(id.into(), started);
-        Ok(())
     }
 
-    fn put(&mut self, source: Source, definition: Definition) {
+    pub(super) fn put(&mut self, source: Source, definition: Definition) {
         Arc::make_mut(&mut self.definitions).insert(Arc::clone(&source.name), definition);
         self.catalog.put(source);
     }

@@ -60,11 +60,7 @@ pub(super) fn registry_for<'a>(
 
 /// Returns the columns that are stored in the keys or in the values of a source.
 pub(super) fn columns_of(source: &Source, side: Side) -> Vec<Column> {
-    if side == Side::Key {
-        source.schema.key().cloned().collect()
-    } else {
-        crate::engine::source::columns(source)
-    }
+    if side == Side::Key { source.schema.record_key() } else { crate::engine::source::columns(source) }
 }
 
 /// A schema that a statement registers.
@@ -131,7 +127,8 @@ impl Session {
         executed: &ParsedStatement,
     ) -> Result<Vec<Registration>, AnalysisError> {
         let (Statement::CreateSource(CreateSource { name, .. })
-        | Statement::CreateSourceAs(CreateSourceAs { name, .. })) = &executed.statement
+        | Statement::CreateSourceAs(CreateSourceAs { name, .. })
+        | Statement::CreateView(crate::ast::CreateView { name, .. })) = &executed.statement
         else {
             return Ok(Vec::new());
         };

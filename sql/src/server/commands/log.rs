@@ -10,6 +10,7 @@
 //!
 //! A headless server has no command topic and passes commands through an in-memory channel.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
@@ -22,9 +23,12 @@ use tidemill_client::{
 
 use crate::server::config::SqlServerConfig;
 use crate::server::statements::topics;
+use crate::views::plan::ViewPlan;
 
-/// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild.
-const VERSION: u32 = 2;
+/// The planner version. Since version 2, `CREATE OR REPLACE` may rebuild. Version 3 adds materialized views.
+const VERSION: u32 = 3;
+/// The version of all other statements, which earlier releases can therefore read.
+const VERSION_WITHOUT_VIEWS: u32 = 2;
 
 /// A failure to access the command topic.
 #[derive(Debug, thiserror::Error)]
@@ -46,17 +50,25 @@ impl CommandLogError {
 }
 
 /// A statement as it is stored in the command topic.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Command {
     version: u32,
     pub(crate) statement: String,
     /// The ksqlDB and Streams properties that were in effect for the statement.
     pub(crate) properties: Properties,
+    /// The plan of a new materialized view.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) plan: Option<Arc<ViewPlan>>,
 }
 
 impl Command {
     pub(crate) fn new(statement: &str, properties: Properties) -> Self {
-        Self { version: VERSION, statement: statement.to_owned(), properties }
+        Self { version: VERSION_WITHOUT_VIEWS, statement: statement.to_owned(), properties, plan: None }
+    }
+
+    /// Marks a statement about a materialized view.
+    pub(crate) fn of_view(self, plan: Option<Arc<ViewPlan>>) -> Self {
+        Self { version: VERSION, plan, ..self }
     }
 }
 

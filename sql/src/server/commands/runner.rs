@@ -150,6 +150,7 @@ impl CommandRunner {
                 session.with_properties(&command.properties)
             };
             session.set_number(usize::try_from(offset).unwrap_or_default());
+            session.set_stored_plan(command.plan);
             let executed = match command.statement.strip_prefix(CUTOVER_COMMAND) {
                 _ if is_end => Ok(CommandStatus::done(TERMINATED, None)),
                 Some(id) => {

@@ -44,7 +44,10 @@ impl CommandStatus {
     pub(crate) fn of(statement: &Statement, session: &Session, offset: i64) -> Self {
         let query = started(statement, session, offset);
         let message = match (statement, &query) {
-            (Statement::CreateSourceAs(_) | Statement::InsertInto { .. }, Some(query)) => {
+            (
+                Statement::CreateSourceAs(_) | Statement::CreateView(_) | Statement::InsertInto { .. },
+                Some(query),
+            ) => {
                 format!("Created query with ID {query}")
             }
             (Statement::CreateSource(create), _) => {

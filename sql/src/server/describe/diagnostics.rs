@@ -119,6 +119,9 @@ impl Diagnostics {
         // A source table is always read from the beginning of its topic.
         let at_end = !skipped_topics(&started.query.plan, &started.properties).is_empty()
             && !started.only_materializes;
+        if started.query.sink.is_view() {
+            return Ok(running.tally().warnings());
+        }
         let group = application_id(&self.context.config, id);
         Ok([self.reasons(&started.query.plan, at_end, counts, Some(&group))?, running.tally().notes()]
             .concat())

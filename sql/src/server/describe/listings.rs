@@ -42,6 +42,7 @@ pub(crate) struct Listings {
     pub(crate) query_describer: Arc<QueryDescriber>,
     pub(crate) source_describer: Arc<SourceDescriber>,
     pub(crate) connectors: Arc<ConnectorStatements>,
+    pub(crate) views: super::views::ViewListing,
 }
 
 impl Listings {
@@ -61,6 +62,7 @@ impl Listings {
         Ok(match what {
             Shown::Streams => return self.show_sources(SourceKind::Stream, is_extended, session, text),
             Shown::Tables => return self.show_sources(SourceKind::Table, is_extended, session, text),
+            Shown::Views => return self.views.show(session, text),
             Shown::Topics | Shown::AllTopics => {
                 return self.show_topics(caller, what == Shown::AllTopics, is_extended, text);
             }

@@ -1,6 +1,6 @@
 //! `SHOW`, `DESCRIBE` and `EXPLAIN`, with ksqlDB's response entities.
 //!
-//! `describer` dispatches to `listings`, `sources`, `queries` and `functions`. `offsets` reports consumer lag, and
+//! `describer` dispatches to `listings`, `sources`, `queries`, `views` and `functions`. `offsets` reports consumer lag, and
 //! `diagnostics` explains why a query produces no rows.
 
 pub(super) mod describer;
@@ -10,3 +10,4 @@ pub(super) mod listings;
 pub(super) mod offsets;
 pub(super) mod queries;
 pub(super) mod sources;
+pub(super) mod views;

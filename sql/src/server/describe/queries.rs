@@ -111,7 +111,7 @@ impl QueryDescriber {
                 let explained = explain_transient(query, session, text);
                 (explained.map_err(|error| error.or_at(query.from.span))?, None)
             }
-            Statement::CreateSourceAs(_) | Statement::InsertInto { .. } => {
+            Statement::CreateSourceAs(_) | Statement::CreateView(_) | Statement::InsertInto { .. } => {
                 let mut changed = session.clone();
                 changed.statement(&ParsedStatement { statement: statement.clone(), ..parsed.clone() })?;
                 let is_new = |(id, started): &(&Arc<str>, &StartedQuery)| {

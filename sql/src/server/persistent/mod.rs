@@ -7,3 +7,4 @@ pub(super) mod query_errors;
 pub(super) mod rebuilds;
 pub(super) mod registry;
 pub(super) mod running_query;
+pub(super) mod unread;

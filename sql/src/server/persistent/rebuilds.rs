@@ -14,10 +14,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tidemill_client::{AdminError, Consumer, IsolationLevel, OffsetSpec, Properties, TopicPartition};
+use tidemill_client::{AdminError, OffsetSpec, Properties, TopicPartition};
 
 use super::registry::PersistentQueries;
 use super::running_query::{application_id, ends, internal_topics, offsets};
+use super::unread::retain_unread;
 use crate::engine::{Session, StartedQuery};
 use crate::server::commands::log::Command;
 use crate::server::commands::runner::CommandRunner;
@@ -28,11 +29,8 @@ pub(crate) const CUTOVER_COMMAND: &str = "CHANGE OVER TO ";
 
 /// The interval between progress checks.
 const PAUSE: Duration = Duration::from_millis(500);
-/// The number and timeout of the polls that look for unread records before the end offsets.
+/// The number of polls that look for unread records before the end offsets.
 const POLLS: u32 = 50;
-const POLL: Duration = Duration::from_millis(100);
-/// The fetch size of those polls, in bytes. They only need to see whether a record exists.
-const FETCH_BYTES: u32 = 1 << 16;
 
 type Offsets = BTreeMap<TopicPartition, i64>;
 
@@ -116,34 +114,10 @@ impl Rebuilds {
     fn has_read(&self, group: &str, ends: &Offsets) -> Result<bool, Box<dyn Error>> {
         let committed = self.context.admin.list_group_offsets(group, None)?;
         let next = |partition: &TopicPartition| committed.get(partition).map_or(0, |next| next.offset);
-        let is_left = |(partition, end): &(&TopicPartition, &i64)| next(partition) < **end;
-        let left = ends.iter().filter(is_left).map(|(partition, _)| partition.clone());
-        let left: Vec<TopicPartition> = left.collect();
-        if left.is_empty() {
-            return Ok(true);
-        }
-        // The remaining offsets may hold only transaction markers, which are never committed.
-        let mut config = self.context.config.consumer(&BTreeMap::new())?;
-        config.isolation_level = IsolationLevel::ReadCommitted;
-        config.fetch_max_bytes = FETCH_BYTES;
-        let consumer = Consumer::connect(config)?.blocking();
-        consumer.assign(left.clone())?;
-        for partition in &left {
-            consumer.seek(partition, next(partition))?;
-        }
-        for _ in 0..POLLS {
-            if !consumer.poll(POLL)?.is_empty() {
-                return Ok(false);
-            }
-            let mut is_at_end = true;
-            for partition in &left {
-                is_at_end &= consumer.position(partition)? >= ends[partition];
-            }
-            if is_at_end {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+        let mut left =
+            ends.iter().map(|(partition, end)| (partition.clone(), next(partition)..*end)).collect();
+        retain_unread(&self.context.config, &mut left, POLLS)?;
+        Ok(left.is_empty())
     }
 
     /// Reports the progress of the rebuild of `source`, or of all rebuilds.

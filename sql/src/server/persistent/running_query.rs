@@ -67,8 +67,11 @@ const RESET_KEYS: [&str; 3] =
     ["auto.offset.reset", "consumer.auto.offset.reset", "main.consumer.auto.offset.reset"];
 
 /// Returns the topics that a new query starts to read at their end. Unless `auto.offset.reset` is set, those are the topics of
-/// its streams: a table consists of its whole topic.
+/// its streams: a table consists of its whole topic. A materialized view always reads everything.
 pub(crate) fn skipped_topics<'a>(plan: &'a Node, properties: &Properties) -> Vec<&'a str> {
+    if plan.view().is_some() {
+        return Vec::new();
+    }
     let streams = keys::of_streams(properties);
     let reset = RESET_KEYS.iter().rev().find_map(|key| streams.get(*key));
     let sources = plan.sources();
@@ -91,6 +94,11 @@ impl Shared {
 
 /// Returns the Streams keys that follow from a plan, unless the user sets them.
 fn plan_properties(plan: &Node) -> Properties {
+    if plan.view().is_some() {
+        // The result does not depend on the order of the inputs, and a record of a repartition topic has many rows.
+        let keys = [("max.task.idle.ms", "-1"), ("buffered.records.per.partition", "500")];
+        return keys.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+    }
     let millis = |duration: Duration| duration.as_millis().min(i64::MAX as u128).to_string();
     let alignment = plan.drift().into_iter().flat_map(|drift| {
         [("", true.to_string()), (".drift.ms", millis(drift.ahead)), (".step.ms", millis(drift.step))]
@@ -192,7 +200,7 @@ pub(crate) fn offsets(
 }
 
 /// Returns the internal topics of an application.
-pub(super) fn internal_topics(
+pub(crate) fn internal_topics(
     admin: &BlockingAdmin,
     application_id: &str,
 ) -> Result<Vec<Arc<str>>, AdminError> {

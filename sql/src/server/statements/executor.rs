@@ -36,7 +36,7 @@ enum Step {
     /// Registers `schemas`, creates `topic`, writes the command under `id`, and then deletes the topic `deleted`.
     Log {
         id: String,
-        command: Command,
+        command: Box<Command>,
         topic: Option<NeededTopic>,
         schemas: SchemaChanges,
         deleted: Option<String>,
@@ -60,6 +60,7 @@ fn command_id(statement: &Statement) -> Option<String> {
     Some(match statement {
         Statement::CreateSource(create) => format!("{}/{}/create", word(create.kind), create.name),
         Statement::CreateSourceAs(create) => format!("{}/{}/create", word(create.kind), create.name),
+        Statement::CreateView(create) => format!("table/{}/create", create.name),
         Statement::InsertInto { target, .. } => format!("stream/{target}/create"),
         Statement::DropSource { kind, name, .. } => format!("{}/{name}/drop", word(*kind)),
         Statement::AlterSource { kind, name, .. } => format!("{}/{name}/alter", word(*kind)),
@@ -81,6 +82,7 @@ fn no_op_response(parsed: &ParsedStatement, session: &Session) -> Option<Json> {
     let (kind, name) = match &parsed.statement {
         Statement::CreateSource(create) if create.if_not_exists => (create.kind, &create.name),
         Statement::CreateSourceAs(create) if create.if_not_exists => (create.kind, &create.name),
+        Statement::CreateView(create) if create.if_not_exists => (SourceKind::Table, &create.name),
         Statement::DropSource { name, if_exists: true, .. } if !is_defined(name) => {
             let message = format!("Source {} does not exist.", quoted(name));
             return Some(json!({
@@ -137,9 +139,16 @@ impl StatementExecutor {
         if let Some(after) = request.after {
             self.commands.wait_for(after)?;
         }
-        let mut session = Session::clone(&self.commands.session(request));
+        let context = Arc::clone(&self.context);
+        let count =
+            move |topic: &str| find(&context.admin, topic).ok().flatten().map(|found| partitions(&found));
+        let mut session =
+            Session::clone(&self.commands.session(request)).with_partition_counts(Arc::new(count));
         let mut properties = self.commands.properties(&request.properties);
-        let (text, statements) = self.inference.parsed(&request.text, &session, &request.caller)?;
+        let (text, statements) = self
+            .inference
+            .parsed(&request.text, &session, &request.caller)
+            .map_err(|error| error.with_hint(session.view_hint(&request.text)))?;
         let mut warnings = request.warnings.clone();
         let mut steps = Vec::with_capacity(statements.len());
         for parsed in &statements {
@@ -155,7 +164,8 @@ impl StatementExecutor {
                     properties.extend(self.commands.properties(&BTreeMap::new()).remove_entry(&name));
                 }
                 _ => {
-                    let step = self.step(parsed, &mut session, &text, &properties)?;
+                    let step = self.step(parsed, &mut session, &text, &properties);
+                    let step = step.map_err(|error| error.with_hint(session.view_hint(&parsed.text)))?;
                     self.authorize_step(&request.caller, &parsed.statement, &step, &session)?;
                     self.connectors.check_connector(&request.caller, &parsed.statement)?;
                     steps.push((parsed, step));
@@ -234,9 +244,14 @@ impl StatementExecutor {
                 let topic = needed_topic(statement, session);
                 let command =
                     Command::new(&parsed.text, with_default_guarantee(statement, session, properties));
+                let command = match statement {
+                    Statement::CreateView(create) => command.of_view(session.plan_of(&create.name).cloned()),
+                    Statement::DropSource { is_view: true, .. } => command.of_view(None),
+                    _ => command,
+                };
                 let consequence = session.rebuild_consequence(statement).or(consequence);
                 let schemas = SchemaChanges::checked(parsed, text, session, dropped)?;
-                Ok(Step::Log { id, command, topic, schemas, deleted, consequence })
+                Ok(Step::Log { id, command: Box::new(command), topic, schemas, deleted, consequence })
             }
         }
     }
@@ -280,6 +295,15 @@ impl StatementExecutor {
                 }
                 self.context.access.authorize_topics(caller, Operation::Read, sources(query), session)
             }
+            Statement::CreateView(create) => {
+                let read = session
+                    .plan_of(&create.name)
+                    .into_iter()
+                    .flat_map(|plan| plan.scans())
+                    .map(|(name, _)| &**name);
+                self.context.access.authorize_topics(caller, Operation::Write, [&*create.name], session)?;
+                self.context.access.authorize_topics(caller, Operation::Read, read, session)
+            }
             Statement::CreateConnector { name, .. } | Statement::DropConnector { name, .. } => {
                 self.context.access.authorize(caller, Operation::Alter, Resource::Connector(name))
             }
@@ -315,6 +339,10 @@ impl StatementExecutor {
                 let checked = topic.check_exists(&self.context.admin, &parsed.text);
                 if !checked.map_err(|error| error.at(span, text, &parsed.text))? {
                     caller.check_acl(AclOperation::Create, topic.name())?;
+                } else if matches!(parsed.statement, Statement::CreateView(_)) {
+                    topic
+                        .check_unused(&self.context.admin, &parsed.text)
+                        .map_err(|error| error.at(span, text, &parsed.text))?;
                 }
             }
             changed.extend(deleted.as_deref());
@@ -386,7 +414,7 @@ impl StatementExecutor {
 /// ksqlDB's error if the source is read-only or another source uses the topic.
 fn deleted_topic(name: &str, session: &Session) -> Result<Option<String>, AnalysisError> {
     let Some(source) = session.catalog().source(name) else { return Ok(None) };
-    if source.is_read_only {
+    if source.is_read_only && !source.is_view() {
         return Err(AnalysisError::new(format!("Cannot delete topic for read-only source: {name}")));
     }
     let topic = &source.topic.name;
@@ -407,6 +435,14 @@ fn needed_topic(statement: &Statement, session: &Session) -> Option<NeededTopic>
     let (name, properties) = match statement {
         Statement::CreateSource(create) => (&create.name, &create.properties),
         Statement::CreateSourceAs(create) => (&create.name, &create.properties),
+        Statement::CreateView(create) => {
+            let (plan, catalog) = (session.plan_of(&create.name)?, session.catalog());
+            let first = plan.scans().next().and_then(|(name, _)| catalog.source(name));
+            return Some(
+                NeededTopic::of(catalog.source(&create.name)?, &create.properties, first)
+                    .with_default_partitions(plan.partitions),
+            );
+        }
         _ => return None,
     };
     // The topic of a rebuild is created when its query starts.

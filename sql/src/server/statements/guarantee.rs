@@ -1,4 +1,4 @@
-//! Selects exactly-once processing for new queries over change events.
+//! Selects exactly-once processing for materialized views, and for new queries over views or change events.
 //!
 //! A table aggregate subtracts the old row and adds the new one. With at-least-once processing, a crash can repeat
 //! or lose either step, and the total stays wrong forever. Other queries over change events need the same
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use tidemill_client::Properties;
 
-use crate::ast::Statement;
+use crate::ast::{CreateSourceAs, Statement};
 use crate::engine::Session;
 use crate::server::access::sources;
 
@@ -21,22 +21,25 @@ pub(super) fn with_default_guarantee(
     properties: &Properties,
 ) -> Properties {
     let mut stored = properties.clone();
-    let query = match statement {
-        Statement::CreateSourceAs(create) => &create.query,
-        Statement::InsertInto { query, .. } => query,
-        _ => return stored,
+    let needs_exactly_once = match statement {
+        Statement::CreateSourceAs(CreateSourceAs { query, .. }) | Statement::InsertInto { query, .. } => {
+            derive_from_change_events(sources(query).collect(), session)
+        }
+        Statement::CreateView(_) => true,
+        _ => false,
     };
-    if derive_from_change_events(sources(query).collect(), session) {
+    if needs_exactly_once {
         stored.entry(GUARANTEE.to_owned()).or_insert_with(|| "exactly_once_v2".to_owned());
     }
     stored
 }
 
-/// Returns whether one of the sources has change events, or is written by queries that read such a source.
+/// Returns whether one of the sources has change events or is a view, or is written by queries that read such a source.
 fn derive_from_change_events<'a>(mut pending: Vec<&'a str>, session: &'a Session) -> bool {
     let mut visited = BTreeSet::new();
     while let Some(name) = pending.pop() {
-        if session.catalog().source(name).is_some_and(|source| source.has_change_events()) {
+        if session.catalog().source(name).is_some_and(|source| source.has_change_events() || source.is_view())
+        {
             return true;
         }
         if visited.insert(name) {

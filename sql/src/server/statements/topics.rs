@@ -64,6 +64,23 @@ impl NeededTopic {
         }
     }
 
+    pub(crate) fn with_default_partitions(self, partitions: i32) -> Self {
+        Self { partitions: self.partitions.or(Some(partitions)), ..self }
+    }
+
+    /// Checks that the existing topic of a new view is empty, because readers would take its records for rows of the view.
+    pub(super) fn check_unused(&self, admin: &BlockingAdmin, statement: &str) -> Result<(), RequestError> {
+        if crate::server::persistent::running_query::ends(admin, &[&self.name])?.values().all(|end| *end == 0)
+        {
+            return Ok(());
+        }
+        let message = format!(
+            "Topic '{}' already has records; delete it, or choose another with KAFKA_TOPIC",
+            self.name
+        );
+        Err(RequestError::Statement { message, text: statement.to_owned() })
+    }
+
     pub(crate) fn name(&self) -> &str {
         &self.name
     }

@@ -71,7 +71,8 @@ impl QueryExecutor {
         let cutovers = self.commands.cutovers();
         let answered = self.query_now(request);
         if self.commands.cutovers() == cutovers {
-            return answered;
+            return answered
+                .map_err(|error| error.with_hint(self.commands.session(request).view_hint(&request.text)));
         }
         // A rebuild cut over meanwhile, so the query may be reading the old table or topic. Start it again.
         drop(answered);

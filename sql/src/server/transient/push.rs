@@ -39,6 +39,13 @@ impl PushQueries {
         (text, request): (&str, &Request),
     ) -> Result<RowStream, QueryError> {
         let topics = query.plan.topics();
+        // The topic of a view has the rows of aborted transactions too.
+        let mut properties = properties.clone();
+        if query.plan.sources().iter().any(|source| source.is_view()) {
+            properties
+                .insert("ksql.streams.consumer.isolation.level".to_owned(), "read_committed".to_owned());
+        }
+        let properties = &properties;
         let skipped = skipped_topics(&query.plan, properties);
         let at_end = !skipped.is_empty() && !ends_now;
         // A table of change events needs a store for the columns that an update omits.

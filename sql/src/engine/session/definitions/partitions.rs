@@ -35,6 +35,7 @@ pub(super) fn check(plan: &Node, count: Count<'_>) -> Result<(), AnalysisError> 
 /// the count is unknown or the rows are repartitioned.
 fn partitioned<'a>(node: &'a Node, count: Count<'_>) -> Result<Option<(&'a Arc<str>, i32)>, AnalysisError> {
     match &node.step {
+        Step::View(_) => Ok(None),
         Step::Source(source) => Ok(count(source).map(|partitions| (&source.name, partitions))),
         Step::Filter { input, .. } | Step::Select { input, .. } | Step::FlatMap { input, .. } => {
             partitioned(input, count)

@@ -1,0 +1,99 @@
+//! Executes `CREATE MATERIALIZED VIEW`, and suggests a view for a query that ksqlDB's rules reject.
+
+use std::sync::Arc;
+
+use super::Session;
+use super::definitions::Definition;
+use crate::analyzer::{view_plan, view_query};
+use crate::ast::{CreateView, Statement};
+use crate::batch::StandardQuery;
+use crate::catalog::Source;
+use crate::expressions::AnalysisError;
+use crate::parser::{continuous_queries, parse};
+use crate::views::plan::ViewPlan;
+
+/// Returns the partition count of a topic that exists.
+pub(crate) type PartitionCounts = Arc<dyn Fn(&str) -> Option<i32> + Send + Sync>;
+
+const HINT: &str =
+    "A materialized view may run this query: CREATE MATERIALIZED VIEW name AS SELECT ..., without EMIT.";
+
+impl Session {
+    /// Makes views use the actual partition counts instead of the declared ones.
+    pub(crate) fn with_partition_counts(self, counts: PartitionCounts) -> Self {
+        Self { partition_counts: Some(counts), ..self }
+    }
+
+    /// Sets the plan that was stored with the next statement.
+    pub(crate) fn set_stored_plan(&mut self, plan: Option<Arc<ViewPlan>>) {
+        self.stored_plan = plan;
+    }
+
+    /// Returns the plan of a view.
+    pub(crate) fn plan_of(&self, name: &str) -> Option<&Arc<ViewPlan>> {
+        let writer = self.queries.values().find(|started| *started.query.sink.name == *name)?;
+        writer.query.plan.view().map(|view| &view.plan)
+    }
+
+    fn plan(&self, create: &CreateView) -> Result<ViewPlan, AnalysisError> {
+        let partitions = |source: &Source| {
+            let actual = self.partition_counts.as_ref().and_then(|count| count(&source.topic.name));
+            actual.or_else(|| self.definitions.get(&source.name)?.partitions).unwrap_or(1)
+        };
+        view_plan(create, &self.catalog, &partitions)
+    }
+
+    pub(super) fn create_view(&mut self, create: &CreateView, text: &Arc<str>) -> Result<(), AnalysisError> {
+        let (name, stored) = (&create.name, self.stored_plan.take());
+        if self.catalog.source(name).is_some() {
+            let message = format!(
+                "Cannot add materialized view '{name}': a stream, table or view with the same name already exists"
+            );
+            return if create.if_not_exists { Ok(()) } else { Err(AnalysisError::at(create.span, message)) };
+        }
+        let is_new = stored.is_none();
+        let plan = stored.map_or_else(|| self.plan(create).map(Arc::new), Ok)?;
+        let query = view_query(create, Arc::clone(&plan), &self.catalog, &self.defaults)?;
+        self.check_not_rebuilding(&query)?;
+        let (id, sink) = (format!("VIEW_{name}_{}", self.executed), query.sink.clone());
+        // A stored view that cannot run, for lack of a user's function for example, must keep its name and its state.
+        if is_new {
+            self.start(&id, query, text)?
+        } else {
+            self.register(&id, query, text)
+        }
+        self.put(
+            sink,
+            Definition {
+                text: Arc::clone(text),
+                is_of_query: true,
+                partitions: Some(plan.partitions),
+                requested_topic: None,
+            },
+        );
+        Ok(())
+    }
+
+    /// Returns a hint if a script has a continuous query that fails as ksqlDB's, but is valid for a view.
+    pub(crate) fn view_hint(&self, text: &str) -> Option<&'static str> {
+        let types = |name: &str| self.catalog.kind(name).cloned();
+        let statements = continuous_queries(text);
+        let unparsed = statements.iter().find(|(statement, _)| parse(statement, &types).is_err());
+        let (_, query) = unparsed.or(statements.first().filter(|_| statements.len() == 1))?;
+        let sources = StandardQuery::read(&format!("{query};")).ok()?.sources;
+        // The script may create the sources first.
+        if unparsed.is_some()
+            && statements.len() == 1
+            && text.matches(';').count() > 1
+            && sources.iter().any(|name| self.catalog.source(name).is_none())
+        {
+            return Some(HINT);
+        }
+        let Statement::CreateView(create) =
+            parse(&format!("CREATE MATERIALIZED VIEW V AS {query};"), &types).ok()?.pop()?.statement
+        else {
+            return None;
+        };
+        self.plan(&create).ok().map(|_| HINT)
+    }
+}

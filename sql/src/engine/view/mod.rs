@@ -1,0 +1,87 @@
+//! Lowers the plan of a materialized view to a topology. A record between two processors holds many changes.
+//!
+//! ```text
+//! topic -> scan -> operators -> exchange (repartition topic) -> operators -> result (store of rows) -> topic
+//! ```
+
+mod exchange;
+mod result;
+mod scan;
+
+use std::sync::Arc;
+
+use tidemill_streams::serde::bytes;
+use tidemill_streams::{KStream, StoreBuilder};
+
+use super::key::{Key, KeySerde};
+use super::lowering::{Flow, Lowering};
+use super::materialized_table::{MaterializedTable, STORE};
+use super::row_serde::RowSerde;
+use super::{LoweringError, Problems, TallyKind};
+use crate::plan::Node;
+use crate::value::Row;
+use crate::views::operators::{self, EntrySerde, Host, Input, Message, Report, Reporter};
+use crate::views::plan::Operator;
+use crate::views::{Functions, View};
+
+type Messages = KStream<(), Message>;
+
+/// The most rows that an operator gets at once from a topic.
+const BATCH_ROWS: usize = 1_024;
+
+fn reporter(problems: &Problems) -> Reporter {
+    let problems = problems.clone();
+    Arc::new(move |report, message| match report {
+        Report::Failed => problems.add_at("an expression was set to null", None, &message),
+        Report::Late => problems
+            .add_dropped(TallyKind::Late, &format!("{message}. A longer WATERMARK_DELAY keeps such records")),
+        Report::Expired => problems.add_dropped(TallyKind::Expired, &message),
+    })
+}
+
+/// Adds a view to the topology, and returns the upserts of its rows.
+pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flow, LoweringError> {
+    let (builder, plan, reporter) = (&lowering.builder, &view.plan, reporter(&lowering.problems));
+    let functions = Functions::new(&view.functions, lowering.problems.shared_tally())?;
+    let add_store = |name: &str| builder.add_state_store(StoreBuilder::key_value(name, bytes(), EntrySerde));
+    let mut outputs: Vec<Messages> = Vec::with_capacity(plan.nodes.len());
+    for (id, node) in plan.nodes.iter().enumerate() {
+        let name: Arc<str> = format!("node-{id}").into();
+        outputs.push(match &node.operator {
+            Operator::Scan(read) => scan::lower(lowering, read, &view.sources[&read.source])?,
+            Operator::Exchange { keys, senders } => {
+                let topic = exchange::Topic {
+                    name,
+                    partitions: plan.partitions,
+                    width: node.fields.len(),
+                    keys: keys.clone(),
+                    senders: *senders,
+                };
+                senders.iter().for_each(|_| add_store(&topic.name));
+                topic.lower(&outputs[node.inputs[0]])
+            }
+            _ => {
+                let (create, count) =
+                    (operators::compile(plan, id, &functions, &reporter)?, node.inputs.len());
+                let tagged =
+                    node.inputs.iter().enumerate().map(|(port, input)| {
+                        outputs[*input].map_values(move |message| Input { port, message })
+                    });
+                let input = tagged
+                    .reduce(|merged, next| merged.merge(&next))
+                    .ok_or(LoweringError::InvalidPlan("an operator needs an input"))?;
+                let stores = Vec::from_iter(create().is_stateful().then_some(&*name));
+                stores.iter().for_each(|name| add_store(name));
+                let store = Arc::clone(&name);
+                input.process(move || Host::new(create(), Arc::clone(&store), count), &stores)
+            }
+        });
+    }
+    let keys = KeySerde::new(&step.schema, &step.key_format)?;
+    builder.add_state_store(StoreBuilder::<Key, Row>::key_value(STORE, keys.clone(), RowSerde));
+    add_store(result::DUPLICATES);
+    lowering.keep(MaterializedTable::of_rows(keys));
+    let (root, key) =
+        (outputs.last().ok_or(LoweringError::InvalidPlan("a view needs an operator"))?, plan.key.clone());
+    Ok(Flow::Stream(root.process(move || result::Upserts { key: key.clone() }, &[STORE, result::DUPLICATES])))
+}

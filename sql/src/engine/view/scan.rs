@@ -1,0 +1,114 @@
+//! Reads the records of a stream or table as batches of changes.
+
+use std::sync::Arc;
+
+use tidemill_streams::{ProcessError, Processor, ProcessorContext, Record};
+
+use super::{BATCH_ROWS, Messages};
+use crate::ast::SourceKind;
+use crate::catalog::{Source, extended};
+use crate::engine::key::Key;
+use crate::engine::lowering::Lowering;
+use crate::engine::{LoweringError, source};
+use crate::schema::{Needed, SqlType};
+use crate::value::{Rounding, Row, Value, nulls};
+use crate::views::operators::{Change, Message};
+use crate::views::plan::Scan;
+
+pub(super) fn lower(
+    lowering: &Lowering,
+    scan: &Scan,
+    source: &Arc<Source>,
+) -> Result<Messages, LoweringError> {
+    let mut needed = if source.has_change_events() { Needed::Whole } else { Needed::default() };
+    let names = scan
+        .columns
+        .iter()
+        .map(|column| &column.name)
+        .chain(source.timestamp.as_ref().map(|time| &time.name));
+    names.for_each(|name| needed.add(&[name], &Needed::Whole));
+    let all = extended(&source.schema, source.topic.key.window.is_some());
+    let locate = |wanted: &crate::views::plan::Field| {
+        Some((all.value().position(|column| column.name == wanted.name)?, wanted.kind.clone()))
+    };
+    let columns = scan
+        .columns
+        .iter()
+        .map(locate)
+        .collect::<Option<_>>()
+        .ok_or(LoweringError::InvalidPlan("a source lacks a column"))?;
+    let batcher = Batcher { source: Arc::clone(source), columns, batch: Vec::new() };
+    let records = source::read(
+        &lowering.builder,
+        source,
+        &lowering.problems,
+        (&needed, lowering.rows.as_ref()),
+        &lowering.properties,
+    )?;
+    Ok(records.process(move || batcher.clone(), &[]))
+}
+
+#[derive(Clone)]
+struct Batcher {
+    source: Arc<Source>,
+    /// The positions in the rows of the source.
+    columns: Vec<(usize, SqlType)>,
+    batch: Vec<Change>,
+}
+
+type Context<'a, 'b> = ProcessorContext<'a, 'b, (), Message>;
+
+/// Gives a decimal the scale of its column, so that equal values have equal encodings.
+fn normalized(value: &Value, kind: &SqlType) -> Value {
+    match (value, kind) {
+        (Value::Decimal(number), SqlType::Decimal { scale, .. }) => {
+            Value::Decimal(number.with_scale(*scale, Rounding::HalfUp).unwrap_or(*number))
+        }
+        _ => value.clone(),
+    }
+}
+
+impl Batcher {
+    /// Returns a row that has only the key of a tombstone.
+    fn deleted(&self, key: &Key) -> Row {
+        let mut row: Vec<Value> = nulls(self.source.schema.value().count());
+        source::put_behind_value(&self.source, key, [const { Value::Null }; 3], |value| row.push(value));
+        row.into()
+    }
+}
+
+impl Processor<Key, Option<Row>, (), Message> for Batcher {
+    fn process(
+        &mut self,
+        record: Record<Key, Option<Row>>,
+        context: &mut Context<'_, '_>,
+    ) -> Result<(), ProcessError> {
+        let is_table = self.source.kind == SourceKind::Table;
+        let (partition, offset) = context.record_position().unwrap_or_default();
+        let upsert = [
+            Value::Boolean(record.value.is_some()),
+            Value::Integer(partition),
+            Value::Bigint(offset),
+            Value::Bigint(record.timestamp),
+        ];
+        // As in other queries, a stream record without a value is no row.
+        let Some(row) = record.value.or_else(|| is_table.then(|| self.deleted(&record.key))) else {
+            return Ok(());
+        };
+        let values = self.columns.iter().map(|(position, kind)| normalized(&row[*position], kind));
+        self.batch
+            .push(Change { row: values.chain(upsert.into_iter().filter(|_| is_table)).collect(), weight: 1 });
+        if self.batch.len() >= BATCH_ROWS { self.end_run(context) } else { Ok(()) }
+    }
+
+    fn end_run(&mut self, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
+        if !self.batch.is_empty() {
+            context.forward(Record::new(
+                (),
+                Message::Changes(Arc::new(std::mem::take(&mut self.batch))),
+                context.current_system_time_ms(),
+            ));
+        }
+        Ok(())
+    }
+}

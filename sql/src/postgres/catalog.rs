@@ -1,0 +1,127 @@
+//! Answers the catalog queries of psql's `\d`, `\dt` and `\dm`. They are recognised by their start; other catalog queries are rejected.
+
+use regex_automata::meta::Regex;
+
+use super::error::{Error, INVALID_VALUE, Result, UNSUPPORTED};
+use super::portal::Portal;
+use super::types::{shown_name, type_name};
+use crate::ast::SourceKind;
+use crate::catalog::{Catalog, Source};
+use crate::parser::token_texts;
+use crate::schema::VIEW_KEY;
+
+const SCHEMA: &str = "public";
+/// The queries for policies, statistics, publications and inheritance, none of which exist.
+const OF_ABSENT_OBJECTS: [&str; 4] =
+    ["SELECT pol.polname", "SELECT oid, stxrelid", "SELECT pubname", "SELECT c.oid::pg_catalog.regclass"];
+
+/// Returns the name and the type of each column that `SELECT *` has.
+pub(super) fn columns(source: &Source) -> Vec<[String; 2]> {
+    let shown = source.schema.key().chain(source.schema.value()).filter(|column| &*column.name != VIEW_KEY);
+    shown.map(|column| [shown_name(&column.name), type_name(&column.kind)]).collect()
+}
+
+fn oid(source: &Source) -> String {
+    murmur3::murmur3_32(&mut source.name.as_bytes(), 0).unwrap_or_default().to_string()
+}
+
+/// Returns the `relkind` and the word for it.
+fn kind(source: &Source) -> (&'static str, &'static str) {
+    match source.kind {
+        _ if source.is_view() => ("m", "materialized view"),
+        SourceKind::Stream => ("r", "stream"),
+        SourceKind::Table => ("r", "table"),
+    }
+}
+
+/// Returns the text between `start` and the next `end`.
+fn between<'a>(text: &'a str, start: &str, end: &str) -> Option<&'a str> {
+    Some(text.split_once(start)?.1.split_once(end)?.0)
+}
+
+/// Returns the last token of each selected expression, which is its name if it has one.
+fn selected_names(text: &str) -> Vec<String> {
+    let (mut names, mut depth, mut last) = (Vec::new(), 0, "");
+    for (_, token) in token_texts(text) {
+        if depth == 0 && [",", "FROM"].contains(&token) {
+            names.push(last.trim_matches('"').to_owned());
+            if token == "FROM" {
+                break;
+            }
+        }
+        (depth, last) = (depth + i32::from(token == "(") - i32::from(token == ")"), token);
+    }
+    names
+}
+
+/// Returns the sources that meet the conditions of a query.
+fn sources<'a>(text: &str, catalog: &'a Catalog) -> Result<Vec<&'a Source>> {
+    let pattern = |column: &str| {
+        let written =
+            between(text, &format!("{column} OPERATOR(pg_catalog.~) "), " COLLATE").unwrap_or_default();
+        let pattern =
+            written.trim_start_matches('E').trim_matches('\'').replace("\\\\", "\\").replace("''", "'");
+        Regex::new(&pattern)
+            .map_err(|error| Error::new(INVALID_VALUE, format!("invalid pattern {written}: {error}")))
+    };
+    let (name, schema, kinds) =
+        (pattern("c.relname")?, pattern("n.nspname")?, between(text, "WHERE c.relkind IN (", ")"));
+    let id = ["WHERE c.oid = '", "WHERE a.attrelid = '", "pg_get_viewdef('"]
+        .iter()
+        .find_map(|start| between(text, start, "'"));
+    let is_meant = |source: &&Source| {
+        name.is_match(&shown_name(&source.name))
+            && schema.is_match(SCHEMA)
+            && kinds.is_none_or(|kinds| kinds.contains(kind(source).0))
+            && id.is_none_or(|id| id == oid(source))
+    };
+    Ok(catalog.sources().map(|source| &**source).filter(is_meant).collect())
+}
+
+pub(super) fn answer(query: &str, catalog: &Catalog) -> Result<Portal> {
+    let text = query.split_whitespace().collect::<Vec<_>>().join(" ");
+    let (mut names, sources) = (selected_names(&text), sources(&text, catalog)?);
+    let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect::<Vec<_>>();
+    let each = |cells: &dyn Fn(&Source) -> Vec<String>| {
+        sources.iter().map(|source| cells(source)).collect::<Vec<_>>()
+    };
+    let starts = |start: &str| text.get(..start.len()).is_some_and(|first| first.eq_ignore_ascii_case(start));
+    let rows = if starts(r#"SELECT n.nspname as "Schema", c.relname as "Name", CASE c.relkind"#) {
+        each(&|source| row(&[SCHEMA, &shown_name(&source.name), kind(source).1]))
+    } else if starts("SELECT c.oid, n.nspname, c.relname FROM pg_catalog.pg_class") {
+        each(&|source| row(&[&oid(source), SCHEMA, &shown_name(&source.name)]))
+    } else if starts("SELECT c.relchecks, c.relkind") {
+        each(&|source| row(&["0", kind(source).0, "f", "f", "f", "f", "f", "f", "f", "", "0", "", "p", "d"]))
+    } else if starts("SELECT a.attname, pg_catalog.format_type") {
+        // psql would print a storage mode of `???` for an empty one.
+        let storage = names.iter().any(|name| name == "attstorage").then_some("p");
+        let columns = sources.iter().flat_map(|source| columns(source));
+        columns
+            .map(|[name, kind]| row(&[&name, &kind, "", "f", "", "", "", storage.unwrap_or_default()]))
+            .collect()
+    } else if starts("SELECT pg_catalog.pg_get_viewdef(") {
+        names = row(&["pg_get_viewdef"]);
+        each(&|source| vec![format!(" -- see DESCRIBE {} EXTENDED", shown_name(&source.name))])
+    } else if starts("SELECT version") {
+        names = row(&["version"]);
+        vec![vec![format!("PostgreSQL 14.0 (Tidemill {})", env!("CARGO_PKG_VERSION"))]]
+    } else if starts("SELECT current_schema") {
+        names = row(&["current_schema"]);
+        vec![row(&[SCHEMA])]
+    } else if OF_ABSENT_OBJECTS.into_iter().any(starts) {
+        Vec::new()
+    } else {
+        let message = "of the catalog, only psql's \\d, \\dt and \\dm are supported; use SHOW TABLES, SHOW MATERIALIZED VIEWS or DESCRIBE";
+        return Err(Error::new(UNSUPPORTED, message));
+    };
+    let width = names.len();
+    let padded = |cells: Vec<String>| {
+        cells
+            .into_iter()
+            .map(|cell| Some(cell).filter(|cell| !cell.is_empty()))
+            .chain(std::iter::repeat(None))
+            .take(width)
+            .collect()
+    };
+    Ok(Portal::listing(names, rows.into_iter().map(padded)))
+}

@@ -1,0 +1,66 @@
+//! The Postgres wire protocol, version 3.0, over the same executors as the REST API.
+//!
+//! * `wire` frames messages, `startup` negotiates TLS and authenticates, and `connection` runs the simple and extended queries.
+//! * `statement` classifies and rewrites the text, with the literals of `parameters`, and `session` executes it.
+//! * A result is a `portal`. Its rows come from a query, from ksqlDB's `entities`, or from the `catalog` that psql reads.
+//! * `types` encodes values, and `error` has the SQLSTATE codes.
+
+mod catalog;
+mod connection;
+mod entities;
+mod error;
+mod parameters;
+mod portal;
+mod session;
+mod startup;
+mod statement;
+mod types;
+mod wire;
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::serve::Listener;
+use parking_lot::Mutex;
+use tidemill_http_server::{Logins, Socket, without_delay};
+use tokio::net::TcpListener;
+use tokio::sync::{Notify, Semaphore};
+
+use crate::server::Instance;
+
+/// Above this number of connections, new ones wait in the kernel's queue.
+const MAX_CONNECTIONS: usize = 1_000;
+
+/// The state that all connections share.
+struct Server {
+    instance: Arc<Instance>,
+    logins: Logins,
+    /// The signal that cancels a connection's statement, by the random key of the connection.
+    cancellations: Mutex<HashMap<[i32; 2], Arc<Notify>>>,
+}
+
+/// Accepts connections until the future is dropped.
+pub(crate) async fn serve(listener: TcpListener, instance: Arc<Instance>, logins: Logins) {
+    let server = Arc::new(Server { instance, logins, cancellations: Mutex::default() });
+    let (mut listener, slots) = (without_delay(listener), Arc::new(Semaphore::new(MAX_CONNECTIONS)));
+    while let Ok(slot) = Arc::clone(&slots).acquire_owned().await {
+        let ((socket, peer), server) = (listener.accept().await, Arc::clone(&server));
+        tokio::spawn(async move {
+            if let Err(error) = converse(&server, Box::new(socket), peer.ip()).await {
+                tracing::debug!(%peer, %error, "a Postgres connection failed");
+            }
+            drop(slot);
+        });
+    }
+}
+
+async fn converse(server: &Arc<Server>, socket: Box<dyn Socket>, host: IpAddr) -> std::io::Result<()> {
+    let Some((mut wire, session)) = startup::accept(server, socket, host).await? else { return Ok(()) };
+    let (key, cancel) = (rand::random(), Arc::new(Notify::new()));
+    startup::welcome(&mut wire, key)?;
+    server.cancellations.lock().insert(key, Arc::clone(&cancel));
+    let ended = connection::Connection::new(wire, session, cancel).run().await;
+    server.cancellations.lock().remove(&key);
+    ended
+}

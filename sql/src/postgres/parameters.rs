@@ -1,0 +1,133 @@
+//! Converts the parameters of a prepared statement to literals. Each is either quoted or parsed as a number, so none can change the
+//! statement.
+
+use super::error::{Error, INVALID_VALUE};
+use super::types::{
+    self, BOOL, BYTEA, DATE, FLOAT4, FLOAT8, INT2, INT4, INT8, NUMERIC, TIME, TIMESTAMP, TIMESTAMPTZ,
+};
+use crate::schema::SqlType;
+use crate::value::{Decimal, Value};
+
+/// Unspecified, `name`, `text`, `json`, `unknown`, `char` and `varchar`.
+const STRINGS: [u32; 7] = [0, 19, types::TEXT, types::JSON, 705, 1042, 1043];
+/// More digits of base 10,000 than a `DECIMAL` can have.
+const MAX_NUMERIC_DIGITS: i32 = 40;
+
+pub(super) fn invalid(index: usize, oid: u32) -> Error {
+    Error::new(
+        INVALID_VALUE,
+        format!(
+            "parameter ${} is not a valid value of type OID {oid}, or that type is not supported; pass it as text",
+            index + 1
+        ),
+    )
+}
+
+fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', "''"))
+}
+
+/// Returns a literal of a type, for planning a statement whose parameters are not known yet.
+pub(super) fn placeholder(oid: u32) -> String {
+    let zeros = |count: usize| literal(Some(&[0; 8][..count]), oid, true);
+    let typed = [1, 2, 4, 8].into_iter().filter(|_| !STRINGS.contains(&oid)).find_map(zeros);
+    typed.unwrap_or_else(|| quoted("0"))
+}
+
+/// Returns `None` if the value is invalid or its type is not supported.
+pub(super) fn literal(value: Option<&[u8]>, oid: u32, is_binary: bool) -> Option<String> {
+    let Some(bytes) = value else { return Some("NULL".to_owned()) };
+    let text =
+        if is_binary { binary_to_text(bytes, oid)? } else { String::from_utf8(bytes.to_vec()).ok()? };
+    let cast = |text: &str, kind: &str| format!("CAST({} AS {kind})", quoted(text));
+    Some(match oid {
+        BOOL => match text.to_ascii_lowercase().as_str() {
+            "t" | "true" | "1" => "TRUE".to_owned(),
+            "f" | "false" | "0" => "FALSE".to_owned(),
+            _ => return None,
+        },
+        INT2 | INT4 | INT8 => text.parse::<i64>().ok()?.to_string(),
+        NUMERIC => text.parse::<Decimal>().ok()?.to_string(),
+        FLOAT4 | FLOAT8 => cast(&text, "DOUBLE"),
+        BYTEA => format!("TO_BYTES({}, 'hex')", quoted(text.strip_prefix("\\x")?)),
+        DATE => cast(&text, "DATE"),
+        TIME => cast(&text, "TIME"),
+        TIMESTAMP | TIMESTAMPTZ => cast(&text.replacen(' ', "T", 1), "TIMESTAMP"),
+        _ => quoted(&text),
+    })
+}
+
+fn binary_to_text(bytes: &[u8], oid: u32) -> Option<String> {
+    let long = || bytes.try_into().ok().map(i64::from_be_bytes);
+    let value = match oid {
+        BOOL => Value::Boolean(u8::from_be_bytes(bytes.try_into().ok()?) != 0),
+        INT2 => Value::Integer(i16::from_be_bytes(bytes.try_into().ok()?).into()),
+        INT4 => Value::Integer(i32::from_be_bytes(bytes.try_into().ok()?)),
+        INT8 => Value::Bigint(long()?),
+        FLOAT4 => Value::Double(f32::from_be_bytes(bytes.try_into().ok()?).into()),
+        FLOAT8 => Value::Double(f64::from_be_bytes(bytes.try_into().ok()?)),
+        BYTEA => Value::Bytes(bytes.into()),
+        DATE => Value::Date(i32::from_be_bytes(bytes.try_into().ok()?).checked_add(types::EPOCH_DAYS)?),
+        TIME => Value::Time(i32::try_from(long()? / 1_000).ok()?),
+        TIMESTAMP | TIMESTAMPTZ => Value::Timestamp(long()?.div_euclid(1_000) + types::EPOCH_MS),
+        NUMERIC => return numeric_text(bytes),
+        _ => return String::from_utf8(bytes.to_vec()).ok().filter(|_| STRINGS.contains(&oid)),
+    };
+    // Only composite values need their type.
+    types::text(&value, &SqlType::String)
+}
+
+fn numeric_text(bytes: &[u8]) -> Option<String> {
+    let words: Vec<u16> = bytes.as_chunks().0.iter().copied().map(u16::from_be_bytes).collect();
+    let (&[count, weight, sign @ (0 | types::NUMERIC_NEGATIVE), scale], digits) =
+        words.split_first_chunk()?
+    else {
+        return None;
+    };
+    let (weight, groups) = (i32::from(weight.cast_signed()), i32::from(scale.div_ceil(4)));
+    if usize::from(count) != digits.len() || weight.max(groups) > MAX_NUMERIC_DIGITS {
+        return None;
+    }
+    let digit = |power: i32| {
+        format!(
+            "{:04}",
+            usize::try_from(weight - power).ok().and_then(|index| digits.get(index)).unwrap_or(&0)
+        )
+    };
+    let whole: String = (0..=weight.max(0)).rev().map(digit).collect();
+    let fraction: String = (1..=groups).map(|group| digit(-group)).collect();
+    let sign = if sign == 0 { "" } else { "-" };
+    Some(format!("{sign}{whole}.{}", &fraction[..scale.into()]).trim_end_matches('.').to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn binary_numerics_round_trip() {
+        for text in [
+            "0",
+            "0.00",
+            "1",
+            "-10000",
+            "12345.678",
+            "0.00001",
+            "-0.5",
+            "100000000.0001",
+            "99999999999999999999999999999999999999",
+        ] {
+            let bytes = types::binary(&Value::Decimal(text.parse().unwrap()), &SqlType::String).unwrap();
+            assert_eq!(literal(Some(&bytes), NUMERIC, true).as_deref(), Some(text));
+        }
+    }
+
+    #[test]
+    fn a_parameter_cannot_change_the_statement() {
+        let attack: &[u8] = b"1'; DROP TABLE t; --";
+        assert_eq!(literal(Some(attack), 0, false).unwrap(), "'1''; DROP TABLE t; --'");
+        for oid in [BOOL, INT4, NUMERIC, BYTEA] {
+            assert_eq!(literal(Some(attack), oid, false), None);
+        }
+    }
+}

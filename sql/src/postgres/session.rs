@@ -1,0 +1,197 @@
+//! Executes the statements of one connection, and keeps its properties.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tidemill_access::{Operation, Resource};
+
+use super::error::{Error, INTERNAL, INVALID_PASSWORD, INVALID_VALUE, Result, UNSUPPORTED};
+use super::portal::Portal;
+use super::statement::Statement;
+use super::{Server, catalog, entities};
+use crate::rest::blocking;
+use crate::server::{Caller, QueryOutput, Request, full_name, set_property};
+
+/// The fixed settings. The version is the one whose catalog queries psql should send.
+pub(super) const SETTINGS: [(&str, &str); 9] = [
+    ("server_version", "14.0"),
+    ("server_encoding", "UTF8"),
+    ("client_encoding", "UTF8"),
+    ("DateStyle", "ISO, MDY"),
+    ("TimeZone", "UTC"),
+    ("integer_datetimes", "on"),
+    ("standard_conforming_strings", "on"),
+    ("search_path", "public"),
+    ("transaction_isolation", "read committed"),
+];
+
+pub(super) fn setting_name(name: &str) -> Option<&'static str> {
+    SETTINGS.into_iter().map(|(known, _)| known).find(|known| known.eq_ignore_ascii_case(name))
+}
+
+/// Accepts the settings that drivers send, with values that make no difference to a result.
+pub(super) fn check_setting(name: &str, value: &str) -> Result {
+    let is_harmless =
+        match (name.to_ascii_lowercase().as_str(), value.to_ascii_lowercase().replace('-', "").as_str()) {
+            // No column has a time zone, and doubles always have all their digits.
+            ("application_name" | "timezone" | "extra_float_digits", _)
+            | ("client_encoding", "utf8" | "unicode" | "sql_ascii")
+            | ("standard_conforming_strings", "on")
+            | ("search_path", "public") => true,
+            ("datestyle", style) => style.starts_with("iso"),
+            _ => false,
+        };
+    if is_harmless {
+        Ok(())
+    } else {
+        Err(Error::new(INVALID_VALUE, format!("the setting {name} = {value} is not supported")))
+    }
+}
+
+/// The credentials of a connection.
+pub(super) struct Login {
+    pub(super) user: String,
+    pub(super) password: String,
+    pub(super) host: IpAddr,
+}
+
+/// Drivers open transactions by default, so `BEGIN` is accepted. Each statement still takes effect at once.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Transaction {
+    Idle,
+    Reading,
+    HasWritten,
+}
+
+/// The state of a connection between statements.
+pub(super) struct Session {
+    server: Arc<Server>,
+    login: Login,
+    properties: BTreeMap<String, String>,
+    transaction: Transaction,
+}
+
+impl Session {
+    pub(super) fn new(server: Arc<Server>, login: Login) -> Self {
+        Self { server, login, properties: BTreeMap::new(), transaction: Transaction::Idle }
+    }
+
+    pub(super) fn is_in_transaction(&self) -> bool {
+        self.transaction != Transaction::Idle
+    }
+
+    pub(super) fn max_idle(&self) -> Duration {
+        self.server.instance.context.config.max_idle
+    }
+
+    /// Authenticates again, so that a revoked password or ACL also affects open connections.
+    pub(super) async fn caller(&self) -> Result<Caller> {
+        let Login { user, password, host } = &self.login;
+        let caller = self
+            .server
+            .logins
+            .caller(user, password, *host)
+            .await
+            .map_err(|message| Error::new(INVALID_PASSWORD, message))?;
+        let caller = Caller::Client(caller);
+        self.server.instance.context.access.authorize(&caller, Operation::Describe, Resource::Server)?;
+        Ok(caller)
+    }
+
+    async fn request(&self, text: &str) -> Result<Request> {
+        Ok(Request {
+            caller: self.caller().await?,
+            text: text.to_owned(),
+            properties: self.properties.clone(),
+            ..Request::default()
+        })
+    }
+
+    pub(super) async fn start(&mut self, statement: &Statement) -> Result<Portal> {
+        let instance = Arc::clone(&self.server.instance);
+        match statement {
+            Statement::Empty => Ok(Portal::done("")),
+            Statement::Deallocate(name) => {
+                Ok(Portal::done(if name.is_some() { "DEALLOCATE" } else { "DEALLOCATE ALL" }))
+            }
+            Statement::Begin | Statement::Commit | Statement::Rollback => self.transact(statement),
+            Statement::SetSetting { name, value } => check_setting(name, value).map(|()| Portal::done("SET")),
+            Statement::ShowSetting(name) => {
+                let rows = SETTINGS
+                    .iter()
+                    .filter(|(known, _)| known == name)
+                    .map(|(_, value)| vec![Some((*value).to_owned())]);
+                Ok(Portal::listing(vec![(*name).to_owned()], rows))
+            }
+            Statement::SetProperty { name, value } => {
+                let mut portal = Portal::done("SET");
+                match value {
+                    Some(value) => portal.warnings.extend(set_property(&mut self.properties, name, value)?),
+                    None => drop(self.properties.remove(&full_name(name))),
+                }
+                Ok(portal)
+            }
+            Statement::Catalog(text) => {
+                catalog::answer(text, instance.commands.session(&self.request("").await?).catalog())
+            }
+            Statement::Query(text) | Statement::Copy(text) => {
+                let mut portal = self.query(text).await?;
+                portal.is_copy = matches!(statement, Statement::Copy(_));
+                Ok(portal)
+            }
+            Statement::Listing(text) | Statement::Command { text, .. } => {
+                let request = self.request(text).await?;
+                let session = instance.commands.session(&request);
+                let executed = blocking(move || instance.statements.execute(&request)).await?;
+                let mut portal = match statement {
+                    Statement::Command { tag, .. } => {
+                        if self.is_in_transaction() {
+                            self.transaction = Transaction::HasWritten;
+                        }
+                        Portal::done(tag)
+                    }
+                    _ => entities::listing(executed.entities.first().unwrap_or_default(), session.catalog()),
+                };
+                portal.warnings =
+                    executed.entities.iter().flat_map(entities::warnings).chain(executed.warnings).collect();
+                Ok(portal)
+            }
+        }
+    }
+
+    fn transact(&mut self, statement: &Statement) -> Result<Portal> {
+        let before = std::mem::replace(&mut self.transaction, Transaction::Idle);
+        match (statement, before) {
+            (Statement::Begin, _) => {
+                self.transaction = if before == Transaction::Idle { Transaction::Reading } else { before };
+                Ok(Portal::done("BEGIN"))
+            }
+            (Statement::Rollback, Transaction::HasWritten) => Err(Error::new(
+                UNSUPPORTED,
+                "cannot roll back: each statement has already taken effect; use autocommit",
+            )),
+            (Statement::Rollback, _) => Ok(Portal::done("ROLLBACK")),
+            _ => Ok(Portal::done("COMMIT")),
+        }
+    }
+
+    async fn query(&self, text: &str) -> Result<Portal> {
+        // Dropped with this future when the client cancels or disconnects.
+        let client_token = Arc::new(());
+        let mut request =
+            Request { client_token: Some(Arc::downgrade(&client_token)), ..self.request(text).await? };
+        let instance = Arc::clone(&self.server.instance);
+        let output = if let Some(output) = instance.queries.look_up(&mut request) {
+            output?
+        } else {
+            let request = request.clone();
+            blocking(move || instance.queries.query(&request)).await?
+        };
+        match output {
+            QueryOutput::Rows(stream) => Ok(Portal::of_query(*stream, &request)),
+            QueryOutput::Lines(_) => Err(Error::new(INTERNAL, "the statement is not a query")),
+        }
+    }
+}

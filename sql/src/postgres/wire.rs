@@ -1,0 +1,99 @@
+//! Reads and writes the messages of one connection.
+
+use std::io;
+
+use bytes::BytesMut;
+use pgwire::messages::{
+    DecodeContext, PgWireBackendMessage as Backend, PgWireFrontendMessage as Frontend, ProtocolVersion,
+};
+use tidemill_http_server::Socket;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::error::{Error, LIMIT_EXCEEDED, PROTOCOL_VIOLATION, Result};
+
+/// The limit on a message from a client that is not yet authenticated. It has room for a token.
+const MAX_LOGIN_BYTES: usize = 64 << 10;
+
+/// A socket with its buffers.
+pub(super) struct Wire {
+    socket: Box<dyn Socket>,
+    input: BytesMut,
+    output: BytesMut,
+    pub(super) context: DecodeContext,
+    pub(super) max_message_bytes: usize,
+}
+
+impl Wire {
+    pub(super) fn new(socket: Box<dyn Socket>) -> Self {
+        let context = DecodeContext::new(ProtocolVersion::PROTOCOL3_0);
+        Self {
+            socket,
+            input: BytesMut::new(),
+            output: BytesMut::new(),
+            context,
+            max_message_bytes: MAX_LOGIN_BYTES,
+        }
+    }
+
+    /// Returns the socket for a TLS handshake. Bytes that came before it must not pass for encrypted ones.
+    pub(super) fn into_socket(self) -> Result<Box<dyn Socket>> {
+        if self.input.is_empty() {
+            Ok(self.socket)
+        } else {
+            Err(Error::new(PROTOCOL_VIOLATION, "received unencrypted data after the SSL request"))
+        }
+    }
+
+    pub(super) async fn receive(&mut self) -> Result<Frontend> {
+        loop {
+            let decoded = Frontend::decode(&mut self.input, &self.context);
+            match decoded
+                .map_err(|error| Error::new(PROTOCOL_VIOLATION, format!("invalid message: {error}")))?
+            {
+                Some(message) => return Ok(message),
+                None if self.input.len() > self.max_message_bytes => {
+                    return Err(Error::new(
+                        LIMIT_EXCEEDED,
+                        format!("a message is larger than {} bytes", self.max_message_bytes),
+                    ));
+                }
+                None => self.read().await?,
+            }
+        }
+    }
+
+    async fn read(&mut self) -> io::Result<()> {
+        self.input.reserve(4_096);
+        if self.socket.read_buf(&mut self.input).await? == 0 {
+            Err(io::ErrorKind::UnexpectedEof.into())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Waits until the client disconnects. Messages that it sends meanwhile are kept.
+    pub(super) async fn disconnected(&mut self) -> io::Error {
+        while self.input.len() < MAX_LOGIN_BYTES {
+            if let Err(error) = self.read().await {
+                return error;
+            }
+        }
+        std::future::pending().await
+    }
+
+    /// Buffers a message until the next flush.
+    pub(super) fn send(&mut self, message: &Backend) -> io::Result<()> {
+        message.encode(&mut self.output).map_err(io::Error::other)
+    }
+
+    pub(super) async fn flush(&mut self) -> io::Result<()> {
+        self.socket.write_all_buf(&mut self.output).await?;
+        self.socket.flush().await
+    }
+
+    /// Reports the error that ends the connection.
+    pub(super) async fn close_with(&mut self, error: Error) -> io::Result<()> {
+        self.send(&error.response("FATAL")?)?;
+        self.flush().await
+    }
+}

@@ -1,0 +1,89 @@
+//! `SHOW MATERIALIZED VIEWS`: the state of each view, its progress through its input, and its warnings.
+
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+use tidemill_client::OffsetSpec;
+
+use super::describer::{entity, warnings};
+use crate::engine::Session;
+use crate::server::context::ServerContext;
+use crate::server::persistent::registry::PersistentQueries;
+use crate::server::persistent::running_query::{application_id, ends, internal_topics, offsets};
+use crate::server::request::RequestError;
+
+use crate::server::persistent::unread::{Ranges, retain_unread};
+
+/// The number of polls that look for records behind the committed offsets.
+const POLLS: u32 = 10;
+
+/// Lists the views of a service.
+pub(crate) struct ViewListing {
+    pub(crate) context: Arc<ServerContext>,
+    pub(crate) persistent: Arc<PersistentQueries>,
+}
+
+/// The offsets of some topics that a view has committed, and those that are left.
+#[derive(Default)]
+struct Progress {
+    done: i64,
+    left: i64,
+}
+
+impl ViewListing {
+    pub(crate) fn show(&self, session: &Session, text: &str) -> Result<Json, RequestError> {
+        let (mut views, mut notes) = (Vec::new(), Vec::new());
+        for (id, started) in session.started().iter().filter(|(_, started)| started.query.sink.is_view()) {
+            let (sink, group) = (&started.query.sink, application_id(&self.context.config, id));
+            let internal = internal_topics(&self.context.admin, &group)?;
+            let repartition: Vec<&str> = internal
+                .iter()
+                .map(|topic| &**topic)
+                .filter(|topic| topic.ends_with("-repartition"))
+                .collect();
+            // The upstream offsets come first, so that a record is counted at one stage or the other.
+            let (sources, in_flight) =
+                (self.progress(&group, &started.query.plan.topics())?, self.progress(&group, &repartition)?);
+            let percent = (100 * sources.done).checked_div(sources.done + sources.left).unwrap_or(100);
+            let state = self.persistent.query_state(id);
+            let error = self
+                .persistent
+                .query_errors(id)
+                .pop()
+                .filter(|_| state == "ERROR")
+                .map(|error| error["errorMessage"].clone());
+            let counted =
+                self.persistent.get(id).map(|running| running.tally().warnings()).unwrap_or_default();
+            notes.extend(
+                counted
+                    .into_iter()
+                    .chain(error.and_then(|error| error.as_str().map(str::to_owned)))
+                    .map(|note| format!("{}: {note}", sink.name)),
+            );
+            views.push(json!({
+                "name": sink.name, "queryId": id, "state": state, "topic": sink.topic.name,
+                "progress": format!("{percent}%"), "sourceLag": sources.left, "internalLag": in_flight.left,
+            }));
+        }
+        Ok(entity("materialized_views", text, json!({ "views": views, "warnings": warnings(notes) })))
+    }
+
+    fn progress(&self, group: &str, topics: &[&str]) -> Result<Progress, RequestError> {
+        let (admin, mut left, mut total) = (&self.context.admin, Ranges::new(), 0);
+        if topics.is_empty() {
+            return Ok(Progress::default());
+        }
+        let (committed, starts) =
+            (admin.list_group_offsets(group, None)?, offsets(admin, topics, OffsetSpec::Earliest)?);
+        for (partition, end) in ends(admin, topics)? {
+            let start = starts.get(&partition).copied().unwrap_or(0);
+            let position = committed.get(&partition).map_or(start, |committed| committed.offset.max(start));
+            total += end - start;
+            left.insert(partition, position..end);
+        }
+        retain_unread(&self.context.config, &mut left, POLLS)
+            .map_err(|error| RequestError::Failed(error.to_string()))?;
+        let left: i64 = left.values().map(|range| range.end - range.start).sum();
+        Ok(Progress { done: total - left, left })
+    }
+}

@@ -1,0 +1,52 @@
+//! Tells unread records from transaction markers. A query never commits past a trailing marker, so its lag alone does not reach 0.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::ops::Range;
+use std::time::Duration;
+
+use tidemill_client::{Consumer, IsolationLevel, TopicPartition};
+
+use crate::server::SqlServerConfig;
+
+const POLL: Duration = Duration::from_millis(100);
+/// The polls only need to see whether a record exists.
+const FETCH_BYTES: u32 = 1 << 16;
+
+pub(crate) type Ranges = BTreeMap<TopicPartition, Range<i64>>;
+
+/// Removes the ranges that have no committed record. A range that `polls` polls do not decide is kept.
+pub(crate) fn retain_unread(
+    config: &SqlServerConfig,
+    ranges: &mut Ranges,
+    polls: u32,
+) -> Result<(), Box<dyn Error>> {
+    ranges.retain(|_, range| !range.is_empty());
+    if ranges.is_empty() {
+        return Ok(());
+    }
+    let mut config = config.consumer(&BTreeMap::new())?;
+    config.isolation_level = IsolationLevel::ReadCommitted;
+    config.fetch_max_bytes = FETCH_BYTES;
+    let (consumer, mut undecided) = (Consumer::connect(config)?.blocking(), ranges.clone());
+    consumer.assign(ranges.keys().cloned().collect())?;
+    for (partition, range) in &undecided {
+        consumer.seek(partition, range.start)?;
+    }
+    for _ in 0..polls {
+        let found: Vec<TopicPartition> =
+            consumer.poll(POLL)?.batches().map(|batch| batch.topic_partition().clone()).collect();
+        consumer.pause(&found)?;
+        undecided.retain(|partition, _| !found.contains(partition));
+        for (partition, range) in undecided.clone() {
+            if consumer.position(&partition)? >= range.end {
+                undecided.remove(&partition);
+                ranges.remove(&partition);
+            }
+        }
+        if undecided.is_empty() {
+            break;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,37 @@
+//! Materialized views: standard SQL, maintained incrementally.
+//!
+//! ```text
+//! SELECT -> DataFusion's logical plan -> planner -> plan (stored with the command) -> operators -> engine::view
+//! ```
+//!
+//! A relation is a stream of changes. Each is a row with a weight: 1 inserts the row and -1 retracts it. An operator retracts
+//! only rows that the same task has emitted, so no count becomes negative, however the partitions interleave.
+//!
+//! Reading order: `plan` and `scalar` are the stored forms, which the `planner` builds and `explain` prints. `lineage` traces
+//! columns, `functions` resolves the calls, `operators` execute the plan, and `encoding` is the format of their keys and rows.
+
+pub(crate) mod encoding;
+mod explain;
+mod functions;
+mod lineage;
+pub(crate) mod operators;
+pub(crate) mod plan;
+mod planner;
+mod scalar;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+pub(crate) use functions::Functions;
+pub(crate) use planner::{ViewOptions, plan_view};
+
+use crate::batch::UserFunctions;
+use crate::catalog::Source;
+
+/// A plan and the catalog entries that it refers to.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct View {
+    pub(crate) plan: Arc<plan::ViewPlan>,
+    pub(crate) sources: BTreeMap<Arc<str>, Arc<Source>>,
+    pub(crate) functions: UserFunctions,
+}

@@ -1,0 +1,79 @@
+//! `GROUP BY` and `DISTINCT`.
+//!
+//! ```text
+//! 1 | keys                                 number of rows; the emitted results, then the state of each call
+//! 1 | keys | call | sort keys | arguments  number of rows, for a call that keeps its arguments
+//! ```
+
+use super::accumulator::Accumulator;
+use super::interface::{Change, Operator, Outcome, Step, grouped, needed_until};
+use super::state::Entry;
+use crate::value::{Value, nulls};
+use crate::views::encoding;
+use crate::views::plan::Deadline;
+
+const GROUPS: &[u8] = &[1];
+
+#[derive(Clone)]
+pub(super) struct Aggregate {
+    pub(super) keys: Vec<usize>,
+    pub(super) calls: Vec<Accumulator>,
+    pub(super) deadline: Option<Deadline>,
+}
+
+impl Aggregate {
+    /// Applies the changes of one group, and replaces its result.
+    fn update(&self, key: &[u8], changes: &[&Change], step: &mut Step<'_>) -> Outcome {
+        let stored = step.state.get(key)?;
+        let count = stored.as_ref().map_or(0, |entry| entry.count)
+            + changes.iter().map(|change| change.weight).sum::<i64>();
+        let mut values =
+            stored.as_ref().map_or_else(|| nulls(2 * self.calls.len()), |entry| entry.values.clone());
+        let (results, states) = values.split_at_mut(self.calls.len());
+        for (index, (call, (result, state))) in
+            self.calls.iter().zip(results.iter_mut().zip(states)).enumerate()
+        {
+            let mut prefix = key.to_vec();
+            encoding::write_integer(index.try_into().expect("a count fits"), &mut prefix);
+            *result = call.update(state, changes, &prefix, &mut step.state)?;
+        }
+        let first = changes.first().map_or(&[][..], |change| &change.row);
+        let row = |values: &[Value]| {
+            self.keys.iter().map(|key| &first[*key]).chain(&values[..self.calls.len()]).cloned().collect()
+        };
+        // Without GROUP BY there is always one row.
+        let exists = count > 0 || self.keys.is_empty();
+        let is_unchanged = exists
+            && stored
+                .as_ref()
+                .is_some_and(|old| old.values[..self.calls.len()] == values[..self.calls.len()]);
+        if !is_unchanged {
+            stored.iter().for_each(|old| step.emit(row(&old.values), -1));
+            exists.then(|| step.emit(row(&values), 1));
+        }
+        if exists {
+            step.state.put(key, Entry { count, needed_until: needed_until(self.deadline, first), values })
+        } else {
+            stored.map_or(Ok(()), |_| step.state.delete(key))
+        }
+    }
+}
+
+impl Operator for Aggregate {
+    fn start(&mut self, step: &mut Step<'_>) -> Outcome {
+        if self.keys.is_empty() && step.partition == 0 && step.state.get(GROUPS)?.is_none() {
+            self.update(GROUPS, &[], step)?;
+        }
+        Ok(())
+    }
+
+    fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
+        grouped(changes, GROUPS, &self.keys)
+            .iter()
+            .try_for_each(|(key, changes)| self.update(key, changes, step))
+    }
+
+    fn has_deadlines(&self) -> bool {
+        self.deadline.is_some()
+    }
+}

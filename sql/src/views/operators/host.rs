@@ -1,0 +1,149 @@
+//! Runs an operator as a Streams processor: tracks the watermarks of its inputs, wakes it, and deletes its expired state.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tidemill_streams::{Processor, ProcessorContext, PunctuationId, PunctuationType, Record};
+
+use super::interface::{Message, Operator, Outcome, Step};
+use super::state::{Cursor, State};
+
+/// Each change pays for checking this many entries, which keeps the expired state within a constant factor of the rest.
+const CHECKS_PER_CHANGE: usize = 4;
+/// The limit on the checks for one watermark.
+const MAX_CHECKS: usize = 50_000;
+
+/// A message and the number of the input that it comes from.
+#[derive(Debug, Clone)]
+pub(crate) struct Input {
+    pub(crate) port: usize,
+    pub(crate) message: Message,
+}
+
+type Context<'a, 'b> = ProcessorContext<'a, 'b, (), Message>;
+
+/// The processor of one operator.
+pub(crate) struct Host {
+    operator: Box<dyn Operator>,
+    store: Arc<str>,
+    has_started: bool,
+    timer: Option<PunctuationId>,
+    /// By input. They are sent again after a restart.
+    watermarks: Vec<i64>,
+    forwarded_watermark: i64,
+    sweeper: Sweeper,
+}
+
+/// Goes round the state in slices.
+struct Sweeper {
+    cursor: Cursor,
+    checks: usize,
+    /// The key of the last expired entry, which takes the keys that start with it along.
+    expired: Option<Bytes>,
+}
+
+impl Sweeper {
+    fn sweep(&mut self, state: &mut State<'_>, watermark: i64) -> Outcome {
+        // An entry and its dependants go together, so that a restart leaves none behind.
+        while self.checks > 0 || self.expired.is_some() {
+            for (key, entry) in state.page(&mut self.cursor)? {
+                self.checks = self.checks.saturating_sub(1);
+                self.expired.take_if(|expired| !key.starts_with(expired));
+                if self.expired.is_some() || entry.needed_until.is_some_and(|until| until < watermark) {
+                    state.delete(&key)?;
+                    self.expired.get_or_insert(key);
+                }
+            }
+            self.expired.take_if(|expired| self.cursor.is_done || !self.cursor.next.starts_with(expired));
+            if self.cursor.is_done {
+                (self.cursor, self.checks) = (Cursor::new(&[]), 0);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Host {
+    pub(crate) fn new(operator: Box<dyn Operator>, store: Arc<str>, inputs: usize) -> Self {
+        let sweeper = Sweeper { cursor: Cursor::new(&[]), checks: 0, expired: None };
+        Self {
+            operator,
+            store,
+            has_started: false,
+            timer: None,
+            watermarks: vec![i64::MIN; inputs],
+            forwarded_watermark: i64::MIN,
+            sweeper,
+        }
+    }
+
+    fn call(
+        &mut self,
+        context: &mut Context<'_, '_>,
+        call: impl FnOnce(&mut dyn Operator, &mut Step<'_>) -> Outcome,
+    ) -> Outcome {
+        let (now_ms, partition, is_caught_up) =
+            (context.current_system_time_ms(), context.task_id().partition, context.is_caught_up());
+        let store =
+            if self.operator.is_stateful() { Some(context.key_value_store(&self.store)?) } else { None };
+        let watermark = self.watermarks.iter().copied().min().unwrap_or(i64::MIN);
+        let state = State { store, now_ms };
+        let mut step =
+            Step { state, output: Vec::new(), partition, now_ms, is_caught_up, watermark, wake_after: None };
+        if !std::mem::replace(&mut self.has_started, true) {
+            self.operator.start(&mut step)?;
+        }
+        call(self.operator.as_mut(), &mut step)?;
+        let advances = step.watermark > self.forwarded_watermark && !self.operator.has_backlog();
+        if advances && self.operator.has_deadlines() {
+            self.sweeper.sweep(&mut step.state, step.watermark)?;
+        }
+        let Step { output, watermark, wake_after, .. } = step;
+        if !output.is_empty() {
+            context.forward(Record::new((), Message::Changes(Arc::new(output)), now_ms));
+        }
+        if advances {
+            self.forwarded_watermark = watermark;
+            context.forward(Record::new((), Message::Watermark(watermark), now_ms));
+        }
+        if let Some(delay) = wake_after {
+            self.wake_after(delay, context);
+        }
+        Ok(())
+    }
+
+    fn wake_after(&mut self, delay: Duration, context: &mut Context<'_, '_>) {
+        let timer = context.schedule(delay.max(Duration::from_millis(1)), PunctuationType::WallClockTime);
+        self.timer.replace(timer).into_iter().for_each(|earlier| context.cancel(earlier));
+    }
+}
+
+impl Processor<(), Input, (), Message> for Host {
+    fn init(&mut self, context: &mut Context<'_, '_>) -> Outcome {
+        // An operator may have work without input.
+        if self.operator.is_stateful() {
+            self.wake_after(Duration::ZERO, context);
+        }
+        Ok(())
+    }
+
+    fn process(&mut self, record: Record<(), Input>, context: &mut Context<'_, '_>) -> Outcome {
+        match record.value {
+            Input { port, message: Message::Changes(changes) } => {
+                self.sweeper.checks = MAX_CHECKS.min(self.sweeper.checks + changes.len() * CHECKS_PER_CHANGE);
+                self.call(context, |operator, step| operator.process(port, &changes, step))
+            }
+            Input { port, message: Message::Watermark(time) } => {
+                self.watermarks[port] = time.max(self.watermarks[port]);
+                self.call(context, |operator, step| operator.advance(step))
+            }
+        }
+    }
+
+    fn punctuate(&mut self, timer: PunctuationId, _: i64, context: &mut Context<'_, '_>) -> Outcome {
+        context.cancel(timer);
+        self.timer = None;
+        self.call(context, |operator, step| operator.wake(step))
+    }
+}

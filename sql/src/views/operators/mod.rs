@@ -1,0 +1,89 @@
+//! The operators of views. Each runs in one task, with the changes of one partition.
+//!
+//! `interface` has their trait, `state` their store, and `evaluator` computes expressions. `host` runs one as a Streams
+//! processor. The others are in `stateless`, `latest`, `time`, `aggregate` (with `accumulator` and `exact_sum`), `join`, `top_n`
+//! and `over`; the last two share `sorted`. This file registers them.
+
+mod accumulator;
+mod aggregate;
+mod evaluator;
+mod exact_sum;
+mod host;
+mod interface;
+mod join;
+mod latest;
+mod over;
+mod sorted;
+mod state;
+mod stateless;
+mod time;
+mod top_n;
+
+use std::sync::Arc;
+
+use datafusion::common::{Result, internal_err};
+
+pub(crate) use host::{Host, Input};
+pub(crate) use interface::{Change, Message, Report, Reporter, consolidate};
+pub(crate) use state::{Entry, EntrySerde, corrupt};
+
+use self::evaluator::Compiler;
+use super::Functions;
+use super::plan::{NodeId, Operator, ViewPlan};
+
+/// Creates the instance of an operator for one task.
+pub(crate) type Factory = Arc<dyn Fn() -> Box<dyn interface::Operator> + Send + Sync>;
+
+fn factory<O: interface::Operator + Clone + Sync + 'static>(operator: O) -> Factory {
+    Arc::new(move || Box::new(operator.clone()))
+}
+
+/// Compiles a node that is neither a scan nor an exchange.
+pub(crate) fn compile(
+    plan: &ViewPlan,
+    id: NodeId,
+    functions: &Functions,
+    reporter: &Reporter,
+) -> Result<Factory> {
+    let node = &plan.nodes[id];
+    let inputs: Vec<_> = node.inputs.iter().map(|input| &plan.nodes[*input]).collect();
+    let fields: Vec<_> = inputs.iter().flat_map(|input| input.fields.clone()).collect();
+    let compiler = Compiler { functions, fields: &fields, reporter };
+    let is_append_only = inputs.iter().all(|input| input.is_append_only);
+    Ok(match &node.operator {
+        Operator::Scan(_) | Operator::Exchange { .. } => {
+            return internal_err!("the topology reads and writes topics");
+        }
+        &Operator::Watermark { time, delay_ms, idle_timeout_ms } => {
+            factory(time::Watermark::new(time, delay_ms, idle_timeout_ms, reporter))
+        }
+        &Operator::Expire { time, ttl_ms } => factory(time::Expire::new(time, ttl_ms, reporter)),
+        &Operator::Finalize { deadline } => factory(time::Finalize::new(deadline)),
+        &Operator::Latest { key_count } => factory(latest::Latest { key_count }),
+        Operator::Values { rows } => factory(stateless::Values::new(rows, &compiler)?),
+        Operator::Filter { condition } => {
+            factory(stateless::Filter(compiler.evaluator(std::slice::from_ref(condition))?))
+        }
+        Operator::Project { values } => factory(stateless::Project(compiler.evaluator(values)?)),
+        &Operator::Unnest { ref columns, keeps_null, keeps_empty } => {
+            factory(stateless::Unnest { columns: columns.clone(), keeps_null, keeps_empty })
+        }
+        Operator::Union => factory(stateless::Union),
+        Operator::Aggregate { keys, calls, deadline } => {
+            let calls =
+                calls.iter().map(|call| accumulator::Accumulator::new(call, is_append_only, &compiler));
+            factory(aggregate::Aggregate {
+                keys: keys.clone(),
+                calls: calls.collect::<Result<_>>()?,
+                deadline: *deadline,
+            })
+        }
+        Operator::Join(join) => factory(join::Join::new(join, inputs[0].fields.len(), &compiler)?),
+        &Operator::TopN { ref ordering, ranking, limit } => {
+            factory(top_n::TopN { ordering: ordering.clone(), ranking, limit, is_append_only })
+        }
+        Operator::Over { ordering, calls, reach } => {
+            factory(over::Over::new(ordering, calls, *reach, &compiler)?)
+        }
+    })
+}

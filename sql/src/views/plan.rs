@@ -1,0 +1,288 @@
+//! The stream plan of a view. It is stored as JSON in the command topic, so that a new planner cannot change the meaning of
+//! existing state. Within a version, fields and variants are only added.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::scalar::{Literal, Scalar};
+use crate::schema::SqlType;
+
+/// The position of a node in its plan. It names the node's store or repartition topic.
+pub(crate) type NodeId = usize;
+
+/// A directed acyclic graph of operators.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ViewPlan {
+    pub(crate) version: u32,
+    /// The partition count of every repartition topic.
+    pub(crate) partitions: i32,
+    /// Inputs come before their readers. The last node computes the result.
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) fields: Vec<Field>,
+    /// Columns that identify a row of the result, if there are any. The last node is partitioned by them.
+    pub(crate) key: Option<Vec<usize>>,
+}
+
+impl ViewPlan {
+    pub(crate) const VERSION: u32 = 1;
+
+    /// Returns the scans.
+    pub(crate) fn scans(&self) -> impl Iterator<Item = (&Arc<str>, &Scan)> {
+        self.nodes.iter().filter_map(|node| match &node.operator {
+            Operator::Scan(scan) => Some((&scan.source, scan)),
+            _ => None,
+        })
+    }
+}
+
+/// An operator, its inputs and its output columns.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Node {
+    pub(crate) operator: Operator,
+    pub(crate) inputs: Vec<NodeId>,
+    pub(crate) fields: Vec<Field>,
+    /// Whether the output has no retractions.
+    pub(crate) is_append_only: bool,
+}
+
+/// A column. Operators refer to it by position.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Field {
+    pub(crate) name: Arc<str>,
+    pub(crate) kind: SqlType,
+}
+
+/// The kinds of operator.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Operator {
+    Scan(Scan),
+    /// Drops late rows, and starts the watermark of a source partition.
+    Watermark {
+        time: usize,
+        delay_ms: i64,
+        idle_timeout_ms: i64,
+    },
+    /// Retracts each row when the wall clock passes its time plus the TTL.
+    Expire {
+        time: usize,
+        ttl_ms: i64,
+    },
+    /// Turns the upserts of a table scan into changes. The key is the first columns.
+    Latest {
+        key_count: usize,
+    },
+    /// Emits constant rows once. Its input only gives it a task.
+    Values {
+        rows: Vec<Vec<Scalar>>,
+    },
+    Filter {
+        condition: Scalar,
+    },
+    Project {
+        values: Vec<Scalar>,
+    },
+    /// Replaces arrays by their elements, pairwise.
+    Unnest {
+        columns: Vec<usize>,
+        keeps_null: bool,
+        keeps_empty: bool,
+    },
+    Union,
+    /// A repartition topic. Without `keys`, a row keeps its partition number. `senders` is the number of upstream tasks if
+    /// watermarks must cross.
+    Exchange {
+        keys: Option<Vec<usize>>,
+        senders: Option<i32>,
+    },
+    /// Emits the keys, then the results of the calls.
+    Aggregate {
+        keys: Vec<usize>,
+        calls: Vec<AggregateCall>,
+        deadline: Option<Deadline>,
+    },
+    Join(Join),
+    /// Emits the rows up to a rank, followed by that rank.
+    TopN {
+        ordering: Ordering,
+        ranking: Ranking,
+        limit: u64,
+    },
+    /// Emits each row, followed by the results of the calls.
+    Over {
+        ordering: Ordering,
+        calls: Vec<WindowCall>,
+        reach: Reach,
+    },
+    /// Holds rows back until they cannot change.
+    Finalize {
+        deadline: Deadline,
+    },
+}
+
+/// Reads columns of a stream or table. For a table they start with its key, and are followed by [`UPSERT_COLUMNS`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Scan {
+    pub(crate) source: Arc<str>,
+    pub(crate) columns: Vec<Field>,
+}
+
+/// Whether the record has a value, and its partition, offset and time. The offset keeps equal upserts apart.
+pub(crate) const UPSERT_COLUMNS: [(&str, SqlType); 4] = [
+    ("is_present", SqlType::Boolean),
+    ("partition", SqlType::Integer),
+    ("offset", SqlType::Bigint),
+    ("time", SqlType::Bigint),
+];
+
+/// A row is no longer needed once its time in `column` is below the watermark plus `offset_ms`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Deadline {
+    pub(crate) column: usize,
+    pub(crate) offset_ms: i64,
+}
+
+/// A call of an aggregate function.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct AggregateCall {
+    pub(crate) function: AggregateFunction,
+    /// Columns, possibly cast, and literals.
+    pub(crate) arguments: Vec<Scalar>,
+    pub(crate) filter: Option<usize>,
+    pub(crate) is_distinct: bool,
+    pub(crate) order: Vec<SortKey>,
+    pub(crate) result: Field,
+}
+
+/// The aggregates that have an incremental implementation, and the others.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum AggregateFunction {
+    Count,
+    Sum,
+    Avg,
+    Min,
+    Max,
+    /// The value of the only row, for a scalar subquery.
+    Single,
+    /// Computed again from the group's stored arguments after each change.
+    Other(String),
+}
+
+/// A join of two inputs that are partitioned by their keys.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Join {
+    pub(crate) kind: JoinKind,
+    pub(crate) keys: Vec<JoinKey>,
+    /// A further condition on the columns of both inputs.
+    pub(crate) condition: Option<Scalar>,
+    /// For the rows of each input.
+    pub(crate) deadlines: [Option<Deadline>; 2],
+}
+
+/// A pair of columns that must be equal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct JoinKey {
+    pub(crate) columns: [usize; 2],
+    pub(crate) matches_null: bool,
+}
+
+/// The last three kinds emit only the left columns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum JoinKind {
+    Inner,
+    Left,
+    Right,
+    Full,
+    Semi,
+    Anti,
+    /// Adds a column that tells whether the row has a match.
+    Mark,
+}
+
+impl JoinKind {
+    pub(crate) fn emits_pairs(self) -> bool {
+        matches!(self, Self::Inner | Self::Left | Self::Right | Self::Full)
+    }
+
+    /// Returns whether the output depends on whether a row of input `side` has a match.
+    pub(crate) fn counts_matches(self, side: usize) -> bool {
+        match self {
+            Self::Inner => false,
+            Self::Full => true,
+            Self::Right => side == 1,
+            Self::Left | Self::Semi | Self::Anti | Self::Mark => side == 0,
+        }
+    }
+}
+
+/// `PARTITION BY` and `ORDER BY`. Rows that tie are ordered by their other columns.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Ordering {
+    pub(crate) partition: Vec<usize>,
+    pub(crate) order: Vec<SortKey>,
+    pub(crate) deadline: Option<Deadline>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SortKey {
+    pub(crate) column: usize,
+    pub(crate) is_descending: bool,
+    pub(crate) nulls_first: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Ranking {
+    RowNumber,
+    Rank,
+    DenseRank,
+}
+
+/// The neighbours of a row that its window functions depend on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Reach {
+    Rows(usize),
+    /// Up to a gap in the first sort key.
+    Session {
+        gap_ms: i64,
+    },
+    Partition,
+}
+
+/// A call of a window function.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct WindowCall {
+    pub(crate) function: String,
+    pub(crate) is_aggregate: bool,
+    /// Columns, possibly cast, and literals.
+    pub(crate) arguments: Vec<Scalar>,
+    /// The sort keys, with the types that the frame expects.
+    pub(crate) order: Vec<Scalar>,
+    pub(crate) filter: Option<usize>,
+    pub(crate) is_distinct: bool,
+    pub(crate) ignores_nulls: bool,
+    pub(crate) units: FrameUnits,
+    pub(crate) bounds: [FrameBound; 2],
+    pub(crate) result: Field,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum FrameUnits {
+    Rows,
+    Range,
+    Groups,
+}
+
+/// A null distance is unbounded.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum FrameBound {
+    Preceding(Literal),
+    CurrentRow,
+    Following(Literal),
+}

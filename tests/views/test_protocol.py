@@ -1,0 +1,125 @@
+"""The Postgres wire protocol, with psycopg and psql."""
+
+import datetime
+import re
+import socket
+import struct
+import subprocess
+import threading
+import unittest
+from decimal import Decimal
+
+import psycopg
+from checks import eventually, require
+from processes import run_command
+from servers import SCRIPTS, TIDEMILL, Deployment, await_ready, processes
+
+PSQL = subprocess.check_output([SCRIPTS / "postgres", "bindir"], text=True).strip() + "/psql"
+VALUES = {
+    "BOOLEAN": True,
+    "BIGINT": -(2**62),
+    "DOUBLE": -1.5e-300,
+    "DECIMAL(20, 6)": Decimal("-10000.000100"),
+    "VARCHAR": "it's \\ $1 ${x}; -- é",
+    "BYTES": b"\0\xff'",
+    "DATE": datetime.date(1999, 12, 31),
+    "TIME": datetime.time(1, 2, 3, 450_000),
+    "TIMESTAMP": datetime.datetime.fromisoformat("1969-12-31T23:59:59.120"),
+}
+
+
+class Protocol(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.sql = cls.enterClassContext(Deployment()).sql
+        cls.sql.execute("CREATE TABLE items (id INT PRIMARY KEY, price DECIMAL(8, 2)) WITH (KAFKA_TOPIC='items', FORMAT='JSON', PARTITIONS=2)")
+
+    def psql(self, *commands):
+        return run_command([PSQL, "-XAt", "-vON_ERROR_STOP=1", "-h127.0.0.1", f"-p{self.sql.port}", *(f"-c{command}" for command in commands)])
+
+    def test_values_survive_as_text_and_binary_parameters_and_results(self):
+        columns = ", ".join(f"c{number} {kind}" for number, kind in enumerate(VALUES))
+        self.sql.execute(f"CREATE TABLE typed (id INT PRIMARY KEY, {columns}) WITH (KAFKA_TOPIC='typed', FORMAT='JSON', PARTITIONS=1)")
+        self.sql.execute("CREATE MATERIALIZED VIEW copied AS SELECT * FROM typed")
+        rows = [(0, *VALUES.values()), (1, *VALUES.values()), (2, *[None] * len(VALUES))]
+        for row, placeholder in zip(rows, ["%t", "%b", "%s"], strict=True):
+            self.sql.execute(f"INSERT INTO typed VALUES ({', '.join([placeholder] * len(row))})", row)
+        eventually(lambda: require(len(self.sql.execute("SELECT * FROM copied").fetchall()) == 3, "rows are missing"), 60)
+        for binary in [False, True]:
+            for row in rows:
+                found = self.sql.connection.execute('SELECT * FROM public."copied" WHERE id = %s', row[:1], binary=binary, prepare=True)
+                self.assertEqual(found.fetchall(), [row])
+
+    def test_a_view_is_followed_until_the_client_cancels(self):
+        self.sql.execute("CREATE MATERIALIZED VIEW cheap AS SELECT id, price FROM items WHERE price < 5")
+        self.sql.execute("INSERT INTO items VALUES (1, 2.5)")
+        with self.sql.connect() as connection:
+            connection.execute("SET 'auto.offset.reset' = 'earliest'")
+            changes = connection.cursor().stream("SELECT * FROM cheap EMIT CHANGES")
+            self.assertEqual(next(changes), ({"ID": 1}, 1, Decimal("2.50"), False))
+            self.sql.execute("INSERT INTO items VALUES (1, 7)")
+            self.assertEqual(next(changes), ({"ID": 1}, None, None, True))
+            threading.Timer(1, connection.cancel).start()
+            self.assertRaises(psycopg.errors.QueryCanceled, next, changes)
+            self.assertEqual(connection.execute("SELECT 1").fetchall(), [(1,)])
+        copied = self.psql("SET 'auto.offset.reset' = 'earliest'", "COPY (SELECT id, price FROM cheap EMIT CHANGES LIMIT 2) TO STDOUT")
+        self.assertEqual(copied, "SET\n1\t2.50\tf\n\\N\t\\N\tt\n")
+
+    def test_psql_creates_and_describes_a_view(self):
+        self.assertEqual(self.psql("CREATE MATERIALIZED VIEW total AS SELECT COUNT(*) AS n FROM items"), "CREATE MATERIALIZED VIEW\n")
+        self.assertIn("public|total|materialized view|\n", self.psql(r"\d"))
+        self.assertEqual(self.psql(r"\dt it*"), "public|items|table|\n")
+        self.assertEqual(self.psql(r"\d items"), "id|integer|||\nprice|numeric(8,2)|||\n")
+        self.assertEqual(self.psql(r"\d total"), "n|bigint|||\n")
+
+    def test_unsupported_requests_are_errors(self):
+        with self.sql.connect() as connection:
+            connection.execute("INSERT INTO items VALUES (9, 9)")
+            self.assertRaisesRegex(psycopg.NotSupportedError, "already taken effect", connection.rollback)
+            for statement in ["SET statement_timeout = 5", "SELECT relname FROM pg_catalog.pg_class", "DEFINE a = 'b'", "SELECT $1"]:
+                with self.subTest(statement):
+                    self.assertRaises(psycopg.Error, connection.execute, statement)
+            self.assertEqual(connection.execute("SELECT %s", ["a"]).fetchall(), [("a",)])
+
+    def test_a_malformed_message_ends_only_its_connection(self):
+        for message in [b"POST / HTTP/1.1\r\n\r\n", struct.pack("!ii", 8, 1), struct.pack("!ii", 3, 3 << 16)]:
+            with self.subTest(message), socket.create_connection(("127.0.0.1", self.sql.port), 30) as raw:
+                raw.sendall(message)
+                self.assertIn(b"08P01", raw.recv(1000))
+        self.assertEqual(self.psql("SELECT 1"), "1\n")
+
+
+class Secured(unittest.TestCase):
+    def test_tls_passwords_and_acls_are_those_of_the_rest_api(self):
+        started = self.enterContext(processes())
+        listeners = [f"--{name}-listen=127.0.0.1:0" for name in ["kafka", "connect", "sql"]]
+        ready = await_ready(started.start("dev", [TIDEMILL, "dev", "--secure", "--no-samples", "--no-registry", *listeners]))
+        security = started.directory / ".tidemill" / "security"
+        password = re.search(r'password="([^"]+)"', (security / "client.properties").read_text())[1]
+
+        def connect(**options):
+            known = {"user": "admin", "password": password, "sslmode": "verify-full", "sslrootcert": str(security / "ca.pem")}
+            return psycopg.connect(f"postgresql://{ready['pg']}", autocommit=True, **known | options)
+
+        def admin(*arguments, stdin=""):
+            run_command([TIDEMILL, *arguments, "--bootstrap-server", ready["kafka"], "--client-config", security / "client.properties"], stdin)
+
+        self.assertRaisesRegex(psycopg.OperationalError, "requires TLS", connect, sslmode="disable")
+        self.assertRaisesRegex(psycopg.OperationalError, "authentication failed", connect, password="wrong")
+        with connect() as connection:
+            connection.execute("CREATE STREAM secrets (v INT) WITH (KAFKA_TOPIC='secrets', FORMAT='JSON', PARTITIONS=1)")
+            self.assertEqual(connection.execute("SELECT * FROM secrets").fetchall(), [])
+        admin("user", "set", "guest", "--password-stdin", stdin="guest-secret\n")
+        guest = {"user": "guest", "password": "guest-secret"}
+        self.assertRaisesRegex(psycopg.OperationalError, "guest", connect, **guest)
+        admin("acl", "add", "--allow-principal", "User:guest", "--group", "tidemill:sql:default_", "--operation", "DescribeConfigs", "--operation", "AlterConfigs")
+
+        def log_in():
+            try:
+                return connect(**guest)
+            except psycopg.OperationalError as error:
+                return require(False, error)
+
+        with eventually(log_in, 60) as connection:
+            for statement in ["SELECT * FROM secrets", "CREATE MATERIALIZED VIEW leak AS SELECT * FROM secrets"]:
+                self.assertRaises(psycopg.errors.InsufficientPrivilege, connection.execute, statement)

@@ -1,0 +1,54 @@
+"""Resumes the views of a stored broker directory: commands of version 3, plans of version 1, and their changelogs.
+
+WRITE_FIXTURE=NAME writes stored/NAME.tar.gz with the current binary. An existing file records an earlier version and is never replaced.
+"""
+
+import os
+import tarfile
+import unittest
+from pathlib import Path
+
+from oracle import Source, differences
+from servers import Deployment, postgres
+
+STORED = Path(__file__).with_name("stored")
+QUERIES = {
+    "totals": "SELECT s, COUNT(*) AS n, SUM(d) AS total, AVG(f) AS mean, MIN(a) AS least, COUNT(DISTINCT a) AS kinds FROM t GROUP BY s",
+    "pairs": "SELECT x.a, y.s FROM t x FULL JOIN t y ON x.a = y.id AND x.d < y.d + 3",
+    "lonely": "SELECT id FROM t WHERE a NOT IN (SELECT id FROM t WHERE s LIKE 's1%') AND d > (SELECT AVG(d) FROM t)",
+    "best": "SELECT s, id FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY s ORDER BY d DESC, id) AS n FROM t) r WHERE n <= 2",
+    "steps": "SELECT id, LAG(a) OVER (PARTITION BY s ORDER BY id) AS earlier, UNNEST(ARRAY[a, 1]) AS u FROM t UNION ALL SELECT 0, 0, 0",
+}
+INSERT = "INSERT INTO t SELECT n, NULLIF(n % 7, 3), 's' || n % 3, n * 37 % 100 / 8.0, n / 4.0 FROM generate_series({}, {}) n"
+
+
+def table(deployment, database, **options):
+    return Source(deployment, database, "t", "id INT, a INT, s VARCHAR, d DECIMAL(6,2), f DOUBLE", keys=1, partitions=2, **options)
+
+
+class StoredFormat(unittest.TestCase):
+    def write(self, path):
+        with postgres() as database, Deployment() as deployment:
+            table(deployment, database).change(INSERT.format(1, 30))
+            for name, query in QUERIES.items():
+                deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")
+            self.assertEqual(differences(deployment, database, QUERIES), [])
+            deployment.sql.process.require_clean_shutdown()
+            deployment.broker.require_clean_shutdown()
+            with tarfile.open(path, "x:gz") as archive:
+                archive.add(deployment.broker.log.with_name("log"), "log")
+
+    def test_stored_views_retract_their_stored_rows(self):
+        if name := os.environ.get("WRITE_FIXTURE"):
+            self.write(STORED / f"{name}.tar.gz")
+        fixtures = sorted(STORED.glob("*.tar.gz"))
+        self.assertTrue(fixtures)
+        for fixture in fixtures:
+            with self.subTest(fixture.name), postgres() as database, Deployment(stored=fixture) as deployment:
+                source = table(deployment, database, is_declared=True)
+                database.execute(INSERT.format(1, 30))
+                self.assertEqual(differences(deployment, database, QUERIES), [])
+                source.change("DELETE FROM t WHERE id % 4 = 0")
+                source.change("UPDATE t SET a = a + 1, d = 12 - d, s = 's1' WHERE id % 5 = 1")
+                source.change(INSERT.format(31, 36))
+                self.assertEqual(differences(deployment, database, QUERIES), [])

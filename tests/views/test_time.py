@@ -1,0 +1,97 @@
+"""Windows, watermarks, final results and the TTL, on several partitions."""
+
+import datetime
+import time
+import unittest
+
+from checks import eventually, require
+from oracle import await_idle, compare, read
+from servers import Deployment
+
+START = datetime.datetime.fromisoformat("2020-01-01T00:00:00")
+FINAL = "WATERMARK_DELAY='5 SECONDS', EMIT='FINAL'"
+
+
+def at(seconds):
+    return START + datetime.timedelta(seconds=seconds)
+
+
+class Time(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.deployment = cls.enterClassContext(Deployment())
+        cls.sql = cls.deployment.sql
+
+    def stream(self, name):
+        self.sql.execute(f"CREATE STREAM {name} (k VARCHAR, ts TIMESTAMP) WITH (KAFKA_TOPIC='{name}', FORMAT='JSON', PARTITIONS=2, TIMESTAMP='ts')")
+
+    def produce(self, topic, partition, *events, start=1_577_836_800):
+        for key, seconds in events:
+            self.deployment.producer.produce(topic, partition=partition, value=f'{{"k": "{key}", "ts": {int((start + seconds) * 1000)}}}')
+        self.deployment.producer.flush()
+
+    def expect(self, view, rows):
+        await_idle(self.sql, 120)
+        eventually(lambda: compare(read(self.sql, f"SELECT * FROM {view}"), rows), 60)
+
+    def warnings(self):
+        found = []
+        with self.sql.connect(autocommit=True) as connection:
+            connection.add_notice_handler(lambda notice: found.append(notice.message_primary))
+            connection.execute("SHOW MATERIALIZED VIEWS")
+        return "\n".join(found)
+
+    def test_a_window_is_final_once_all_partitions_have_passed_it(self):
+        self.stream("clicks")
+        windows = "SELECT k, window_start, COUNT(*) AS n FROM TUMBLE(clicks, ts, INTERVAL '10' SECOND) GROUP BY k, window_start"
+        self.sql.execute(
+            f"CREATE MATERIALIZED VIEW busiest WITH ({FINAL}, IDLE_TIMEOUT='1 HOUR') AS SELECT window_start, MAX(n) AS n FROM ({windows}) GROUP BY window_start"
+        )
+        self.produce("clicks", 0, ("a", 1), ("b", 2), ("a", 12), ("a", 40))
+        self.produce("clicks", 1, ("a", 3), ("b", 14), ("a", 9))
+        self.expect("busiest", [])
+        self.produce("clicks", 1, ("b", 16))
+        self.expect("busiest", [(at(0), 3)])
+        self.produce("clicks", 1, ("a", 4), ("b", 26))
+        self.expect("busiest", [(at(0), 3), (at(10), 2)])
+        eventually(lambda: require("behind the watermark" in self.warnings(), "the late record is not reported"), 30)
+
+    def test_final_sessions_appear_when_the_input_stops(self):
+        self.stream("visits")
+        self.produce("visits", 0, ("a", 1), ("a", 4), ("b", 5), ("a", 30))
+        self.produce("visits", 1, ("a", 12))
+        sessions = "TABLE(SESSION(TABLE visits PARTITION BY k, DESCRIPTOR(ts), INTERVAL '10' SECOND))"
+        self.sql.execute(
+            f"CREATE MATERIALIZED VIEW stays WITH ({FINAL}, IDLE_TIMEOUT='2 SECONDS') AS "
+            f"SELECT k, window_start, window_end, COUNT(*) AS n FROM {sessions} GROUP BY k, window_start, window_end"
+        )
+        self.expect("stays", [("a", at(1), at(22), 3), ("b", at(5), at(15), 1), ("a", at(30), at(40), 1)])
+
+    def test_an_interval_join_keeps_its_result_after_its_state_expires(self):
+        self.stream("orders")
+        self.stream("payments")
+        query = "SELECT o.k, p.ts FROM orders o LEFT JOIN payments p ON o.k = p.k AND p.ts BETWEEN o.ts AND o.ts + INTERVAL '10' SECOND"
+        create = f"CREATE MATERIALIZED VIEW paid WITH (WATERMARK_DELAY='5 SECONDS', IDLE_TIMEOUT='1 HOUR') AS {query}"
+        self.assertNotIn("UNBOUNDED", self.plan(create).partition("Left join")[2].splitlines()[0])
+        self.assertIn("UNBOUNDED", self.plan(f"CREATE MATERIALIZED VIEW paid AS {query}").partition("Left join")[2].splitlines()[0])
+        self.sql.execute(create)
+        expected = []
+        for start in range(0, 400, 100):
+            for partition, key in enumerate("ab"):
+                self.produce("orders", partition, (key, start))
+                self.produce("payments", partition, (key, start + 10 + partition))
+            expected += [("a", at(start + 10)), ("b", None)]
+            self.expect("paid", expected)
+
+    def plan(self, statement):
+        return "\n".join(line for (line,) in self.sql.execute(f"EXPLAIN {statement}"))
+
+    def test_the_ttl_retracts_old_records(self):
+        self.stream("readings")
+        self.sql.execute("CREATE MATERIALIZED VIEW recent WITH (STATE_TTL='1 HOUR') AS SELECT k, COUNT(*) AS n FROM readings GROUP BY k")
+        self.produce("readings", 0, ("old", -4000), ("new", 0), start=time.time())
+        self.expect("recent", [("new", 1)])
+        self.produce("readings", 1, ("new", -3590), start=time.time())
+        self.expect("recent", [("new", 2)])
+        self.expect("recent", [("new", 1)])
+        self.assertIn("older than the TTL", self.warnings())
