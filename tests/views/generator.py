@@ -17,6 +17,7 @@ class Generator:
     def query(self, depth):
         forms = [self._select, self._select, self._join, self._join, self._join, self._group, self._group, self._set_operation]
         forms += [self._subquery, self._subquery, self._subquery, self._top_n, self._limit, self._over, self._cte, self._unnest]
+        forms += [self._distinct_on]
         return self._pick(forms)(depth - 1)
 
     def _maybe(self, text, probability=0.5):
@@ -38,7 +39,7 @@ class Generator:
 
     def _text(self, *aliases):
         column = f"{self._pick(aliases)}.s"
-        return self._pick([column] * 4 + [f"COALESCE({column}, 'x')"])
+        return self._pick([column] * 4 + [f"COALESCE({column}, 'x')", f"({column} || 'x')"])
 
     def _condition(self, *aliases):
         one, text = self._number(*aliases), self._text(*aliases)
@@ -112,6 +113,11 @@ class Generator:
         rows = f"SELECT {alias}.a, {alias}.b, {alias}.s, {function}() OVER ({self._partition(alias)}ORDER BY {order}) AS n FROM {relation}"
         limit = self._pick(["= 1", "= 1", "<= 2", "< 4", "= 2"])
         return f"SELECT a, {self._pick(['b', 'n AS b'])}, s FROM ({rows}) {ranked} WHERE n {limit}"
+
+    def _distinct_on(self, depth):
+        relation, alias = self._from(depth)
+        order = self._total_order(alias)
+        return f"SELECT DISTINCT ON ({order[: len(alias) + 2]}) {self._columns(alias)} FROM {relation} ORDER BY {order}"
 
     def _limit(self, depth):
         relation, alias = self._from(depth)

@@ -17,7 +17,10 @@ REJECTED = [
     ("SELECT missing FROM t", r"Line: 1, Col: 40: .*MISSING"),
     ("SELECT a FROM missing", r"Line: 1, Col: 47: MISSING does not exist"),
     ("SELECT a FROM t EMIT CHANGES", "has no EMIT clause"),
-    ("SELECT a FROM t WHERE", r"line 1:54: Syntax Error"),
+    ("SELECT a FROM t WHERE", r"^Line: 1, Col: 54: Syntax Error"),
+    ("SELECT id FROM t x FULL JOIN t y USING (id)", "merged columns"),
+    ("SELECT * FROM t x NATURAL RIGHT JOIN t y", "merged columns"),
+    ("SELECT to_char(FROM_UNIXTIME(a), 'YYYY') AS y FROM t", "TO_CHAR would return 'YYYY' itself"),
 ]
 
 
@@ -50,6 +53,11 @@ class Statements(unittest.TestCase):
         self.sql.execute("DROP MATERIALIZED VIEW again")
         self.sql.execute("CREATE MATERIALIZED VIEW again AS SELECT DISTINCT a FROM t")
         self.expect("again", [(10,), (0,)])
+
+    def test_nulls_and_casts_are_standard_in_a_view_and_in_a_query_of_it(self):
+        self.sql.execute("CREATE MATERIALIZED VIEW nulls AS SELECT NULLIF(a, 0) AS a, NULLIF(a::text, '0') || 'x' AS s, 0.1::float AS f FROM t")
+        self.expect("nulls", [(10, "10x", 0.1), (10, "10x", 0.1), (None, None, 0.1)])
+        self.expect("nulls WHERE a NOT IN (10)", [])
 
     def test_a_failed_expression_is_null_and_reported(self):
         self.sql.execute("CREATE MATERIALIZED VIEW ratios AS SELECT id, 100 / a AS r FROM t")

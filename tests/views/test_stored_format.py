@@ -28,7 +28,8 @@ def table(deployment, database, **options):
 
 class StoredFormat(unittest.TestCase):
     def write(self, path):
-        with postgres() as database, Deployment() as deployment:
+        # The stored groups have a static member, which a new server must wait out.
+        with postgres() as database, Deployment(options=["-Xksql.streams.session.timeout.ms=6000"]) as deployment:
             table(deployment, database).change(INSERT.format(1, 30))
             for name, query in QUERIES.items():
                 deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")

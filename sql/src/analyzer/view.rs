@@ -114,21 +114,37 @@ impl ViewProperties {
     }
 }
 
+/// Splits `line 1:2: message` into the offset in `query` and the message.
+fn split_position<'a>(message: &'a str, query: &str) -> Option<(usize, &'a str)> {
+    let (position, message) = message.strip_prefix("line ")?.split_once(": ")?;
+    let (line, column) = position.split_once(':')?;
+    let start: usize =
+        query.split_inclusive('\n').take(line.parse::<usize>().ok()?.checked_sub(1)?).map(str::len).sum();
+    let before: usize =
+        query[start..].chars().take(column.parse::<usize>().ok()?.checked_sub(1)?).map(char::len_utf8).sum();
+    Some((start + before, message))
+}
+
 /// Plans a new view. `partitions` returns the partition count of a source.
 pub(crate) fn view_plan(
     create: &CreateView,
     catalog: &Catalog,
     partitions: &dyn Fn(&Source) -> i32,
 ) -> Result<ViewPlan, AnalysisError> {
-    let at = |word: Option<&str>, message: String| {
-        let found = word.and_then(|word| find_word(&create.query, word)).unwrap_or(0);
-        let start = create.query_span.start + found;
+    let at_offset = |offset: Option<usize>, message: String| {
+        let start = create.query_span.start + offset.unwrap_or(0);
         AnalysisError::at(Span { start, end: start }, message)
     };
-    let (line, column) = create.query_position;
-    // With the padding, a syntax error has its position in the script.
-    let padded = format!("{}{}{};", "\n".repeat(line - 1), " ".repeat(column - 1), create.query);
-    let query = StandardQuery::read(&padded).map_err(|error| AnalysisError::new(error.to_string()))?;
+    let at = |word: Option<&str>, message| {
+        at_offset(word.and_then(|word| find_word(&create.query, word)), message)
+    };
+    let query = StandardQuery::read(&format!("{};", create.query)).map_err(|error| {
+        let message = error.to_string();
+        match split_position(&message, &create.query) {
+            Some((offset, message)) => at_offset(Some(offset), message.to_owned()),
+            None => at_offset(None, message),
+        }
+    })?;
     let mut counts = BTreeMap::new();
     for name in &query.sources {
         let source = catalog

@@ -158,8 +158,6 @@ pub(crate) struct CreateView {
     /// The text of the query, in standard SQL.
     pub(crate) query: Arc<str>,
     pub(crate) query_span: Span,
-    /// The line and column at which the query starts.
-    pub(crate) query_position: (usize, usize),
 }
 
 #[derive(Debug, Clone, PartialEq)]

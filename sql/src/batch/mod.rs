@@ -11,7 +11,7 @@
 //! Queries that ksqlDB supports as pull queries bypass this module and take a path optimized for key lookups.
 //!
 //! * Parsing: `syntax_check` tells standard SQL from a typo, and `statement` parses it with ksqlDB's
-//!   identifier rules. `ksql_syntax` and `sort_columns` rewrite it, and `provenance` keeps pseudocolumns out
+//!   identifier rules. `ksql_syntax`, `pitfalls` and `sort_columns` rewrite it, and `provenance` keeps pseudocolumns out
 //!   of `*`.
 //! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
 //!   interface that the server implements. `columns` converts rows to and from Arrow.
@@ -24,6 +24,7 @@ mod columns;
 mod context;
 mod ksql_aggregates;
 mod ksql_syntax;
+mod pitfalls;
 mod provenance;
 mod pushdown;
 mod query;

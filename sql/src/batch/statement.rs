@@ -14,6 +14,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Wor
 
 use super::ksql_aggregates::needs_order;
 use super::ksql_syntax::standardize;
+use super::pitfalls::Pitfalls;
 use super::shared::{Templates, with_templates};
 use super::sort_columns::SortColumns;
 use super::syntax_check::check_size;
@@ -88,6 +89,7 @@ impl StandardQuery {
             .and_then(|_| parser.expect_token(&Token::EOF))
             .map_err(ParseError::syntax)?;
         check_size(&query).map_err(|error| ParseError::Invalid(error.message))?;
+        query.visit(&mut Pitfalls).break_value().map_or(Ok(()), |reason| Err(ParseError::Invalid(reason)))?;
         if let ControlFlow::Break(reason) = ast::visit_expressions_mut(&mut query, standardize) {
             return Err(ParseError::Invalid(reason));
         }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::create::upper_case;
 use super::cursor::{Parsed, Parser, unquoted};
-use super::error::line_and_column;
 use super::lexer::{Token, TokenKind, tokens};
 use crate::ast::{CreateView, Statement};
 
@@ -27,17 +26,8 @@ impl Parser<'_> {
             self.advance();
         }
         let query_span = self.span_from(start);
-        let (query, query_position) =
-            (self.text[start..query_span.end].into(), line_and_column(self.text, start));
-        Ok(Statement::CreateView(CreateView {
-            name,
-            span,
-            if_not_exists,
-            properties,
-            query,
-            query_span,
-            query_position,
-        }))
+        let query = self.text[start..query_span.end].into();
+        Ok(Statement::CreateView(CreateView { name, span, if_not_exists, properties, query, query_span }))
     }
 }
 

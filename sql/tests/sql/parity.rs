@@ -108,7 +108,7 @@ fn every_function_returns_the_same_in_both_engines() {
 }
 
 const EXPRESSIONS: &str = "SUBSTRING(s, -3); SUBSTRING(s, 0, 3); 2/3.0; FLOOR(i)/2; ROUND(x); CEIL(d); TRIM(s); 1; -1; 1.50; 1e3; 3000000000; 'a'; TRUE;
-    i/2; i%3; i/b; b/0; b+i; d*d; d/3; d+1; x/0; x*d; -d; -x; s + s; s || s; s || CAST(NULL AS STRING); COALESCE(i/0, 5); COALESCE(d, 0);
+    i/2; i%3; i/b; b/0; b+i; d*d; d/3; d+1; x/0; x*d; -d; -x; s + s; s || s; COALESCE(i/0, 5); COALESCE(d, 0);
     CAST('1' AS BOOLEAN); CAST(ts AS STRING); CAST(s AS INT); CAST('2024-05-06T07:08:09.000000Z' AS TIMESTAMP); CAST(x AS STRING); CAST(d AS INT);
     CAST(x AS DECIMAL(3, 0)); CAST(a AS STRING); CAST(m AS MAP<STRING, STRING>); CAST(a AS ARRAY<DOUBLE>); CAST(NULL AS INT); CAST(dt AS TIMESTAMP);
     st->g; st; a[1]; a[-1]; a[0]; a[9]; m['k']; m['none']; SPLIT(s, ' ')[2]; STRUCT(u := i, v := UCASE(s))->v; STRUCT(u := 1); MAP('a' := 1); MAP(s := d);

@@ -58,7 +58,8 @@ impl ExprPlanner for Planner {
                 return self.carried(&call.args, schema).map(PlannerResult::Planned);
             }
             (Divide, _) if is_wide_decimal(&raw.right, schema) => Mode::Quotient,
-            (Plus | Minus | Multiply | Divide | Modulo | StringConcat, _) => Mode::Plain,
+            (Plus | Minus | Multiply | Divide | Modulo, _) => Mode::Plain,
+            (StringConcat, _) => Mode::Strict,
             (Eq | NotEq | Lt | LtEq | Gt | GtEq, _) if compares_differently(&raw, schema) => Mode::Strict,
             _ => return Ok(PlannerResult::Original(raw)),
         };

@@ -17,9 +17,10 @@ use tokio::sync::mpsc;
 use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, QueryOutput, ROWS, ResponseEnd};
 use crate::analyzer::{TransientQuery, has_aggregate, has_table_function, transient_query};
-use crate::ast::{Query, SelectItem, Statement};
+use crate::ast::{ExpressionKind, Query, SelectItem, Statement};
 use crate::batch::BatchEngine;
 use crate::batch::{Dialect, Offsets, ParseError, Ranges, SourceReader, StandardQuery};
+use crate::catalog::Catalog;
 use crate::engine::{AnswerRow, LoweringError, QueryError, Session, TopicScan};
 use crate::parser::substitute;
 use crate::server::commands::runner::CommandRunner;
@@ -39,6 +40,13 @@ pub(super) fn is_beyond_pull(query: &Query) -> bool {
     };
     let has_clause = !query.joins.is_empty() || !query.group_by.is_empty() || query.having.is_some();
     query.emit.is_none() && (has_clause || query.select.iter().any(is_beyond))
+}
+
+/// Returns whether a query without `EMIT` has an expression over a view. Like the view, it must have standard null logic.
+pub(super) fn computes_over_view(query: &Query, catalog: &Catalog) -> bool {
+    let is_computed = |item: &SelectItem| matches!(item, SelectItem::Expression { expression, .. } if !matches!(expression.kind, ExpressionKind::Column { .. }));
+    let is_view = catalog.source(&query.from.name).is_some_and(|source| source.is_view());
+    is_view && query.emit.is_none() && (query.filter.is_some() || query.select.iter().any(is_computed))
 }
 
 /// Runs the queries that need DataFusion.

@@ -6,7 +6,7 @@ use tidemill_access::{Operation, Resource};
 use tidemill_client::Properties;
 
 use super::batch::BatchQueries;
-use super::batch::is_beyond_pull;
+use super::batch::{computes_over_view, is_beyond_pull};
 use super::lookups::{MAX_TEXT_BYTES, is_lookup};
 use super::open_queries::OpenQueries;
 use super::open_queries::{OpenQuery, QueryOutput, ResponseEnd, RowStream};
@@ -100,6 +100,12 @@ impl QueryExecutor {
                     sources(query),
                     &session,
                 )?;
+                let is_standard = self.context.config.batch_enabled && !request.is_forwarded();
+                if is_standard && computes_over_view(query, session.catalog()) {
+                    let message = "this query is not supported on a materialized view".to_owned();
+                    let refused = RequestError::Statement { message, text: parsed.text.to_string() };
+                    return self.batch.run_as_batch(session, request, refused, true);
+                }
                 match self.answer(query, parsed, (&session, &text), request) {
                     Err(refused) if is_beyond_pull(query) => {
                         self.batch.run_as_batch(session, request, refused, true)

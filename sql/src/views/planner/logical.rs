@@ -5,7 +5,10 @@ use std::sync::Arc;
 use datafusion::common::tree_node::{Transformed, TreeNode, TreeNodeRecursion};
 use datafusion::common::{Result, TableReference, internal_datafusion_err};
 use datafusion::datasource::empty::EmptyTable;
-use datafusion::logical_expr::{Expr, LogicalPlan, Volatility};
+use datafusion::functions_window::expr_fn::row_number;
+use datafusion::logical_expr::{
+    Distinct, Expr, ExprFunctionExt as _, LogicalPlan, LogicalPlanBuilder, Volatility, ident, lit,
+};
 use datafusion::optimizer::analyzer::type_coercion::TypeCoercion;
 use datafusion::optimizer::eliminate_cross_join::EliminateCrossJoin;
 use datafusion::optimizer::eliminate_outer_join::EliminateOuterJoin;
@@ -37,7 +40,22 @@ pub(super) fn plan(query: StandardQuery, catalog: &Catalog, functions: &Function
     plan.apply_with_subqueries(|node| {
         node.apply_expressions(|expression| expression.apply(check_deterministic))
     })?;
+    let plan = plan.transform_up_with_subqueries(rank_distinct_on)?.data;
     optimize(TypeCoercion::new().analyze(plan, functions.state.config_options())?)
+}
+
+/// Turns `DISTINCT ON` into a Top-1. DataFusion's aggregate of first values could mix the columns of rows that tie.
+fn rank_distinct_on(node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+    let LogicalPlan::Distinct(Distinct::On(on)) = node else { return Ok(Transformed::no(node)) };
+    let rank = row_number().partition_by(on.on_expr).order_by(on.sort_expr.unwrap_or_default()).build()?;
+    let name = rank.schema_name().to_string();
+    let first = LogicalPlanBuilder::from(on.input).window([rank])?.filter(ident(name).eq(lit(1_u64)))?;
+    let selected = on
+        .select_expr
+        .into_iter()
+        .zip(on.schema.iter())
+        .map(|(value, (table, field))| value.unalias().alias_qualified(table.cloned(), field.name()));
+    first.project(selected)?.build().map(Transformed::yes)
 }
 
 /// A retraction must compute the same values as the insertion did.
