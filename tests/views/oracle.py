@@ -8,7 +8,7 @@ from decimal import Decimal
 import psycopg
 from checks import CheckFailed, eventually, require
 
-EPOCH = datetime.datetime(1970, 1, 1)  # noqa: DTZ001 (a TIMESTAMP has no time zone)
+EPOCH = datetime.datetime(1970, 1, 1)
 
 
 def _json_value(value):

@@ -21,25 +21,25 @@ TABLES = {
     "supplier": (1, f"s_suppkey INT, s_name VARCHAR, s_address VARCHAR, s_nationkey INT, s_phone VARCHAR, s_acctbal {MONEY}, s_comment VARCHAR"),
     "part": (
         1,
-        "p_partkey INT, p_name VARCHAR, p_mfgr VARCHAR, p_brand VARCHAR, p_type VARCHAR, p_size INT, p_container VARCHAR, "
-        f"p_retailprice {MONEY}, p_comment VARCHAR",
+        ("p_partkey INT, p_name VARCHAR, p_mfgr VARCHAR, p_brand VARCHAR, p_type VARCHAR, p_size INT, p_container VARCHAR, "
+        f"p_retailprice {MONEY}, p_comment VARCHAR"),
     ),
     "partsupp": (2, f"ps_partkey INT, ps_suppkey INT, ps_availqty INT, ps_supplycost {MONEY}, ps_comment VARCHAR"),
     "customer": (
         1,
-        f"c_custkey INT, c_name VARCHAR, c_address VARCHAR, c_nationkey INT, c_phone VARCHAR, c_acctbal {MONEY}, "
-        "c_mktsegment VARCHAR, c_comment VARCHAR",
+        (f"c_custkey INT, c_name VARCHAR, c_address VARCHAR, c_nationkey INT, c_phone VARCHAR, c_acctbal {MONEY}, "
+        "c_mktsegment VARCHAR, c_comment VARCHAR"),
     ),
     "orders": (
         1,
-        f"o_orderkey INT, o_custkey INT, o_orderstatus VARCHAR, o_totalprice {MONEY}, o_orderdate DATE, o_orderpriority VARCHAR, "
-        "o_clerk VARCHAR, o_shippriority INT, o_comment VARCHAR",
+        (f"o_orderkey INT, o_custkey INT, o_orderstatus VARCHAR, o_totalprice {MONEY}, o_orderdate DATE, o_orderpriority VARCHAR, "
+        "o_clerk VARCHAR, o_shippriority INT, o_comment VARCHAR"),
     ),
     "lineitem": (
         2,
-        f"l_orderkey INT, l_linenumber INT, l_partkey INT, l_suppkey INT, l_quantity {MONEY}, l_extendedprice {MONEY}, "
+        (f"l_orderkey INT, l_linenumber INT, l_partkey INT, l_suppkey INT, l_quantity {MONEY}, l_extendedprice {MONEY}, "
         f"l_discount {MONEY}, l_tax {MONEY}, l_returnflag VARCHAR, l_linestatus VARCHAR, l_shipdate DATE, l_commitdate DATE, "
-        "l_receiptdate DATE, l_shipinstruct VARCHAR, l_shipmode VARCHAR, l_comment VARCHAR",
+        "l_receiptdate DATE, l_shipinstruct VARCHAR, l_shipmode VARCHAR, l_comment VARCHAR"),
     ),
 }
 # Substitution parameters. `?` marks a query for a value with which the result is not empty at this scale.

@@ -2,9 +2,9 @@
 
 use regex_automata::meta::Regex;
 
+use super::encoding::{shown_name, type_name};
 use super::error::{Error, INVALID_VALUE, Result, UNSUPPORTED};
 use super::portal::Portal;
-use super::types::{shown_name, type_name};
 use crate::ast::SourceKind;
 use crate::catalog::{Catalog, Source};
 use crate::parser::token_texts;

@@ -20,7 +20,7 @@ use super::portal::{Formats, Portal};
 use super::session::Session;
 use super::statement::{self, Statement};
 use super::wire::Wire;
-use super::{parameters, types};
+use super::{encoding, parameters};
 use crate::parser::split_statements;
 use crate::rest::MAX_BODY_BYTES;
 
@@ -214,7 +214,7 @@ impl Connection {
         let Prepared { text, types } = self.prepared(describe.name.as_ref())?;
         let literals: Vec<String> = types.iter().map(|oid| parameters::placeholder(*oid)).collect();
         let statement = Statement::read(text, &literals)?;
-        let types = types.iter().map(|oid| if *oid == 0 { types::TEXT } else { *oid }).collect();
+        let types = types.iter().map(|oid| if *oid == 0 { encoding::TEXT } else { *oid }).collect();
         let description = match statement.returns_rows() {
             true => self.start(&statement).await?.description(&Formats::default()),
             false => Backend::NoData(NoData::new()),

@@ -3,10 +3,11 @@
 //! * `wire` frames messages, `startup` negotiates TLS and authenticates, and `connection` runs the simple and extended queries.
 //! * `statement` classifies and rewrites the text, with the literals of `parameters`, and `session` executes it.
 //! * A result is a `portal`. Its rows come from a query, from ksqlDB's `entities`, or from the `catalog` that psql reads.
-//! * `types` encodes values, and `error` has the SQLSTATE codes.
+//! * `encoding` writes values, and `error` has the SQLSTATE codes.
 
 mod catalog;
 mod connection;
+mod encoding;
 mod entities;
 mod error;
 mod parameters;
@@ -14,7 +15,6 @@ mod portal;
 mod session;
 mod startup;
 mod statement;
-mod types;
 mod wire;
 
 use std::collections::HashMap;

@@ -1,15 +1,15 @@
 //! Converts the parameters of a prepared statement to literals. Each is either quoted or parsed as a number, so none can change the
 //! statement.
 
-use super::error::{Error, INVALID_VALUE};
-use super::types::{
+use super::encoding::{
     self, BOOL, BYTEA, DATE, FLOAT4, FLOAT8, INT2, INT4, INT8, NUMERIC, TIME, TIMESTAMP, TIMESTAMPTZ,
 };
+use super::error::{Error, INVALID_VALUE};
 use crate::schema::SqlType;
 use crate::value::{Decimal, Value};
 
 /// Unspecified, `name`, `text`, `json`, `unknown`, `char` and `varchar`.
-const STRINGS: [u32; 7] = [0, 19, types::TEXT, types::JSON, 705, 1042, 1043];
+const STRINGS: [u32; 7] = [0, 19, encoding::TEXT, encoding::JSON, 705, 1042, 1043];
 /// More digits of base 10,000 than a `DECIMAL` can have.
 const MAX_NUMERIC_DIGITS: i32 = 40;
 
@@ -67,19 +67,19 @@ fn binary_to_text(bytes: &[u8], oid: u32) -> Option<String> {
         FLOAT4 => Value::Double(f32::from_be_bytes(bytes.try_into().ok()?).into()),
         FLOAT8 => Value::Double(f64::from_be_bytes(bytes.try_into().ok()?)),
         BYTEA => Value::Bytes(bytes.into()),
-        DATE => Value::Date(i32::from_be_bytes(bytes.try_into().ok()?).checked_add(types::EPOCH_DAYS)?),
+        DATE => Value::Date(i32::from_be_bytes(bytes.try_into().ok()?).checked_add(encoding::EPOCH_DAYS)?),
         TIME => Value::Time(i32::try_from(long()? / 1_000).ok()?),
-        TIMESTAMP | TIMESTAMPTZ => Value::Timestamp(long()?.div_euclid(1_000) + types::EPOCH_MS),
+        TIMESTAMP | TIMESTAMPTZ => Value::Timestamp(long()?.div_euclid(1_000) + encoding::EPOCH_MS),
         NUMERIC => return numeric_text(bytes),
         _ => return String::from_utf8(bytes.to_vec()).ok().filter(|_| STRINGS.contains(&oid)),
     };
     // Only composite values need their type.
-    types::text(&value, &SqlType::String)
+    encoding::text(&value, &SqlType::String)
 }
 
 fn numeric_text(bytes: &[u8]) -> Option<String> {
     let words: Vec<u16> = bytes.as_chunks().0.iter().copied().map(u16::from_be_bytes).collect();
-    let (&[count, weight, sign @ (0 | types::NUMERIC_NEGATIVE), scale], digits) =
+    let (&[count, weight, sign @ (0 | encoding::NUMERIC_NEGATIVE), scale], digits) =
         words.split_first_chunk()?
     else {
         return None;
@@ -117,7 +117,7 @@ mod tests {
             "100000000.0001",
             "99999999999999999999999999999999999999",
         ] {
-            let bytes = types::binary(&Value::Decimal(text.parse().unwrap()), &SqlType::String).unwrap();
+            let bytes = encoding::binary(&Value::Decimal(text.parse().unwrap()), &SqlType::String).unwrap();
             assert_eq!(literal(Some(&bytes), NUMERIC, true).as_deref(), Some(text));
         }
     }

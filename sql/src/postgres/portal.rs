@@ -11,8 +11,8 @@ use pgwire::messages::data::{DataRow, RowDescription};
 use pgwire::messages::extendedquery::PortalSuspended;
 use pgwire::messages::response::CommandComplete;
 
+use super::encoding;
 use super::error::{Result, warning};
-use super::types;
 use super::wire::Wire;
 use crate::batch::row_values;
 use crate::engine::{AnswerRow, Tally};
@@ -81,7 +81,7 @@ impl Portal {
         let is_push = stream.end == ResponseEnd::FinalMessage;
         let marks_deletes = is_push && stream.is_table;
         let columns =
-            stream.columns.iter().map(|column| (types::shown_name(&column.name), column.kind.clone()));
+            stream.columns.iter().map(|column| (encoding::shown_name(&column.name), column.kind.clone()));
         let (names, kinds) =
             columns.chain(marks_deletes.then(|| (DELETED.to_owned(), SqlType::Boolean))).unzip();
         let tallies = [&request.tally, &request.inherited].map(Arc::clone);
@@ -96,7 +96,9 @@ impl Portal {
     pub(super) fn description(&self, formats: &Formats) -> Backend {
         let columns = self.names.iter().zip(&self.kinds).enumerate();
         Backend::RowDescription(RowDescription::new(
-            columns.map(|(index, (name, kind))| types::field(name, kind, formats.is_binary(index))).collect(),
+            columns
+                .map(|(index, (name, kind))| encoding::field(name, kind, formats.is_binary(index)))
+                .collect(),
         ))
     }
 
@@ -186,9 +188,9 @@ impl Portal {
         let mut data = BytesMut::new();
         for (index, (value, kind)) in row.iter().zip(&self.kinds).enumerate() {
             let bytes = if formats.is_binary(index) {
-                types::binary(value, kind)
+                encoding::binary(value, kind)
             } else {
-                types::text(value, kind).map(String::into_bytes)
+                encoding::text(value, kind).map(String::into_bytes)
             };
             data.put_i32(bytes.as_ref().and_then(|bytes| bytes.len().try_into().ok()).unwrap_or(-1));
             data.extend_from_slice(&bytes.unwrap_or_default());
@@ -204,7 +206,7 @@ impl Portal {
         let cells = row
             .iter()
             .zip(&self.kinds)
-            .map(|(value, kind)| types::text(value, kind).map_or_else(|| "\\N".to_owned(), escaped));
+            .map(|(value, kind)| encoding::text(value, kind).map_or_else(|| "\\N".to_owned(), escaped));
         Backend::CopyData(CopyData::new((cells.collect::<Vec<_>>().join("\t") + "\n").into()))
     }
 }

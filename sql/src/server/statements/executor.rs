@@ -13,7 +13,7 @@ use super::inference::ColumnInference;
 use super::inserts::Inserts;
 use super::schemas::{SchemaChanges, subjects_of};
 use super::settings;
-use super::topics::{NeededTopic, find, partitions};
+use super::topics::{NeededTopic, find, needed_topic, partitions};
 use crate::analyzer::admit_statement;
 use crate::ast::{CreateSourceAs, SourceKind, Statement};
 use crate::engine::{ExecutedStatement, InsertedRecord, Session, SqlError};
@@ -428,33 +428,6 @@ fn deleted_topic(name: &str, session: &Session) -> Result<Option<String>, Analys
     Err(AnalysisError::new(format!(
         "Refusing to delete topic. Found other data sources ({others}) using topic {topic}"
     )))
-}
-
-/// Returns the topic that a statement needs. `session` has already executed the statement.
-fn needed_topic(statement: &Statement, session: &Session) -> Option<NeededTopic> {
-    let (name, properties) = match statement {
-        Statement::CreateSource(create) => (&create.name, &create.properties),
-        Statement::CreateSourceAs(create) => (&create.name, &create.properties),
-        Statement::CreateView(create) => {
-            let (plan, catalog) = (session.plan_of(&create.name)?, session.catalog());
-            let first = plan.scans().next().and_then(|(name, _)| catalog.source(name));
-            return Some(
-                NeededTopic::of(catalog.source(&create.name)?, &create.properties, first)
-                    .with_default_partitions(plan.partitions),
-            );
-        }
-        _ => return None,
-    };
-    // The topic of a rebuild is created when its query starts.
-    if session.rebuilds().any(|(_, started, _)| started.query.sink.name == *name) {
-        return None;
-    }
-    let source = session.catalog().source(name)?;
-    let first = match statement {
-        Statement::CreateSourceAs(create) => session.catalog().source(&create.query.from.name),
-        _ => None,
-    };
-    Some(NeededTopic::of(source, properties, first))
 }
 
 #[cfg(test)]

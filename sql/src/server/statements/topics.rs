@@ -6,8 +6,9 @@ use std::sync::Arc;
 use tidemill_client::{AdminError, BlockingAdmin, ErrorCode, NewTopic, TopicMetadata};
 use tidemill_text::nearest;
 
-use crate::ast::{Expression, ExpressionKind, Properties, SourceKind, Span};
+use crate::ast::{Expression, ExpressionKind, Properties, SourceKind, Span, Statement};
 use crate::catalog::Source;
+use crate::engine::Session;
 use crate::expressions::AnalysisError;
 use crate::server::request::RequestError;
 
@@ -192,4 +193,31 @@ pub(crate) fn find(admin: &BlockingAdmin, name: &str) -> Result<Option<TopicMeta
         Some((_, Err(error))) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => Err(error),
         _ => Ok(None),
     }
+}
+
+/// Returns the topic that a statement needs. `session` has already executed the statement.
+pub(super) fn needed_topic(statement: &Statement, session: &Session) -> Option<NeededTopic> {
+    let (name, properties) = match statement {
+        Statement::CreateSource(create) => (&create.name, &create.properties),
+        Statement::CreateSourceAs(create) => (&create.name, &create.properties),
+        Statement::CreateView(create) => {
+            let (plan, catalog) = (session.plan_of(&create.name)?, session.catalog());
+            let first = plan.scans().next().and_then(|(name, _)| catalog.source(name));
+            return Some(
+                NeededTopic::of(catalog.source(&create.name)?, &create.properties, first)
+                    .with_default_partitions(plan.partitions),
+            );
+        }
+        _ => return None,
+    };
+    // The topic of a rebuild is created when its query starts.
+    if session.rebuilds().any(|(_, started, _)| started.query.sink.name == *name) {
+        return None;
+    }
+    let source = session.catalog().source(name)?;
+    let first = match statement {
+        Statement::CreateSourceAs(create) => session.catalog().source(&create.query.from.name),
+        _ => None,
+    };
+    Some(NeededTopic::of(source, properties, first))
 }

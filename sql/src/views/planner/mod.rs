@@ -5,13 +5,15 @@
 //! ```
 //!
 //! `hidden_subquery` keeps subqueries away from DataFusion's rules, and `subquery` turns them into joins. `scalars` and `calls`
-//! convert expressions, and `scans` reads the sources. `properties` tracks keys and time bounds, and `joins` plans joins.
+//! convert expressions, and `scans` reads the sources. `properties` tracks keys and time bounds, `joins` plans joins,
+//! and `ordered` plans window functions and limits.
 
 mod calls;
 mod graph;
 mod hidden_subquery;
 mod joins;
 mod logical;
+mod ordered;
 mod properties;
 mod relation;
 mod scalars;

@@ -67,6 +67,16 @@ impl Scope<'_> {
         Ok(negated_if(like.negated, self.call(function, [&*like.expr, &like.pattern])?))
     }
 
+    fn case(&self, case: &datafusion::logical_expr::Case) -> Result<Scalar> {
+        let mut parts = Vec::new();
+        for (when, then) in &case.when_then_expr {
+            let when = Expr::clone(when);
+            parts.push(if let Some(operand) = &case.expr { Expr::clone(operand).eq(when) } else { when });
+            parts.push(Expr::clone(then));
+        }
+        self.call(Function::Case, parts.iter().chain(case.else_expr.as_deref()))
+    }
+
     pub(super) fn scalar(&self, expression: &Expr) -> Result<Scalar> {
         let test = |function, operand: &Expr, is_negated| {
             Ok(negated_if(is_negated, self.call(function, [operand])?))
@@ -103,18 +113,7 @@ impl Scope<'_> {
                     value.clone().binary(">=", low).binary(Scalar::AND, value.binary("<=", high)),
                 ))
             }
-            Expr::Case(case) => {
-                let mut parts = Vec::new();
-                for (when, then) in &case.when_then_expr {
-                    parts.push(
-                        case.expr
-                            .as_ref()
-                            .map_or(Expr::clone(when), |operand| Expr::clone(operand).eq(Expr::clone(when))),
-                    );
-                    parts.push(Expr::clone(then));
-                }
-                self.call(Function::Case, parts.iter().chain(case.else_expr.as_deref()))
-            }
+            Expr::Case(case) => self.case(case),
             Expr::Cast(cast) => test(Function::Cast(cast.field.data_type().to_string()), &cast.expr, false),
             Expr::TryCast(cast) => {
                 test(Function::TryCast(cast.field.data_type().to_string()), &cast.expr, false)

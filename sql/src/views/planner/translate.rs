@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use datafusion::common::tree_node::TreeNode;
-use datafusion::common::{Column, DFSchema, JoinType, NullEquality, NullHandling, Result, internal_err};
-use datafusion::logical_expr::expr::WindowFunction;
+use datafusion::common::{Column, DFSchema, JoinType, NullEquality, NullHandling, Result};
 use datafusion::logical_expr::utils::{merge_schema, split_conjunction};
-use datafusion::logical_expr::{self as logical, Expr, LogicalPlan, Operator, SortExpr, binary_expr};
+use datafusion::logical_expr::{self as logical, Expr, LogicalPlan, Operator, binary_expr};
 
 use super::calls::{self, Inputs};
 use super::graph::Graph;
@@ -15,13 +14,13 @@ use super::relation::{Correlation, Relation};
 use super::scalars::{Scope, as_type};
 use super::scans::Scans;
 use super::subquery::{Application, Comparison};
-use super::unsupported;
-use crate::views::plan::{Field, JoinKind, NodeId, Ordering, Ranking};
+use super::{ordered, unsupported};
+use crate::views::plan::{Field, JoinKind, NodeId};
 use crate::views::scalar::{Function, Scalar};
 
 /// Translates one query or subquery.
 pub(super) struct Translator<'a, 'b> {
-    graph: &'a mut Graph<'b>,
+    pub(super) graph: &'a mut Graph<'b>,
     scans: &'a mut Scans<'b>,
     /// The columns of the enclosing query that this one reads, in the order of the domain.
     outer: Vec<(Column, Field)>,
@@ -34,7 +33,7 @@ struct Extended {
     subqueries: Vec<(Expr, Scalar)>,
 }
 
-fn unaliased(expression: &Expr) -> &Expr {
+pub(super) fn unaliased(expression: &Expr) -> &Expr {
     if let Expr::Alias(alias) = expression { unaliased(&alias.expr) } else { expression }
 }
 
@@ -48,30 +47,6 @@ fn join_kind(kind: JoinType) -> Result<JoinKind> {
         JoinType::LeftAnti => JoinKind::Anti,
         other => return unsupported(format!("a {other} join"), "JOIN"),
     })
-}
-
-fn window_calls(window: &logical::Window) -> Result<Vec<&WindowFunction>> {
-    let calls = window.window_expr.iter().map(|call| match unaliased(call) {
-        Expr::WindowFunction(call) => Ok(&**call),
-        other => internal_err!("{other} is not a window function"),
-    });
-    calls.collect()
-}
-
-/// Returns the greatest value that a condition allows for a column.
-fn upper_bound(condition: &Expr, column: &Column) -> Option<u64> {
-    let Expr::BinaryExpr(test) = condition else { return None };
-    let (operator, bound) = match (&*test.left, &*test.right) {
-        (Expr::Column(found), Expr::Literal(bound, _)) if found == column => (test.op, bound),
-        (Expr::Literal(bound, _), Expr::Column(found)) if found == column => (test.op.swap()?, bound),
-        _ => return None,
-    };
-    let bound = u64::try_from(calls::count(bound)?).ok()?;
-    match operator {
-        Operator::Eq | Operator::LtEq => Some(bound),
-        Operator::Lt => bound.checked_sub(1),
-        _ => None,
-    }
 }
 
 impl<'a, 'b> Translator<'a, 'b> {
@@ -97,7 +72,7 @@ impl<'a, 'b> Translator<'a, 'b> {
             LogicalPlan::Filter(filter) => {
                 let conditions = split_conjunction(&filter.predicate);
                 let input = match &*filter.input {
-                    LogicalPlan::Window(window) => self.window(window, &conditions)?,
+                    LogicalPlan::Window(window) => ordered::window(self, window, &conditions)?,
                     input => self.relation(input)?,
                 };
                 self.filter(input, conditions, filter.input.schema())
@@ -108,8 +83,8 @@ impl<'a, 'b> Translator<'a, 'b> {
                 let inputs = union.inputs.iter().map(|input| self.relation(input)).collect::<Result<_>>()?;
                 Relation::union(self.graph, inputs)
             }
-            LogicalPlan::Window(window) => self.window(window, &[]),
-            LogicalPlan::Limit(limit) => self.limit(limit, &limit.input),
+            LogicalPlan::Window(window) => ordered::window(self, window, &[]),
+            LogicalPlan::Limit(limit) => ordered::limited(self, limit, &limit.input),
             LogicalPlan::Unnest(unnest) => self.unnest(unnest),
             LogicalPlan::Values(values) => self.values(&values.values, &values.schema),
             LogicalPlan::EmptyRelation(empty) => {
@@ -226,13 +201,18 @@ impl<'a, 'b> Translator<'a, 'b> {
         Ok((extended.relation, values))
     }
 
-    fn select(&mut self, input: Relation, expressions: &[Expr], schema: &DFSchema) -> Result<Relation> {
+    pub(super) fn select(
+        &mut self,
+        input: Relation,
+        expressions: &[Expr],
+        schema: &DFSchema,
+    ) -> Result<Relation> {
         let (input, values) = self.stored(input, expressions, schema)?;
         input.select(self.graph, values)
     }
 
     /// Makes the expressions columns. The first `kept` columns stay.
-    fn inputs<'s>(
+    pub(super) fn inputs<'s>(
         &mut self,
         input: Relation,
         kept: usize,
@@ -378,81 +358,6 @@ impl<'a, 'b> Translator<'a, 'b> {
             Application { outer: left, inner, parameters }.join(self.graph, kind, None)?
         };
         self.filter(joined, if is_unconditional { Vec::new() } else { conditions }, &join.schema)
-    }
-
-    /// Appends the results of window functions. A ranking that `conditions` limit is a Top-N.
-    fn window(&mut self, window: &logical::Window, conditions: &[&Expr]) -> Result<Relation> {
-        let (mut relation, schema) = (self.relation(&window.input)?, window.input.schema());
-        let (calls, results) = (window_calls(window)?, window.schema.columns().split_off(relation.width));
-        let limit = conditions.iter().filter_map(|condition| upper_bound(condition, &results[0])).min();
-        let top = limit.zip(calls::ranking(calls[0])).filter(|_| calls.len() == 1);
-        let have_one_order = |one: &&WindowFunction, other: &&WindowFunction| {
-            (&one.params.partition_by, &one.params.order_by)
-                == (&other.params.partition_by, &other.params.order_by)
-        };
-        for group in calls.chunk_by(have_one_order) {
-            let (width, first) = (relation.width, &group[0].params);
-            let operands =
-                group.iter().flat_map(|call| calls::operands(&WindowFunction::clone(call).into())).collect();
-            let (input, inputs) = self.inputs(relation, width, operands, schema)?;
-            let partition = first
-                .partition_by
-                .iter()
-                .map(|key| inputs.position(key))
-                .chain(input.bound_columns().iter().copied())
-                .collect();
-            let ordering = Ordering { partition, order: inputs.order(&first.order_by), deadline: None };
-            let node = match top {
-                Some((limit, ranking)) => self.graph.top_n(input.node, ordering, ranking, limit),
-                None => {
-                    let stored = group.iter().map(|call| inputs.window_call(call)).collect::<Result<_>>()?;
-                    self.graph.over(input.node, ordering, stored, calls::reach(group))
-                }
-            };
-            let kept = (0..width).chain(input.width..input.width + group.len());
-            relation = input.extended_by(self.graph, node)?.select(self.graph, Scalar::columns(kept))?;
-        }
-        Ok(relation)
-    }
-
-    /// Applies a limit to `plan`, below the projections that separate it from its sort.
-    fn limit(&mut self, limit: &logical::Limit, plan: &LogicalPlan) -> Result<Relation> {
-        let (logical::SkipType::Literal(skip), logical::FetchType::Literal(fetch)) =
-            (limit.get_skip_type()?, limit.get_fetch_type()?)
-        else {
-            return unsupported("a LIMIT or OFFSET that is not a constant", "LIMIT");
-        };
-        let (input, order): (&LogicalPlan, &[SortExpr]) = match plan {
-            LogicalPlan::Projection(projection)
-                if matches!(
-                    *projection.input,
-                    LogicalPlan::Sort(_) | LogicalPlan::Projection(_) | LogicalPlan::SubqueryAlias(_)
-                ) =>
-            {
-                let limited = self.limit(limit, &projection.input)?;
-                return self.select(limited, &projection.expr, projection.input.schema());
-            }
-            LogicalPlan::SubqueryAlias(alias) => return self.limit(limit, &alias.input),
-            LogicalPlan::Sort(sort) => (&sort.input, &sort.expr),
-            other => (other, &[]),
-        };
-        let relation = self.relation(input)?;
-        let width = relation.width;
-        let (input, inputs) =
-            self.inputs(relation, width, order.iter().map(|key| key.expr.clone()).collect(), input.schema())?;
-        let last = fetch.map_or(u64::MAX, |fetch| skip.saturating_add(fetch) as u64);
-        let ordering = Ordering {
-            partition: input.bound_columns().to_vec(),
-            order: inputs.order(order),
-            deadline: None,
-        };
-        let node = self.graph.top_n(input.node, ordering, Ranking::RowNumber, last);
-        let is_kept = Scalar::Column(input.width)
-            .binary(">", Scalar::literal(i64::try_from(skip).unwrap_or(i64::MAX))?);
-        input
-            .extended_by(self.graph, node)?
-            .filter(self.graph, Vec::from_iter((skip > 0).then_some(is_kept)))
-            .truncate(self.graph, width)
     }
 
     fn unnest(&mut self, unnest: &logical::Unnest) -> Result<Relation> {
