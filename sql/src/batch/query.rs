@@ -19,7 +19,7 @@ use futures_util::StreamExt;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::block_in_place;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
 use super::columns::{rows, sql_type};
 use super::context::{logical_plan, session_context};
@@ -93,8 +93,10 @@ impl BatchEngine {
         &self,
         rows: impl Future<Output = Result<T, QueryError>>,
     ) -> Result<T, QueryError> {
-        let limited = async { timeout(self.limits.timeout, rows).await };
-        block_in_place(|| self.threads.block_on(limited)).map_err(|_| self.limits.exceeded())?
+        let deadline = Instant::now() + self.limits.timeout;
+        let read = block_in_place(|| self.threads.block_on(async { timeout_at(deadline, rows).await }));
+        // On a busy machine, the read can end after the deadline but before the timer fires.
+        read.ok().filter(|_| Instant::now() <= deadline).ok_or_else(|| self.limits.exceeded())?
     }
 
     /// Starts a query. It blocks, so it must not be called from an async runtime thread.
