@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::io;
-use std::sync::Arc;
 
 use pgwire::messages::data::{NoData, ParameterDescription};
 use pgwire::messages::extendedquery::{
@@ -10,12 +9,9 @@ use pgwire::messages::extendedquery::{
 };
 use pgwire::messages::response::{EmptyQueryResponse, ReadyForQuery, TransactionStatus};
 use pgwire::messages::{PgWireBackendMessage as Backend, PgWireFrontendMessage as Frontend};
-use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use super::error::{
-    CANCELED, Error, LIMIT_EXCEEDED, PROTOCOL_VIOLATION, Result, SYNTAX, UNKNOWN_NAME, UNSUPPORTED,
-};
+use super::error::{Error, LIMIT_EXCEEDED, PROTOCOL_VIOLATION, Result, SYNTAX, UNKNOWN_NAME, UNSUPPORTED};
 use super::portal::{Formats, Portal};
 use super::session::Session;
 use super::statement::{self, Statement};
@@ -44,7 +40,6 @@ struct Bound {
 pub(super) struct Connection {
     wire: Wire,
     session: Session,
-    cancel: Arc<Notify>,
     prepared: HashMap<Option<String>, Prepared>,
     bound: HashMap<Option<String>, Bound>,
 }
@@ -54,8 +49,8 @@ fn unknown(kind: &str, name: Option<&str>) -> Error {
 }
 
 impl Connection {
-    pub(super) fn new(wire: Wire, session: Session, cancel: Arc<Notify>) -> Self {
-        Self { wire, session, cancel, prepared: HashMap::new(), bound: HashMap::new() }
+    pub(super) fn new(wire: Wire, session: Session) -> Self {
+        Self { wire, session, prepared: HashMap::new(), bound: HashMap::new() }
     }
 
     pub(super) async fn run(mut self) -> io::Result<()> {
@@ -70,12 +65,7 @@ impl Connection {
             };
             let ends_cycle = matches!(message, Frontend::Sync(_))
                 || (matches!(message, Frontend::Query(_)) && !has_failed);
-            let cancel = Arc::clone(&self.cancel);
-            let handled = tokio::select! {
-                handled = self.handle(message), if !has_failed => handled,
-                () = cancel.notified(), if !has_failed => Err(Error::new(CANCELED, "canceling statement due to user request")),
-                else => Ok(()),
-            };
+            let handled = if has_failed { Ok(()) } else { self.handle(message).await };
             if let Err(error) = handled {
                 has_failed = true;
                 self.bound.clear();
@@ -130,9 +120,12 @@ impl Connection {
             Statement::Deallocate(name) => drop(self.prepared.remove(name)),
             _ => {}
         }
+        self.wire.forget_cancel();
+        // A command takes effect even without a waiting client, so it must not be reported as canceled.
+        let is_command = matches!(statement, Statement::Command { .. });
         tokio::select! {
             started = self.session.start(statement) => started,
-            error = self.wire.disconnected() => Err(error.into()),
+            error = self.wire.interrupted(), if !is_command => Err(error),
         }
     }
 

@@ -57,10 +57,10 @@ pub(crate) async fn serve(listener: TcpListener, instance: Arc<Instance>, logins
 
 async fn converse(server: &Arc<Server>, socket: Box<dyn Socket>, host: IpAddr) -> std::io::Result<()> {
     let Some((mut wire, session)) = startup::accept(server, socket, host).await? else { return Ok(()) };
-    let (key, cancel) = (rand::random(), Arc::new(Notify::new()));
+    let key = rand::random();
     startup::welcome(&mut wire, key)?;
-    server.cancellations.lock().insert(key, Arc::clone(&cancel));
-    let ended = connection::Connection::new(wire, session, cancel).run().await;
+    server.cancellations.lock().insert(key, Arc::clone(&wire.cancel));
+    let ended = connection::Connection::new(wire, session).run().await;
     server.cancellations.lock().remove(&key);
     ended
 }

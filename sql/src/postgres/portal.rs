@@ -141,11 +141,11 @@ impl Portal {
                 vec![0; self.kinds.len()],
             )))?;
         }
-        let mut count = 0;
+        let (mut count, is_query) = (0, self.query.is_some());
         let mut warning_times =
             tokio::time::interval_at(tokio::time::Instant::now() + WARNING_INTERVAL, WARNING_INTERVAL);
         loop {
-            if self.query.is_some() {
+            if is_query {
                 wire.flush().await?;
             }
             let rows = tokio::select! {
@@ -154,7 +154,7 @@ impl Portal {
                     self.send_warnings(wire)?;
                     continue;
                 }
-                error = wire.disconnected() => return Err(error.into()),
+                error = wire.interrupted(), if is_query => return Err(error),
             };
             if rows.is_empty() {
                 break;

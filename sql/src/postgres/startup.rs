@@ -74,7 +74,7 @@ async fn log_in(
         Frontend::Startup(startup) => startup,
         Frontend::CancelRequest(request) => {
             let key = [request.pid, request.secret_key.as_i32().unwrap_or_default()];
-            server.cancellations.lock().get(&key).into_iter().for_each(|cancel| cancel.notify_waiters());
+            server.cancellations.lock().get(&key).into_iter().for_each(|cancel| cancel.notify_one());
             return Ok(None);
         }
         _ => return Err(Error::new(PROTOCOL_VIOLATION, "expected a startup message")),

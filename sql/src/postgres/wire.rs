@@ -1,15 +1,18 @@
 //! Reads and writes the messages of one connection.
 
 use std::io;
+use std::sync::Arc;
 
 use bytes::BytesMut;
+use futures_util::FutureExt as _;
 use pgwire::messages::{
     DecodeContext, PgWireBackendMessage as Backend, PgWireFrontendMessage as Frontend, ProtocolVersion,
 };
 use tidemill_http_server::Socket;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::Notify;
 
-use super::error::{Error, LIMIT_EXCEEDED, PROTOCOL_VIOLATION, Result};
+use super::error::{CANCELED, Error, LIMIT_EXCEEDED, PROTOCOL_VIOLATION, Result};
 
 /// The limit on a message from a client that is not yet authenticated. It has room for a token.
 const MAX_LOGIN_BYTES: usize = 64 << 10;
@@ -21,6 +24,8 @@ pub(super) struct Wire {
     output: BytesMut,
     pub(super) context: DecodeContext,
     pub(super) max_message_bytes: usize,
+    /// Notified by a cancel request, which arrives on another connection.
+    pub(super) cancel: Arc<Notify>,
 }
 
 impl Wire {
@@ -32,6 +37,7 @@ impl Wire {
             output: BytesMut::new(),
             context,
             max_message_bytes: MAX_LOGIN_BYTES,
+            cancel: Arc::default(),
         }
     }
 
@@ -71,8 +77,22 @@ impl Wire {
         }
     }
 
-    /// Waits until the client disconnects. Messages that it sends meanwhile are kept.
-    pub(super) async fn disconnected(&mut self) -> io::Error {
+    /// Discards a cancel request that came too late for its statement.
+    pub(super) fn forget_cancel(&self) {
+        self.cancel.notified().now_or_never();
+    }
+
+    /// Waits until the client cancels its statement or disconnects.
+    pub(super) async fn interrupted(&mut self) -> Error {
+        let cancel = Arc::clone(&self.cancel);
+        tokio::select! {
+            () = cancel.notified() => Error::new(CANCELED, "canceling statement due to user request"),
+            error = self.disconnected() => error.into(),
+        }
+    }
+
+    /// Messages that the client sends meanwhile are kept.
+    async fn disconnected(&mut self) -> io::Error {
         while self.input.len() < MAX_LOGIN_BYTES {
             if let Err(error) = self.read().await {
                 return error;
