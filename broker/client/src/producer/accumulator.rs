@@ -330,8 +330,14 @@ impl Accumulator {
         }
     }
 
-    /// Closes all open batches so that they are sent immediately, and returns the unacknowledged batches.
+    /// Sends all open batches, and returns the unacknowledged ones.
     pub(super) fn flush(&self) -> Vec<Arc<BatchDelivery>> {
+        self.end_linger();
+        self.unfinished.lock().values().map(Arc::clone).collect()
+    }
+
+    /// Closes all open batches so that they are sent immediately.
+    pub(super) fn end_linger(&self) {
         for slot in self.slots() {
             let mut queue = slot.queue.lock();
             if let Some(open) = queue.open.take() {
@@ -340,7 +346,6 @@ impl Accumulator {
             }
         }
         self.wake.notify_one();
-        self.unfinished.lock().values().map(Arc::clone).collect()
     }
 
     /// Enables or disables appends for a transactional producer. A rejected record never enters a batch.

@@ -52,6 +52,11 @@ impl BlockingProducer {
         block_on(self.producer.send_with(record, callback))
     }
 
+    /// See [`Producer::end_linger`].
+    pub fn end_linger(&self) {
+        self.producer.end_linger();
+    }
+
     /// See [`Producer::flush`].
     ///
     /// # Errors

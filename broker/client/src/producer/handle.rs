@@ -180,6 +180,11 @@ impl Producer {
         Ok(())
     }
 
+    /// Sends the accepted records without waiting for `linger.ms`, and returns at once.
+    pub fn end_linger(&self) {
+        self.core.accumulator.end_linger();
+    }
+
     /// Sends all accepted records and waits until each is acknowledged or has failed.
     ///
     /// # Errors

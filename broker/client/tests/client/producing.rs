@@ -28,6 +28,17 @@ fn every_codec_carries_records_there_and_back() {
 }
 
 #[test]
+fn a_record_is_sent_when_its_linger_is_ended() {
+    let name = topic("lingering", 1);
+    let producer = producer(|config| config.linger = std::time::Duration::from_secs(60));
+    let (sender, acknowledged) = mpsc::sync_channel(1);
+    let record = ProducerRecord::new(name.as_str()).value("waits");
+    producer.send_with(record, move |outcome| sender.send(outcome.is_ok()).unwrap()).unwrap();
+    producer.end_linger();
+    assert_eq!(acknowledged.recv_timeout(std::time::Duration::from_secs(30)), Ok(true));
+}
+
+#[test]
 fn key_headers_timestamp_and_nulls_arrive_as_sent() {
     let name = topic("fields", 2);
     let record = ProducerRecord::new(name.as_str())
