@@ -171,6 +171,17 @@ pub(crate) trait StateBackend: Send + Sync {
     /// Applies a commit atomically. It is visible immediately and durable after the next flush.
     fn apply(&self, changes: &Changes, checkpoints: &[(usize, StoreCheckpoint)]) -> Result<(), StateError>;
 
+    /// Applies restored changes of one store. After a crash, the store may have them without the checkpoint, which is harmless
+    /// because they are then restored again.
+    fn restore(
+        &self,
+        store: usize,
+        changes: &Changes,
+        checkpoint: StoreCheckpoint,
+    ) -> Result<(), StateError> {
+        self.apply(changes, &[(store, checkpoint)])
+    }
+
     /// Makes everything applied so far durable.
     fn flush(&self) -> Result<(), StateError>;
 

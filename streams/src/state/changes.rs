@@ -104,6 +104,11 @@ impl Changes {
         self.bytes.len()
     }
 
+    /// Estimates the memory of the changes while they are sorted.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.bytes.len() + self.places.len() * 2 * size_of::<Place>()
+    }
+
     /// Returns all changes in insertion order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = StoredChange<'_>> {
         (0..self.len()).map(|index| self.at(index))

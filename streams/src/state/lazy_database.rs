@@ -83,6 +83,15 @@ impl StateBackend for LazyDatabase {
         self.for_writing()?.apply(changes, checkpoints)
     }
 
+    fn restore(
+        &self,
+        store: usize,
+        changes: &Changes,
+        checkpoint: StoreCheckpoint,
+    ) -> Result<(), StateError> {
+        self.for_writing()?.restore(store, changes, checkpoint)
+    }
+
     fn flush(&self) -> Result<(), StateError> {
         self.database.get().map_or(Ok(()), RocksDbBackend::flush)
     }

@@ -27,8 +27,10 @@ use super::backend::{
 };
 use super::changes::Changes;
 
+mod ingestion;
 mod view;
 
+use ingestion::ingest;
 use view::{RocksDbView, range_options, visit_entries};
 
 /// Unflushed changes after which a commit also begins a flush, so that a replay after a crash stays short.
@@ -44,11 +46,13 @@ const L0_COMPACTION_TRIGGER_WHILE_RESTORING: &str = "30";
 /// commits.
 const L0_SLOWDOWN_TRIGGER: i32 = 60;
 const L0_STOP_TRIGGER: i32 = 80;
+/// Restored changes of at least this size bypass the memtable.
+const MIN_INGESTED_BYTES: usize = 4 * 1024 * 1024;
 const BLOOM_BITS_PER_KEY: f64 = 10.0;
-const BLOCK_BYTES: usize = 16 * 1024;
+const BLOCK_BYTES: usize = 8 * 1024;
 /// The size of index and filter partitions. A file's index and filter take one or two megabytes; partitioning
-/// lets a small cache hold just the parts in use.
-const INDEX_PARTITION_BYTES: usize = 64 * 1024;
+/// lets a small cache hold just the parts in use, and a miss reads only one part.
+const INDEX_PARTITION_BYTES: usize = 4 * 1024;
 /// Compression by level, from level 0; the last entry applies to all further levels.
 const LEVEL_COMPRESSION: [DBCompressionType; 2] = [DBCompressionType::None, DBCompressionType::Lz4];
 const MAX_OPEN_FILES: i32 = 256;
@@ -87,16 +91,21 @@ fn family_name(store: &str) -> &str {
     if store == "default" { "store:default" } else { store }
 }
 
-/// The memtable arena block size when many databases, most of them small, share the budget.
-const SMALL_ARENA_BLOCK_BYTES: usize = 64 * 1024;
+/// The default of RocksDB.
+const MEMTABLE_BYTES: usize = 64 * 1024 * 1024;
+/// Each memtable takes at least one arena block and its filter, so they are small enough for hundreds of tasks.
+const ARENA_BLOCK_BYTES: usize = 64 * 1024;
+const MEMTABLE_FILTER_BYTES: usize = 256 * 1024;
+/// The filter when the databases of many applications, most of them small, share the budget.
+const SMALL_MEMTABLE_FILTER_BYTES: usize = 64 * 1024;
 
 /// The memory that the databases of a process share: block cache and write buffers.
 #[derive(Clone)]
 pub struct StateMemory {
     cache: Cache,
     write_buffers: WriteBufferManager,
-    /// The memtable arena block size; 0 uses the RocksDB default of 1 MiB.
-    arena_block_bytes: usize,
+    write_buffer_bytes: usize,
+    memtable_filter_bytes: usize,
 }
 
 impl StateMemory {
@@ -107,12 +116,17 @@ impl StateMemory {
         let cache = Cache::new_hyper_clock_cache(limit_bytes, 0);
         let write_buffers =
             WriteBufferManager::new_write_buffer_manager_with_cache(limit_bytes / 2, false, cache.clone());
-        Self { cache, write_buffers, arena_block_bytes: 0 }
+        Self {
+            cache,
+            write_buffers,
+            write_buffer_bytes: limit_bytes / 2,
+            memtable_filter_bytes: MEMTABLE_FILTER_BYTES,
+        }
     }
 
     /// Creates a budget for the databases of many applications.
     pub(crate) fn for_many(limit_bytes: usize) -> Self {
-        Self { arena_block_bytes: SMALL_ARENA_BLOCK_BYTES, ..Self::new(limit_bytes) }
+        Self { memtable_filter_bytes: SMALL_MEMTABLE_FILTER_BYTES, ..Self::new(limit_bytes) }
     }
 }
 
@@ -123,6 +137,8 @@ pub(crate) struct RocksDbBackend {
     unflushed_records: AtomicU64,
     unflushed_bytes: AtomicU64,
     flushing: Mutex<()>,
+    /// The format of ingested files.
+    file_options: Options,
 }
 
 impl RocksDbBackend {
@@ -149,7 +165,9 @@ impl RocksDbBackend {
         } else {
             Vec::new()
         };
-        let mut families = vec![ColumnFamilyDescriptor::new("default", family_options(memory, None))];
+        let mut checkpoint_options = family_options(memory, None);
+        checkpoint_options.set_memtable_prefix_bloom_ratio(0.0);
+        let mut families = vec![ColumnFamilyDescriptor::new("default", checkpoint_options)];
         for layout in layouts {
             let options = family_options(memory, layout.expiry.clone());
             families.push(ColumnFamilyDescriptor::new(family_name(&layout.name), options));
@@ -160,6 +178,8 @@ impl RocksDbBackend {
                 families.push(ColumnFamilyDescriptor::new(name, family_options(memory, None)));
             }
         }
+        let mut file_options = family_options(memory, None);
+        file_options.set_compression_per_level(&LEVEL_COMPRESSION[..1]);
         let database = DB::open_cf_descriptors(&options, path, families).map_err(failed)?;
         Ok(Self {
             database: Arc::new(database),
@@ -167,6 +187,7 @@ impl RocksDbBackend {
             unflushed_records: AtomicU64::new(0),
             unflushed_bytes: AtomicU64::new(0),
             flushing: Mutex::new(()),
+            file_options,
         })
     }
 
@@ -278,6 +299,21 @@ impl StateBackend for RocksDbBackend {
         Ok(())
     }
 
+    fn restore(
+        &self,
+        store: usize,
+        changes: &Changes,
+        checkpoint: StoreCheckpoint,
+    ) -> Result<(), StateError> {
+        if changes.size_bytes() < MIN_INGESTED_BYTES {
+            return self.apply(changes, &[(store, checkpoint)]);
+        }
+        ingest(&self.database, self.family(store), &self.file_options, changes)
+            .map_err(self.failed("restore", store))?;
+        self.apply(&Changes::default(), &[(store, checkpoint)])?;
+        self.flush_together(false)
+    }
+
     fn flush(&self) -> Result<(), StateError> {
         self.flush_together(true)
     }
@@ -316,7 +352,12 @@ fn family_options(memory: &StateMemory, expiry: Option<Arc<Expiry>>) -> Options 
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
     let mut options = Options::default();
     options.set_block_based_table_factory(&blocks);
-    options.set_arena_block_size(memory.arena_block_bytes);
+    options.set_arena_block_size(ARENA_BLOCK_BYTES);
+    // Most lookups of absent keys then skip the search of the memtable.
+    options.set_memtable_prefix_bloom_ratio(memory.memtable_filter_bytes as f64 / MEMTABLE_BYTES as f64);
+    options.set_memtable_whole_key_filtering(true);
+    // Each compaction of level 0 rewrites the base level, so that level must not dwarf the flushed files.
+    options.set_max_bytes_for_level_base(4 * memory.write_buffer_bytes.min(MEMTABLE_BYTES) as u64);
     // Level 0 is uncompressed, because its files are soon rewritten.
     options.set_compression_per_level(&LEVEL_COMPRESSION);
     options.set_level_zero_slowdown_writes_trigger(L0_SLOWDOWN_TRIGGER);

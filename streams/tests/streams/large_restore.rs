@@ -12,7 +12,8 @@ use tidemill_streams::{
 
 use crate::cluster::{Cluster, TIMEOUT};
 
-const RECORDS: i64 = 50_000;
+/// Enough for the store to ingest them as a file.
+const RECORDS: i64 = 250_000;
 const PORTION: usize = 10_000;
 /// How long ten million records may take.
 const LONG: Duration = Duration::from_secs(600);

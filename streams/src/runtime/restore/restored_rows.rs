@@ -19,19 +19,22 @@ use crate::topology::SourceChangelog;
 pub(super) struct RestoredRows {
     pub(crate) changes: Changes,
     pub(crate) times: StoreTimes,
+    /// The offset after the last record that was read.
+    pub(crate) next_offset: i64,
 }
 
 impl RestoredRows {
-    /// Reads batches of an internal changelog.
+    /// Adds batches of an internal changelog.
     ///
     /// # Errors
     /// [`ThreadError::Batch`] if a batch is corrupt.
-    pub(super) fn of_changelog(
+    pub(super) fn add_changelog(
+        &mut self,
         store: (usize, StoreKind),
         batches: &[&ConsumedBatch],
-    ) -> Result<Self, ThreadError> {
-        let mut restored = Self::default();
+    ) -> Result<(), ThreadError> {
         for batch in batches {
+            self.next_offset = batch.next_offset();
             for record in batch.records() {
                 let record = record.map_err(|source| {
                     let partition = batch.topic_partition().clone();
@@ -39,11 +42,11 @@ impl RestoredRows {
                 })?;
                 // Stores never write null keys, so such a record came from another producer.
                 if let Some(key) = record.key {
-                    restored.add(store, key, (record.value, record.timestamp));
+                    self.add(store, key, (record.value, record.timestamp));
                 }
             }
         }
-        Ok(restored)
+        Ok(())
     }
 
     fn add(&mut self, store: (usize, StoreKind), key: &[u8], (value, timestamp): (Option<&[u8]>, i64)) {
@@ -69,17 +72,17 @@ pub(super) struct SourceTable<'a> {
 }
 
 impl SourceTable<'_> {
-    /// Reads batches of the topic; `times` are the store's event times before them.
+    /// Adds batches of the topic to `restored`, which has the store's event times before them.
     ///
     /// # Errors
     /// [`ThreadError`] if a batch is corrupt, or a record cannot be decoded and must not be skipped.
     pub(crate) fn read(
         &self,
         batches: &[&ConsumedBatch],
-        times: StoreTimes,
-    ) -> Result<RestoredRows, ThreadError> {
-        let mut restored = RestoredRows { changes: Changes::default(), times };
+        restored: &mut RestoredRows,
+    ) -> Result<(), ThreadError> {
         for batch in batches {
+            restored.next_offset = batch.next_offset().min(self.end_offset);
             let records = records_of(batch)?;
             for record in records.iter().filter(|record| record.offset < self.end_offset) {
                 match (self.source.read)(record, restored.times.stream_time_ms) {
@@ -93,7 +96,7 @@ impl SourceTable<'_> {
                 }
             }
         }
-        Ok(restored)
+        Ok(())
     }
 
     /// Returns the start of the history retention; a versioned table drops older updates.

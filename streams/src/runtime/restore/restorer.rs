@@ -18,12 +18,17 @@ use super::progress::RestoreProgress;
 use super::restored_rows::{RestoredRows, SourceTable};
 use crate::runtime::errors::kinds::ThreadError;
 use crate::runtime::task::state::TaskState;
+use crate::runtime::thread::overlay_memory::OverlayPart;
 use crate::runtime::thread::shared_context::SharedTaskContext;
 use crate::state::PublishedStaleStores;
 use crate::task_id::TaskId;
 
 /// A restore of at least this many records is announced to the backend as a long one.
 const LONG_RESTORE: i64 = 1_000_000;
+/// With fewer records left in a changelog, its changes are written after each poll.
+const MIN_BUFFERED_LAG: i64 = 20_000;
+/// The limit on the unwritten changes of a thread, if its share of the cache memory is not lower.
+const MAX_UNWRITTEN_BYTES: usize = 64 << 20;
 
 /// The restoring and standby tasks of a thread, and their restore consumer.
 pub(crate) struct Restorer {
@@ -33,6 +38,8 @@ pub(crate) struct Restorer {
     tasks: BTreeMap<TaskId, RestoringTask>,
     /// The totals restored for active tasks since the current restore began.
     restored: RestoreProgress,
+    /// The share of the cache memory for unwritten changes.
+    overlay: OverlayPart,
 }
 
 struct RestoringTask {
@@ -45,6 +52,8 @@ struct RestoringTask {
     changelogs: HashMap<TopicPartition, Changelog>,
     /// The changelogs read to their end. A source topic's end advances while another member runs the task.
     done: HashMap<TopicPartition, Changelog>,
+    /// The changes that were read but not written, by changelog. Large writes are cheaper.
+    unwritten: HashMap<TopicPartition, RestoredRows>,
     restored_records: u64,
 }
 
@@ -80,7 +89,8 @@ impl Restorer {
         changelogs: Changelogs,
     ) -> Self {
         let restored = RestoreProgress::default();
-        Self { context, consumer, changelogs, tasks: BTreeMap::new(), restored }
+        let overlay = OverlayPart::of(&context.overlays);
+        Self { context, consumer, changelogs, tasks: BTreeMap::new(), restored, overlay }
     }
 
     /// Begins to restore the state of `task`.
@@ -133,6 +143,7 @@ impl Restorer {
             is_long,
             changelogs,
             done,
+            unwritten: HashMap::new(),
             restored_records: 0,
         };
         self.tasks.insert(task, restoring);
@@ -169,6 +180,7 @@ impl Restorer {
             return Ok(None);
         }
         let taken = self.tasks.remove(&task);
+        self.overlay.is_exceeded_by(self.tasks.values().map(|task| task.unwritten.len()).sum());
         self.assign()?;
         Ok(taken.map(|task| task.state))
     }
@@ -289,8 +301,9 @@ impl Restorer {
                 by_changelog.entry(batch.topic_partition()).or_default().push(batch);
             }
             for (partition, batches) in by_changelog {
-                self.apply(partition, &batches)?;
+                self.read(partition, &batches)?;
             }
+            self.write()?;
             self.finish_changelogs()?;
         }
         let done = |task: &RestoringTask| task.purpose == Purpose::Active && task.changelogs.is_empty();
@@ -312,8 +325,11 @@ impl Restorer {
     /// Unassigns the changelogs that were read to their end offsets.
     fn finish_changelogs(&mut self) -> Result<(), ThreadError> {
         let (consumer, mut any) = (&self.consumer, false);
-        for RestoringTask { state, changelogs, done, .. } in self.tasks.values_mut() {
+        for RestoringTask { state, changelogs, done, unwritten, .. } in self.tasks.values_mut() {
             changelogs.retain(|partition, changelog| {
+                if unwritten.contains_key(partition) {
+                    return true;
+                }
                 // Use the consumer position, which also passes trailing transaction markers. An unknown
                 // position (the leader does not respond) counts as unfinished.
                 let is_read = |position| position >= changelog.end_offset;
@@ -329,36 +345,64 @@ impl Restorer {
         if any { self.assign() } else { Ok(()) }
     }
 
-    /// Applies the polled batches of one changelog, in one write.
-    fn apply(&mut self, partition: &TopicPartition, batches: &[&ConsumedBatch]) -> Result<(), ThreadError> {
+    /// Writes the changes of the changelogs that are nearly read, and the largest ones while all exceed their memory.
+    fn write(&mut self) -> Result<(), ThreadError> {
+        let mut buffers = Vec::new();
+        for (id, task) in &self.tasks {
+            for (partition, rows) in &task.unwritten {
+                let is_near_end =
+                    self.lag(partition, &task.changelogs[partition]).is_none_or(|lag| lag < MIN_BUFFERED_LAG);
+                buffers.push((is_near_end, rows.changes.memory_bytes(), *id, partition.clone()));
+            }
+        }
+        buffers.sort_unstable();
+        let limit_bytes = self.overlay.size_bytes().min(MAX_UNWRITTEN_BYTES);
+        let mut total_bytes: usize = buffers.iter().map(|(_, bytes, ..)| bytes).sum();
+        while let Some((_, bytes, id, partition)) =
+            buffers.pop_if(|(is_near_end, ..)| *is_near_end || total_bytes > limit_bytes)
+        {
+            total_bytes -= bytes;
+            let task = self.tasks.get_mut(&id).expect("the task was just listed");
+            let rows = task.unwritten.remove(&partition).unwrap_or_default();
+            let written = task.state.restore(
+                task.changelogs[&partition].store,
+                &rows.changes,
+                rows.next_offset,
+                rows.times,
+            );
+            written.map_err(|source| ThreadError::Open { task: id, source })?;
+        }
+        self.overlay.is_exceeded_by(total_bytes);
+        Ok(())
+    }
+
+    /// Decodes the polled batches of one changelog.
+    fn read(&mut self, partition: &TopicPartition, batches: &[&ConsumedBatch]) -> Result<(), ThreadError> {
         let found = self.tasks.values_mut().find_map(|task| {
             let changelog = task.changelogs.get(partition).copied()?;
             Some((task, changelog))
         });
-        let (Some((task, changelog)), Some(last)) = (found, batches.last()) else {
-            return Ok(());
-        };
-        let Changelog { store, end_offset } = changelog;
+        let Some((task, Changelog { store, end_offset })) = found else { return Ok(()) };
         let spec = &self.context.topology.stores()[store];
-        let (rows, next_offset) = match &spec.source {
-            None => (RestoredRows::of_changelog((store, spec.kind), batches)?, last.next_offset()),
+        let empty = || RestoredRows { times: task.state.times_of(store), ..RestoredRows::default() };
+        let rows = task.unwritten.entry(partition.clone()).or_insert_with(empty);
+        let before = rows.changes.len();
+        match &spec.source {
+            None => rows.add_changelog((store, spec.kind), batches)?,
             Some(source) => {
-                let (task, times) = (task.state.task(), task.state.times_of(store));
-                let undecodable = &self.context.undecodable;
-                let table = SourceTable { task, store: (store, spec.kind), source, end_offset, undecodable };
-                (table.read(batches, times)?, last.next_offset().min(end_offset))
+                let (task, undecodable) = (task.state.task(), &self.context.undecodable);
+                SourceTable { task, store: (store, spec.kind), source, end_offset, undecodable }
+                    .read(batches, rows)?;
             }
-        };
-        let records = rows.changes.len() as u64;
+        }
+        let records = (rows.changes.len() - before) as u64;
         task.restored_records += records;
         if task.purpose == Purpose::Active {
             self.restored.restored_records += records;
             let sizes = batches.iter().map(|batch| batch.payload().len() as u64);
             self.restored.restored_bytes += sizes.sum::<u64>();
         }
-        task.state
-            .restore(store, &rows.changes, next_offset, rows.times)
-            .map_err(|source| ThreadError::Open { task: task.state.task(), source })
+        Ok(())
     }
 
     fn assign(&self) -> Result<(), ThreadError> {

@@ -194,7 +194,7 @@ impl TaskState {
         if let Some(expiry) = &open.expiry {
             expiry.advance(open.checkpoint.times.last_row_ms);
         }
-        self.backends[open.backend].apply(changes, &[(store, open.checkpoint)])?;
+        self.backends[open.backend].restore(store, changes, open.checkpoint)?;
         self.note_position();
         Ok(())
     }

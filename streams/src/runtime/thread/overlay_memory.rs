@@ -14,7 +14,7 @@ pub(crate) struct OverlayMemory {
 
 /// One thread's share of the budget.
 #[derive(Debug)]
-pub(super) struct OverlayPart {
+pub(crate) struct OverlayPart {
     memory: Arc<OverlayMemory>,
     holds_any: Cell<bool>,
 }
@@ -37,7 +37,7 @@ impl OverlayPart {
     }
 
     /// Records the thread's usage, and returns whether it exceeds the share.
-    pub(super) fn is_exceeded_by(&self, held_bytes: usize) -> bool {
+    pub(crate) fn is_exceeded_by(&self, held_bytes: usize) -> bool {
         let holds_any = held_bytes > 0;
         if self.holds_any.replace(holds_any) != holds_any {
             let holders = &self.memory.holders;

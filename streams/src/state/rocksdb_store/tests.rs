@@ -168,3 +168,20 @@ fn a_store_named_like_the_family_of_checkpoints_has_one_of_its_own() {
     assert_eq!(keys(&backend, 3, b"", None), [b"default".to_vec()]);
     assert_eq!(backend.checkpoint(3).unwrap(), Some(checkpoint(7, 40)));
 }
+
+#[test]
+fn a_large_restore_replaces_and_deletes_earlier_entries() {
+    let folder = tempfile::tempdir().unwrap();
+    let backend = open(folder.path());
+    backend
+        .apply(&Changes::of(3, [(b"a", Some(b"1")), (b"b", Some(b"1")), (b"c", Some(b"1"))]), &[])
+        .unwrap();
+    let mut changes = Changes::of(3, [(b"b", Some(b"2")), (b"a", None), (b"b", Some(b"3"))]);
+    changes.add(3, b"large", 0, Some(&vec![0; MIN_INGESTED_BYTES]));
+    backend.restore(3, &changes, checkpoint(9, 9)).unwrap();
+    drop(backend);
+    let backend = open(folder.path());
+    assert_eq!(keys(&backend, 3, b"", None), [&b"b"[..], b"c", b"large"]);
+    assert_eq!(value(&backend, 3, b"b").as_deref(), Some(b"3".as_slice()));
+    assert_eq!(backend.checkpoint(3).unwrap(), Some(checkpoint(9, 9)));
+}
