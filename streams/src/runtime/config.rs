@@ -371,10 +371,17 @@ impl StreamsConfig {
         self.guarantee == ProcessingGuarantee::ExactlyOnce
     }
 
+    /// Returns whether output is sent as soon as the input is drained. A configured `linger.ms` is honoured, and the output
+    /// of a transaction is invisible until its commit anyway.
+    pub(super) fn sends_when_drained(&self) -> bool {
+        !self.is_exactly_once()
+            && !self.properties_of(&keys::PRODUCER, &["", "producer."]).contains_key("linger.ms")
+    }
+
     /// Returns the configuration of the producer of thread `number` of a process.
     pub(super) fn producer(&self, process_id: &str, number: usize) -> Result<ProducerConfig, ConfigError> {
         let mut properties = self.properties_of(&keys::PRODUCER, &["", "producer."]);
-        // The Kafka Streams default. A commit flushes without lingering.
+        // The Kafka Streams default. It applies only while more input follows, and not at a commit.
         properties.entry("linger.ms".to_owned()).or_insert_with(|| "100".to_owned());
         properties.entry("batch.size".to_owned()).or_insert_with(|| BATCH_BYTES.to_owned());
         let between_commits = self.commit_interval.max(self.behind_commit_interval);

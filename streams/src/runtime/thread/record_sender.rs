@@ -42,6 +42,8 @@ pub(super) struct RecordSender {
     /// The sink records, if the exception handler may skip one. They are then not in `unconfirmed`.
     sent: SentRecords,
     transaction: TransactionPhase,
+    /// Whether sink records were sent since [`RecordSender::end_linger`].
+    has_output: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,7 +73,7 @@ impl RecordSender {
         };
         let producer = Producer::connect(config.clone())?.blocking();
         let sent = SentRecords::new(handler);
-        Ok(Self { config, producer, unconfirmed: Vec::new(), sent, transaction })
+        Ok(Self { config, producer, unconfirmed: Vec::new(), sent, transaction, has_output: false })
     }
 
     /// Initializes transactions, which fences the previous producer of this thread and ends its open
@@ -98,6 +100,7 @@ impl RecordSender {
     /// [`ThreadError`] if the producer does not accept one.
     pub(super) fn send_all(&mut self, records: Vec<OutgoingRecord>) -> Result<(), ThreadError> {
         let is_chosen = |record: &OutgoingRecord| matches!(record.placement, Placement::Chosen(_));
+        self.has_output |= !records.is_empty();
         let mut records = records.into_iter();
         while let Some(first) = records.as_slice().first() {
             let (topic, chosen) = (Arc::clone(&first.topic), is_chosen(first));
@@ -112,6 +115,14 @@ impl RecordSender {
             }
         }
         Ok(())
+    }
+
+    /// Sends the output that waits for `linger.ms`, if `is_drained` says that no more input follows.
+    pub(super) fn end_linger(&mut self, is_drained: impl FnOnce() -> bool) {
+        if self.has_output && is_drained() {
+            self.has_output = false;
+            self.producer.end_linger();
+        }
     }
 
     /// Sends records to a single-partition topic. They cannot be skipped if they are rejected.

@@ -58,6 +58,7 @@ pub(super) struct StreamThread {
     commits: CommitPace,
     /// Whether there is more to process than there was time for.
     has_more: bool,
+    sends_when_drained: bool,
     /// When to force a rebalance if promised tasks have not arrived.
     force_rebalance_at: Option<Duration>,
     restore_watch: RestoreWatch,
@@ -127,6 +128,7 @@ impl StreamThread {
         let (status, tasks) = (Arc::clone(&options.status), Mutex::new(Some(tasks)));
         let owned = OwnedTasks { status, tasks, assignment: Mutex::default() };
         Self {
+            sends_when_drained: config.sends_when_drained(),
             options,
             consumer,
             owned: Arc::new(owned),
@@ -227,6 +229,10 @@ impl StreamThread {
                 return Err(ThreadError::StoppedByGroup);
             }
             let now = self.options.clock.now().monotonic;
+            // The owner rejoins as soon as it has revoked the tasks, but only a heartbeat would tell this member so.
+            if instructions.awaits_tasks && self.force_rebalance_at.is_none() {
+                self.consumer.enforce_rebalance();
+            }
             self.force_rebalance_at = instructions.awaits_tasks.then_some(now + AWAIT_TIMEOUT);
             self.owned
                 .with_tasks(|tasks| tasks.set_standbys(instructions.standbys, instructions.warm_ups))?;
@@ -316,7 +322,12 @@ impl StreamThread {
             }
             self.has_more = any;
             if !any || self.options.clock.now().monotonic >= end {
-                return self.owned.with_tasks(|tasks| tasks.regulate(&self.consumer));
+                return self.owned.with_tasks(|tasks| {
+                    if !any && self.sends_when_drained {
+                        tasks.end_linger(&self.consumer);
+                    }
+                    tasks.regulate(&self.consumer)
+                });
             }
         }
     }

@@ -354,6 +354,11 @@ impl ThreadTasks {
         self.running.values().any(waits) || self.assigned.have_more(consumer)
     }
 
+    /// Sends the output at once if the input is drained.
+    pub(super) fn end_linger(&mut self, consumer: &BlockingConsumer) {
+        self.sender.end_linger(|| !self.assigned.have_more(consumer));
+    }
+
     /// Returns whether to commit early: the caches or the unconfirmed records are at their limit, or a
     /// processor requested it.
     pub(super) fn must_commit(&self) -> bool {
