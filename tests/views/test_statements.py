@@ -5,7 +5,7 @@ import unittest
 import psycopg
 from checks import eventually, require
 from oracle import compare, read
-from servers import Deployment
+from servers import Deployment, postgres
 
 REJECTED = [
     ("SELECT a, COUNT(*) AS n FROM t\n  GROUP BY ROLLUP (a)", r"Line: 2, Col: 12: .*do not support GROUPING SETS"),
@@ -18,9 +18,24 @@ REJECTED = [
     ("SELECT a FROM missing", r"Line: 1, Col: 47: MISSING does not exist"),
     ("SELECT a FROM t EMIT CHANGES", "has no EMIT clause"),
     ("SELECT a FROM t WHERE", r"^Line: 1, Col: 54: Syntax Error"),
-    ("SELECT id FROM t x FULL JOIN t y USING (id)", "merged columns"),
+    ("SELECT id FROM t x FULL JOIN t y USING (id)", "Line: 1, Col: 62: the merged columns"),
     ("SELECT * FROM t x NATURAL RIGHT JOIN t y", "merged columns"),
-    ("SELECT to_char(FROM_UNIXTIME(a), 'YYYY') AS y FROM t", "TO_CHAR would return 'YYYY' itself"),
+    ("SELECT to_char(FROM_UNIXTIME(a), 'YYYY') AS y FROM t", "Line: 1, Col: 40: TO_CHAR would return 'YYYY' itself"),
+    ("SELECT SUBSTRING('a1' FROM '[0-9]') AS d FROM t", "Line: 1, Col: 60: SUBSTRING with a pattern"),
+    ("SELECT JSON_AGG(a) AS j FROM t", "Line: 1, Col: 40: JSON_AGG is not supported; use ARRAY_AGG"),
+    ("SELECT x.a FROM t x JOIN t FOR SYSTEM_TIME AS OF x.a y ON x.a = y.id", "Line: 1, Col: 60: FOR SYSTEM_TIME is not supported"),
+    ("SELECT COUNT(*) AS n FROM t GROUP BY TUMBLE(a, INTERVAL '1' HOUR)", "Line: 1, Col: 61: GROUP BY TUMBLE is not supported"),
+]
+POSTGRES_FORMS = [
+    "SELECT id FROM t ORDER BY id OFFSET 1 FETCH FIRST ROW ONLY",
+    "SELECT id FROM t ORDER BY id DESC FETCH FIRST 2 ROWS ONLY",
+    "SELECT VARIANCE(a) AS v, EVERY(a > 0) AS e FROM t",
+    "SELECT id, g FROM t, generate_series(2, t.id) g",
+    "SELECT id, g FROM t CROSS JOIN LATERAL generate_series(1, a, 4) AS s (g)",
+    "SELECT id, generate_series FROM t JOIN generate_series(2, 5) ON id = generate_series",
+    "SELECT id, x FROM t CROSS JOIN UNNEST(ARRAY[id, a]) x",
+    "SELECT id, x, n FROM t, UNNEST(ARRAY[a, NULL, id]) WITH ORDINALITY AS u (x, n)",
+    "SELECT id, x, n FROM t, generate_series(1, a, 5) WITH ORDINALITY AS u (x, n)",
 ]
 
 
@@ -39,6 +54,25 @@ class Statements(unittest.TestCase):
         for query, message in REJECTED:
             with self.subTest(query), self.assertRaisesRegex(psycopg.Error, message):
                 self.sql.execute(f"CREATE MATERIALIZED VIEW bad AS {query}")
+
+    def test_syntax_that_datafusion_lacks_has_the_result_of_postgres(self):
+        with postgres() as database:
+            database.execute("CREATE TABLE t (id, a) AS VALUES (1, 10), (2, 10), (3, 0)")
+            for number, query in enumerate(POSTGRES_FORMS):
+                with self.subTest(query):
+                    self.sql.execute(f"CREATE MATERIALIZED VIEW form{number} AS {query}")
+                    self.expect(f"form{number}", database.execute(query).fetchall())
+
+    def test_a_column_list_renames_the_first_columns(self):
+        self.sql.execute("CREATE MATERIALIZED VIEW renamed (x, y) AS SELECT l.id, r.id, r.a FROM t l JOIN t r ON l.id + 2 = r.id")
+        self.expect("(SELECT y, x, a FROM renamed) r", [(3, 1, 0)])
+        with self.assertRaisesRegex(psycopg.Error, "names 2 columns, but its query has 1"):
+            self.sql.execute("CREATE MATERIALIZED VIEW bad (x, y) AS SELECT id FROM t")
+
+    def test_a_batch_query_that_only_a_view_can_run_says_so(self):
+        for query in ["SELECT id, a IN (SELECT id FROM t) AS found FROM t", "SELECT x FROM t, UNNEST(ARRAY[a]) x ORDER BY 1"]:
+            with self.subTest(query), self.assertRaisesRegex(psycopg.Error, "run it in a materialized view"):
+                self.sql.execute(query)
 
     def test_a_rejected_ksql_statement_points_to_views(self):
         with self.assertRaisesRegex(psycopg.Error, "CREATE MATERIALIZED VIEW"):
@@ -66,6 +100,16 @@ class Statements(unittest.TestCase):
         with self.sql.connect(autocommit=True) as connection:
             connection.add_notice_handler(lambda notice: notices.append(notice.message_primary))
             eventually(lambda: require(connection.execute("SHOW MATERIALIZED VIEWS") and "zero" in "".join(notices), notices), 30)
+
+    def test_a_view_that_only_appends_is_read_from_its_topic(self):
+        self.sql.execute("CREATE STREAM notes (n INT) WITH (KAFKA_TOPIC='notes', FORMAT='JSON', PARTITIONS=2)")
+        self.sql.execute("INSERT INTO notes VALUES (1), (1), (2), (NULL)")
+        create = "CREATE MATERIALIZED VIEW doubled AS SELECT 2 * n AS n FROM notes"
+        self.assertNotIn("state", str(self.sql.execute(f"EXPLAIN {create}").fetchall()))
+        self.sql.execute(create)
+        self.expect("doubled", [(2,), (2,), (4,), (None,)])
+        self.expect("doubled WHERE n = 2", [(2,), (2,)])
+        self.assertEqual(len(read(self.sql, "SELECT * FROM doubled LIMIT 3")), 3)
 
     def test_a_hot_key_is_joined_in_steps(self):
         self.sql.execute("CREATE STREAM hot (k INT, v INT) WITH (KAFKA_TOPIC='hot', FORMAT='JSON', PARTITIONS=1)")

@@ -1,4 +1,4 @@
-"""Resumes the views of a stored broker directory: commands of version 3, plans of version 1, and their changelogs.
+"""Resumes the views of a stored broker directory: their commands, their plans and their changelogs.
 
 WRITE_FIXTURE=NAME writes stored/NAME.tar.gz with the current binary. An existing file records an earlier version and is never replaced.
 """
@@ -19,11 +19,24 @@ QUERIES = {
     "best": "SELECT s, id FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY s ORDER BY d DESC, id) AS n FROM t) r WHERE n <= 2",
     "steps": "SELECT id, LAG(a) OVER (PARTITION BY s ORDER BY id) AS earlier, UNNEST(ARRAY[a, 1]) AS u FROM t UNION ALL SELECT 0, 0, 0",
 }
+# The views of a stream, which fixtures have since plan version 2.
+STREAM_QUERIES = {
+    "copies": "SELECT a, s FROM e WHERE a > 1",
+    "firsts": "SELECT s, id FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY s ORDER BY d, id) AS n FROM e) r WHERE n <= 3",
+    "visits": "SELECT s, COUNT(*) AS n, SUM(d) AS total, AVG(f) AS mean FROM SESSION(e PARTITION BY s, CAST(id AS BIGINT), INTERVAL '1' SECOND) GROUP BY s, window_start",
+}
+# All rows with one `s` are one session.
+STREAM_RESULTS = {**STREAM_QUERIES, "visits": "SELECT s, COUNT(*), SUM(d), AVG(f) FROM e GROUP BY s"}
+COLUMNS = "id INT, a INT, s VARCHAR, d DECIMAL(6,2), f DOUBLE"
 INSERT = "INSERT INTO t SELECT n, NULLIF(n % 7, 3), 's' || n % 3, n * 37 % 100 / 8.0, n / 4.0 FROM generate_series({}, {}) n"
 
 
 def table(deployment, database, **options):
-    return Source(deployment, database, "t", "id INT, a INT, s VARCHAR, d DECIMAL(6,2), f DOUBLE", keys=1, partitions=2, **options)
+    return Source(deployment, database, "t", COLUMNS, keys=1, partitions=2, **options)
+
+
+def stream(deployment, database, **options):
+    return Source(deployment, database, "e", COLUMNS, partitions=2, **options)
 
 
 class StoredFormat(unittest.TestCase):
@@ -31,9 +44,10 @@ class StoredFormat(unittest.TestCase):
         # The stored groups have a static member, which a new server must wait out.
         with postgres() as database, Deployment(options=["-Xksql.streams.session.timeout.ms=6000"]) as deployment:
             table(deployment, database).change(INSERT.format(1, 30))
-            for name, query in QUERIES.items():
+            stream(deployment, database).change("INSERT INTO e SELECT * FROM t")
+            for name, query in (QUERIES | STREAM_QUERIES).items():
                 deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")
-            self.assertEqual(differences(deployment, database, QUERIES), [])
+            self.assertEqual(differences(deployment, database, QUERIES | STREAM_RESULTS), [])
             deployment.sql.process.require_clean_shutdown()
             deployment.broker.require_clean_shutdown()
             with tarfile.open(path, "x:gz") as archive:
@@ -46,10 +60,14 @@ class StoredFormat(unittest.TestCase):
         self.assertTrue(fixtures)
         for fixture in fixtures:
             with self.subTest(fixture.name), postgres() as database, Deployment(stored=fixture) as deployment:
-                source = table(deployment, database, is_declared=True)
+                source, events = (declare(deployment, database, is_declared=True) for declare in (table, stream))
+                queries = QUERIES if fixture.name == "views-1.tar.gz" else QUERIES | STREAM_RESULTS
                 database.execute(INSERT.format(1, 30))
-                self.assertEqual(differences(deployment, database, QUERIES), [])
+                database.execute("INSERT INTO e SELECT * FROM t")
+                self.assertEqual(differences(deployment, database, queries), [])
                 source.change("DELETE FROM t WHERE id % 4 = 0")
                 source.change("UPDATE t SET a = a + 1, d = 12 - d, s = 's1' WHERE id % 5 = 1")
                 source.change(INSERT.format(31, 36))
-                self.assertEqual(differences(deployment, database, QUERIES), [])
+                if "copies" in queries:
+                    events.change("INSERT INTO e SELECT * FROM t WHERE id % 2 = 1")
+                self.assertEqual(differences(deployment, database, queries), [])

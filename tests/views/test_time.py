@@ -1,12 +1,13 @@
 """Windows, watermarks, final results and the TTL, on several partitions."""
 
 import datetime
+import random
 import time
 import unittest
 
 from checks import eventually, require
-from oracle import await_idle, compare, read
-from servers import Deployment
+from oracle import Source, await_idle, compare, differences, read
+from servers import Deployment, postgres
 
 START = datetime.datetime.fromisoformat("2020-01-01T00:00:00")
 FINAL = "WATERMARK_DELAY='5 SECONDS', EMIT='FINAL'"
@@ -66,6 +67,25 @@ class Time(unittest.TestCase):
             f"SELECT k, window_start, window_end, COUNT(*) AS n FROM {sessions} GROUP BY k, window_start, window_end"
         )
         self.expect("stays", [("a", at(1), at(22), 3), ("b", at(5), at(15), 1), ("a", at(30), at(40), 1)])
+
+    def test_sessions_merge_when_a_late_row_bridges_them(self):
+        calls = "COUNT(*) AS n, COUNT(i) FILTER (WHERE i > 3) AS many, SUM(i) AS total, SUM(d) AS exact, AVG(f) AS mean, MIN(i) AS least, MAX(f) AS most"
+        select = f"SELECT k, window_start, window_end, {calls} FROM {{}} s GROUP BY k, window_start, window_end"
+        in_postgres = select.format("""(SELECT *, MIN(ts) OVER w AS window_start, MAX(ts) OVER w + INTERVAL '3' SECOND AS window_end
+            FROM (SELECT *, COUNT(*) FILTER (WHERE opens) OVER (PARTITION BY k ORDER BY ts) AS number
+                FROM (SELECT *, ts - LAG(ts) OVER (PARTITION BY k ORDER BY ts) > INTERVAL '3' SECOND AS opens FROM moves) gaps) numbered
+            WINDOW w AS (PARTITION BY k, number))""")
+        rng = random.Random(1)
+        with postgres() as database:
+            moves = Source(self.deployment, database, "moves", "k INT, ts TIMESTAMP, i INT, d DECIMAL(4,2), f DOUBLE", partitions=2)
+            create = "CREATE MATERIALIZED VIEW trips AS " + select.format("SESSION(moves PARTITION BY k, ts, INTERVAL '3' SECOND)")
+            self.assertIn("one row per session", self.plan(create))
+            self.sql.execute(create)
+            for _ in range(4):
+                for _ in range(40):
+                    numbers = [rng.choice([None, rng.randrange(9)]) for _ in range(3)]
+                    moves.change("INSERT INTO moves VALUES (%s, %s, %s, %s, %s)", [rng.choice([None, 1, 2]), at(rng.randrange(120)), *numbers])
+                self.assertEqual(differences(self.deployment, database, {"trips": in_postgres}), [])
 
     def test_an_interval_join_keeps_its_result_after_its_state_expires(self):
         self.stream("orders")

@@ -47,7 +47,7 @@ struct ViewProperties(BTreeMap<String, (String, Span)>);
 impl ViewProperties {
     fn new(properties: &Properties) -> Result<Self, AnalysisError> {
         let known: Vec<&str> = PROPERTIES_OF_VIEWS.iter().map(|(name, _)| *name).chain(COMMON).collect();
-        let mut texts = BTreeMap::new();
+        let mut values = BTreeMap::new();
         for (name, value) in properties {
             if !known.contains(&&**name) {
                 let meant = word_suggestion(name, known.iter().copied());
@@ -64,9 +64,9 @@ impl ViewProperties {
             } else {
                 value.to_string()
             };
-            texts.insert(name.to_string(), (text, value.span));
+            values.insert(name.to_string(), (text, value.span));
         }
-        Ok(Self(texts))
+        Ok(Self(values))
     }
 
     fn get<T>(
@@ -90,6 +90,7 @@ impl ViewProperties {
         let emit =
             |text: &str| ["CHANGES", "FINAL"].iter().position(|known| known.eq_ignore_ascii_case(text));
         let options = ViewOptions {
+            column_names: Vec::new(),
             partitions: partitions.or(source_partitions.values().copied().max()).unwrap_or(1),
             source_partitions,
             watermark_delay: duration("WATERMARK_DELAY")?,
@@ -152,7 +153,10 @@ pub(crate) fn view_plan(
             .ok_or_else(|| at(Some(name), format!("{name} does not exist.{}", catalog.suggestion(name))))?;
         counts.insert(Arc::clone(&source.name), partitions(source));
     }
-    let options = ViewProperties::new(&create.properties)?.options(counts)?;
+    let options = ViewOptions {
+        column_names: create.columns.clone(),
+        ..ViewProperties::new(&create.properties)?.options(counts)?
+    };
     let plan =
         plan_view(query, catalog, &options).map_err(|error| at(error.word.as_deref(), error.message))?;
     match plan.fields.iter().find(|field| is_system(&field.name) || &*field.name == VIEW_KEY) {

@@ -154,6 +154,8 @@ pub(crate) struct CreateView {
     /// The span of the name.
     pub(crate) span: Span,
     pub(crate) if_not_exists: bool,
+    /// New names for the first columns of the query.
+    pub(crate) columns: Vec<Arc<str>>,
     pub(crate) properties: Properties,
     /// The text of the query, in standard SQL.
     pub(crate) query: Arc<str>,

@@ -11,8 +11,8 @@
 //! Queries that ksqlDB supports as pull queries bypass this module and take a path optimized for key lookups.
 //!
 //! * Parsing: `syntax_check` tells standard SQL from a typo, and `statement` parses it with ksqlDB's
-//!   identifier rules. `ksql_syntax`, `pitfalls` and `sort_columns` rewrite it, and `provenance` keeps pseudocolumns out
-//!   of `*`.
+//!   identifier rules. `ksql_syntax`, `postgres_syntax`, `pitfalls` and `sort_columns` rewrite it, `foreign_syntax`
+//!   rejects other systems' constructs, and `provenance` keeps pseudocolumns out of `*`.
 //! * Sources: `source_table` is the `TableProvider`, `pushdown` passes filters to it, and `reader` is the
 //!   interface that the server implements. `columns` converts rows to and from Arrow.
 //! * Functions: `shared` and `ksql_aggregates` evaluate ksqlDB's functions, and `bounded` limits the memory
@@ -22,9 +22,11 @@
 mod bounded;
 mod columns;
 mod context;
+mod foreign_syntax;
 mod ksql_aggregates;
 mod ksql_syntax;
 mod pitfalls;
+mod postgres_syntax;
 mod provenance;
 mod pushdown;
 mod query;

@@ -4,8 +4,10 @@ use std::ops::ControlFlow;
 
 use datafusion::sql::sqlparser::ast::{
     DataType, ExactNumberInfo, Expr, FunctionArguments, JoinConstraint, JoinOperator, Select, SelectItem,
-    VisitorMut, visit_expressions,
+    Spanned as _, VisitorMut, visit_expressions,
 };
+
+use super::foreign_syntax::at;
 
 /// Breaks with the message for a rejected query.
 pub(super) struct Pitfalls;
@@ -32,22 +34,30 @@ impl VisitorMut for Pitfalls {
 
     /// DataFusion takes a merged column from one input, even where that input has no row.
     fn pre_visit_select(&mut self, select: &mut Select) -> ControlFlow<String> {
-        let is_merged = |name: Option<&str>| {
-            select.from.iter().flat_map(|from| &from.joins).any(|join| merges(&join.join_operator, name))
+        let is_merged = |name: &str| {
+            select
+                .from
+                .iter()
+                .flat_map(|from| &from.joins)
+                .any(|join| merges(&join.join_operator, Some(name)))
         };
-        if !is_merged(None) {
+        let mut joins = select.from.iter().flat_map(|from| &from.joins);
+        let Some(join) = joins.find(|join| merges(&join.join_operator, None)) else {
             return ControlFlow::Continue(());
-        }
+        };
         let reads_merged = |expression: &Expr| match expression {
-            Expr::Identifier(name) if is_merged(Some(&name.value)) => ControlFlow::Break(()),
+            Expr::Identifier(name) if is_merged(&name.value) => ControlFlow::Break(()),
             _ => ControlFlow::Continue(()),
         };
         if select.projection.iter().any(|item| matches!(item, SelectItem::Wildcard(_)))
             || visit_expressions(&*select, reads_merged).is_break()
         {
             let advice = "join with ON, and select COALESCE(a.column, b.column)";
-            return ControlFlow::Break(format!(
-                "the merged columns of a RIGHT or FULL JOIN with USING or NATURAL are not supported; {advice}"
+            return ControlFlow::Break(at(
+                join.relation.span(),
+                &format!(
+                    "the merged columns of a RIGHT or FULL JOIN with USING or NATURAL are not supported; {advice}"
+                ),
             ));
         }
         ControlFlow::Continue(())
@@ -64,11 +74,21 @@ impl VisitorMut for Pitfalls {
                 let pattern = arguments.args.get(1).map(ToString::to_string).unwrap_or_default();
                 if pattern.starts_with('\'') && !pattern.contains('%') {
                     let advice = "such as '%Y-%m-%d'; FORMAT_TIMESTAMP takes one such as 'yyyy-MM-dd'";
-                    return ControlFlow::Break(format!(
-                        "{} would return {pattern} itself, because it takes a pattern {advice}",
-                        call.name
+                    return ControlFlow::Break(at(
+                        call.name.span(),
+                        &format!(
+                            "{} would return {pattern} itself, because it takes a pattern {advice}",
+                            call.name
+                        ),
                     ));
                 }
+            }
+            Expr::Substring { substring_from: Some(start), special: false, .. }
+                if start.to_string().starts_with('\'') =>
+            {
+                let message =
+                    "SUBSTRING with a pattern is not supported; use REGEXP_EXTRACT(pattern, text, group)";
+                return ControlFlow::Break(at(start.span(), message));
             }
             _ => {}
         }

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use datafusion::arrow::array::RecordBatch;
-use datafusion::common::{DFSchema, SchemaError, TableReference};
+use datafusion::arrow::datatypes::Fields;
+use datafusion::common::{SchemaError, TableReference};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::execution::SendableRecordBatchStream;
 use datafusion::execution::disk_manager::{DiskManagerBuilder, DiskManagerMode};
@@ -162,20 +163,20 @@ async fn begin(
 ) -> Result<StartedExecution> {
     let plan = logical_plan(context, query, catalog).await?;
     let frame = context.execute_logical_plan(plan).await?;
-    let columns = selected(frame.schema())?;
+    let columns = selected(frame.schema().fields())?;
     let mut rest = frame.execute_stream().await?;
     let first = rest.next().await.transpose()?;
     Ok(StartedExecution { columns, first, rest })
 }
 
 /// Returns the result columns. As in ksqlDB, their names must be unique.
-pub(crate) fn selected(schema: &DFSchema) -> Result<Vec<SelectedColumn>> {
-    if schema.fields().is_empty() {
+pub(crate) fn selected(fields: &Fields) -> Result<Vec<SelectedColumn>> {
+    if fields.is_empty() {
         return Err(DataFusionError::Plan("the query selects no columns".to_owned()));
     }
     let mut names = BTreeSet::new();
     let mut columns = Vec::new();
-    for field in schema.fields() {
+    for field in fields {
         let name = field.name();
         if !names.insert(name) {
             let message = format!("duplicate result column {name}; list the columns and rename one with AS");
@@ -239,6 +240,13 @@ impl BatchLimits {
                 }
                 problem => QueryError::DataFusion { message: problem.to_string() },
             },
+            DataFusionError::NotImplemented(message)
+                if message.contains("Subquery") || message.contains("OuterReference") =>
+            {
+                let message = "batch queries do not support this form of subquery or LATERAL join; rewrite it as a join, or run it \
+                    in a materialized view";
+                QueryError::DataFusion { message: message.to_owned() }
+            }
             _ => QueryError::DataFusion { message: error.message().into_owned() },
         }
     }

@@ -15,6 +15,7 @@ use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer, Wor
 use super::ksql_aggregates::needs_order;
 use super::ksql_syntax::standardize;
 use super::pitfalls::Pitfalls;
+use super::postgres_syntax::PostgresSyntax;
 use super::shared::{Templates, with_templates};
 use super::sort_columns::SortColumns;
 use super::syntax_check::check_size;
@@ -73,6 +74,7 @@ impl StandardQuery {
         if tokens.len() > MAX_TOKENS {
             return Err(ParseError::Invalid(format!("the query has more than {MAX_TOKENS} tokens")));
         }
+        super::foreign_syntax::check(&tokens).map_err(ParseError::Invalid)?;
         let tokens = super::window_syntax::with_windows(&tokens).map_err(ParseError::Invalid)?;
         let tokens = named(with_templates(&tokens).map_err(|error| ParseError::Syntax(error.message))?);
         let provenance = tokens.iter().filter_map(|token| match &token.token {
@@ -89,6 +91,7 @@ impl StandardQuery {
             .and_then(|_| parser.expect_token(&Token::EOF))
             .map_err(ParseError::syntax)?;
         check_size(&query).map_err(|error| ParseError::Invalid(error.message))?;
+        let ControlFlow::Continue(()) = query.visit(&mut PostgresSyntax);
         query.visit(&mut Pitfalls).break_value().map_or(Ok(()), |reason| Err(ParseError::Invalid(reason)))?;
         if let ControlFlow::Break(reason) = ast::visit_expressions_mut(&mut query, standardize) {
             return Err(ParseError::Invalid(reason));

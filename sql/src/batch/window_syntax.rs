@@ -9,6 +9,7 @@ use datafusion::sql::sqlparser::dialect::GenericDialect;
 use datafusion::sql::sqlparser::keywords::RESERVED_FOR_TABLE_ALIAS;
 use datafusion::sql::sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
 
+use super::foreign_syntax::at;
 use super::time_windows::{SESSION_END, SESSION_START, WINDOW_START, WINDOW_STARTS};
 
 type Tokens<'a> = &'a [TokenWithSpan];
@@ -90,11 +91,10 @@ fn subquery(tokens: Tokens<'_>) -> Option<Result<Subquery<'_>, String>> {
             )
         }
         _ => {
-            let place = tokens[0].span.start;
             let usage = "TUMBLE(source, time, size), HOP(source, time, slide, size) or SESSION(source [PARTITION BY key], time, gap)";
-            return Some(Err(format!(
-                "line {}:{}: {name} has the wrong arguments; expected {usage}",
-                place.line, place.column
+            return Some(Err(at(
+                tokens[0].span,
+                &format!("{name} has the wrong arguments; expected {usage}"),
             )));
         }
     };

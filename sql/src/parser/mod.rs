@@ -4,7 +4,7 @@
 //! `variables` substitutes `${name}` before parsing, `lexer` produces tokens, `cursor` steps through them and
 //! `error` reports failures. The grammar is in `expression` and `primary` (expressions), `sql_type` (types),
 //! `query` (`SELECT`), `create` (`CREATE`, `INSERT`, `ALTER`), `view` (materialized views) and
-//! `statement` (the remaining statements).
+//! `statement` (the remaining statements). `script` splits text without parsing it.
 
 mod create;
 mod cursor;
@@ -13,6 +13,7 @@ mod expression;
 mod lexer;
 mod primary;
 mod query;
+mod script;
 mod sql_type;
 mod statement;
 mod variables;
@@ -20,7 +21,8 @@ mod view;
 
 pub(crate) use error::line_and_column;
 pub(crate) use primary::interval_unit;
+pub(crate) use script::{continuous_queries, find_word, split_statements, token_texts};
 pub(crate) use sql_type::{COMPOSED_TYPES, PLAIN_TYPES};
 pub(crate) use statement::{ParsedStatement, parse, parse_expression, parse_type};
 pub(crate) use variables::substitute;
-pub(crate) use view::{continuous_queries, find_word, parse_duration, split_statements, token_texts};
+pub(crate) use view::parse_duration;

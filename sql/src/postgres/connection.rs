@@ -18,7 +18,7 @@ use super::statement::{self, Statement};
 use super::wire::Wire;
 use super::{encoding, parameters};
 use crate::parser::split_statements;
-use crate::rest::MAX_BODY_BYTES;
+use crate::server::MAX_BODY_BYTES;
 
 const MAX_PREPARED_STATEMENTS: usize = 1_000;
 const MAX_PORTALS: usize = 16;

@@ -2,8 +2,8 @@
 
 use pgwire::messages::data::FieldDescription;
 
-use crate::rest::write_json;
 use crate::schema::SqlType;
+use crate::value::write_json;
 use crate::value::{Decimal, Value, time_text};
 
 pub(super) const BOOL: u32 = 16;

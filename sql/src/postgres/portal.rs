@@ -16,9 +16,8 @@ use super::error::{Result, warning};
 use super::wire::Wire;
 use crate::batch::row_values;
 use crate::engine::{AnswerRow, Tally};
-use crate::rest::Rows;
 use crate::schema::SqlType;
-use crate::server::{Request, ResponseEnd, RowStream};
+use crate::server::{Request, ResponseEnd, RowStream, Rows};
 use crate::value::{Row, Value};
 
 const ROWS_PER_FLUSH: usize = 100;

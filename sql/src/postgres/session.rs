@@ -11,8 +11,7 @@ use super::error::{Error, INTERNAL, INVALID_PASSWORD, INVALID_VALUE, Result, UNS
 use super::portal::Portal;
 use super::statement::Statement;
 use super::{Server, catalog, entities};
-use crate::rest::blocking;
-use crate::server::{Caller, QueryOutput, Request, full_name, set_property};
+use crate::server::{Caller, QueryOutput, Request, blocking, full_name, set_property};
 
 /// The fixed settings. The version is the one whose catalog queries psql should send.
 pub(super) const SETTINGS: [(&str, &str); 9] = [

@@ -96,7 +96,7 @@ async fn log_in(
     for error in settings.filter_map(|(name, value)| session::check_setting(name, value).err()) {
         wire.send(&warning(&error.to_string()))?;
     }
-    wire.max_message_bytes = crate::rest::MAX_BODY_BYTES;
+    wire.max_message_bytes = crate::server::MAX_BODY_BYTES;
     Ok(Some(session))
 }
 

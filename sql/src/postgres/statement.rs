@@ -2,7 +2,7 @@
 
 use super::error::{Error, LIMIT_EXCEEDED, Result, SYNTAX, UNSUPPORTED};
 use crate::parser::token_texts;
-use crate::rest::MAX_BODY_BYTES;
+use crate::server::MAX_BODY_BYTES;
 
 /// A statement by the component that executes it. Text for the engine ends with a semicolon.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,8 +6,8 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use serde_json::{Value as Json, json};
 
-use super::response::{HandlerResult, blocking, ok};
-use crate::server::{Caller, Instance, RequestError};
+use super::response::{HandlerResult, ok};
+use crate::server::{Caller, Instance, RequestError, blocking};
 
 type Server = State<Arc<Instance>>;
 

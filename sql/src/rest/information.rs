@@ -7,8 +7,8 @@ use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Redirect};
 use serde_json::{Value as Json, json};
 
-use super::response::{HandlerResult, blocking, ok};
-use crate::server::{Instance, RequestError, check_name};
+use super::response::{HandlerResult, ok};
+use crate::server::{Instance, RequestError, blocking, check_name};
 
 type Server = State<Arc<Instance>>;
 

@@ -20,9 +20,8 @@ use axum::response::IntoResponse;
 use futures_util::{StreamExt, stream};
 use serde_json::{Value as Json, json};
 
-use super::MAX_BODY_BYTES;
-use super::response::{HandlerResult, JSON, accepted, blocking, codes};
-use crate::server::{Caller, Instance, RequestError};
+use super::response::{HandlerResult, JSON, accepted, codes};
+use crate::server::{Caller, Instance, MAX_BODY_BYTES, RequestError, blocking};
 
 pub(super) async fn insert(
     State(instance): State<Arc<Instance>>,

@@ -2,7 +2,7 @@
 //!
 //! * Handlers: `statements` (`/ksql`), `rows` and `web_socket` (queries), `inserts`, `information` (this
 //!   server) and `cluster` (all servers).
-//! * Responses: `response` builds bodies and errors, `row_text` and `value_json` encode rows and values,
+//! * Responses: `response` builds bodies and errors, `row_text` encodes rows,
 //!   `notices` adds warnings, and `chunks` streams bodies.
 //! * `access` authorizes every request first, and `connections` closes idle connections.
 
@@ -17,7 +17,6 @@ mod response;
 mod row_text;
 mod rows;
 mod statements;
-mod value_json;
 mod web_socket;
 
 use std::sync::Arc;
@@ -28,12 +27,6 @@ use axum::routing::{any, get, post};
 
 use crate::server::Instance;
 pub(crate) use connections::Connections;
-pub(crate) use response::blocking;
-pub(crate) use rows::Rows;
-pub(crate) use value_json::write as write_json;
-
-/// The maximum size of a request body, or of one line of `/inserts-stream`.
-pub(crate) const MAX_BODY_BYTES: usize = 10 << 20;
 
 /// Builds the router. A headless server has only the information and cluster status routes.
 pub(crate) fn router(instance: Arc<Instance>) -> Router {

@@ -67,14 +67,6 @@ impl IntoResponse for RequestError {
     }
 }
 
-/// Runs `work` on the blocking thread pool.
-pub(crate) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, RequestError> + Send + 'static,
-) -> Result<T, RequestError> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|error| Err(RequestError::Failed(error.to_string())))
-}
-
 /// Handles unknown paths.
 pub(super) async fn not_found(uri: Uri) -> RequestError {
     RequestError::NotFound(format!("Path not found: {}", uri.path()))

@@ -16,12 +16,12 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value as Json, json};
 
-use super::value_json::write_row;
 use crate::analyzer::SelectedColumn;
 use crate::engine::AnswerRow;
 use crate::formats::{self, FormatError, RowFormat};
 use crate::schema::{Column, SqlType, quoted};
 use crate::server::{RequestError, ResponseEnd, RowStream, kind_json};
+use crate::value::write_json_row;
 
 /// A response format; the module documentation shows each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -149,7 +149,7 @@ impl RowText {
             }
         };
         let Some(messages) = &self.messages else {
-            write_row(values.iter().zip(&self.kinds), text);
+            write_json_row(values.iter().zip(&self.kinds), text);
             return Ok(());
         };
         let mut message = Vec::new();

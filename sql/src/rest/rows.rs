@@ -13,10 +13,9 @@ use tokio::time::{Instant, timeout_at};
 
 use super::chunks::body;
 use super::notices::{INTERVAL, Notices};
-use super::response::{HandlerResult, JSON, KSQL_JSON, accepted, blocking, media_type, ok, with_warnings};
+use super::response::{HandlerResult, JSON, KSQL_JSON, accepted, media_type, ok, with_warnings};
 use super::row_text::{Form, RowText};
-use crate::engine::AnswerRow;
-use crate::server::{self, Caller, Instance, QueryOutput, Request, RequestError, ResponseEnd};
+use crate::server::{self, Caller, Instance, QueryOutput, Request, RequestError, Rows, blocking};
 
 type Server = State<Arc<Instance>>;
 
@@ -114,51 +113,6 @@ fn lines(printed: mpsc::Receiver<String>) -> Body {
     body(stream::unfold(printed, |mut printed| async move { Some((printed.recv().await?, printed)) }))
 }
 
-/// The rows of a query, up to its `LIMIT`.
-pub(crate) struct Rows {
-    answer: server::RowStream,
-    /// The number of rows that may still be returned.
-    left: usize,
-}
-
-impl Rows {
-    pub(crate) fn of(answer: server::RowStream) -> Self {
-        let left = answer.limit.map_or(usize::MAX, |limit| limit as usize);
-        Self { answer, left }
-    }
-
-    /// Returns up to `most` rows, or an empty list at the end.
-    pub(crate) async fn next(&mut self, most: usize) -> Vec<AnswerRow> {
-        let mut rows = Vec::new();
-        if self.left > 0 {
-            let closed = Arc::clone(&self.answer.closed);
-            tokio::select! {
-                _ = self.answer.rows.recv_many(&mut rows, self.left.min(most)) => {}
-                () = closed.notified() => {
-                    // Without an error, a truncated result would look complete.
-                    if self.answer.end == ResponseEnd::LastRow {
-                        rows.push(AnswerRow::failed("the query was closed before its last row"));
-                    }
-                }
-            }
-        }
-        // Rows that were computed after a failure are incomplete.
-        if let Some(reason) = self.answer.tally.failure().filter(|_| self.left > 0) {
-            rows = vec![AnswerRow::failed(reason)];
-        }
-        let failure = rows.iter().position(|row| matches!(row, AnswerRow::Failed(_)));
-        self.left = match failure {
-            // Rows of other servers that follow a failure are discarded.
-            Some(failure) => {
-                rows.truncate(failure + 1);
-                0
-            }
-            None => self.left - rows.len(),
-        };
-        rows
-    }
-}
-
 /// Builds a response body that streams the rows of a query.
 fn text(answer: server::RowStream, form: Form, notices: Notices) -> Result<Body, RequestError> {
     let text = RowText::new(&answer, form)?;
@@ -184,7 +138,7 @@ fn text(answer: server::RowStream, form: Form, notices: Notices) -> Result<Body,
                 }
                 if is_end {
                     part += &text.end(
-                        if rows.left == 0 { "Limit Reached" } else { "Query Completed" },
+                        if rows.is_cut_short() { "Limit Reached" } else { "Query Completed" },
                         &notices.at_end(),
                     );
                     return (!part.is_empty()).then_some((part, None));

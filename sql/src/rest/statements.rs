@@ -6,8 +6,8 @@ use axum::extract::State;
 use axum::http::HeaderMap;
 use serde_json::{Value as Json, json};
 
-use super::response::{HandlerResult, blocking, ok, with_warnings};
-use crate::server::{Caller, Instance, Request};
+use super::response::{HandlerResult, ok, with_warnings};
+use crate::server::{Caller, Instance, Request, blocking};
 
 pub(super) async fn execute(
     State(instance): State<Arc<Instance>>,

@@ -18,11 +18,10 @@ use axum::response::Response;
 use serde_json::{Value as Json, json};
 use tokio::sync::mpsc;
 
-use super::response::blocking;
 use super::row_text::{Form, RowText, fields};
-use super::rows::{ROWS_PER_CHUNK, Rows};
+use super::rows::ROWS_PER_CHUNK;
 use crate::engine::AnswerRow;
-use crate::server::{Caller, Instance, QueryOutput, Request, RequestError};
+use crate::server::{Caller, Instance, QueryOutput, Request, RequestError, Rows, blocking};
 
 /// Close codes (RFC 6455, 7.4.1) for a completed and a rejected query.
 const DONE: u16 = 1000;

@@ -12,6 +12,17 @@ use crate::ast::Span;
 use crate::engine::{SqlError, Tally};
 use crate::expressions::AnalysisError;
 
+/// The maximum size of a request body, of one line of `/inserts-stream`, or of a Postgres message.
+pub(crate) const MAX_BODY_BYTES: usize = 10 << 20;
+
+/// Runs `work` on the blocking thread pool.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, RequestError> + Send + 'static,
+) -> Result<T, RequestError> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.unwrap_or_else(|error| Err(RequestError::Failed(error.to_string())))
+}
+
 /// SQL text with its properties, variables and caller.
 #[derive(Clone, Default)]
 pub(crate) struct Request {

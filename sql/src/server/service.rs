@@ -149,7 +149,7 @@ impl SqlServer {
         };
         let (config, router) = (&server.instance.context.config, rest::router(Arc::clone(&server.instance)));
         let http = config.http_server();
-        let serving = http.serve(Connections::new(listener, config.max_idle), router, rest::MAX_BODY_BYTES);
+        let serving = http.serve(Connections::new(listener, config.max_idle), router, super::MAX_BODY_BYTES);
         let served =
             handle.block_on(serving).map_err(|error| StartError::Statements { reason: error.to_string() });
         let rest = served?;

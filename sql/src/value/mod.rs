@@ -1,7 +1,9 @@
 //! Runtime SQL values and rows. `decimal` implements `DECIMAL`, `size` the per-row memory limit, and `text`
-//! and `time_text` convert to and from strings. `public` has their form for user-defined functions.
+//! and `time_text` convert to and from strings, and `json_text` to the JSON of responses.
+//! `public` has their form for user-defined functions.
 
 mod decimal;
+mod json_text;
 mod public;
 mod size;
 mod text;
@@ -13,6 +15,7 @@ use std::mem;
 use std::sync::Arc;
 
 pub(crate) use decimal::{Decimal, DecimalError, Rounding};
+pub(crate) use json_text::{write as write_json, write_row as write_json_row};
 pub use public::SqlValue;
 pub(crate) use size::MAX_ROW_BYTES;
 pub(crate) use text::simple_text;

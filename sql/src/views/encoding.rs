@@ -9,8 +9,13 @@
 //! Values of one type compare as their bytes do, equal values have equal bytes, and no value is a prefix of another. No
 //! encoding starts with 0x00 or 0xFF.
 
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use memchr::memchr;
+
 use super::plan::SortKey;
-use crate::value::{Decimal, Row, Value};
+use crate::value::{Decimal, Row, Value, nulls};
 
 /// No type is nested more deeply.
 const MAX_DEPTH: usize = 100;
@@ -32,10 +37,13 @@ fn write_number(tag: u8, number: impl Into<i128>, output: &mut Vec<u8>) {
 
 fn write_bytes(tag: u8, bytes: &[u8], output: &mut Vec<u8>) {
     output.push(tag);
-    for part in bytes.split_inclusive(|byte| *byte == 0) {
-        output.extend(part);
-        output.extend(part.ends_with(&[0]).then_some(0xFF));
+    let mut rest = bytes;
+    while let Some(zero) = memchr(0, rest) {
+        output.extend_from_slice(&rest[..=zero]);
+        output.push(0xFF);
+        rest = &rest[zero + 1..];
     }
+    output.extend_from_slice(rest);
     output.extend([0, 1]);
 }
 
@@ -80,11 +88,22 @@ pub(crate) fn write_all<'a>(values: impl IntoIterator<Item = &'a Value>, output:
     values.into_iter().for_each(|value| write(value, output));
 }
 
-/// Returns `prefix`, followed by some columns of a row.
-pub(crate) fn key(prefix: &[u8], row: &[Value], columns: &[usize]) -> Vec<u8> {
-    let mut key = prefix.to_vec();
-    write_all(columns.iter().map(|column| &row[*column]), &mut key);
-    key
+/// Returns the encoding of values.
+pub(crate) fn encoded(values: &[Value]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(16 * values.len());
+    write_all(values, &mut bytes);
+    bytes
+}
+
+/// Returns whether two rows have the same encoding.
+pub(crate) fn are_equal(one: &[Value], other: &[Value]) -> bool {
+    let is_equal = |(one, other): (&Value, &Value)| match one {
+        Value::Double(_) | Value::Decimal(_) | Value::Array(_) | Value::Map(_) | Value::Struct(_) => {
+            encoded(std::slice::from_ref(one)) == encoded(std::slice::from_ref(other))
+        }
+        _ => one == other,
+    };
+    one.len() == other.len() && one.iter().zip(other).all(is_equal)
 }
 
 /// Appends the sort keys of a row.
@@ -111,7 +130,7 @@ pub(crate) fn invert(bytes: &mut [u8]) {
 /// A cursor over encoded bytes. Its methods return `None` if they are corrupt.
 pub(crate) struct Reader<'a>(pub(crate) &'a [u8]);
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
     pub(crate) fn byte(&mut self) -> Option<u8> {
         self.0.split_off_first().copied()
     }
@@ -123,14 +142,14 @@ impl Reader<'_> {
         bytes.iter().fold(start, |number: i128, byte| number << 8 | i128::from(*byte)).try_into().ok()
     }
 
-    fn bytes(&mut self) -> Option<Vec<u8>> {
-        let mut bytes = Vec::new();
+    fn bytes(&mut self) -> Option<Cow<'a, [u8]>> {
+        let mut unescaped = Vec::new();
         loop {
-            let length = self.0.iter().position(|byte| *byte == 0)?;
-            bytes.extend(self.0.split_off(..=length)?);
-            if self.byte()? != 0xFF {
-                bytes.pop();
-                return Some(bytes);
+            let part = self.0.split_off(..=memchr(0, self.0)?)?;
+            match (self.byte()?, &part[..part.len() - 1]) {
+                (0xFF, _) => unescaped.extend(part),
+                (_, last) if unescaped.is_empty() => return Some(last.into()),
+                (_, last) => return Some([&unescaped, last].concat().into()),
             }
         }
     }
@@ -157,7 +176,7 @@ impl Reader<'_> {
                 let scale = self.integer()?;
                 Value::Decimal(Decimal::new(self.integer()?, scale))
             }
-            8 => Value::text(String::from_utf8(self.bytes()?).ok()?),
+            8 => Value::text(simdutf8::basic::from_utf8(&self.bytes()?).ok()?),
             9 => Value::Bytes(self.bytes()?.into()),
             10 => Value::Time(self.integer()?),
             11 => Value::Date(self.integer()?),
@@ -171,7 +190,11 @@ impl Reader<'_> {
 
     /// Reads a row of `width` values.
     pub(crate) fn row(&mut self, width: usize) -> Option<Row> {
-        (0..width).map(|_| self.value(MAX_DEPTH)).collect()
+        let mut row: Row = nulls(width);
+        for place in Arc::get_mut(&mut row)? {
+            *place = self.value(MAX_DEPTH)?;
+        }
+        Some(row)
     }
 
     /// Reads all remaining values.
@@ -191,7 +214,7 @@ mod tests {
     use super::*;
 
     fn encoded(value: &Value) -> Vec<u8> {
-        key(&[], std::slice::from_ref(value), &[0])
+        super::encoded(std::slice::from_ref(value))
     }
 
     fn pairs() -> impl Strategy<Value = [Value; 2]> {
@@ -230,9 +253,6 @@ mod tests {
             Value::Double(-0.0),
             Value::Decimal(Decimal::new(150, 2)),
         ];
-        assert_eq!(
-            hex::encode(key(&[], &row, &[0, 1, 2, 3, 4])),
-            "01057dfeff086100ff00010680000000000000000781028196"
-        );
+        assert_eq!(hex::encode(super::encoded(&row)), "01057dfeff086100ff00010680000000000000000781028196");
     }
 }

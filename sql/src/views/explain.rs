@@ -51,8 +51,8 @@ impl ViewPlan {
     pub(crate) fn explain(&self) -> String {
         let key =
             self.key.as_ref().map_or("generated".to_owned(), |key| names(&self.fields, key.iter().copied()));
-        let mut lines =
-            format!("Result {}, key {key}; state: every row\n", names(&self.fields, 0..self.fields.len()));
+        let state = if self.only_appends() { "" } else { "; state: every row" };
+        let mut lines = format!("Result {}, key {key}{state}\n", names(&self.fields, 0..self.fields.len()));
         for (id, node) in self.nodes.iter().enumerate().rev() {
             let inputs: String = node.inputs.iter().map(|input| format!(" <- #{input}")).collect();
             let state = self.state(node).map_or_else(String::new, |state| format!("; state: {state}"));
@@ -102,7 +102,17 @@ impl ViewPlan {
                     .map_or_else(String::new, |condition| format!(" and {}", text(condition, &input)));
                 format!("{:?} join on {} = {}{condition}", join.kind, side(0), side(1))
             }
-            Operator::TopN { ordering, limit, .. } => format!("Top {limit} {}", ordered_by(ordering, &input)),
+            Operator::Sessions(sessions) => {
+                let keys = names(&input, sessions.keys.iter().copied());
+                format!(
+                    "Aggregate {} by {keys} in sessions with a gap of {} ms",
+                    output(sessions.keys.len() + 2),
+                    sessions.gap_ms
+                )
+            }
+            Operator::TopN { ordering, limit, .. } | Operator::SmallTopN { ordering, limit } => {
+                format!("Top {limit} {}", ordered_by(ordering, &input))
+            }
             Operator::Over { ordering, reach, .. } => {
                 let cost =
                     if *reach == Reach::Partition { ", recomputed for the whole partition" } else { "" };
@@ -132,10 +142,13 @@ impl ViewPlan {
                 (content, std::slice::from_ref(deadline))
             }
             Operator::Join(join) => ("all rows of both inputs", &join.deadlines),
-            Operator::TopN { ordering, .. } if is_append_only && ordering.partition.is_empty() => {
+            Operator::Sessions(sessions) => ("one row per session", std::slice::from_ref(&sessions.deadline)),
+            Operator::TopN { ordering, .. } | Operator::SmallTopN { ordering, .. }
+                if is_append_only && ordering.partition.is_empty() =>
+            {
                 return Some("the top rows".to_owned());
             }
-            Operator::TopN { ordering, .. } if is_append_only => {
+            Operator::TopN { ordering, .. } | Operator::SmallTopN { ordering, .. } if is_append_only => {
                 ("the top rows of each partition", std::slice::from_ref(&ordering.deadline))
             }
             Operator::TopN { ordering, .. } | Operator::Over { ordering, .. } => {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::plan::{NodeId, Operator, ViewPlan};
+use super::plan::{NodeId, Operator, Sessions, ViewPlan};
 
 impl ViewPlan {
     /// Returns the names of the source and of the column that a result column copies, if it is not computed.
@@ -18,7 +18,9 @@ impl ViewPlan {
             Operator::Values { .. } | Operator::Union => return None,
             Operator::Unnest { columns, .. } if columns.contains(&column) => return None,
             Operator::Project { values } => values[column].as_column()?,
-            Operator::Aggregate { keys, .. } => *keys.get(column)?,
+            Operator::Aggregate { keys, .. } | Operator::Sessions(Sessions { keys, .. }) => {
+                *keys.get(column)?
+            }
             _ => column,
         };
         match (column.checked_sub(self.nodes[node.inputs[0]].fields.len()), &node.operator) {

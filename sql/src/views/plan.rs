@@ -25,7 +25,13 @@ pub(crate) struct ViewPlan {
 }
 
 impl ViewPlan {
-    pub(crate) const VERSION: u32 = 1;
+    pub(crate) const VERSION: u32 = 2;
+
+    /// Returns whether the rows of the result are only in its topic. Without a key and without retractions, a store would serve
+    /// neither lookups nor updates. Plans of version 1 always have one.
+    pub(crate) fn only_appends(&self) -> bool {
+        self.version > 1 && self.key.is_none() && self.nodes.last().is_some_and(|root| root.is_append_only)
+    }
 
     /// Returns the scans.
     pub(crate) fn scans(&self) -> impl Iterator<Item = (&Arc<str>, &Scan)> {
@@ -109,6 +115,12 @@ pub(crate) enum Operator {
         ranking: Ranking,
         limit: u64,
     },
+    /// A Top-N by `ROW_NUMBER` over an append-only input. The few rows of a partition are one entry of the state.
+    SmallTopN {
+        ordering: Ordering,
+        limit: u64,
+    },
+    Sessions(Sessions),
     /// Emits each row, followed by the results of the calls.
     Over {
         ordering: Ordering,
@@ -168,6 +180,18 @@ pub(crate) enum AggregateFunction {
     Single,
     /// Computed again from the group's stored arguments after each change.
     Other(String),
+}
+
+/// An aggregation of an append-only input by session windows. It emits the keys, the bounds of the session, then the results.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Sessions {
+    pub(crate) keys: Vec<usize>,
+    pub(crate) time: usize,
+    pub(crate) gap_ms: i64,
+    /// None of them stores its arguments.
+    pub(crate) calls: Vec<AggregateCall>,
+    /// On the end of the session in the output.
+    pub(crate) deadline: Option<Deadline>,
 }
 
 /// A join of two inputs that are partitioned by their keys.

@@ -13,15 +13,18 @@ use tidemill_client::murmur2_partition;
 use tidemill_streams::serde::bytes;
 use tidemill_streams::{ProcessError, Processor, ProcessorContext, Record, Repartitioned};
 
-use super::{BATCH_ROWS, Messages};
+use super::Messages;
+use super::batch::{Batch, Context};
 use crate::value::Value;
 use crate::views::encoding::{self, Reader};
-use crate::views::operators::{Change, Entry, Message, consolidate, corrupt};
+use crate::views::operators::{Change, Entry, Message, corrupt, sums};
 
 const CHANGES: u8 = 1;
 const WATERMARK: u8 = 2;
 /// The size at which a record is sent. Streams limits its input queues by their number of records.
 const RECORD_BYTES: usize = 2 << 10;
+/// Timestamps are rounded to this, because a task switches between its inputs wherever their timestamps interleave.
+const TIMESTAMP_STEP_MS: i64 = 1_000;
 
 /// A repartition topic of a view.
 #[derive(Clone)]
@@ -46,14 +49,18 @@ impl Topic {
             &[],
         );
         sent.repartition(repartitioned)
-            .process(move || Receiver { topic: self.clone(), batch: Vec::new() }, &stores)
+            .process(move || Receiver { topic: self.clone(), batch: Batch::default() }, &stores)
     }
 
-    fn partition_of(&self, row: &[Value], task: i32) -> i32 {
+    fn partition_of(&self, row: &[Value], task: i32, key: &mut Vec<u8>) -> i32 {
         match self.keys.as_deref() {
             None => task % self.partitions,
             Some([]) => 0,
-            Some(keys) => murmur2_partition(&encoding::key(&[], row, keys), self.partitions),
+            Some(keys) => {
+                key.clear();
+                encoding::write_all(keys.iter().map(|column| &row[*column]), key);
+                murmur2_partition(key, self.partitions)
+            }
         }
     }
 }
@@ -80,7 +87,8 @@ struct Sender {
 type SenderContext<'a, 'b> = ProcessorContext<'a, 'b, Bytes, Bytes>;
 
 fn send(address: &Bytes, value: Vec<u8>, context: &mut SenderContext<'_, '_>) {
-    context.forward(Record::new(address.clone(), value.into(), context.current_system_time_ms()));
+    let timestamp = context.current_system_time_ms() / TIMESTAMP_STEP_MS * TIMESTAMP_STEP_MS;
+    context.forward(Record::new(address.clone(), value.into(), timestamp));
 }
 
 impl Processor<(), Message, Bytes, Bytes> for Sender {
@@ -90,19 +98,20 @@ impl Processor<(), Message, Bytes, Bytes> for Sender {
         context: &mut SenderContext<'_, '_>,
     ) -> Result<(), ProcessError> {
         let changes = match record.value {
-            Message::Changes(changes) => consolidate(&changes),
+            Message::Changes(changes) => changes,
             Message::Watermark(time) => {
                 self.watermark = self.topic.senders.map(|_| time);
                 return Ok(());
             }
         };
         let mut pending = std::collections::BTreeMap::<usize, Vec<u8>>::new();
-        for Change { row, weight } in changes {
-            let partition = usize::try_from(self.topic.partition_of(&row, context.task_id().partition))
-                .unwrap_or_default();
+        let (mut encoded, mut key) = (Vec::new(), Vec::new());
+        for sum in sums(&changes, &mut encoded) {
+            let partition = self.topic.partition_of(sum.row, context.task_id().partition, &mut key);
+            let partition = usize::try_from(partition).unwrap_or_default();
             let value = pending.entry(partition).or_insert_with(|| vec![CHANGES]);
-            encoding::write_integer(weight.into(), value);
-            encoding::write_all(row.iter(), value);
+            encoding::write_integer(sum.weight.into(), value);
+            value.extend_from_slice(&encoded[sum.bytes]);
             if value.len() >= RECORD_BYTES {
                 pending
                     .remove(&partition)
@@ -127,10 +136,8 @@ impl Processor<(), Message, Bytes, Bytes> for Sender {
 
 struct Receiver {
     topic: Topic,
-    batch: Vec<Change>,
+    batch: Batch,
 }
-
-type ReceiverContext<'a, 'b> = ProcessorContext<'a, 'b, (), Message>;
 
 impl Receiver {
     /// Records the watermark of a sender, and forwards the lowest once all senders have one.
@@ -138,7 +145,7 @@ impl Receiver {
         &self,
         sender: usize,
         time: i64,
-        context: &mut ReceiverContext<'_, '_>,
+        context: &mut Context<'_, '_>,
     ) -> Result<(), ProcessError> {
         let (now_ms, key) = (context.current_system_time_ms(), Bytes::from_static(&[1]));
         let store = context.key_value_store::<Bytes, Entry>(&self.topic.name)?;
@@ -160,7 +167,7 @@ impl Processor<Bytes, Bytes, (), Message> for Receiver {
     fn process(
         &mut self,
         record: Record<Bytes, Bytes>,
-        context: &mut ReceiverContext<'_, '_>,
+        context: &mut Context<'_, '_>,
     ) -> Result<(), ProcessError> {
         let mut reader = Reader(&record.value);
         match reader.byte() {
@@ -170,25 +177,20 @@ impl Processor<Bytes, Bytes, (), Message> for Receiver {
                         reader.integer().zip(reader.row(self.topic.width)).ok_or_else(corrupt)?;
                     self.batch.push(Change { row, weight });
                 }
-                if self.batch.len() >= BATCH_ROWS { self.end_run(context) } else { Ok(()) }
+                self.batch.forward_if_full(context);
+                Ok(())
             }
             Some(WATERMARK) => {
                 let (sender, time) = reader.integer().zip(reader.integer()).ok_or_else(corrupt)?;
-                self.end_run(context)?;
+                self.batch.forward(context);
                 self.note_watermark(sender, time, context)
             }
             _ => Err(corrupt()),
         }
     }
 
-    fn end_run(&mut self, context: &mut ReceiverContext<'_, '_>) -> Result<(), ProcessError> {
-        if !self.batch.is_empty() {
-            context.forward(Record::new(
-                (),
-                Message::Changes(Arc::new(std::mem::take(&mut self.batch))),
-                context.current_system_time_ms(),
-            ));
-        }
+    fn end_run(&mut self, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
+        self.batch.forward(context);
         Ok(())
     }
 }

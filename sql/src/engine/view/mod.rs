@@ -1,9 +1,11 @@
 //! Lowers the plan of a materialized view to a topology. A record between two processors holds many changes.
 //!
 //! ```text
-//! topic -> scan -> operators -> exchange (repartition topic) -> operators -> result (store of rows) -> topic
+//! topic -> scan -> operators -> exchange (repartition topic) -> operators -> result (store of rows) or appends -> topic
 //! ```
 
+mod appends;
+mod batch;
 mod exchange;
 mod result;
 mod scan;
@@ -25,9 +27,6 @@ use crate::views::plan::Operator;
 use crate::views::{Functions, View};
 
 type Messages = KStream<(), Message>;
-
-/// The most rows that an operator gets at once from a topic.
-const BATCH_ROWS: usize = 1_024;
 
 fn reporter(problems: &Problems) -> Reporter {
     let problems = problems.clone();
@@ -77,11 +76,14 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
             }
         });
     }
-    let keys = KeySerde::new(&step.schema, &step.key_format)?;
+    let root = outputs.last().ok_or(LoweringError::InvalidPlan("a view needs an operator"))?;
+    if plan.only_appends() {
+        add_store(appends::NUMBERS);
+        return Ok(Flow::Stream(root.process(|| appends::Appends, &[appends::NUMBERS])));
+    }
+    let (keys, key) = (KeySerde::new(&step.schema, &step.key_format)?, plan.key.clone());
     builder.add_state_store(StoreBuilder::<Key, Row>::key_value(STORE, keys.clone(), RowSerde));
     add_store(result::DUPLICATES);
     lowering.keep(MaterializedTable::of_rows(keys));
-    let (root, key) =
-        (outputs.last().ok_or(LoweringError::InvalidPlan("a view needs an operator"))?, plan.key.clone());
-    Ok(Flow::Stream(root.process(move || result::Upserts { key: key.clone() }, &[STORE, result::DUPLICATES])))
+    Ok(Flow::Stream(root.process(move || result::Upserts::new(key.clone()), &[STORE, result::DUPLICATES])))
 }

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use tidemill_streams::{ProcessError, Processor, ProcessorContext, Record};
+use tidemill_streams::{ProcessError, Processor, Record};
 
-use super::{BATCH_ROWS, Messages};
+use super::Messages;
+use super::batch::{Batch, Context};
 use crate::ast::SourceKind;
 use crate::catalog::{Source, extended};
 use crate::engine::key::Key;
@@ -37,7 +38,7 @@ pub(super) fn lower(
         .map(locate)
         .collect::<Option<_>>()
         .ok_or(LoweringError::InvalidPlan("a source lacks a column"))?;
-    let batcher = Batcher { source: Arc::clone(source), columns, batch: Vec::new() };
+    let batcher = Batcher { source: Arc::clone(source), columns, batch: Batch::default() };
     let records = source::read(
         &lowering.builder,
         source,
@@ -53,10 +54,8 @@ struct Batcher {
     source: Arc<Source>,
     /// The positions in the rows of the source.
     columns: Vec<(usize, SqlType)>,
-    batch: Vec<Change>,
+    batch: Batch,
 }
-
-type Context<'a, 'b> = ProcessorContext<'a, 'b, (), Message>;
 
 /// Gives a decimal the scale of its column, so that equal values have equal encodings.
 fn normalized(value: &Value, kind: &SqlType) -> Value {
@@ -98,17 +97,12 @@ impl Processor<Key, Option<Row>, (), Message> for Batcher {
         let values = self.columns.iter().map(|(position, kind)| normalized(&row[*position], kind));
         self.batch
             .push(Change { row: values.chain(upsert.into_iter().filter(|_| is_table)).collect(), weight: 1 });
-        if self.batch.len() >= BATCH_ROWS { self.end_run(context) } else { Ok(()) }
+        self.batch.forward_if_full(context);
+        Ok(())
     }
 
     fn end_run(&mut self, context: &mut Context<'_, '_>) -> Result<(), ProcessError> {
-        if !self.batch.is_empty() {
-            context.forward(Record::new(
-                (),
-                Message::Changes(Arc::new(std::mem::take(&mut self.batch))),
-                context.current_system_time_ms(),
-            ));
-        }
+        self.batch.forward(context);
         Ok(())
     }
 }

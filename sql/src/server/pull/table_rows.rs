@@ -4,12 +4,12 @@
 //! respond, because most errors are known by then. The remaining rows are read as the client consumes them.
 //!
 //! A table that no query materializes, such as a plain `CREATE TABLE` over a topic, is read from its topic by
-//! the receiving server. ksqlDB rejects such queries.
+//! the receiving server. ksqlDB rejects such queries. So is a view that only appends.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use tidemill_client::{Consumer, Properties};
+use tidemill_client::{Consumer, IsolationLevel, Properties};
 use tidemill_streams::ApplicationState;
 use tokio::sync::mpsc;
 use tokio::task::{block_in_place, spawn_blocking};
@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use super::routing::SharedTable;
 use crate::analyzer::TransientQuery;
-use crate::batch::BatchEngine;
+use crate::batch::{BatchEngine, Offsets};
 use crate::catalog::Source;
 use crate::engine::{AnswerRow, Pages, TopicScan};
 use crate::engine::{PullRules, QueryError};
@@ -27,7 +27,7 @@ use crate::server::commands::runner::CommandRunner;
 use crate::server::context::ServerContext;
 use crate::server::keys::MAX_LAG;
 use crate::server::persistent::registry::PersistentQueries;
-use crate::server::persistent::running_query::ends;
+use crate::server::persistent::running_query::{RunningQuery, ends};
 use crate::server::request::Request;
 use crate::server::transient::open_queries::ROWS;
 use crate::server::transient::push::begin;
@@ -127,6 +127,28 @@ async fn stream_rows(mut pages: Pages, rows: mpsc::Sender<AnswerRow>) {
     let _ = rows.send(AnswerRow::failed(&failure)).await;
 }
 
+/// Passes the warnings and the error of the query that maintains a table on to its reader.
+fn inherit_problems(
+    maintainer: &RunningQuery,
+    is_starting: bool,
+    source: &Source,
+    request: &Request,
+) -> Result<(), QueryError> {
+    let name = &source.name;
+    if let Some(error) = maintainer.permanent_error() {
+        let message = QueryError::MaintainerFailing { name: name.to_string(), error };
+        // The stale state would be mistaken for a current copy of the database, or the store is not open.
+        if source.has_change_events() || is_starting {
+            return Err(message);
+        }
+        request.inherited.note(&message.to_string());
+    }
+    for warning in maintainer.tally().warnings() {
+        request.inherited.note(&format!("in the query that maintains `{name}`, {warning}"));
+    }
+    Ok(())
+}
+
 /// Reads the current rows of tables.
 pub(crate) struct PullQueries {
     pub(crate) context: Arc<ServerContext>,
@@ -157,29 +179,24 @@ impl PullQueries {
         let kept = kept.map_err(|error| QueryError::NotStarted { reason: error.to_string() })?.flatten();
         let rules = self.rules(properties);
         // A forwarded query reads only materialized partitions, never the topic.
-        let may_read_topic = self.context.config.batch_enabled && rules.allows_scans;
-        if kept.is_none() && forwarded_topic.is_none() && may_read_topic && !request.must_not_wait {
-            return Ok(StartedRead::of(self.latest_rows(query, source, request)?)?.stream_rows());
+        let may_scan = (self.context.config.batch_enabled || source.is_view()) && rules.allows_scans;
+        let may_read_topic = may_scan && forwarded_topic.is_none() && !request.must_not_wait;
+        if let Some(maintainer) =
+            maintainer.as_ref().filter(|_| kept.is_some() || (may_read_topic && source.is_view()))
+        {
+            let is_starting =
+                kept.is_some_and(|(_, application)| application.state() == ApplicationState::Starting);
+            inherit_problems(maintainer, is_starting, source, request)?;
         }
-        let (kept, application) = kept.ok_or_else(|| {
-            let name = &source.name;
-            QueryError::NotQueryable { name: name.to_string() }
-        })?;
-        if let Some(maintainer) = &maintainer {
-            let name = &source.name;
-            if let Some(error) = maintainer.permanent_error() {
-                let message = QueryError::MaintainerFailing { name: name.to_string(), error };
-                // The stale state would be mistaken for a current copy of the database, or the store is not
-                // open.
-                if source.has_change_events() || application.state() == ApplicationState::Starting {
-                    return Err(message);
+        let Some((kept, application)) = kept else {
+            return match (may_read_topic, maintainer.is_some() && source.is_view()) {
+                (true, true) => self.appended_rows(query, source, request),
+                (true, false) => {
+                    Ok(StartedRead::of(self.latest_rows(query, source, request)?)?.stream_rows())
                 }
-                request.inherited.note(&message.to_string());
-            }
-            for warning in maintainer.tally().warnings() {
-                request.inherited.note(&format!("in the query that maintains `{name}`, {warning}"));
-            }
-        }
+                (false, _) => Err(QueryError::NotQueryable { name: source.name.to_string() }),
+            };
+        };
         let mut state = application.state();
         if state == ApplicationState::Starting && !request.must_not_wait {
             state = block_in_place(|| application.wait_until_running(START_TIMEOUT));
@@ -205,6 +222,39 @@ impl PullQueries {
         Ok(begun.stream_rows())
     }
 
+    /// Prepares a scan of a table's topic, and returns it with its consumer and its end offsets.
+    fn topic_scan(
+        &self,
+        query: &Arc<TransientQuery>,
+        source: &Source,
+        request: &Request,
+    ) -> Result<(TopicScan, Consumer, Offsets), QueryError> {
+        let problems = self.persistent.problems_of("pull query", &query.plan, request);
+        let scan = TopicScan::of(&problems, query)?.ok_or(QueryError::UnsupportedPull)?;
+        let mut ends = ends(&self.context.admin, &[&*source.topic.name])?;
+        let mut config = self.context.config.consumer(&self.commands.properties(&request.properties))?;
+        if source.is_view() {
+            config.isolation_level = IsolationLevel::ReadCommitted;
+        }
+        let consumer = Consumer::connect(config)?;
+        begin(&consumer, &ends, false)?;
+        ends.retain(|_, end| *end > 0);
+        Ok((scan, consumer, ends))
+    }
+
+    /// Streams the rows of a view that only appends, so that no record replaces another.
+    fn appended_rows(
+        &self,
+        query: &Arc<TransientQuery>,
+        source: &Source,
+        request: &Request,
+    ) -> Result<mpsc::Receiver<AnswerRow>, QueryError> {
+        let ((scan, consumer, ends), (sender, rows)) =
+            (self.topic_scan(query, source, request)?, mpsc::channel(ROWS));
+        tokio::spawn(scan.run(consumer, Some(ends), sender));
+        Ok(rows)
+    }
+
     /// Reads the latest row of each key from a table's topic. Stops if the client disconnects.
     fn latest_rows(
         &self,
@@ -212,16 +262,7 @@ impl PullQueries {
         source: &Source,
         request: &Request,
     ) -> Result<Pages, QueryError> {
-        let problems = self.persistent.problems_of("pull query", &query.plan, request);
-        let scan = TopicScan::of(&problems, query)?.ok_or(QueryError::UnsupportedPull)?;
-        let mut ends = ends(&self.context.admin, &[&*source.topic.name])?;
-        let consumer = self
-            .context
-            .config
-            .consumer(&self.commands.properties(&request.properties))
-            .and_then(Consumer::connect)?;
-        begin(&consumer, &ends, false)?;
-        ends.retain(|_, end| *end > 0);
+        let (scan, consumer, ends) = self.topic_scan(query, source, request)?;
         let memory = self.engine.memory();
         let take_memory = |bytes: usize| {
             if request.is_abandoned() { Err(QueryError::Abandoned) } else { memory(bytes) }

@@ -1,7 +1,6 @@
 //! Maintains one aggregate call for a group under insertions and retractions.
 
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use datafusion::common::Result;
@@ -9,7 +8,10 @@ use datafusion::physical_expr::aggregate::{AggregateExprBuilder, AggregateFuncti
 
 use super::evaluator::{Batcher, Compiler};
 use super::exact_sum::ExactSum;
-use super::interface::{Change, Outcome, Report, Reporter};
+use hashbrown::HashMap;
+
+use super::changes::Change;
+use super::interface::{Outcome, Report, Reporter};
 use super::state::{Cursor, Entry, State, check_loaded, corrupt, row_in};
 use crate::batch::values_as;
 use crate::schema::SqlType;
@@ -102,6 +104,50 @@ impl Accumulator {
         Ok(result.inspect_err(report).unwrap_or(Value::Null))
     }
 
+    /// Adds the state of another group to `own`. The call must not store its arguments.
+    pub(super) fn merge(&self, own: &mut Value, other: &Value) {
+        *own = match (&self.call.function, own.elements(), other.elements()) {
+            _ if own.is_null() => other.clone(),
+            (Function::Min | Function::Max, ..) if !other.is_null() && self.compare(other, own).is_lt() => {
+                other.clone()
+            }
+            (
+                Function::Count | Function::Sum | Function::Avg,
+                [Value::Bigint(count), sum],
+                [Value::Bigint(more), added],
+            ) => {
+                let sum = if let (Value::Decimal(sum), Value::Decimal(added)) = (sum, added) {
+                    // The sum of no values is a zero without a scale.
+                    Value::Decimal(Decimal::new(
+                        sum.unscaled().wrapping_add(added.unscaled()),
+                        sum.scale().max(added.scale()),
+                    ))
+                } else if sum.is_null() {
+                    Value::Null
+                } else {
+                    let mut exact = ExactSum::of(sum);
+                    exact.merge(ExactSum::of(added));
+                    exact.into_value()
+                };
+                Value::structure(vec![Value::Bigint(count + more), sum])
+            }
+            _ => return,
+        };
+    }
+
+    /// Orders two values that are not null, the better one for `MIN` or `MAX` first.
+    fn compare(&self, one: &Value, other: &Value) -> Ordering {
+        let encoded = |value: &Value| encoding::encoded(std::slice::from_ref(value));
+        let order = match (one, other) {
+            (Value::Bigint(one), Value::Bigint(other)) | (Value::Timestamp(one), Value::Timestamp(other)) => {
+                one.cmp(other)
+            }
+            (Value::String(one), Value::String(other)) => one.cmp(other),
+            _ => encoded(one).cmp(&encoded(other)),
+        };
+        if self.call.function == Function::Min { order } else { order.reverse() }
+    }
+
     /// Stores the arguments, and returns the changes of the set of distinct ones.
     fn store<'a>(
         &self,
@@ -110,12 +156,13 @@ impl Accumulator {
         prefix: &[u8],
         state: &mut State<'_>,
     ) -> Outcome<Vec<(&'a [Value], i64)>> {
-        let mut sums = BTreeMap::new();
+        let (mut sums, mut key) = (HashMap::<Vec<u8>, _>::new(), prefix.to_vec());
         for (row, weight) in rows {
-            let mut start = prefix.to_vec();
-            encoding::write_order(row, order, &mut start);
-            sums.entry(encoding::key(&start, row, &self.columns)).or_insert((row, start.len(), 0)).2 +=
-                weight;
+            key.truncate(prefix.len());
+            encoding::write_order(row, order, &mut key);
+            let start = key.len();
+            encoding::write_all(self.columns.iter().map(|column| &row[*column]), &mut key);
+            sums.entry_ref(&key[..]).or_insert((row, start, 0)).2 += weight;
         }
         let mut distinct = Vec::new();
         for (key, (row, start, count)) in sums.into_iter().filter(|(_, (.., count))| *count != 0) {
@@ -189,14 +236,15 @@ impl Accumulator {
         prefix: &[u8],
         state: &mut State<'_>,
     ) -> Outcome<Value> {
-        let better = if self.call.function == Function::Min { Ordering::Less } else { Ordering::Greater };
-        let encoded = |value: &Value| encoding::key(&[], std::slice::from_ref(value), &[0]);
-        for (row, weight) in rows {
+        // A better value spares the search for the successor of a retracted one.
+        let (inserted, retracted) =
+            (rows.iter().filter(|(_, weight)| *weight > 0), rows.iter().filter(|(_, weight)| *weight < 0));
+        for (row, weight) in inserted.chain(retracted) {
             let value = &row[self.columns[0]];
-            let order = if own.is_null() { better } else { encoded(value).cmp(&encoded(own)) };
-            if *weight > 0 && order == better {
+            let order = if own.is_null() { Ordering::Less } else { self.compare(value, own) };
+            if *weight > 0 && order.is_lt() {
                 *own = value.clone();
-            } else if *weight < 0 && order == Ordering::Equal {
+            } else if *weight < 0 && order.is_eq() {
                 *own = Value::Null;
                 Self::visit(prefix, state, |mut first, _, _| {
                     Ok(first.pop().map(|first| *own = first).is_none())

@@ -6,7 +6,9 @@
 //! ```
 
 use super::accumulator::Accumulator;
-use super::interface::{Change, Operator, Outcome, Step, grouped, needed_until};
+use super::changes::{Change, grouped};
+use super::held_output::{HeldOutput, Rows};
+use super::interface::{Operator, Outcome, Step, needed_until};
 use super::state::Entry;
 use crate::value::{Value, nulls};
 use crate::views::encoding;
@@ -19,21 +21,23 @@ pub(super) struct Aggregate {
     pub(super) keys: Vec<usize>,
     pub(super) calls: Vec<Accumulator>,
     pub(super) deadline: Option<Deadline>,
+    pub(super) held: HeldOutput,
 }
 
 impl Aggregate {
     /// Applies the changes of one group, and replaces its result.
-    fn update(&self, key: &[u8], changes: &[&Change], step: &mut Step<'_>) -> Outcome {
+    fn update(&mut self, key: &[u8], changes: &[&Change], step: &mut Step<'_>) -> Outcome {
         let stored = step.state.get(key)?;
         let count = stored.as_ref().map_or(0, |entry| entry.count)
             + changes.iter().map(|change| change.weight).sum::<i64>();
-        let mut values =
-            stored.as_ref().map_or_else(|| nulls(2 * self.calls.len()), |entry| entry.values.clone());
+        let emitted = stored.as_ref().map(|entry| entry.values[..self.calls.len()].to_vec());
+        let mut values = stored.map_or_else(|| nulls(2 * self.calls.len()), |entry| entry.values);
         let (results, states) = values.split_at_mut(self.calls.len());
+        let mut prefix = key.to_vec();
         for (index, (call, (result, state))) in
             self.calls.iter().zip(results.iter_mut().zip(states)).enumerate()
         {
-            let mut prefix = key.to_vec();
+            prefix.truncate(key.len());
             encoding::write_integer(index.try_into().expect("a count fits"), &mut prefix);
             *result = call.update(state, changes, &prefix, &mut step.state)?;
         }
@@ -43,18 +47,12 @@ impl Aggregate {
         };
         // Without GROUP BY there is always one row.
         let exists = count > 0 || self.keys.is_empty();
-        let is_unchanged = exists
-            && stored
-                .as_ref()
-                .is_some_and(|old| old.values[..self.calls.len()] == values[..self.calls.len()]);
-        if !is_unchanged {
-            stored.iter().for_each(|old| step.emit(row(&old.values), -1));
-            exists.then(|| step.emit(row(&values), 1));
-        }
+        let before = || emitted.iter().map(|old| row(old)).collect();
+        self.held.replace(key, before, Rows::from_iter(exists.then(|| row(&values))), step);
         if exists {
             step.state.put(key, Entry { count, needed_until: needed_until(self.deadline, first), values })
         } else {
-            stored.map_or(Ok(()), |_| step.state.delete(key))
+            emitted.map_or(Ok(()), |_| step.state.delete(key))
         }
     }
 }
@@ -71,6 +69,14 @@ impl Operator for Aggregate {
         grouped(changes, GROUPS, &self.keys)
             .iter()
             .try_for_each(|(key, changes)| self.update(key, changes, step))
+    }
+
+    fn release(&mut self, step: &mut Step<'_>) {
+        self.held.release(step);
+    }
+
+    fn has_backlog(&self) -> bool {
+        !self.held.is_empty()
     }
 
     fn has_deadlines(&self) -> bool {

@@ -63,6 +63,12 @@ impl ExactSum {
         }
     }
 
+    pub(super) fn merge(&mut self, other: Self) {
+        other.small.into_iter().for_each(|part| grow(&mut self.small, part));
+        other.large.into_iter().for_each(|part| grow(&mut self.large, part));
+        self.special.iter_mut().zip(other.special).for_each(|(count, added)| *count += added);
+    }
+
     pub(super) fn total(&self) -> f64 {
         match self.special {
             [0, 0, 0] => rounded(&self.large) * LARGE + rounded(&self.small),

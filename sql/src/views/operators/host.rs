@@ -9,10 +9,12 @@ use tidemill_streams::{Processor, ProcessorContext, PunctuationId, PunctuationTy
 use super::interface::{Message, Operator, Outcome, Step};
 use super::state::{Cursor, State};
 
-/// Each change pays for checking this many entries, which keeps the expired state within a constant factor of the rest.
-const CHECKS_PER_CHANGE: usize = 4;
-/// The limit on the checks for one watermark.
+/// Each write pays for checking this many entries, which keeps the expired state within a constant factor of the rest.
+const CHECKS_PER_WRITE: usize = 2;
+/// The limit on the checks in one call.
 const MAX_CHECKS: usize = 50_000;
+/// The most changes in one message, which the next operator holds in memory at once.
+const MAX_CHANGES: usize = 4_096;
 
 /// A message and the number of the input that it comes from.
 #[derive(Debug, Clone)]
@@ -41,12 +43,18 @@ struct Sweeper {
     checks: usize,
     /// The key of the last expired entry, which takes the keys that start with it along.
     expired: Option<Bytes>,
+    /// The watermark at the start of the latest round. Another round with the same one would find nothing.
+    round_watermark: i64,
 }
 
 impl Sweeper {
     fn sweep(&mut self, state: &mut State<'_>, watermark: i64) -> Outcome {
+        self.checks = MAX_CHECKS.min(self.checks + state.writes * CHECKS_PER_WRITE);
+        if self.cursor.is_done && watermark > self.round_watermark {
+            (self.cursor, self.round_watermark) = (Cursor::new(&[]), watermark);
+        }
         // An entry and its dependants go together, so that a restart leaves none behind.
-        while self.checks > 0 || self.expired.is_some() {
+        while !self.cursor.is_done && (self.checks > 0 || self.expired.is_some()) {
             for (key, entry) in state.page(&mut self.cursor)? {
                 self.checks = self.checks.saturating_sub(1);
                 self.expired.take_if(|expired| !key.starts_with(expired));
@@ -57,7 +65,7 @@ impl Sweeper {
             }
             self.expired.take_if(|expired| self.cursor.is_done || !self.cursor.next.starts_with(expired));
             if self.cursor.is_done {
-                (self.cursor, self.checks) = (Cursor::new(&[]), 0);
+                self.checks = 0;
             }
         }
         Ok(())
@@ -66,7 +74,8 @@ impl Sweeper {
 
 impl Host {
     pub(crate) fn new(operator: Box<dyn Operator>, store: Arc<str>, inputs: usize) -> Self {
-        let sweeper = Sweeper { cursor: Cursor::new(&[]), checks: 0, expired: None };
+        let sweeper =
+            Sweeper { cursor: Cursor::new(&[]), checks: 0, expired: None, round_watermark: i64::MIN };
         Self {
             operator,
             store,
@@ -88,7 +97,7 @@ impl Host {
         let store =
             if self.operator.is_stateful() { Some(context.key_value_store(&self.store)?) } else { None };
         let watermark = self.watermarks.iter().copied().min().unwrap_or(i64::MIN);
-        let state = State { store, now_ms };
+        let state = State { store, now_ms, writes: 0 };
         let mut step =
             Step { state, output: Vec::new(), partition, now_ms, is_caught_up, watermark, wake_after: None };
         if !std::mem::replace(&mut self.has_started, true) {
@@ -96,12 +105,15 @@ impl Host {
         }
         call(self.operator.as_mut(), &mut step)?;
         let advances = step.watermark > self.forwarded_watermark && !self.operator.has_backlog();
-        if advances && self.operator.has_deadlines() {
-            self.sweeper.sweep(&mut step.state, step.watermark)?;
+        if self.operator.has_deadlines() {
+            self.sweeper
+                .sweep(&mut step.state, if advances { step.watermark } else { self.forwarded_watermark })?;
         }
         let Step { output, watermark, wake_after, .. } = step;
-        if !output.is_empty() {
-            context.forward(Record::new((), Message::Changes(Arc::new(output)), now_ms));
+        let mut output = output.into_iter();
+        while output.len() > 0 {
+            let changes = output.by_ref().take(MAX_CHANGES).collect();
+            context.forward(Record::new((), Message::Changes(Arc::new(changes)), now_ms));
         }
         if advances {
             self.forwarded_watermark = watermark;
@@ -131,7 +143,6 @@ impl Processor<(), Input, (), Message> for Host {
     fn process(&mut self, record: Record<(), Input>, context: &mut Context<'_, '_>) -> Outcome {
         match record.value {
             Input { port, message: Message::Changes(changes) } => {
-                self.sweeper.checks = MAX_CHECKS.min(self.sweeper.checks + changes.len() * CHECKS_PER_CHANGE);
                 self.call(context, |operator, step| operator.process(port, &changes, step))
             }
             Input { port, message: Message::Watermark(time) } => {
@@ -139,6 +150,16 @@ impl Processor<(), Input, (), Message> for Host {
                 self.call(context, |operator, step| operator.advance(step))
             }
         }
+    }
+
+    fn flush(&mut self, context: &mut Context<'_, '_>) -> Outcome {
+        if !self.operator.has_backlog() {
+            return Ok(());
+        }
+        self.call(context, |operator, step| {
+            operator.release(step);
+            Ok(())
+        })
     }
 
     fn punctuate(&mut self, timer: PunctuationId, _: i64, context: &mut Context<'_, '_>) -> Outcome {

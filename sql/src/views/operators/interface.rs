@@ -1,25 +1,16 @@
-//! The trait of operators, and the changes that pass between them.
+//! The trait of operators, and the environment of their calls.
 
-use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tidemill_streams::ProcessError;
 
+use super::changes::Change;
 use super::state::State;
 use crate::value::{Row, Value};
-use crate::views::encoding;
 use crate::views::plan::Deadline;
 
 pub(super) type Outcome<T = ()> = Result<T, ProcessError>;
-
-/// Inserts a row `weight` times, or retracts it if the weight is negative.
-#[derive(Debug, Clone)]
-pub(crate) struct Change {
-    pub(crate) row: Row,
-    pub(crate) weight: i64,
-}
 
 /// The output of an operator.
 #[derive(Debug, Clone)]
@@ -80,6 +71,9 @@ pub(crate) trait Operator: Send {
         Ok(())
     }
 
+    /// Emits the output that was held back. Called before each commit.
+    fn release(&mut self, _step: &mut Step<'_>) {}
+
     /// Returns whether output is outstanding, which the watermark must not overtake.
     fn has_backlog(&self) -> bool {
         false
@@ -93,41 +87,6 @@ pub(crate) trait Operator: Send {
     fn has_deadlines(&self) -> bool {
         false
     }
-}
-
-/// Adds up the weights of equal rows, and removes the rows that cancel out. The order of first occurrences is kept.
-pub(crate) fn consolidate(changes: &[Change]) -> Vec<Change> {
-    let (mut positions, mut sums) =
-        (HashMap::with_capacity(changes.len()), Vec::<Change>::with_capacity(changes.len()));
-    for change in changes {
-        let mut bytes = Vec::new();
-        encoding::write_all(change.row.iter(), &mut bytes);
-        match positions.entry(bytes) {
-            Entry::Occupied(known) => {
-                let sum: &mut Change = &mut sums[*known.get()];
-                sum.weight += change.weight;
-            }
-            Entry::Vacant(new) => {
-                new.insert(sums.len());
-                sums.push(change.clone());
-            }
-        }
-    }
-    sums.retain(|change| change.weight != 0);
-    sums
-}
-
-/// Groups changes by the encoding of some columns, which follows `prefix`.
-pub(super) fn grouped<'a>(
-    changes: &'a [Change],
-    prefix: &[u8],
-    columns: &[usize],
-) -> std::collections::BTreeMap<Vec<u8>, Vec<&'a Change>> {
-    let mut groups = std::collections::BTreeMap::<_, Vec<_>>::new();
-    changes.iter().for_each(|change| {
-        groups.entry(encoding::key(prefix, &change.row, columns)).or_default().push(change)
-    });
-    groups
 }
 
 /// Returns a `TIMESTAMP` or `BIGINT` as milliseconds.

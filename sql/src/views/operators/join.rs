@@ -5,7 +5,7 @@
 //! 3 | sequence number            the weight of a change in the backlog; its input, row and progress
 //! ```
 //!
-//! One call reads a limited amount of state. The remaining changes wait in the backlog, so a key with millions of matches
+//! The changes of one call share the stored rows of keys that have few. One call reads a limited amount of state. The remaining changes wait in the backlog, so a key with millions of matches
 //! costs time, but not memory.
 
 use std::ops::Range;
@@ -13,9 +13,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use datafusion::common::Result;
+use hashbrown::HashMap;
 
+use super::changes::{Change, net};
 use super::evaluator::{Compiler, Evaluator};
-use super::interface::{Change, Operator, Outcome, Step, consolidate, needed_until};
+use super::interface::{Operator, Outcome, Step, needed_until};
 use super::state::{Cursor, Entry, corrupt, row_in};
 use crate::value::{Row, Value, memory_bytes};
 use crate::views::encoding::{self, Reader};
@@ -24,6 +26,8 @@ use crate::views::plan::{self, JoinKind};
 const BACKLOG: &[u8] = &[3];
 /// The estimated size of the rows that one call may combine.
 const BUDGET_BYTES: usize = 8 << 20;
+/// The most stored rows of a key that are read once for all changes of a call.
+const FEW_ROWS: usize = 64;
 
 #[derive(Clone)]
 pub(super) struct Join {
@@ -40,6 +44,19 @@ struct Job {
     change: Change,
     resume_at: Option<Bytes>,
     matches: i64,
+}
+
+/// A stored row of the other input.
+struct Stored {
+    key: Bytes,
+    entry: Entry,
+    row: Vec<Value>,
+}
+
+impl Stored {
+    fn new(prefix: &[u8], key: Bytes, entry: Entry) -> Outcome<Self> {
+        Ok(Self { row: row_in(&key, prefix.len())?, key, entry })
+    }
 }
 
 impl Job {
@@ -94,7 +111,8 @@ impl Join {
 
     /// Returns the prefix of the rows of input `stored` that have the key of a row of input `side`; `None` if it is null.
     fn prefix(&self, stored: usize, side: usize, row: &[Value]) -> Option<Vec<u8>> {
-        let mut prefix = vec![1 + u8::from(stored == 1)];
+        let mut prefix = Vec::with_capacity(16 * row.len());
+        prefix.push(1 + u8::from(stored == 1));
         for key in &self.plan.keys {
             let value = Some(&row[key.columns[side]]).filter(|value| key.matches_null || !value.is_null())?;
             encoding::write(value, &mut prefix);
@@ -117,37 +135,46 @@ impl Join {
         Some(Change { row, weight })
     }
 
-    /// Matches a change with one page of the other input.
-    fn match_page(
+    /// Estimates the memory for pairing a job with stored rows.
+    fn cost_bytes(&self, job: &Job, stored: &[Stored]) -> usize {
+        let pair_bytes = memory_bytes(&job.change.row) + size_of::<Value>() * self.widths[1 - job.side];
+        pair_bytes + stored.iter().map(|found| found.key.len() + pair_bytes).sum::<usize>()
+    }
+
+    /// Matches each job with its range of `stored`.
+    fn match_all(
         &self,
-        job: &mut Job,
-        page: Vec<(Bytes, Entry)>,
-        row_start: usize,
+        jobs: &mut [Job],
+        ranges: &[Range<usize>],
+        stored: &mut [Stored],
         step: &mut Step<'_>,
     ) -> Outcome {
-        let (other, Change { row, weight }) = (1 - job.side, &job.change);
-        let pair = |(key, _): &(Bytes, Entry)| -> Outcome<Row> {
-            let (own, found) = (row.iter().cloned(), row_in(key, row_start)?.into_iter());
-            Ok(if other == 1 { own.chain(found).collect() } else { found.chain(own).collect() })
+        let candidates = || {
+            ranges.iter().enumerate().flat_map(|(job, range)| range.clone().map(move |found| (job, found)))
         };
-        let pairs: Vec<Row> = page.iter().map(pair).collect::<Outcome<_>>()?;
+        let pair = |(job, found): (usize, usize)| -> Row {
+            let (own, found) = (jobs[job].change.row.iter(), stored[found].row.iter());
+            if jobs[job].side == 0 { own.chain(found) } else { found.chain(own) }.cloned().collect()
+        };
+        let pairs: Vec<Row> = candidates().map(pair).collect();
         let holds = match &self.condition {
             Some(condition) if !pairs.is_empty() => {
                 condition.holds(&pairs.iter().map(|pair| &**pair).collect::<Vec<_>>())
             }
             _ => vec![true; pairs.len()],
         };
-        for (((key, entry), pair), _) in page.into_iter().zip(pairs).zip(holds).filter(|(_, holds)| *holds) {
-            let count = entry.count;
+        for (((job, found), pair), _) in candidates().zip(pairs).zip(holds).filter(|(_, holds)| *holds) {
+            let (job, Stored { key, entry, row }) = (&mut jobs[job], &mut stored[found]);
+            let (other, weight, count) = (1 - job.side, job.change.weight, entry.count);
             job.matches += count;
             if self.plan.kind.counts_matches(other) {
                 let before = entry.values.first().and_then(Value::as_bigint).ok_or_else(corrupt)?;
                 if (before > 0) != (before + weight > 0) {
-                    let found = if other == 0 { &pair[..self.widths[0]] } else { &pair[self.widths[0]..] };
-                    step.output.extend(self.alone(other, found, -count, before > 0));
-                    step.output.extend(self.alone(other, found, count, before <= 0));
+                    step.output.extend(self.alone(other, row, -count, before > 0));
+                    step.output.extend(self.alone(other, row, count, before <= 0));
                 }
-                step.state.put(&key, Entry { values: vec![Value::Bigint(before + weight)], ..entry })?;
+                entry.values[0] = Value::Bigint(before + weight);
+                step.state.put(key, entry.clone())?;
             }
             if self.plan.kind.emits_pairs() {
                 step.emit(pair, weight.saturating_mul(count));
@@ -156,42 +183,93 @@ impl Join {
         Ok(())
     }
 
-    /// Continues a job, and returns whether it is complete.
+    /// Stores the row of a job that has seen all its matches.
+    fn complete(&self, job: &Job, step: &mut Step<'_>) -> Outcome {
+        let (side, Change { row, weight }) = (job.side, &job.change);
+        if let Some(mut key) = self.prefix(side, side, row) {
+            encoding::write_all(row.iter(), &mut key);
+            let values =
+                Vec::from_iter(self.plan.kind.counts_matches(side).then_some(Value::Bigint(job.matches)));
+            let needed_until = needed_until(self.plan.deadlines[side], row);
+            step.state.add(&key, Entry { count: *weight, needed_until, values })?;
+        }
+        step.output.extend(self.alone(side, row, *weight, job.matches > 0));
+        Ok(())
+    }
+
+    /// Appends the rows under a prefix to `stored`, and returns their range; `None` if they are more than [`FEW_ROWS`].
+    fn read_few(
+        prefix: &[u8],
+        stored: &mut Vec<Stored>,
+        step: &mut Step<'_>,
+    ) -> Outcome<Option<Range<usize>>> {
+        let (start, mut bytes, mut is_few) = (stored.len(), 0, true);
+        step.state.scan(Cursor::new(prefix), |key, entry| {
+            bytes += key.len();
+            stored.push(Stored::new(prefix, key, entry)?);
+            is_few = stored.len() - start <= FEW_ROWS && bytes <= BUDGET_BYTES / FEW_ROWS;
+            Ok(is_few)
+        })?;
+        stored.truncate(if is_few { stored.len() } else { start });
+        Ok(is_few.then_some(start..stored.len()))
+    }
+
+    /// Completes the jobs of one input whose keys have few stored rows, and returns the others. The jobs of a key keep their order.
+    fn run_together(&self, jobs: Vec<Job>, budget: &mut usize, step: &mut Step<'_>) -> Outcome<Vec<Job>> {
+        let (mut together, mut others, mut ranges) =
+            (Vec::with_capacity(jobs.len()), Vec::new(), Vec::with_capacity(jobs.len()));
+        let (mut stored, mut read) = (Vec::new(), HashMap::<Vec<u8>, Option<Range<usize>>>::new());
+        for job in jobs {
+            let range = match self.prefix(1 - job.side, job.side, &job.change.row) {
+                _ if *budget == 0 => None,
+                None => Some(0..0),
+                Some(prefix) if let Some(range) = read.get(&prefix) => range.clone(),
+                Some(prefix) => {
+                    let range = Self::read_few(&prefix, &mut stored, step)?;
+                    read.entry(prefix).or_insert(range).clone()
+                }
+            };
+            if let Some(range) = range {
+                *budget = budget.saturating_sub(self.cost_bytes(&job, &stored[range.clone()]));
+                ranges.push(range);
+                together.push(job);
+            } else {
+                others.push(job);
+            }
+        }
+        self.match_all(&mut together, &ranges, &mut stored, step)?;
+        together.iter().try_for_each(|job| self.complete(job, step))?;
+        Ok(others)
+    }
+
+    /// Continues a job page by page, and returns whether it is complete.
     fn run(&self, job: &mut Job, budget: &mut usize, step: &mut Step<'_>) -> Outcome<bool> {
-        let (side, row, weight) = (job.side, job.change.row.clone(), job.change.weight);
-        if let (Some(mut own), Some(other)) =
-            (self.prefix(side, side, &row), self.prefix(1 - side, side, &row))
-        {
+        if let Some(other) = self.prefix(1 - job.side, job.side, &job.change.row) {
             let mut cursor = job
                 .resume_at
                 .take()
                 .map_or_else(|| Cursor::new(&other), |key| Cursor::starting_at(&other, key));
-            let pair_bytes = memory_bytes(&row) + size_of::<Value>() * self.widths[1 - side];
             while !cursor.is_done {
                 if *budget == 0 {
                     job.resume_at = Some(cursor.next);
                     return Ok(false);
                 }
-                let page = step.state.page(&mut cursor)?;
-                *budget = budget.saturating_sub(
-                    pair_bytes + page.iter().map(|(key, _)| key.len() + pair_bytes).sum::<usize>(),
-                );
-                self.match_page(job, page, other.len(), step)?;
+                let page = step
+                    .state
+                    .page(&mut cursor)?
+                    .into_iter()
+                    .map(|(key, entry)| Stored::new(&other, key, entry));
+                let mut page: Vec<Stored> = page.collect::<Outcome<_>>()?;
+                *budget = budget.saturating_sub(self.cost_bytes(job, &page));
+                let all = 0..page.len();
+                self.match_all(std::slice::from_mut(job), &[all], &mut page, step)?;
             }
-            encoding::write_all(row.iter(), &mut own);
-            let values =
-                Vec::from_iter(self.plan.kind.counts_matches(side).then_some(Value::Bigint(job.matches)));
-            step.state.add(
-                &own,
-                Entry { count: weight, needed_until: needed_until(self.plan.deadlines[side], &row), values },
-            )?;
         }
-        step.output.extend(self.alone(side, &row, weight, job.matches > 0));
-        Ok(true)
+        self.complete(job, step).map(|()| true)
     }
 
     fn finish(&self, step: &mut Step<'_>) {
-        step.output = consolidate(&step.output);
+        step.output = net(std::mem::take(&mut step.output));
         step.wake_after = self.has_backlog().then_some(Duration::ZERO);
     }
 }
@@ -207,8 +285,12 @@ impl Operator for Join {
 
     fn process(&mut self, side: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
         let mut budget = BUDGET_BYTES;
-        for change in consolidate(changes) {
-            let mut job = Job { side, change, resume_at: None, matches: 0 };
+        let job = |change| Job { side, change, resume_at: None, matches: 0 };
+        let mut jobs = net(changes.to_vec()).into_iter().map(job).collect();
+        if !self.has_backlog() {
+            jobs = self.run_together(jobs, &mut budget, step)?;
+        }
+        for mut job in jobs {
             if self.has_backlog() || !self.run(&mut job, &mut budget, step)? {
                 step.state.put(&backlog_key(self.backlog.end), job.to_entry())?;
                 self.backlog.end += 1;

@@ -1,6 +1,7 @@
 //! Keeps the latest row of each key of a table, so that an upsert can retract its predecessor.
 
-use super::interface::{Change, Operator, Outcome, Step, consolidate, time_ms};
+use super::changes::{Change, net};
+use super::interface::{Operator, Outcome, Step, time_ms};
 use super::state::Entry;
 use crate::value::Value;
 use crate::views::encoding;
@@ -41,7 +42,7 @@ impl Operator for Latest {
                 step.state.delete(&key)?;
             }
         }
-        step.output = consolidate(&changes);
+        step.output = net(changes);
         Ok(())
     }
 }

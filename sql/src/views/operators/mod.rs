@@ -1,18 +1,23 @@
 //! The operators of views. Each runs in one task, with the changes of one partition.
 //!
-//! `interface` has their trait, `state` their store, and `evaluator` computes expressions. `host` runs one as a Streams
-//! processor. The others are in `stateless`, `latest`, `time`, `aggregate` (with `accumulator` and `exact_sum`), `join`, `top_n`
-//! and `over`; the last two share `sorted`. This file registers them.
+//! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` computes expressions. `host` runs
+//! one as a Streams processor. The others are in `stateless`, `latest`, `time`, `join`, `aggregate` and `sessions` (with
+//! `accumulator` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`). `held_output` delays the output of
+//! groups. This file registers them.
 
 mod accumulator;
 mod aggregate;
+mod changes;
 mod evaluator;
 mod exact_sum;
+mod held_output;
 mod host;
 mod interface;
 mod join;
 mod latest;
 mod over;
+mod sessions;
+mod small_top_n;
 mod sorted;
 mod state;
 mod stateless;
@@ -23,13 +28,15 @@ use std::sync::Arc;
 
 use datafusion::common::{Result, internal_err};
 
+pub(crate) use changes::{Change, grouped, sums};
 pub(crate) use host::{Host, Input};
-pub(crate) use interface::{Change, Message, Report, Reporter, consolidate};
+pub(crate) use interface::{Message, Report, Reporter};
 pub(crate) use state::{Entry, EntrySerde, corrupt};
 
 use self::evaluator::Compiler;
+use self::held_output::HeldOutput;
 use super::Functions;
-use super::plan::{NodeId, Operator, ViewPlan};
+use super::plan::{AggregateCall, NodeId, Operator, ViewPlan};
 
 /// Creates the instance of an operator for one task.
 pub(crate) type Factory = Arc<dyn Fn() -> Box<dyn interface::Operator> + Send + Sync>;
@@ -50,6 +57,10 @@ pub(crate) fn compile(
     let fields: Vec<_> = inputs.iter().flat_map(|input| input.fields.clone()).collect();
     let compiler = Compiler { functions, fields: &fields, reporter };
     let is_append_only = inputs.iter().all(|input| input.is_append_only);
+    let accumulators = |calls: &[AggregateCall]| -> Result<Vec<_>> {
+        calls.iter().map(|call| accumulator::Accumulator::new(call, is_append_only, &compiler)).collect()
+    };
+    let held = HeldOutput::default();
     Ok(match &node.operator {
         Operator::Scan(_) | Operator::Exchange { .. } => {
             return internal_err!("the topology reads and writes topics");
@@ -69,14 +80,15 @@ pub(crate) fn compile(
             factory(stateless::Unnest { columns: columns.clone(), keeps_null, keeps_empty })
         }
         Operator::Union => factory(stateless::Union),
-        Operator::Aggregate { keys, calls, deadline } => {
-            let calls =
-                calls.iter().map(|call| accumulator::Accumulator::new(call, is_append_only, &compiler));
-            factory(aggregate::Aggregate {
-                keys: keys.clone(),
-                calls: calls.collect::<Result<_>>()?,
-                deadline: *deadline,
-            })
+        &Operator::Aggregate { ref keys, ref calls, deadline } => {
+            factory(aggregate::Aggregate { keys: keys.clone(), calls: accumulators(calls)?, deadline, held })
+        }
+        Operator::Sessions(plan) => {
+            factory(sessions::Sessions { plan: plan.clone(), calls: accumulators(&plan.calls)?, held })
+        }
+        Operator::SmallTopN { ordering, limit } => {
+            let limit = usize::try_from(*limit).unwrap_or(usize::MAX);
+            factory(small_top_n::SmallTopN { ordering: ordering.clone(), limit, held })
         }
         Operator::Join(join) => factory(join::Join::new(join, inputs[0].fields.len(), &compiler)?),
         &Operator::TopN { ref ordering, ranking, limit } => {

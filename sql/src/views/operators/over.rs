@@ -19,8 +19,9 @@ use datafusion::logical_expr::{
 use datafusion::physical_plan::WindowExpr;
 use datafusion::physical_planner::create_window_expr;
 
+use super::changes::{Change, consolidate, grouped};
 use super::evaluator::{Batcher, Compiler};
-use super::interface::{Change, Operator, Outcome, Report, Reporter, Step, consolidate, grouped, time_ms};
+use super::interface::{Operator, Outcome, Report, Reporter, Step, time_ms};
 use super::sorted::{ROWS, SortedRow};
 use super::state::{Cursor, State, check_loaded};
 use crate::batch::values_as;

@@ -87,6 +87,8 @@ pub(super) fn check_loaded(bytes: usize, operator: &str) -> Outcome {
 pub(super) struct State<'a> {
     pub(super) store: Option<&'a mut KeyValueStore<Bytes, Entry>>,
     pub(super) now_ms: i64,
+    /// The number of entries written so far.
+    pub(super) writes: usize,
 }
 
 /// A position in the entries whose keys have a prefix. The byte after the prefix is never 0xFF.
@@ -121,6 +123,7 @@ impl State<'_> {
 
     pub(super) fn put(&mut self, key: &[u8], entry: Entry) -> Outcome {
         let now_ms = self.now_ms;
+        self.writes += 1;
         Ok(self.store().put(&Bytes::copy_from_slice(key), entry, now_ms)?)
     }
 
@@ -132,10 +135,12 @@ impl State<'_> {
     /// Stores `change` with the stored count added to its own, and returns the count from before. An entry without a
     /// positive count is deleted.
     pub(super) fn add(&mut self, key: &[u8], change: Entry) -> Outcome<i64> {
-        let before = self.get(key)?.map_or(0, |entry| entry.count);
-        match before + change.count {
-            ..=0 => self.delete(key)?,
-            count => self.put(key, Entry { count, ..change })?,
+        let (key, now_ms) = (Bytes::copy_from_slice(key), self.now_ms);
+        // A deletion returns the stored entry without cloning it.
+        let before = self.store().delete(&key, now_ms)?.map_or(0, |entry| entry.count);
+        if let count @ 1.. = before + change.count {
+            self.writes += 1;
+            self.store().put(&key, Entry { count, ..change }, now_ms)?;
         }
         Ok(before)
     }

@@ -2,8 +2,9 @@
 
 use datafusion::common::Result;
 
+use super::changes::Change;
 use super::evaluator::{Compiler, Evaluator};
-use super::interface::{Change, Operator, Outcome, Step};
+use super::interface::{Operator, Outcome, Step};
 use super::state::Entry;
 use crate::value::{Row, Value};
 use crate::views::scalar::Scalar;

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::interface::{
-    Change, Operator, Outcome, Report, Reporter, Step, consolidate, needed_until, time_ms,
-};
+use super::changes::{Change, consolidate};
+use super::interface::{Operator, Outcome, Report, Reporter, Step, needed_until, time_ms};
 use super::state::{Cursor, Entry, corrupt};
 use crate::value::Value;
 use crate::views::encoding::{self, Reader};

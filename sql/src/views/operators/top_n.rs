@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 
-use super::interface::{Change, Operator, Outcome, Step, consolidate, grouped};
+use super::changes::{Change, consolidate, grouped};
+use super::interface::{Operator, Outcome, Step};
 use super::sorted::{ROWS, SortedRow};
 use super::state::{Cursor, check_loaded};
 use crate::value::Value;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use datafusion::common::{Result, plan_datafusion_err};
 
 use super::properties::{Distribution, Properties};
+use super::sessions;
 use crate::batch::{SESSION_END, sql_type};
 use crate::schema::SqlType;
 use crate::views::plan::{
@@ -15,6 +16,8 @@ use crate::views::{Functions, explain};
 
 /// The length of the name of a computed column in `EXPLAIN`.
 const MAX_NAME_CHARS: usize = 80;
+/// The most rows of a Top-N that are stored, and so written to the changelog, as one entry.
+const MAX_SMALL_TOP: u64 = 16;
 
 /// A plan under construction. It may have nodes that nothing reads.
 pub(super) struct Graph<'a> {
@@ -198,6 +201,9 @@ impl<'a> Graph<'a> {
         if calls.is_empty() && !keys.is_empty() && self.properties[input].is_unique_in(&keys) {
             return self.project(input, groups);
         }
+        if let Some(sessions) = sessions::aggregate(self, input, &keys, &calls)? {
+            return Ok(sessions);
+        }
         let input = self.cluster_by(input, &keys);
         let (known, fields) = (&self.properties[input], self.fields(input));
         let mut properties = known.projected(&groups, fields).with_keys([(0..keys.len()).collect()]);
@@ -246,7 +252,14 @@ impl<'a> Graph<'a> {
             );
         }
         let fields = [self.fields(input), &[Field { name: "rank".into(), kind: SqlType::Bigint }]].concat();
-        self.add(Operator::TopN { ordering, ranking, limit }, vec![input], fields, properties)
+        let is_small =
+            self.properties[input].is_append_only && ranking == Ranking::RowNumber && limit <= MAX_SMALL_TOP;
+        let operator = if is_small {
+            Operator::SmallTopN { ordering, limit }
+        } else {
+            Operator::TopN { ordering, ranking, limit }
+        };
+        self.add(operator, vec![input], fields, properties)
     }
 
     pub(super) fn over(

@@ -6,7 +6,7 @@
 //!
 //! `hidden_subquery` keeps subqueries away from DataFusion's rules, and `subquery` turns them into joins. `scalars` and `calls`
 //! convert expressions, and `scans` reads the sources. `properties` tracks keys and time bounds, `joins` plans joins,
-//! and `ordered` plans window functions and limits.
+//! `ordered` plans window functions and limits, and `sessions` the aggregation of session windows.
 
 mod calls;
 mod graph;
@@ -18,6 +18,7 @@ mod properties;
 mod relation;
 mod scalars;
 mod scans;
+mod sessions;
 mod subquery;
 mod translate;
 
@@ -25,7 +26,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use datafusion::common::{DataFusionError, Result, SchemaError, plan_err};
+use datafusion::common::{DFSchema, DataFusionError, Result, SchemaError, plan_err};
 
 use self::graph::Graph;
 use self::scans::Scans;
@@ -39,6 +40,8 @@ use crate::catalog::Catalog;
 /// The settings that shape a plan.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ViewOptions {
+    /// New names for the first columns of the query.
+    pub(crate) column_names: Vec<Arc<str>>,
     pub(crate) partitions: i32,
     /// The partition count of each source's topic, by the name of the source.
     pub(crate) source_partitions: BTreeMap<Arc<str>, i32>,
@@ -96,6 +99,21 @@ impl From<DataFusionError> for PlanError {
     }
 }
 
+fn result_fields(schema: &DFSchema, names: &[Arc<str>]) -> Result<Vec<Field>> {
+    if names.len() > schema.fields().len() {
+        return plan_err!(
+            "the view names {} columns, but its query has {}",
+            names.len(),
+            schema.fields().len()
+        );
+    }
+    let renamed = schema.fields().iter().enumerate().map(|(position, field)| {
+        field.as_ref().clone().with_name(names.get(position).map_or(field.name().as_str(), |name| name))
+    });
+    let columns = selected(&renamed.collect())?;
+    Ok(columns.into_iter().map(|column| Field { name: column.name, kind: column.kind }).collect())
+}
+
 /// Plans a query whose sources exist, and checks that the plan can run.
 pub(crate) fn plan_view(
     query: StandardQuery,
@@ -110,10 +128,7 @@ pub(crate) fn plan_view(
         });
     };
     let logical = logical::plan(query, catalog, &functions)?;
-    let fields = selected(logical.schema())?
-        .into_iter()
-        .map(|column| Field { name: column.name, kind: column.kind })
-        .collect();
+    let fields = result_fields(logical.schema(), &options.column_names)?;
     let mut scans = Scans::new(catalog, options, first_source);
     // All readers of a source share one scan. The first pass finds its columns.
     Translator::new(&mut Graph::new(&functions, options.partitions), &mut scans).relation(&logical)?;

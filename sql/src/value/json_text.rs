@@ -62,6 +62,6 @@ pub(crate) fn write(value: &Value, kind: &SqlType, output: &mut String) {
 }
 
 /// Appends the values of a row as an array.
-pub(super) fn write_row<'a>(values: impl Iterator<Item = (&'a Value, &'a SqlType)>, output: &mut String) {
+pub(crate) fn write_row<'a>(values: impl Iterator<Item = (&'a Value, &'a SqlType)>, output: &mut String) {
     list(('[', ']'), values, output, |(value, kind), output| write(value, kind, output));
 }

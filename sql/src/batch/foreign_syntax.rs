@@ -1,0 +1,52 @@
+//! Rejects unsupported Flink and Postgres syntax by name and position, with an alternative. DataFusion would report a syntax
+//! error or an unknown function.
+
+use datafusion::sql::sqlparser::tokenizer::{Span, Token, TokenWithSpan};
+
+const GROUP_WINDOW: &str =
+    "put the window in FROM, as in FROM TUMBLE(source, time, size), and group by WINDOW_START";
+const JSON_AGGREGATE: &str = "use ARRAY_AGG, and TO_JSON_STRING for text";
+
+/// The first tokens of each construct, and its alternative.
+const CONSTRUCTS: [(&str, &str); 14] = [
+    ("FOR SYSTEM_TIME", "a plain join uses the current rows of a table"),
+    ("CUMULATE (", "use TUMBLE with a running total, as in SUM(..) OVER (ORDER BY WINDOW_START)"),
+    ("MATCH_RECOGNIZE (", "use LAG and LEAD, or a self-join"),
+    ("EMIT ON WINDOW CLOSE", "create the view WITH (WATERMARK_DELAY='10 SECONDS', EMIT='FINAL')"),
+    ("PROCTIME (", "ROWTIME is the timestamp of the record"),
+    ("GROUP BY TUMBLE (", GROUP_WINDOW),
+    ("GROUP BY HOP (", GROUP_WINDOW),
+    ("GROUP BY SESSION (", GROUP_WINDOW),
+    ("TUMBLE_START (", GROUP_WINDOW),
+    ("TUMBLE_END (", GROUP_WINDOW),
+    ("WITH NO DATA", "a view starts to fill when it is created"),
+    ("ROWS WITH TIES", "filter on RANK() OVER (ORDER BY ..)"),
+    ("JSON_AGG (", JSON_AGGREGATE),
+    ("JSONB_AGG (", JSON_AGGREGATE),
+];
+
+/// Returns a message that starts with the position of `span`.
+pub(super) fn at(span: Span, message: &str) -> String {
+    format!("line {}:{}: {message}", span.start.line, span.start.column)
+}
+
+fn starts_with(tokens: &[TokenWithSpan], construct: &str) -> bool {
+    construct.split(' ').enumerate().all(|(index, part)| match tokens.get(index).map(|next| &next.token) {
+        Some(Token::Word(word)) => word.quote_style.is_none() && word.value.eq_ignore_ascii_case(part),
+        Some(Token::LParen) => part == "(",
+        _ => false,
+    })
+}
+
+/// Checks tokens that contain no white space.
+pub(super) fn check(tokens: &[TokenWithSpan]) -> Result<(), String> {
+    let problem = |start: usize| {
+        let (construct, advice) =
+            CONSTRUCTS.iter().find(|(construct, _)| starts_with(&tokens[start..], construct))?;
+        Some(at(
+            tokens[start].span,
+            &format!("{} is not supported; {advice}", construct.trim_end_matches(" (")),
+        ))
+    };
+    (0..tokens.len()).find_map(problem).map_or(Ok(()), Err)
+}
