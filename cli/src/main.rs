@@ -36,6 +36,7 @@ mod timestamp;
 mod topic;
 mod user;
 
+use std::os::unix::process::CommandExt as _;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
@@ -118,6 +119,9 @@ fn main() -> ExitCode {
         _ => false,
     };
     logging::start(cli.log_format, is_server);
+    if is_server && matches!(cli.command, Command::Sql(_)) {
+        shorten_purge_delay();
+    }
     raise_open_file_limit();
     let result = match cli.command {
         Command::Broker(arguments) => broker::run(&arguments),
@@ -151,6 +155,19 @@ fn main() -> ExitCode {
         output::print_error(&error);
         ExitCode::FAILURE
     })
+}
+
+/// Makes mimalloc return free memory to the system after 25 ms. With its default of a second, the buffers of commits and
+/// compactions keep 50 MiB more resident. It reads the option only at startup, so the process replaces itself.
+fn shorten_purge_delay() {
+    const VARIABLE: &str = "MIMALLOC_PURGE_DELAY";
+    let mut arguments = std::env::args_os();
+    if let (None, Ok(program), Some(name)) =
+        (std::env::var_os(VARIABLE), std::env::current_exe(), arguments.next())
+    {
+        let error = std::process::Command::new(program).arg0(name).args(arguments).env(VARIABLE, "25").exec();
+        tracing::warn!(%error, "cannot restart with {VARIABLE} set; the server may use more memory");
+    }
 }
 
 /// Raises the soft limit on open files to the hard limit, as the JVM does for Kafka.
