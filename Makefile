@@ -189,7 +189,7 @@ fuzz: setup-build ## Fuzzes each parser of untrusted input for five minutes (FUZ
 	@tests/fuzz/run $(FUZZ_TARGETS)
 
 .PHONY: bench
-bench: ## Tidemill beside Apache Kafka with neutral clients (BENCH_ROWS=, BENCH_RUNS=); writes benches/RESULTS.md
+bench: ## Tidemill beside its peers (BENCH_ROWS=, BENCH_RUNS=); writes the figures of docs/performance.md
 	@scripts/setup build bench kafka jdk
 	@$(RELEASE_ENV) scripts/bench
 

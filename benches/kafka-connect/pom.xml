@@ -1,8 +1,6 @@
 <!--
   What `scripts/kafka connect-libs` fetches: the worker, and each of its plugins with libraries of its own. A profile is a folder.
   The newest versions that Maven Central has whole; with Debezium's sink comes the newest Hibernate of the same line.
-  Confluent's and Aiven's sinks for search servers are not there. Apache Camel's connector is, which writes with any component of the
-  Camel that it is built on: 3.11.1.
 -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -59,33 +57,6 @@
           <groupId>org.hibernate.orm</groupId>
           <artifactId>hibernate-agroal</artifactId>
           <version>7.2.19.Final</version>
-        </dependency>
-      </dependencies>
-    </profile>
-    <profile>
-      <id>camel-elasticsearch</id>
-      <dependencies>
-        <dependency>
-          <groupId>org.apache.camel.kafkaconnector</groupId>
-          <artifactId>camel-kafka-connector</artifactId>
-          <version>0.11.0</version>
-          <exclusions>
-            <!-- The worker has it. -->
-            <exclusion>
-              <groupId>org.apache.kafka</groupId>
-              <artifactId>*</artifactId>
-            </exclusion>
-            <!-- Converters that nobody asks for. -->
-            <exclusion>
-              <groupId>io.apicurio</groupId>
-              <artifactId>*</artifactId>
-            </exclusion>
-          </exclusions>
-        </dependency>
-        <dependency>
-          <groupId>org.apache.camel</groupId>
-          <artifactId>camel-elasticsearch-rest</artifactId>
-          <version>3.11.1</version>
         </dependency>
       </dependencies>
     </profile>

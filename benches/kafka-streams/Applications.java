@@ -13,6 +13,7 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.utils.Bytes;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.KeyValue;
+import org.apache.kafka.streams.StoreQueryParameters;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.kstream.Consumed;
@@ -26,6 +27,7 @@ import org.apache.kafka.streams.kstream.StreamJoined;
 import org.apache.kafka.streams.kstream.TimeWindows;
 import org.apache.kafka.streams.kstream.WindowedSerdes;
 import org.apache.kafka.streams.state.KeyValueStore;
+import org.apache.kafka.streams.state.QueryableStoreTypes;
 
 /**
  * The measured applications in the words of Kafka Streams; applications.rs has the same in Tidemill's.
@@ -57,7 +59,6 @@ public final class Applications {
         config.put(StreamsConfig.STATE_DIR_CONFIG, arguments[3]);
         config.put(StreamsConfig.PROCESSING_GUARANTEE_CONFIG, arguments[5]);
         config.put(StreamsConfig.COMMIT_INTERVAL_MS_CONFIG, exactlyOnce ? 100 : 30_000);
-        config.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 128L * 1024 * 1024);
         config.put("auto.offset.reset", "earliest");
         for (int index = 6; index < arguments.length; index++) {
             String[] setting = arguments[index].split("=", 2);
@@ -72,7 +73,15 @@ public final class Applications {
             while (streams.state() != KafkaStreams.State.RUNNING) {
                 Thread.sleep(POLL_MS);
             }
-            print(first, Mark.now(), records);
+            Mark last = Mark.now();
+            var store = streams.store(StoreQueryParameters.fromNameAndType("latest", QueryableStoreTypes.<Long, byte[]>keyValueStore()));
+            for (long number = 0; number < records; number += 997) {
+                if (store.get(number * 0x9E3779B97F4A7C15L) == null) {
+                    System.out.println("key " + number + " was not restored");
+                    Runtime.getRuntime().halt(1);
+                }
+            }
+            print(first, last, records);
         } else if (name.equals("follow")) {
             while (read.sum() < records) {
                 Thread.sleep(POLL_MS);
@@ -84,9 +93,13 @@ public final class Applications {
             }
             first = Mark.now();
             long before = read.sum();
-            Mark last = first;
+            // Reading the metrics costs CPU, so it starts only after the last source record.
+            while (read.sum() < records) {
+                Thread.sleep(POLL_MS);
+            }
+            Mark last = Mark.now();
             double processed = 0;
-            while (read.sum() < records || System.nanoTime() - last.nanos < QUIET_NANOS) {
+            while (System.nanoTime() - last.nanos < QUIET_NANOS) {
                 Thread.sleep(POLL_MS);
                 double now = processed(streams);
                 if (now != processed) {

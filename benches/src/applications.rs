@@ -14,12 +14,14 @@ use tidemill_streams::{
 };
 
 use crate::clients::{Job, Ran};
-use crate::clock;
 use crate::process::{Mark, spent};
 use crate::workload::{spread, timed};
+use crate::{clock, tuning};
 
 type Value = bytes::Bytes;
 
+/// One restored key in this many is looked up.
+const CHECKED_KEY_STEP: usize = 997;
 const POLL: Duration = Duration::from_millis(5);
 /// Idle time after which all records, including those of internal topics, count as processed.
 const QUIET: Duration = Duration::from_millis(500);
@@ -56,7 +58,7 @@ impl Sources {
 pub(crate) fn run(job: Job<'_>) -> anyhow::Result<Ran> {
     let (builder, sources) = (StreamsBuilder::new(), Sources::default());
     define(job.name, &builder, &sources)?;
-    let mut settings = crate::parsed(job.settings)?;
+    let mut settings = Vec::from_iter(tuning::pairs(job.settings));
     settings.extend([
         ("bootstrap.servers", job.address),
         ("application.id", job.id),
@@ -70,7 +72,12 @@ pub(crate) fn run(job: Job<'_>) -> anyhow::Result<Ran> {
     if job.name == "restore" {
         let state = application.wait_until_running(PATIENCE);
         ensure!(state == ApplicationState::Running, "{state:?}: {:?}", application.failure());
-        return spent("self", job.records, &[(first, Mark::of("self")?)]);
+        let ran = spent("self", job.records, &[(first, Mark::of("self")?)])?;
+        let store = application.key_value_store::<i64, Value>("latest")?;
+        for number in (0..job.records).step_by(CHECKED_KEY_STEP) {
+            ensure!(store.get(&spread(number).cast_signed())?.is_some(), "key {number} was not restored");
+        }
+        return Ok(ran);
     }
     if job.name == "follow" {
         wait_for(FOLLOWED, &application, || sources.count() >= job.records)?;
@@ -81,6 +88,7 @@ pub(crate) fn run(job: Job<'_>) -> anyhow::Result<Ran> {
     }
     wait(&application, || sources.count() >= job.records / 4)?;
     let (before, first) = (sources.count(), Mark::of("self")?);
+    wait(&application, || sources.count() >= job.records)?;
     let (mut processed, mut last) = (0, first);
     wait(&application, || {
         let now = application.metrics().processed_records;
@@ -88,7 +96,7 @@ pub(crate) fn run(job: Job<'_>) -> anyhow::Result<Ran> {
             processed = now;
             last = Mark::of("self").unwrap_or(last);
         }
-        sources.count() >= job.records && last.time.elapsed() >= QUIET
+        last.time.elapsed() >= QUIET
     })?;
     // Closing commits the output buffered during the last interval.
     let idle = Mark::of("self")?;

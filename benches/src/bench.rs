@@ -1,51 +1,52 @@
-//! The state of a benchmark run (settings, programs and results), and the loop that measures a row on both
-//! brokers.
+//! One run of the benchmark: its settings, the loop that measures a row, and the results so far.
 
-use std::collections::BTreeSet;
-use std::fmt;
+use std::cell::{Ref, RefCell};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use regex::Regex;
-use tidemill_client::{Admin, AdminConfig, BlockingAdmin, NewTopic};
 
-use crate::clients::{Load, Programs, Ran};
+use crate::clients::Programs;
 use crate::clock;
-use crate::measure::{Kind, Medians, Row, Sample};
-use crate::peers::{Durability, Pair, Peer, Side};
-use crate::report::ApplicationRow;
-use crate::targets::{Limit, Target, of_row};
+use crate::figures::{Figure, Sample};
+use crate::peers::{Durability, Peer, Side};
+use crate::{report, rows};
 
 /// Free disk space that a full run needs: several gigabyte-sized rounds on both brokers.
 const DISK_BYTES: u64 = 15_000_000_000;
-/// Time limit for the removal of a deleted topic's segments.
-const DELETED: Duration = Duration::from_secs(30);
+const RUNS: usize = 3;
 
 /// The scope of a run, read from environment variables.
 #[derive(Debug)]
 pub(crate) struct Settings {
-    /// `BENCH_ROWS`: rows whose `group/name` matches; all by default.
-    rows: Regex,
-    /// `BENCH_RUNS`: timed runs of each side in each row; 5 by default.
+    /// `BENCH_ROWS`: the rows whose names match, in place of the standard ones.
+    rows: Option<Regex>,
+    /// `BENCH_RUNS`: the timed runs of each side in each row.
     pub(crate) runs: usize,
     /// `BENCH_SCALE`: shorter runs for development; 1 by default.
     scale: f64,
+    /// `BENCH_PEERS=0` measures Tidemill alone, for profiling.
+    pub(crate) has_peers: bool,
 }
 
 impl Settings {
     pub(crate) fn from_environment() -> anyhow::Result<Self> {
-        let value = |name: &str| std::env::var(name).ok();
+        let value = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
         Ok(Self {
-            rows: Regex::new(&value("BENCH_ROWS").unwrap_or_default()).context("BENCH_ROWS")?,
-            runs: value("BENCH_RUNS").map_or(Ok(5), |text| text.parse()).context("BENCH_RUNS")?,
+            rows: value("BENCH_ROWS").map(|text| Regex::new(&text)).transpose().context("BENCH_ROWS")?,
+            runs: value("BENCH_RUNS").map_or(Ok(RUNS), |text| text.parse()).context("BENCH_RUNS")?,
             scale: value("BENCH_SCALE").map_or(Ok(1.0), |text| text.parse()).context("BENCH_SCALE")?,
+            has_peers: value("BENCH_PEERS").is_none_or(|text| text != "0"),
         })
     }
 
-    /// Timed runs per side in application rows, which take longer.
-    pub(crate) fn application_runs(&self) -> usize {
-        self.runs.div_ceil(2)
+    /// Returns whether this is the run whose figures are published.
+    pub(crate) fn is_standard(&self) -> bool {
+        self.rows.is_none()
+            && self.has_peers
+            && self.runs == RUNS
+            && self.scale == 1.0
+            && crate::tuning::heap_factor() == 1.0
     }
 
     /// Scales a record count, to a minimum of 1,000.
@@ -54,287 +55,119 @@ impl Settings {
     }
 }
 
-/// Describes the row filter and scale of a partial run.
-impl fmt::Display for Settings {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !self.rows.as_str().is_empty() {
-            write!(formatter, " Only rows that match `{}`.", self.rows)?;
-        }
-        if self.scale < 1.0 {
-            write!(formatter, " **Not a full run**: {} of the records.", self.scale)?;
-        }
-        Ok(())
+/// The name of a row, its peer and its warm-up.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Plan<'a> {
+    /// `group/name`.
+    pub(crate) name: &'a str,
+    pub(crate) peer: Option<&'static str>,
+    /// The untimed rounds before the timed ones.
+    pub(crate) warm_ups: usize,
+}
+
+impl<'a> Plan<'a> {
+    pub(crate) fn new(name: &'a str, peer: &'static str) -> Self {
+        Self { name, peer: Some(peer), warm_ups: 0 }
+    }
+
+    pub(crate) fn warm_ups(self, warm_ups: usize) -> Self {
+        Self { warm_ups, ..self }
     }
 }
 
-/// A standalone metric, for both sides or for Tidemill only.
+/// A measured row.
 #[derive(Debug, Clone)]
-pub(crate) struct Fact {
-    pub(crate) group: &'static str,
+pub(crate) struct Row {
     pub(crate) name: String,
-    pub(crate) tidemill: f64,
-    pub(crate) kafka: Option<f64>,
+    pub(crate) peer: Option<&'static str>,
+    pub(crate) figures: Vec<Figure>,
 }
 
 /// A run of the benchmark.
 pub(crate) struct Bench {
     pub(crate) settings: Settings,
     pub(crate) programs: Programs,
-    scratch: PathBuf,
-    pub(crate) rows: Vec<Row>,
-    pub(crate) facts: Vec<Fact>,
-    pub(crate) applications: Vec<ApplicationRow>,
-    pub(crate) targets: Vec<Target>,
-    /// Targets missed on the first attempt by rows that were then measured again.
-    pub(crate) missed_first: Vec<Target>,
-}
-
-/// The description of one comparison row.
-#[derive(Debug, Clone)]
-pub(crate) struct Plan {
-    pub(crate) group: &'static str,
-    pub(crate) name: String,
-    pub(crate) client: &'static str,
-    pub(crate) kind: Kind,
-    pub(crate) record_bytes: usize,
+    rows: RefCell<Vec<Row>>,
+    failures: RefCell<Vec<String>>,
 }
 
 impl Bench {
     pub(crate) fn new(settings: Settings, programs: Programs) -> anyhow::Result<Self> {
-        let scratch = programs.scratch.clone();
-        let free = rustix::fs::statvfs(&scratch)?;
-        let free = free.f_bavail * free.f_frsize;
-        let needed = (DISK_BYTES as f64 * settings.scale) as u64;
-        ensure!(free >= needed, "{} has {free} bytes free, {needed} are needed", scratch.display());
-        Ok(Self {
-            settings,
-            programs,
-            scratch,
-            rows: Vec::new(),
-            facts: Vec::new(),
-            applications: Vec::new(),
-            targets: Vec::new(),
-            missed_first: Vec::new(),
-        })
+        let free = rustix::fs::statvfs(&programs.scratch)?;
+        let (free, needed) = (free.f_bavail * free.f_frsize, (DISK_BYTES as f64 * settings.scale) as u64);
+        ensure!(free >= needed, "{} has {free} bytes free, {needed} are needed", programs.scratch.display());
+        Ok(Self { settings, programs, rows: RefCell::default(), failures: RefCell::default() })
     }
 
-    /// Returns whether `BENCH_ROWS` selects a row.
-    pub(crate) fn wants(&self, group: &str, name: &str) -> bool {
-        self.settings.rows.is_match(&format!("{group}/{name}"))
+    /// Returns whether this run has a row.
+    pub(crate) fn wants(&self, name: &str) -> bool {
+        self.settings.rows.as_ref().map_or_else(|| rows::is_standard(name), |rows| rows.is_match(name))
     }
 
-    /// Measures the cases of each durability level on a separate pair of brokers, started only if a case is
-    /// selected.
-    pub(crate) fn at_each_durability<C>(
-        &mut self,
-        durabilities: [(Durability, &[C]); 2],
-        is_wanted: impl Fn(&Self, &C) -> bool,
-        measure: impl Fn(&mut Self, &Pair, &C),
-    ) -> anyhow::Result<()> {
-        for (durability, cases) in durabilities {
-            if cases.iter().any(|case| is_wanted(self, case)) {
-                let pair = self.warm_pair(durability)?;
-                cases.iter().for_each(|case| measure(self, &pair, case));
-                pair.discard()?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Starts both brokers and runs each kind of workload on them, to warm up the JVM's JIT compiler.
-    pub(crate) fn warm_pair(&self, durability: Durability) -> anyhow::Result<Pair> {
-        progress("starting both brokers");
-        let pair = Pair::start(&self.scratch, durability)?;
-        for side in Side::BOTH {
-            let peer = pair.get(side);
-            let address = peer.address();
-            for (topic, record_bytes, records) in [("warm-1", 1_024, 400_000), ("warm-2", 100, 2_000_000)] {
-                let records = self.settings.records(records);
-                let load = Load { record_bytes, records, ..Load::new(&address, topic) };
-                create_topic(peer, topic, 1)?;
-                self.programs.produce(load)?;
-                self.programs.consume(load, 1)?;
-                delete_topic(peer, topic)?;
-            }
-        }
-        Ok(pair)
-    }
-
-    /// Returns a scratch directory for a group's own broker.
+    /// Returns a scratch directory.
     pub(crate) fn folder(&self, name: &str) -> PathBuf {
-        self.scratch.join(name)
+        self.programs.scratch.join(name)
     }
 
-    /// Measures a row in interleaved runs, discarding the first round of each side.
-    ///
-    /// A failed row counts as a missed target and does not stop the other rows. A row that misses a target is
-    /// measured once more, in case of other load on the machine, and the report notes the retry.
-    pub(crate) fn compare(
-        &mut self,
-        pair: &Pair,
-        plan: Plan,
-        mut run: impl FnMut(&Programs, &Peer) -> anyhow::Result<Sample>,
-    ) {
-        if !self.wants(plan.group, &plan.name) {
+    /// Calls `act` with a new Tidemill broker, which does not sync, and a directory for application state.
+    pub(crate) fn with_broker<T>(
+        &self,
+        act: impl FnOnce(&Peer, &Path) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        let dir = tempfile::tempdir_in(&self.programs.scratch)?;
+        // The delay would count in the time of an application that joins a group, but not in that of Flink.
+        let properties = |_: &str| vec!["group.initial.rebalance.delay.ms=0".to_owned()];
+        let mut broker =
+            Peer::create_with(Side::Tidemill, Durability::PageCache, dir.path().join("broker"), properties)?;
+        broker.start()?;
+        act(&broker, &dir.path().join("state"))
+    }
+
+    /// Measures a wanted row in interleaved runs. No run is repeated or discarded, and a failure does not stop other rows.
+    pub(crate) fn compare(&self, plan: Plan<'_>, mut run: impl FnMut(Side) -> anyhow::Result<Sample>) {
+        if !self.wants(plan.name) {
             return;
         }
-        let missed = |target: &Target| target.limit.decides && !target.is_met();
-        let measured = self.measure(pair, &plan, &mut run).and_then(|row| {
-            let Some(missed) = of_row(&row).into_iter().find(missed) else { return Ok(row) };
-            progress(&format!("{} missed a target: it is measured again", missed.row));
-            self.missed_first.push(missed);
-            self.measure(pair, &plan, &mut run)
-        });
-        match measured {
-            Ok(row) => {
-                self.targets.extend(of_row(&row));
-                self.rows.push(row);
-            }
-            Err(error) => self.failed(&format!("{}/{}", plan.group, plan.name), &error),
-        }
-    }
-
-    fn measure(
-        &self,
-        pair: &Pair,
-        plan: &Plan,
-        run: &mut impl FnMut(&Programs, &Peer) -> anyhow::Result<Sample>,
-    ) -> anyhow::Result<Row> {
-        let Plan { group, name, client, kind, record_bytes } = plan.clone();
-        let (tidemill, kafka) = (Vec::new(), Vec::new());
-        let mut row = Row { group, name, client, kind, record_bytes, tidemill, kafka };
-        for round in 0..=self.settings.runs {
-            for side in Side::BOTH {
-                // Flush dirty pages now, so that writeback does not disturb the next run.
+        let (begun, mut samples) = (clock::now(), [Vec::new(), Vec::new()]);
+        let peer = plan.peer.filter(|_| self.settings.has_peers);
+        let sides = &Side::BOTH[..1 + usize::from(peer.is_some())];
+        let measured = (0..plan.warm_ups + self.settings.runs).try_for_each(|round| {
+            sides.iter().zip(&mut samples).try_for_each(|(side, samples)| {
+                // Writeback of an earlier run must not disturb this one.
                 rustix::fs::sync();
-                let sample = run(&self.programs, pair.get(side)).with_context(|| side.name())?;
-                match side {
-                    _ if round == 0 => {}
-                    Side::Tidemill => row.tidemill.push(sample),
-                    Side::Kafka => row.kafka.push(sample),
-                }
-            }
-        }
-        let line = |medians: Medians| {
-            let p99 = medians.p99_ms.map_or(String::new(), |p99| format!(", p99 {p99:.1} ms"));
-            format!(
-                "{:.0} MB/s, {:.2} CPU s/GB, clients {:.2} cores{p99}",
-                medians.megabytes_per_second, medians.cpu_per_gigabyte, medians.client_cores
-            )
-        };
-        let (ours, theirs) = (line(row.medians(Side::Tidemill)), line(row.medians(Side::Kafka)));
-        progress(&format!("{group}/{}: tidemill {ours}; kafka {theirs}", row.name));
-        Ok(row)
+                let sample = run(*side).context(side.name())?;
+                samples.extend((round >= plan.warm_ups).then_some(sample));
+                Ok(())
+            })
+        });
+        self.note(
+            plan.name,
+            measured.map(|()| {
+                let row = Row { name: plan.name.to_owned(), peer, figures: Figure::all(&samples) };
+                eprintln!("bench: {:.0} s {}", begun.elapsed().as_secs_f64(), report::line(&row));
+                self.rows.borrow_mut().push(row);
+            }),
+        );
     }
 
-    /// Records a metric of both sides, with an optional target for their ratio.
-    pub(crate) fn fact(&mut self, group: &'static str, name: &str, values: [f64; 2], limit: Option<Limit>) {
-        let [tidemill, kafka] = values;
-        progress(&format!("{group}/{name}: tidemill {tidemill:.3}, kafka {kafka:.3}"));
-        self.facts.push(Fact { group, name: name.to_owned(), tidemill, kafka: Some(kafka) });
-        self.targets
-            .extend(limit.map(|limit| Target::new(format!("{group}/{name}"), limit, tidemill / kafka)));
+    /// Measures a wanted row that has no peer.
+    pub(crate) fn measure(&self, name: &str, mut run: impl FnMut() -> anyhow::Result<Sample>) {
+        self.compare(Plan { name, peer: None, warm_ups: 0 }, |_| run());
     }
 
-    /// Records a metric of Tidemill alone, or of the machine.
-    pub(crate) fn alone(&mut self, group: &'static str, name: &str, value: f64) {
-        progress(&format!("{group}/{name}: {value:.3}"));
-        self.facts.push(Fact { group, name: name.to_owned(), tidemill: value, kafka: None });
-    }
-
-    /// Records both sides' runs of an application or connector, with an optional target for the ratio of
-    /// records per CPU second.
-    pub(crate) fn application(
-        &mut self,
-        group: &'static str,
-        name: &str,
-        runs: &[Vec<Ran>; 2],
-        limit: Option<Limit>,
-    ) {
-        let row = ApplicationRow::new(group, name, runs);
-        progress(&format!("{group}/{name}: {row:.0?}"));
-        if let Some(limit) = limit {
-            self.hold(group, name, row.per_cpu_second[0] / row.per_cpu_second[1], limit);
-        }
-        self.applications.push(row);
-    }
-
-    /// Records a target for a measured value.
-    pub(crate) fn hold(&mut self, group: &'static str, name: &str, value: f64, limit: Limit) {
-        self.targets.push(Target::new(format!("{group}/{name}"), limit, value));
-    }
-
-    /// Records a failed measurement as a missed target.
-    pub(crate) fn failed(&mut self, row: &str, error: &anyhow::Error) {
-        progress(&format!("{row}: FAILED: {error:#}"));
-        let limit = Limit {
-            what: "measured at all",
-            direction: crate::targets::Direction::AtLeast,
-            value: 1.0,
-            decides: true,
-        };
-        self.targets.push(Target { row: row.to_owned(), limit, measured: None });
-    }
-}
-
-impl<'a> Load<'a> {
-    /// Creates a load with one partition, acks=all and no compression. The caller sets the sizes.
-    pub(crate) fn new(address: &'a str, topic: &'a str) -> Self {
-        Self {
-            address,
-            topic,
-            partitions: 1,
-            records: 0,
-            record_bytes: 0,
-            acks: "all",
-            codec: "none",
-            properties: &[],
+    /// Records the failure of a row or of its preparation.
+    pub(crate) fn note(&self, name: &str, outcome: anyhow::Result<()>) {
+        if let Err(error) = outcome {
+            eprintln!("bench: {name} failed: {error:#}");
+            self.failures.borrow_mut().push(name.to_owned());
         }
     }
-}
 
-/// Prints a progress line to standard error.
-pub(crate) fn progress(line: &str) {
-    eprintln!("bench: {line}");
-}
-
-pub(crate) fn admin(peer: &Peer) -> anyhow::Result<BlockingAdmin> {
-    Ok(Admin::connect(AdminConfig::new(&peer.address()))?.blocking())
-}
-
-pub(crate) fn create_topic(peer: &Peer, topic: &str, partitions: u32) -> anyhow::Result<()> {
-    create(peer, NewTopic::new(topic, i32::try_from(partitions)?))
-}
-
-/// Creates a topic with custom configuration.
-pub(crate) fn create(peer: &Peer, topic: NewTopic) -> anyhow::Result<()> {
-    for (name, result) in admin(peer)?.create_topics(vec![topic])? {
-        result.with_context(|| format!("cannot create topic {name}"))?;
+    pub(crate) fn rows(&self) -> Ref<'_, Vec<Row>> {
+        self.rows.borrow()
     }
-    Ok(())
-}
 
-/// Deletes a topic and waits until its segments are removed, freeing disk and page cache for the next run.
-pub(crate) fn delete_topic(peer: &Peer, topic: &str) -> anyhow::Result<()> {
-    delete_topic_from(std::slice::from_ref(peer), topic)
-}
-
-/// As [`delete_topic`], for the nodes of a cluster.
-pub(crate) fn delete_topic_from(nodes: &[Peer], topic: &str) -> anyhow::Result<()> {
-    for (name, result) in admin(nodes.first().context("a cluster has nodes")?)?.delete_topics(&[topic])? {
-        result.with_context(|| format!("cannot delete topic {name}"))?;
+    pub(crate) fn failures(&self) -> Ref<'_, Vec<String>> {
+        self.failures.borrow()
     }
-    for dir in nodes.iter().map(Peer::data_dir) {
-        clock::until(DELETED, Duration::from_millis(10), || {
-            let left = folders(&dir)?.into_iter().any(|name| name.starts_with(&format!("{topic}-")));
-            Ok((!left).then_some(()))
-        })
-        .with_context(|| format!("segments of {topic} stay in {}", dir.display()))?;
-    }
-    Ok(())
-}
-
-fn folders(dir: &Path) -> anyhow::Result<BTreeSet<String>> {
-    let entries = std::fs::read_dir(dir)?;
-    Ok(entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect())
 }

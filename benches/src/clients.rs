@@ -12,12 +12,12 @@ use anyhow::{Context, bail, ensure};
 use serde::{Deserialize, Serialize};
 
 use crate::clock;
-use crate::loopback::Reader;
 use crate::peers::Side;
 use crate::process;
+use crate::tuning::{KAFKA_STREAMS, KAFKA_STREAMS_JVM};
 
 /// Timeout for one run; only a hung client reaches it.
-const LIMIT: Duration = Duration::from_secs(120);
+const LIMIT: Duration = Duration::from_secs(300);
 
 /// Paths of the client programs.
 #[derive(Debug, Clone)]
@@ -55,8 +55,6 @@ pub(crate) struct Ran {
     #[serde(default)]
     pub(crate) p99_ms: Option<f64>,
     #[serde(default)]
-    pub(crate) p999_ms: Option<f64>,
-    #[serde(default)]
     pub(crate) max_ms: Option<f64>,
 }
 
@@ -72,6 +70,22 @@ pub(crate) struct Load<'a> {
     pub(crate) codec: &'a str,
     /// Extra `KEY=VALUE` properties for `rdkafka_performance`.
     pub(crate) properties: &'a [&'a str],
+}
+
+impl<'a> Load<'a> {
+    /// Creates a load with one partition, acks=all and no compression. The caller sets the sizes.
+    pub(crate) fn new(address: &'a str, topic: &'a str) -> Self {
+        Self {
+            address,
+            topic,
+            partitions: 1,
+            records: 0,
+            record_bytes: 0,
+            acks: "all",
+            codec: "none",
+            properties: &[],
+        }
+    }
 }
 
 /// An application run: the program's arguments, in order.
@@ -150,7 +164,6 @@ impl Programs {
             seconds: records / number(" records/sec")?,
             p50_ms: Some(number(" ms 50th")?),
             p99_ms: Some(number(" ms 99th")?),
-            p999_ms: Some(number(" ms 99.9th")?),
             ..Ran::default()
         })
     }
@@ -209,23 +222,22 @@ impl Programs {
     fn application_command(&self, side: Side, job: Job<'_>) -> Command {
         let mut command = match side {
             Side::Tidemill => Command::new(&self.native),
-            Side::Kafka => Command::new("java"),
+            Side::Peer => Command::new("java"),
         };
         match side {
             Side::Tidemill => command.arg("application"),
-            Side::Kafka => command.args(["-Xmx4G", "-cp", &self.kafka_streams, "Applications"]),
+            Side::Peer => command.args([
+                &KAFKA_STREAMS_JVM.heap(),
+                KAFKA_STREAMS_JVM.collector,
+                "-cp",
+                &self.kafka_streams,
+                "Applications",
+            ]),
         };
         command.args([job.name, job.address, job.id]).arg(job.state);
         command.args([&job.records.to_string(), job.guarantee]).args(job.settings);
+        command.args(if side == Side::Peer { KAFKA_STREAMS } else { &[] });
         command
-    }
-
-    /// Sends a file to `reader` over the loopback interface with `sendfile`.
-    pub(crate) fn send_file(&self, path: &Path, send_buffer: u32, reader: Reader) -> anyhow::Result<Ran> {
-        let mut command = Command::new(&self.native);
-        command.arg("sendfile").arg(path).arg(send_buffer.to_string());
-        command.args([reader.pace.to_string(), reader.receive_buffer_bytes.to_string()]);
-        json(&self.run_one(command)?)
     }
 
     fn run_one(&self, command: Command) -> anyhow::Result<String> {

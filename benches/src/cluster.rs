@@ -4,9 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context;
-use tidemill_client::{
-    Admin, AdminConfig, BlockingAdmin, NewTopic, OffsetSpec, PartitionMetadata, TopicPartition,
-};
+use tidemill_client::{Admin, AdminConfig, BlockingAdmin, NewTopic, PartitionMetadata};
 
 use crate::clock;
 use crate::peers::{Durability, Peer, Side, free_port};
@@ -83,17 +81,6 @@ impl Cluster {
     /// Returns the partitions of all topics.
     pub(crate) fn partitions(&self) -> anyhow::Result<Vec<PartitionMetadata>> {
         Ok(self.admin()?.list_topics()?.into_iter().flat_map(|topic| topic.partitions).collect())
-    }
-
-    /// Returns the sum of a topic's high watermarks.
-    pub(crate) fn committed_records(&self, topic: &str) -> anyhow::Result<u64> {
-        let latest = |one: PartitionMetadata| (TopicPartition::new(topic, one.partition), OffsetSpec::Latest);
-        let (_, described) = self.admin()?.describe_topics(&[topic])?.pop().context("one description")?;
-        let wanted = described?.partitions.into_iter().map(latest).collect();
-        let ends = self.admin()?.list_offsets(&wanted)?;
-        ends.into_iter()
-            .map(|(_, end)| Ok(u64::try_from(end?.context("a partition has an end")?.offset)?))
-            .sum()
     }
 
     /// Waits until all nodes are active and in all ISRs.

@@ -109,7 +109,7 @@ impl Database {
     pub(crate) fn forget_readers(&mut self) -> anyhow::Result<()> {
         self.wait_until_unread()?;
         self.run("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots")?;
-        self.run("DROP PUBLICATION IF EXISTS tidemill, kafka")?;
+        self.run("DROP PUBLICATION IF EXISTS tidemill, peer")?;
         Ok(())
     }
 

@@ -1,29 +1,31 @@
-//! Benchmarks Tidemill against Apache Kafka in one run, with the same broker-neutral clients.
+//! Measures Tidemill beside Kafka, Kafka Streams, Kafka Connect and Flink in one run. `docs/performance.md` has the method.
 //!
 //! ```text
-//! tidemill-benches run PERFORMANCE LIBRDKAFKA KAFKA_STREAMS RESULTS   all rows; writes the report, checks the targets
-//! tidemill-benches produce|consume BOOTSTRAP TOPIC RECORDS SIZE ACKS     one workload of the native client
-//! tidemill-benches drain BOOTSTRAP TOPIC RECORDS PASSES  reads partition 0 and throws it away
-//! tidemill-benches sendfile FILE SEND_BUFFER PACE RECEIVE_BUFFER         the kernel baseline
-//! tidemill-benches generate BOOTSTRAP TOPIC RECORDS SIZE KEYS PARTITIONS input for the applications
+//! tidemill-benches run PERFORMANCE LIBRDKAFKA KAFKA_STREAMS               measures the rows, and prints the report
+//! tidemill-benches produce|consume BOOTSTRAP TOPIC RECORDS SIZE ACKS      one workload of the native client
+//! tidemill-benches drain BOOTSTRAP TOPIC RECORDS PASSES                   reads partition 0 and discards it
+//! tidemill-benches generate BOOTSTRAP TOPIC RECORDS SIZE KEYS PARTITIONS  input for the applications
 //! tidemill-benches application NAME BOOTSTRAP ID STATE_DIR RECORDS GUARANTEE [KEY=VALUE]
 //! ```
 //!
-//! `rows` defines the benchmarks, `bench` runs them, `measure` summarises the runs, `targets` sets the
-//! thresholds and `report` writes the results. `peers`, `cluster`, `workers`, `sql_server` and `database` start the
-//! brokers, Connect workers, SQL server and external systems. `clients`, `workload`, `applications` and
-//! `nexmark` generate load, and `silence` measures output gaps during a rebalance. Each workload, broker,
-//! worker and server is a separate process, so that its CPU time and memory can be measured.
+//! `rows` defines the benchmarks, `bench` runs them, `outcome` verifies their output, `figures` summarises the runs, and
+//! `report` and `chart` present them. `peers`, `cluster`, `workers`, `sql_server`, `flink` and `database` start the systems, with
+//! the settings in `tuning`. `clients`, `workload`, `applications` and `nexmark` generate load, `silence` measures output gaps
+//! during a rebalance, and `loopback` the kernel's `sendfile`. Each workload, broker, worker and server is a separate process,
+//! so that its CPU time and memory can be measured.
 
 mod applications;
 mod bench;
+mod chart;
 mod clients;
 mod clock;
 mod cluster;
 mod database;
+mod figures;
+mod flink;
 mod loopback;
-mod measure;
 mod nexmark;
+mod outcome;
 mod peers;
 mod process;
 mod report;
@@ -31,7 +33,8 @@ mod rest;
 mod rows;
 mod silence;
 mod sql_server;
-mod targets;
+mod topics;
+mod tuning;
 mod wire;
 mod workers;
 mod workload;
@@ -39,20 +42,20 @@ mod workload;
 use std::path::Path;
 use std::process::ExitCode;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 // The allocator that the guide recommends for Tidemill Streams applications.
 use mimalloc as _;
 
-use crate::bench::{Bench, Settings, progress};
+use crate::bench::{Bench, Settings};
 use crate::clients::{Job, Programs, Ran};
 
-const USAGE: &str = "usage: tidemill-benches run PERFORMANCE LIBRDKAFKA KAFKA_STREAMS RESULTS";
+const USAGE: &str = "usage: tidemill-benches run PERFORMANCE LIBRDKAFKA KAFKA_STREAMS";
 
 fn main() -> anyhow::Result<ExitCode> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match arguments.as_slice() {
-        ["run", programs @ .., results] => return run(programs, Path::new(results)),
+        ["run", programs @ ..] => return run(programs),
         [kind @ ("produce" | "consume"), bootstrap, topic, records, size, acks] => {
             let workload = workload::Workload {
                 bootstrap: (*bootstrap).to_owned(),
@@ -70,12 +73,6 @@ fn main() -> anyhow::Result<ExitCode> {
         ["drain", bootstrap, topic, records, passes] => {
             let (records, passes) = (records.parse()?, passes.parse()?);
             print(workload::timed(|| Ok(wire::drain(bootstrap, topic, records, passes)?.records))?)?;
-        }
-        ["sendfile", file, send_buffer, pace, receive_buffer] => {
-            let reader =
-                loopback::Reader { pace: pace.parse()?, receive_buffer_bytes: receive_buffer.parse()? };
-            let send_buffer = send_buffer.parse()?;
-            print(workload::timed_thread(|| loopback::send(Path::new(file), send_buffer, reader))?)?;
         }
         ["generate", bootstrap, topic, records, size, keys, partitions] => {
             let numbers = [size.parse()?, keys.parse()?, partitions.parse()?];
@@ -97,9 +94,8 @@ fn print(ran: Ran) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Measures all rows and fails if a target is missed. A failed measurement, such as a missing peer, counts as
-/// a miss.
-fn run(programs: &[&str], results: &Path) -> anyhow::Result<ExitCode> {
+/// Measures the rows, and fails if one of them cannot be measured or has a wrong output.
+fn run(programs: &[&str]) -> anyhow::Result<ExitCode> {
     let [performance, librdkafka, kafka_streams] = programs else { bail!(USAGE) };
     let scratch = tempfile::tempdir()?;
     let programs = Programs {
@@ -109,24 +105,17 @@ fn run(programs: &[&str], results: &Path) -> anyhow::Result<ExitCode> {
         kafka_streams: (*kafka_streams).to_owned(),
         scratch: scratch.path().to_owned(),
     };
-    let mut bench = Bench::new(Settings::from_environment()?, programs)?;
-    for (group, measure) in rows::GROUPS {
-        let begun = clock::now();
-        if let Err(error) = measure(&mut bench) {
-            bench.failed(group, &error);
-        }
-        progress(&format!("{group}: {:.0} s", begun.elapsed().as_secs_f64()));
+    let (bench, begun) = (Bench::new(Settings::from_environment()?, programs)?, clock::now());
+    rows::GROUPS.iter().for_each(|(group, measure)| bench.note(group, measure(&bench)));
+    let text = report::text(&bench.rows(), bench.settings.runs, begun.elapsed().as_secs().div_ceil(60));
+    println!("{text}");
+    if !bench.failures().is_empty() {
+        eprintln!("bench: failed: {}", bench.failures().join("; "));
+        return Ok(ExitCode::FAILURE);
     }
-    report::write(&bench, results)?;
-    println!("{}", std::fs::read_to_string(results)?);
-    println!("{}", report::verdict(bench.targets.iter()));
-    let is_met = |target: &targets::Target| target.is_met() || !target.limit.decides;
-    Ok(if bench.targets.iter().all(is_met) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
-}
-
-/// Parses `KEY=VALUE` pairs.
-pub(crate) fn parsed<'a>(properties: &[&'a str]) -> anyhow::Result<Vec<(&'a str, &'a str)>> {
-    let pair =
-        |property: &&'a str| property.split_once('=').with_context(|| format!("{property} is not KEY=VALUE"));
-    properties.iter().map(pair).collect()
+    ensure!(!bench.rows().is_empty(), "BENCH_ROWS matches no row");
+    if bench.settings.is_standard() {
+        report::publish(&bench.rows(), &text)?;
+    }
+    Ok(ExitCode::SUCCESS)
 }

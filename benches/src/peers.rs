@@ -1,7 +1,7 @@
 //! Starts and stops the two compared brokers, each a separate process on the loopback interface: Kafka, and
 //! the `tidemill` binary in this program's directory.
 //!
-//! Kafka runs with its defaults, with three exceptions: internal topics have one replica (`scripts/kafka`),
+//! Kafka runs with its `tuning` and three more settings: internal topics have one replica (`scripts/kafka`),
 //! both brokers remove deleted segments after 100 ms instead of a minute (or the disk would fill up), and
 //! synced rows use `log.flush.interval.messages=1`. Tidemill syncs before acknowledging by default, so page
 //! cache rows use `log.flush.before.ack=never`.
@@ -18,6 +18,7 @@ use anyhow::{Context, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::process::{self, Cpu};
+use crate::tuning::{KAFKA, KAFKA_JVM};
 use crate::{clock, wire};
 
 /// Timeout for a broker to start responding or to stop.
@@ -29,17 +30,18 @@ const DELETE_DELAY: &str = "log.segment.delete.delay.ms=100";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Side {
     Tidemill,
-    Kafka,
+    /// Kafka, or the system that a row names.
+    Peer,
 }
 
 impl Side {
     /// Both sides, in measurement order.
-    pub(crate) const BOTH: [Self; 2] = [Self::Tidemill, Self::Kafka];
+    pub(crate) const BOTH: [Self; 2] = [Self::Tidemill, Self::Peer];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Tidemill => "tidemill",
-            Self::Kafka => "kafka",
+            Self::Peer => "peer",
         }
     }
 }
@@ -117,9 +119,14 @@ impl Peer {
 
     /// Runs a format command of `scripts/kafka`. Tidemill needs none.
     fn format_kafka(&self, subcommand: &str, argument: &str) -> anyhow::Result<()> {
-        if self.side == Side::Kafka {
+        if self.side == Side::Peer {
             let mut command = Command::new("scripts/kafka");
-            command.arg(subcommand).arg(&self.dir).args([argument, DELETE_DELAY]).args(&self.properties);
+            command
+                .arg(subcommand)
+                .arg(&self.dir)
+                .args([argument, DELETE_DELAY])
+                .args(KAFKA)
+                .args(&self.properties);
             if self.durability == Durability::Synced {
                 command.arg("log.flush.interval.messages=1");
             }
@@ -165,9 +172,9 @@ impl Peer {
                 command.arg("--data-dir").arg(self.data_dir());
                 command
             }
-            Side::Kafka => {
+            Side::Peer => {
                 let mut command = Command::new("scripts/kafka");
-                command.arg("serve").arg(&self.dir);
+                command.arg("serve").arg(&self.dir).envs(KAFKA_JVM.environment());
                 command
             }
         };
@@ -253,14 +260,14 @@ impl Pair {
             |side: Side| scratch.join(format!("{}-{}", side.name(), NEXT.fetch_add(1, Ordering::Relaxed)));
         Ok(Self {
             tidemill: Peer::create_started(Side::Tidemill, durability, dir(Side::Tidemill))?,
-            kafka: Peer::create_started(Side::Kafka, durability, dir(Side::Kafka))?,
+            kafka: Peer::create_started(Side::Peer, durability, dir(Side::Peer))?,
         })
     }
 
     pub(crate) fn get(&self, side: Side) -> &Peer {
         match side {
             Side::Tidemill => &self.tidemill,
-            Side::Kafka => &self.kafka,
+            Side::Peer => &self.kafka,
         }
     }
 

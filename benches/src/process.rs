@@ -21,15 +21,6 @@ pub(crate) struct Cpu {
 impl Cpu {
     /// Returns the CPU time of a running process; `self` is this one.
     pub(crate) fn of(process: &str) -> anyhow::Result<Self> {
-        Self::fields(process, 11)
-    }
-
-    /// Returns the CPU time of all exited and reaped children of this process.
-    pub(crate) fn of_ended_children() -> anyhow::Result<Self> {
-        Self::fields("self", 13)
-    }
-
-    fn fields(process: &str, first: usize) -> anyhow::Result<Self> {
         let text = std::fs::read_to_string(format!("/proc/{process}/stat"))?;
         // The name in parentheses may contain spaces, so count fields after it.
         let rest = text.rsplit_once(')').context("stat has no name")?.1;
@@ -37,7 +28,7 @@ impl Cpu {
             let ticks: f64 = rest.split_whitespace().nth(index).context("stat is short")?.parse()?;
             Ok(ticks / TICKS_PER_SECOND)
         };
-        Ok(Self { user: field(first)?, system: field(first + 1)? })
+        Ok(Self { user: field(11)?, system: field(12)? })
     }
 
     pub(crate) fn total(self) -> f64 {

@@ -17,17 +17,20 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinSet;
 use ureq::http::Request;
 
-use crate::bench::admin;
 use crate::clients::Ran;
 use crate::clock;
 use crate::peers::{Peer, free_port, tidemill};
 use crate::process::{self, Mark, folder_bytes, spent};
 use crate::rest::ask;
+use crate::topics::admin;
+use crate::tuning::pairs;
 
 const START: Duration = Duration::from_secs(60);
 /// Timeout for queries to process their input.
 const WORK: Duration = Duration::from_secs(900);
-const LOOK: Duration = Duration::from_millis(200);
+const LOOK: Duration = Duration::from_millis(50);
+/// The most transaction markers at the end of a partition, past which a query does not commit.
+const MARKERS: i64 = 4;
 
 /// A running server. Dropping it kills it.
 pub(crate) struct SqlServer {
@@ -53,12 +56,12 @@ impl SqlServer {
         Self::start_with(broker, dir, service, &[])
     }
 
-    /// Starts a server with additional properties.
+    /// Starts a server with additional `KEY=VALUE` properties.
     pub(crate) fn start_with(
         broker: &Peer,
         dir: &Path,
         service: &str,
-        more: &[(&str, &str)],
+        more: &[&str],
     ) -> anyhow::Result<Self> {
         let state = dir.join(service);
         std::fs::create_dir_all(&state)?;
@@ -73,7 +76,7 @@ impl SqlServer {
             ("ksql.streams.state.dir", state.to_str().context("the folder's name is not UTF-8")?),
             ("ksql.streams.auto.offset.reset", "earliest"),
         ];
-        for (key, value) in properties.iter().chain(more) {
+        for (key, value) in properties.into_iter().chain(pairs(more)) {
             command.arg("-X").arg(format!("{key}={value}"));
         }
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
@@ -115,7 +118,7 @@ impl SqlServer {
         let mut done = None;
         clock::until(WORK, LOOK, || {
             self.check()?;
-            if self.is_behind(queries)? {
+            if self.is_behind(queries, 0)? {
                 done = None;
                 return Ok(None);
             }
@@ -127,7 +130,26 @@ impl SqlServer {
         .context("the queries do not come to an end")
     }
 
-    fn is_behind(&self, queries: usize) -> anyhow::Result<bool> {
+    /// Waits until the only view has committed all its input, and returns the mark taken at that time.
+    pub(crate) fn wait_for_view(&mut self) -> anyhow::Result<Mark> {
+        let mut done = None;
+        clock::until(WORK, LOOK, || {
+            self.check()?;
+            if self.is_behind(1, MARKERS)? {
+                done = None;
+                return Ok(None);
+            }
+            // The server's exact lag costs it CPU, so it is requested only near the end.
+            let (before, mark) = (done, self.mark()?);
+            let view = &self.ask("SHOW MATERIALIZED VIEWS;")?[0]["views"][0];
+            ensure!(view["state"] != "ERROR", "the view has failed");
+            done = (view["sourceLag"] == 0 && view["internalLag"] == 0).then(|| before.unwrap_or(mark));
+            Ok(before.filter(|_| done.is_some()))
+        })
+        .context("the view does not come to an end")
+    }
+
+    fn is_behind(&self, queries: usize, allowed_lag: i64) -> anyhow::Result<bool> {
         let prefix = format!("_tidemill-sql-{}-query-", self.service);
         let groups: Vec<String> = self.admin.list_groups()?.into_iter().map(|group| group.group_id).collect();
         let groups: Vec<&String> = groups.iter().filter(|group| group.starts_with(&prefix)).collect();
@@ -139,13 +161,19 @@ impl SqlServer {
                     .is_some_and(|rest| rest.starts_with('-') && rest.ends_with("-repartition"))
             };
             let internal = topics.iter().filter(|topic| is_internal(&topic.name));
-            let partitions =
-                internal.map(|topic| TopicPartition::new(&*topic.name, 0)).chain(committed.keys().cloned());
+            let sources =
+                topics.iter().filter(|topic| committed.keys().any(|read| *read.topic == *topic.name));
+            let partitions = internal.chain(sources).flat_map(|topic| {
+                topic
+                    .partitions
+                    .iter()
+                    .map(|partition| TopicPartition::new(&*topic.name, partition.partition))
+            });
             let wanted: BTreeMap<_, _> =
                 partitions.map(|partition| (partition, OffsetSpec::Latest)).collect();
             for (partition, end) in self.admin.list_offsets(&wanted)? {
                 let end = end?.map_or(0, |end| end.offset);
-                if committed.get(&partition).map_or(0, |committed| committed.offset) < end {
+                if committed.get(&partition).map_or(0, |committed| committed.offset) + allowed_lag < end {
                     return Ok(true);
                 }
             }

@@ -1,7 +1,7 @@
 //! Runs the two compared Connect workers, each a separate process on the loopback interface: the `tidemill`
 //! binary in this program's directory, and Kafka Connect through its own start script (`scripts/kafka`).
 //!
-//! Both use their defaults. Kafka Connect is configured only with the properties that have no usable default.
+//! The connectors of Kafka Connect are tuned; its worker has only the properties without a usable default.
 
 use std::fs::OpenOptions;
 use std::path::Path;
@@ -16,6 +16,7 @@ use crate::clock;
 use crate::peers::{Side, free_port, tidemill};
 use crate::process::{self, Mark, spent};
 use crate::rest::ask;
+use crate::tuning::KAFKA_CONNECT_JVM;
 
 /// Timeout for a worker to start responding.
 const START: Duration = Duration::from_secs(120);
@@ -62,9 +63,10 @@ impl Worker {
                 command.args(["connect", "--listen", &address, "--bootstrap-server", bootstrap]);
                 command
             }
-            Side::Kafka => {
+            Side::Peer => {
                 let mut command = Command::new("scripts/kafka");
                 command.arg("connect").arg(dir.join("worker.properties")).args(WITHOUT_DEFAULTS);
+                command.envs(KAFKA_CONNECT_JVM.environment());
                 command.arg(format!("bootstrap.servers={bootstrap}"));
                 command.arg(format!("listeners=http://{address}"));
                 command

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::ensure;
 use tidemill_client::{
     Consumer, ConsumerConfig, Producer, ProducerConfig, Properties, RunRecord, TopicPartition,
+    murmur2_partition,
 };
 
 use crate::clients::Ran;
@@ -86,7 +87,7 @@ pub(crate) fn spread(number: u64) -> u64 {
     number.wrapping_mul(0x9E37_79B9_7F4A_7C15)
 }
 
-/// Produces records round-robin across partitions, with `keys` distinct numeric keys in scrambled order, or
+/// Produces records to the partitions of their keys, with `keys` distinct numeric keys in scrambled order, or
 /// unique keys if it is 0. Each value starts with a key, for foreign-key joins.
 pub(crate) fn generate(
     bootstrap: &str,
@@ -102,10 +103,13 @@ pub(crate) fn generate(
     let mut value = vec![b'x'; usize::try_from(size_bytes)?.max(size_of::<u64>())];
     let key_of = |number: u64| if keys == 0 { spread(number) } else { (spread(number) >> 32) % keys };
     timed(|| {
-        for (number, partition) in (0..records).zip(partitions.iter().cycle()) {
+        for number in 0..records {
+            let key = key_of(number).to_be_bytes();
+            let partition =
+                &partitions[usize::try_from(murmur2_partition(&key, partitions.len().try_into()?))?];
             value[..size_of::<u64>()].copy_from_slice(&key_of(number + 1).to_be_bytes());
             let record = RunRecord {
-                key: Some(&key_of(number).to_be_bytes()),
+                key: Some(&key),
                 value: Some(&value),
                 timestamp: Some(first_ms + i64::try_from(number)?),
                 ..RunRecord::default()

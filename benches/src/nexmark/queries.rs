@@ -1,208 +1,208 @@
-//! The Nexmark queries that ksqlDB's dialect can express. Each creates a stream or table named `RESULT`.
+//! The Nexmark queries, with one text for both systems. q6 is missing, because Flink cannot run `OVER` on an updating input.
 //!
-//! Two of them omit Nexmark's distinct counts of bidders and auctions, which are approximate in ksqlDB.
-//! Nexmark's unbounded joins use a one-hour window, longer than the events span. Event time is the record
-//! timestamp.
+//! They differ from Nexmark's in four ways, on both sides: q10 writes to a topic; q12 uses event time, so that its result can
+//! be verified; rankings break ties by time; and windowed results include their window.
 
-use super::batch;
-use super::events::Events;
-use super::outcome::Outcome;
+use crate::peers::Side;
 
-/// The stream that all queries read.
-pub(crate) const EVENTS: &str = "
-    CREATE STREAM events (
-        person STRUCT<id BIGINT, name STRING, city STRING, state STRING, extra STRING>,
-        auction STRUCT<id BIGINT, item STRING, reserve BIGINT, seller BIGINT, category BIGINT, extra STRING>,
-        bid STRUCT<auction BIGINT, bidder BIGINT, price BIGINT, channel STRING, url STRING, extra STRING>
-    ) WITH (kafka_topic='events', value_format='JSON');";
-
-/// The sources of the stream-table joins: bids keyed by bidder, and people.
-pub(crate) const BIDS_AND_PEOPLE: &str = "
-    CREATE STREAM bids (bidder BIGINT KEY, auction BIGINT, price BIGINT, channel STRING, url STRING, extra STRING)
-        WITH (kafka_topic='bids', value_format='JSON');
-    CREATE TABLE people (id BIGINT PRIMARY KEY, name STRING, city STRING, state STRING, extra STRING)
-        WITH (kafka_topic='people', value_format='JSON');";
-
-/// A query's category, which determines its performance target.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Work {
-    /// A stateless row-by-row query.
-    Rows,
-    /// An aggregation into a table.
-    Groups,
-    Joins,
-}
-
-/// A Nexmark query, or another query over its events.
+/// A query and the form of its result.
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct Query {
-    /// The Nexmark name, if it has one.
     pub(crate) name: &'static str,
-    pub(crate) title: &'static str,
-    pub(crate) work: Work,
+    /// The primary key of an updating result. Flink's sink needs it.
+    pub(crate) key: Option<&'static str>,
+    /// Whether rows are emitted when the watermark has passed them.
+    pub(crate) is_final: bool,
     text: &'static str,
-    /// Computes the expected result.
-    pub(crate) batch: fn(Events) -> Outcome,
 }
 
-/// Substitutions for `{day}` and `{prices}`.
-const DAY: &str = "FORMAT_TIMESTAMP(FROM_UNIXTIME(ROWTIME), 'yyyy-MM-dd')";
-const PRICES: &str = "SUM(CASE WHEN bid->price < 10000 THEN 1 ELSE 0 END) AS low,
-    SUM(CASE WHEN bid->price >= 10000 AND bid->price < 1000000 THEN 1 ELSE 0 END) AS middle,
-    SUM(CASE WHEN bid->price >= 1000000 THEN 1 ELSE 0 END) AS high";
+const fn appending(name: &'static str, text: &'static str) -> Query {
+    Query { name, key: None, is_final: false, text }
+}
+
+const fn updating(name: &'static str, key: &'static str, text: &'static str) -> Query {
+    Query { key: Some(key), ..appending(name, text) }
+}
+
+const fn windowed(name: &'static str, text: &'static str) -> Query {
+    Query { is_final: true, ..appending(name, text) }
+}
+
+/// Fetches and parses the bids, and has no result.
+pub(crate) const LIMIT: Query =
+    appending("fetch and parse only", "SELECT auction, bidder, price, ts, extra FROM bid WHERE price < 0");
+
+pub(crate) const QUERIES: [Query; 22] = [
+    appending("q0 pass through", "SELECT auction, bidder, price, ts, extra FROM bid"),
+    appending("q1 currency conversion", "SELECT auction, bidder, price * 0.908 AS euros, ts, extra FROM bid"),
+    appending("q2 selection", "SELECT auction, price FROM bid WHERE auction % 123 = 0"),
+    appending(
+        "q3 local item suggestion",
+        "SELECT p.name, p.city, p.state, a.id FROM auction a JOIN person p ON p.id = a.seller
+         WHERE a.category = 10 AND p.state IN ('OR', 'ID', 'CA')",
+    ),
+    updating(
+        "q4 average price for a category",
+        "category",
+        "SELECT category, AVG(CAST(closing AS DOUBLE)) AS average
+         FROM (SELECT a.category, MAX(b.price) AS closing $VALID_BIDS GROUP BY a.id, a.category) w GROUP BY category",
+    ),
+    windowed(
+        "q5 hot items",
+        "WITH counts AS (
+             SELECT auction, window_start, window_end, COUNT(*) AS num
+             FROM TABLE(HOP(TABLE bid, DESCRIPTOR($TIME), INTERVAL '2' SECOND, $WINDOW)) GROUP BY auction, window_start, window_end)
+         SELECT c.auction, c.num, c.window_start FROM counts c
+         JOIN (SELECT window_start, window_end, MAX(num) AS most FROM counts GROUP BY window_start, window_end) m
+         ON c.window_start = m.window_start AND c.window_end = m.window_end AND c.num >= m.most",
+    ),
+    windowed(
+        "q7 highest bid",
+        "SELECT b.auction, b.price, b.bidder, b.ts, b.extra FROM bid b
+         JOIN (SELECT window_end, MAX(price) AS highest FROM TABLE(TUMBLE(TABLE bid, DESCRIPTOR($TIME), $WINDOW))
+             GROUP BY window_start, window_end) m ON b.price = m.highest
+         WHERE b.$TIME BETWEEN m.window_end - $WINDOW AND m.window_end",
+    ),
+    windowed(
+        "q8 monitor new users",
+        "SELECT p.id, p.name, p.window_start
+         FROM (SELECT id, name, window_start, window_end FROM TABLE(TUMBLE(TABLE person, DESCRIPTOR($TIME), $WINDOW))
+             GROUP BY id, name, window_start, window_end) p
+         JOIN (SELECT seller, window_start, window_end FROM TABLE(TUMBLE(TABLE auction, DESCRIPTOR($TIME), $WINDOW))
+             GROUP BY seller, window_start, window_end) a
+         ON p.id = a.seller AND p.window_start = a.window_start AND p.window_end = a.window_end",
+    ),
+    updating(
+        "q9 winning bids",
+        "id",
+        "SELECT id, item, description, initial_bid, reserve, ts, expires, seller, category, extra, auction, bidder, price, bid_ts, bid_extra
+         FROM (SELECT a.*, b.auction, b.bidder, b.price, b.ts AS bid_ts, b.extra AS bid_extra,
+             ROW_NUMBER() OVER (PARTITION BY a.id ORDER BY b.price DESC, b.ts) AS n $VALID_BIDS) w WHERE n <= 1",
+    ),
+    appending("q10 log by minute", "SELECT auction, bidder, price, ts, extra, $DAY AS bid_day, $MINUTE AS bid_minute FROM bid"),
+    windowed(
+        "q11 user sessions",
+        "SELECT bidder, COUNT(*) AS bids, window_start, window_end
+         FROM TABLE(SESSION(TABLE bid PARTITION BY bidder, DESCRIPTOR($TIME), $WINDOW)) GROUP BY bidder, window_start, window_end",
+    ),
+    windowed(
+        "q12 bids per window",
+        "SELECT bidder, COUNT(*) AS bids, window_start, window_end
+         FROM TABLE(TUMBLE(TABLE bid, DESCRIPTOR($TIME), $WINDOW)) GROUP BY bidder, window_start, window_end",
+    ),
+    appending(
+        "q13 side input join",
+        "SELECT b.auction, b.bidder, b.price, b.ts, s.label FROM bid b JOIN side_input $AS_OF AS s ON b.auction % 10000 = s.id",
+    ),
+    appending(
+        "q14 calculation",
+        "SELECT auction, bidder, price * 0.908 AS euros,
+             CASE WHEN EXTRACT(HOUR FROM $TIME) BETWEEN 8 AND 18 THEN 'dayTime'
+                 WHEN EXTRACT(HOUR FROM $TIME) NOT BETWEEN 7 AND 19 THEN 'nightTime' ELSE 'otherTime' END AS time_of_day,
+             ts, extra, CHAR_LENGTH(extra) - CHAR_LENGTH(REPLACE(extra, 'c', '')) AS c_count
+         FROM bid WHERE price * 0.908 > 1000000 AND price * 0.908 < 50000000",
+    ),
+    updating("q15 bidding statistics", "bid_day", "SELECT $DAY AS bid_day, $COUNTS, $DISTINCT_COUNTS FROM bid GROUP BY $DAY"),
+    updating(
+        "q16 channel statistics",
+        "channel, bid_day",
+        "SELECT channel, $DAY AS bid_day, MAX($MINUTE) AS last_minute, $COUNTS, $DISTINCT_COUNTS FROM bid GROUP BY channel, $DAY",
+    ),
+    updating(
+        "q17 auction statistics",
+        "auction, bid_day",
+        "SELECT auction, $DAY AS bid_day, $COUNTS, MIN(price) AS lowest, MAX(price) AS highest,
+             AVG(CAST(price AS DOUBLE)) AS average, SUM(price) AS total
+         FROM bid GROUP BY auction, $DAY",
+    ),
+    updating(
+        "q18 last bid",
+        "bidder, auction",
+        "SELECT auction, bidder, price, channel, url, ts, extra
+         FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY bidder, auction ORDER BY $TIME DESC) AS n FROM bid) b WHERE n <= 1",
+    ),
+    updating(
+        "q19 top 10 prices",
+        "auction, n",
+        "SELECT auction, bidder, price, channel, url, ts, extra, n
+         FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY auction ORDER BY price DESC, ts) AS n FROM bid) b WHERE n <= 10",
+    ),
+    appending(
+        "q20 bids with their auction",
+        "SELECT b.auction, b.bidder, b.price, b.channel, b.url, b.ts, b.extra, a.item, a.description, a.initial_bid, a.reserve,
+             a.ts AS auction_ts, a.expires, a.seller, a.category, a.extra AS auction_extra
+         FROM bid b JOIN auction a ON a.id = b.auction WHERE a.category = 10",
+    ),
+    appending(
+        "q21 channel id",
+        "SELECT auction, bidder, price, channel,
+             CASE LOWER(channel) WHEN 'apple' THEN '0' WHEN 'google' THEN '1' WHEN 'facebook' THEN '2' WHEN 'baidu' THEN '3'
+                 ELSE $CHANNEL_ID END AS channel_id
+         FROM bid WHERE $CHANNEL_ID IS NOT NULL OR LOWER(channel) IN ('apple', 'google', 'facebook', 'baidu')",
+    ),
+    appending("q22 URL directories", "SELECT auction, bidder, price, channel, $DIRECTORIES FROM bid"),
+];
+
+/// The placeholders that the systems spell differently: Tidemill's text, then Flink's.
+const DIALECTS: [(&str, [&str; 2]); 6] = [
+    ("$TIME", ["ts", "moment"]),
+    ("$DAY", ["FORMAT_TIMESTAMP(ts, 'yyyy-MM-dd', 'UTC')", "DATE_FORMAT(moment, 'yyyy-MM-dd')"]),
+    ("$MINUTE", ["FORMAT_TIMESTAMP(ts, 'HH:mm', 'UTC')", "DATE_FORMAT(moment, 'HH:mm')"]),
+    (
+        "$CHANNEL_ID",
+        [
+            "REGEXP_EXTRACT('(&|^)channel_id=([^&]*)', url, 2)",
+            "REGEXP_EXTRACT(url, '(&|^)channel_id=([^&]*)', 2)",
+        ],
+    ),
+    // A view has no temporal join, and so stores the bids.
+    ("$AS_OF", ["", "FOR SYSTEM_TIME AS OF b.moment"]),
+    (
+        "$DIRECTORIES",
+        [
+            "SPLIT_PART(url, '/', 4) AS dir1, SPLIT_PART(url, '/', 5) AS dir2, SPLIT_PART(url, '/', 6) AS dir3",
+            "SPLIT_INDEX(url, '/', 3) AS dir1, SPLIT_INDEX(url, '/', 4) AS dir2, SPLIT_INDEX(url, '/', 5) AS dir3",
+        ],
+    ),
+];
+
+/// Returns the counts of a value over all bids and over three ranges of prices.
+fn counts(value: &str, name: &str) -> String {
+    let ranges =
+        ["price < 10000", "price >= 10000 AND price < 1000000", "price >= 1000000"].into_iter().zip(1..);
+    let filtered: String = ranges
+        .map(|(range, rank)| format!(", COUNT({value}) FILTER (WHERE {range}) AS {name}_{rank}"))
+        .collect();
+    format!("COUNT({value}) AS {name}{filtered}")
+}
 
 impl Query {
-    /// Returns the statements that create `RESULT`.
-    pub(crate) fn statements(&self) -> String {
-        self.text.replace("{day}", DAY).replace("{prices}", PRICES)
+    pub(crate) fn text(&self, side: Side) -> String {
+        let distinct =
+            [counts("DISTINCT bidder", "bidders"), counts("DISTINCT auction", "auctions")].join(", ");
+        let text = self
+            .text
+            .replace(
+                "$VALID_BIDS",
+                "FROM auction a, bid b WHERE a.id = b.auction AND b.ts BETWEEN a.ts AND a.expires",
+            )
+            .replace("$WINDOW", "INTERVAL '10' SECOND")
+            .replace("$COUNTS", &counts("*", "bids"))
+            .replace("$DISTINCT_COUNTS", &distinct);
+        DIALECTS
+            .iter()
+            .fold(text, |text, (name, texts)| text.replace(name, texts[usize::from(side == Side::Peer)]))
+    }
+
+    /// Returns whether the query reads a topic.
+    pub(crate) fn reads(&self, topic: &str) -> bool {
+        let text = self.text(Side::Tidemill);
+        ["FROM", "JOIN", "TABLE", "a,"].iter().any(|before| text.contains(&format!("{before} {topic}")))
+    }
+
+    /// Returns the statement that creates the view `result`.
+    pub(crate) fn view(&self) -> String {
+        let with = if self.is_final { "WITH (WATERMARK_DELAY='4 SECONDS', EMIT='FINAL')" } else { "" };
+        format!("CREATE MATERIALIZED VIEW result {with} AS {};", self.text(Side::Tidemill))
     }
 }
-
-pub(crate) static QUERIES: [Query; 13] = [
-    Query {
-        name: "q0",
-        title: "pass through",
-        work: Work::Rows,
-        text: "CREATE STREAM result AS SELECT bid->auction AS auction, bid->bidder AS bidder, bid->price AS price, bid->extra AS extra
-            FROM events WHERE bid IS NOT NULL;",
-        batch: batch::pass_through,
-    },
-    Query {
-        name: "q1",
-        title: "other currency",
-        work: Work::Rows,
-        text: "CREATE STREAM result AS SELECT bid->auction AS auction, bid->bidder AS bidder, bid->price * 0.908 AS price
-            FROM events WHERE bid IS NOT NULL;",
-        batch: batch::other_currency,
-    },
-    Query {
-        name: "q2",
-        title: "few auctions",
-        work: Work::Rows,
-        text: "CREATE STREAM result AS SELECT bid->auction AS auction, bid->price AS price FROM events
-            WHERE bid->auction % 123 = 0;",
-        batch: batch::few_auctions,
-    },
-    Query {
-        name: "q3",
-        title: "sellers of three states",
-        work: Work::Joins,
-        text: "CREATE STREAM sellers AS SELECT auction->seller AS seller, auction->id AS auction FROM events
-                WHERE auction->category = 10 PARTITION BY auction->seller;
-            CREATE STREAM people AS SELECT person->id AS id, person->name AS name, person->city AS city, person->state AS state
-                FROM events WHERE person->state IN ('OR', 'ID', 'CA') PARTITION BY person->id;
-            CREATE STREAM result AS SELECT s.seller AS seller, p.name AS name, p.city AS city, p.state AS state, s.auction AS auction
-                FROM sellers s JOIN people p WITHIN 1 HOUR GRACE PERIOD 1 HOUR ON s.seller = p.id;",
-        batch: batch::sellers,
-    },
-    Query {
-        name: "q11",
-        title: "sessions of bidders",
-        work: Work::Groups,
-        text: "CREATE TABLE result AS SELECT bid->bidder AS bidder, COUNT(*) AS bids FROM events WINDOW SESSION (10 SECONDS)
-            WHERE bid IS NOT NULL GROUP BY bid->bidder;",
-        batch: batch::sessions,
-    },
-    Query {
-        name: "q14",
-        title: "calculation",
-        work: Work::Rows,
-        text: "CREATE STREAM result AS SELECT bid->auction AS auction, bid->bidder AS bidder, bid->price * 0.908 AS price,
-                CASE WHEN (ROWTIME / 3600000) % 24 BETWEEN 8 AND 18 THEN 'day'
-                    WHEN (ROWTIME / 3600000) % 24 BETWEEN 7 AND 19 THEN 'other' ELSE 'night' END AS part,
-                LEN(bid->extra) - LEN(REPLACE(bid->extra, 'c', '')) AS letters
-            FROM events WHERE bid->price * 0.908 > 1000000 AND bid->price * 0.908 < 50000000;",
-        batch: batch::calculation,
-    },
-    Query {
-        name: "q15",
-        title: "statistics of days",
-        work: Work::Groups,
-        text: "CREATE TABLE result AS SELECT {day} AS day, COUNT(*) AS bids, {prices}
-            FROM events WHERE bid IS NOT NULL GROUP BY {day};",
-        batch: batch::days,
-    },
-    Query {
-        name: "q16",
-        title: "statistics of channels",
-        work: Work::Groups,
-        text: "CREATE TABLE result WITH (key_format='JSON') AS SELECT bid->channel AS channel, {day} AS day, COUNT(*) AS bids,
-            {prices} FROM events WHERE bid IS NOT NULL GROUP BY bid->channel, {day};",
-        batch: batch::channels,
-    },
-    Query {
-        name: "q17",
-        title: "statistics of auctions",
-        work: Work::Groups,
-        text: "CREATE TABLE result WITH (key_format='JSON') AS SELECT bid->auction AS auction, {day} AS day, COUNT(*) AS bids,
-            {prices}, MIN(bid->price) AS least, MAX(bid->price) AS most, AVG(bid->price) AS mean, SUM(bid->price) AS total
-            FROM events WHERE bid IS NOT NULL GROUP BY bid->auction, {day};",
-        batch: batch::auctions,
-    },
-    Query {
-        name: "q18",
-        title: "last bids",
-        work: Work::Groups,
-        text: "CREATE TABLE result WITH (key_format='JSON') AS SELECT bid->bidder AS bidder, bid->auction AS auction,
-                LATEST_BY_OFFSET(bid->price) AS price, LATEST_BY_OFFSET(bid->channel) AS channel
-            FROM events WHERE bid IS NOT NULL GROUP BY bid->bidder, bid->auction;",
-        batch: batch::last_bids,
-    },
-    Query {
-        name: "q20",
-        title: "bids with their auctions",
-        work: Work::Joins,
-        text: "CREATE STREAM auctions AS SELECT auction->id AS id, auction->item AS item, auction->seller AS seller FROM events
-                WHERE auction->category = 10 PARTITION BY auction->id;
-            CREATE STREAM bids AS SELECT bid->auction AS auction, bid->bidder AS bidder, bid->price AS price FROM events
-                WHERE bid IS NOT NULL PARTITION BY bid->auction;
-            CREATE STREAM result AS SELECT b.auction AS auction, b.bidder AS bidder, b.price AS price, a.item AS item, a.seller AS seller
-                FROM bids b JOIN auctions a WITHIN 1 HOUR GRACE PERIOD 1 HOUR ON b.auction = a.id;",
-        batch: batch::bids_with_auctions,
-    },
-    Query {
-        name: "q21",
-        title: "numbers of channels",
-        work: Work::Rows,
-        text: "CREATE STREAM result AS SELECT bid->auction AS auction, bid->bidder AS bidder, bid->price AS price,
-                CASE WHEN LCASE(bid->channel) = 'apple' THEN '0' WHEN LCASE(bid->channel) = 'google' THEN '1'
-                    WHEN LCASE(bid->channel) = 'facebook' THEN '2' WHEN LCASE(bid->channel) = 'baidu' THEN '3'
-                    ELSE REGEXP_EXTRACT('(&|^)channel_id=([^&]*)', bid->url, 2) END AS channel
-            FROM events WHERE REGEXP_EXTRACT('(&|^)channel_id=([^&]*)', bid->url, 2) IS NOT NULL
-                OR LCASE(bid->channel) IN ('apple', 'google', 'facebook', 'baidu');",
-        batch: batch::numbers_of_channels,
-    },
-    Query {
-        name: "q22",
-        title: "folders of addresses",
-        work: Work::Rows,
-        text: "CREATE STREAM result AS SELECT bid->auction AS auction, bid->bidder AS bidder, bid->price AS price,
-                SPLIT(bid->url, '/')[4] AS dir1, SPLIT(bid->url, '/')[5] AS dir2, SPLIT(bid->url, '/')[6] AS dir3
-            FROM events WHERE bid IS NOT NULL;",
-        batch: batch::folders,
-    },
-];
-
-/// Query shapes that ksqlDB's documentation gives throughput for, but Nexmark lacks: a stream-table join, and
-/// a pipeline of its three examples whose filter passes nine of ten rows.
-pub(crate) static SHAPES: [Query; 2] = [
-    Query {
-        name: "table join",
-        title: "bids with the cities of their bidders",
-        work: Work::Joins,
-        text: "CREATE STREAM result AS SELECT b.bidder AS bidder, b.auction AS auction, b.price AS price, b.channel AS channel,
-                b.url AS url, b.extra AS extra, p.city AS city, p.state AS state
-            FROM bids b JOIN people p ON b.bidder = p.id;",
-        batch: batch::bids_with_bidders,
-    },
-    Query {
-        name: "pipeline",
-        title: "bids filtered, joined with their bidders, and counted",
-        work: Work::Groups,
-        text: "CREATE STREAM large AS SELECT * FROM bids WHERE price >= 400;
-            CREATE STREAM placed AS SELECT l.bidder AS bidder, l.auction AS auction, l.price AS price, l.channel AS channel,
-                l.url AS url, l.extra AS extra, p.city AS city, p.state AS state
-            FROM large l JOIN people p ON l.bidder = p.id;
-            CREATE TABLE result WITH (key_format='JSON') AS SELECT state, city, COUNT(*) AS bids FROM placed GROUP BY state, city;",
-        batch: batch::cities,
-    },
-];

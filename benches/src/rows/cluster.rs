@@ -4,18 +4,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, ensure};
 
-use crate::bench::{Bench, delete_topic_from, progress};
+use super::brokers::{KAFKA, observe};
+use crate::bench::{Bench, Plan};
 use crate::clients::Load;
 use crate::cluster::{Cluster, IDS};
-use crate::measure::median;
+use crate::figures::{PEAK, RESIDENT, SECONDS, Sample, cost, mebibytes};
 use crate::peers::{Durability, Peer, Side};
-use crate::targets::{FALSE_FAILOVERS, NODE_RESIDENT, PRODUCE_CPU, STALL};
+use crate::topics::{delete_topic_from, record_count};
 
-const GROUP: &str = "cluster";
+/// Untimed rounds, in which the three JVMs compile their hot paths.
+const WARM_UPS: usize = 3;
 const TOPIC: &str = "replicated";
 /// The leader of each partition.
 const LEADERS: [i32; 6] = [1, 2, 3, 1, 2, 3];
-const OVERLOAD: &str = "leader changes under CPU load";
+const OVERLOAD: &str = "cluster/a minute under CPU load";
 const BUSY_THREADS_PER_CORE: usize = 8;
 
 /// A workload with `acks=all`.
@@ -28,18 +30,23 @@ struct Case {
 
 const CASES: [Case; 3] = [
     Case {
-        name: "1 KiB, page cache",
+        name: "cluster/replicate 1 KiB",
         durability: Durability::PageCache,
         record_bytes: 1_024,
         records: 500_000,
     },
     Case {
-        name: "100 B, page cache",
+        name: "cluster/replicate 100 B",
         durability: Durability::PageCache,
         record_bytes: 100,
         records: 3_000_000,
     },
-    Case { name: "1 KiB, synced", durability: Durability::Synced, record_bytes: 1_024, records: 200_000 },
+    Case {
+        name: "cluster/replicate 1 KiB, synced",
+        durability: Durability::Synced,
+        record_bytes: 1_024,
+        records: 200_000,
+    },
 ];
 
 /// The role of the killed partition leader in the quorum.
@@ -50,88 +57,42 @@ enum Victim {
 }
 
 const STALLS: [(&str, Victim); 2] = [
-    ("write stall after a leader is killed, s", Victim::Voter),
-    ("write stall after a leader that is the active controller is killed, s", Victim::ActiveController),
+    ("cluster/write stall after a leader is killed", Victim::Voter),
+    ("cluster/write stall after the active controller is killed", Victim::ActiveController),
 ];
 
-/// One run of a [`Case`].
-struct Replicated {
-    cpu_per_gigabyte: f64,
-    megabytes_per_second: f64,
-}
-
-pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     for durability in [Durability::PageCache, Durability::Synced] {
-        let wants = |name: &str| bench.wants(GROUP, name);
-        let cases: Vec<&Case> =
-            CASES.iter().filter(|case| case.durability == durability && wants(case.name)).collect();
-        let is_default = durability == Durability::PageCache;
-        let stalls: Vec<_> = STALLS.into_iter().filter(|(name, _)| is_default && wants(name)).collect();
-        let overloads = is_default && wants(OVERLOAD);
-        if cases.is_empty() && stalls.is_empty() && !overloads {
+        let cases = || CASES.iter().filter(|case| case.durability == durability);
+        let failures =
+            [STALLS[0].0, STALLS[1].0, OVERLOAD].into_iter().filter(|_| durability == Durability::PageCache);
+        if !cases().map(|case| case.name).chain(failures).any(|name| bench.wants(name)) {
             continue;
         }
-        let dir = bench.folder(GROUP);
-        let start = |side: Side| Cluster::start(side, durability, dir.join(side.name()));
-        let mut clusters = [start(Side::Tidemill)?, start(Side::Kafka)?];
-        for case in cases {
-            compare_replication(bench, &clusters, case)?;
+        let dir = tempfile::tempdir_in(&bench.programs.scratch)?;
+        let start = |side: Side| Cluster::start(side, durability, dir.path().join(side.name()));
+        let (mut clusters, of) =
+            ([start(Side::Tidemill)?, start(Side::Peer)?], |side| usize::from(side == Side::Peer));
+        for case in cases() {
+            bench.compare(Plan::new(case.name, KAFKA).warm_ups(WARM_UPS), |side| {
+                replicate(bench, &clusters[of(side)], case)
+            });
         }
-        for (name, victim) in stalls {
-            let mut seconds = [Vec::new(), Vec::new()];
-            for _ in 0..bench.settings.runs {
-                for (cluster, seconds) in clusters.iter_mut().zip(&mut seconds) {
-                    seconds.push(stall(bench, cluster, victim).with_context(|| cluster.side.name())?);
-                }
+        if durability == Durability::PageCache {
+            for (name, victim) in STALLS {
+                bench.compare(Plan::new(name, KAFKA), |side| {
+                    Ok(vec![(SECONDS, stall(bench, &mut clusters[of(side)], victim)?)])
+                });
             }
-            progress(&format!("{GROUP}/{name}: runs {seconds:.2?}"));
-            bench.fact(GROUP, name, seconds.map(median), Some(STALL));
+            bench.measure(OVERLOAD, || {
+                Ok(vec![(cost("leader changes"), false_failovers(bench, &clusters[0])?)])
+            });
         }
-        if overloads {
-            let changes = false_failovers(bench, &clusters[0])?;
-            bench.alone(GROUP, OVERLOAD, changes);
-            bench.hold(GROUP, OVERLOAD, changes, FALSE_FAILOVERS);
-        }
-        drop(clusters);
-        std::fs::remove_dir_all(dir)?;
     }
     Ok(())
 }
 
-fn compare_replication(bench: &mut Bench, clusters: &[Cluster; 2], case: &Case) -> anyhow::Result<()> {
-    /// Untimed rounds, in which the three JVMs compile their hot paths.
-    const WARM_UP: usize = 3;
-    let mut runs = [Vec::new(), Vec::new()];
-    for round in 0..WARM_UP + bench.settings.runs {
-        for (cluster, runs) in clusters.iter().zip(&mut runs) {
-            let run = replicate(bench, cluster, case).with_context(|| cluster.side.name())?;
-            runs.extend((round >= WARM_UP).then_some(run));
-        }
-    }
-    let medians =
-        |of: fn(&Replicated) -> f64| runs.each_ref().map(|runs| median(runs.iter().map(of).collect()));
-    let name = |figure: &str| format!("{}, {figure}", case.name);
-    bench.fact(
-        GROUP,
-        &name("CPU s of all nodes per GB"),
-        medians(|run| run.cpu_per_gigabyte),
-        Some(PRODUCE_CPU),
-    );
-    bench.fact(GROUP, &name("MB/s"), medians(|run| run.megabytes_per_second), None);
-    let (memory, peaks) =
-        (name("peak MB of the largest node"), [peak_megabytes(&clusters[0])?, peak_megabytes(&clusters[1])?]);
-    bench.fact(GROUP, &memory, peaks, None);
-    bench.hold(GROUP, &memory, peaks[0], NODE_RESIDENT);
-    Ok(())
-}
-
-fn peak_megabytes(cluster: &Cluster) -> anyhow::Result<f64> {
-    cluster.nodes.iter().try_fold(0.0, |most: f64, node| Ok(most.max(node.usage()?.peak_bytes as f64 / 1e6)))
-}
-
-fn replicate(bench: &Bench, cluster: &Cluster, case: &Case) -> anyhow::Result<Replicated> {
-    let cpu_seconds =
-        || cluster.nodes.iter().map(|node| Ok(node.usage()?.cpu_seconds)).sum::<anyhow::Result<f64>>();
+fn replicate(bench: &Bench, cluster: &Cluster, case: &Case) -> anyhow::Result<Sample> {
     cluster.create_topic(TOPIC, &LEADERS)?;
     let (address, records) = (cluster.bootstrap(), bench.settings.records(case.records));
     let load = Load {
@@ -140,21 +101,21 @@ fn replicate(bench: &Bench, cluster: &Cluster, case: &Case) -> anyhow::Result<Re
         partitions: LEADERS.len().try_into()?,
         ..Load::new(&address, TOPIC)
     };
-    rustix::fs::sync();
-    let before = cpu_seconds()?;
-    let ran = bench.programs.produce(load)?;
-    let spent = cpu_seconds()? - before;
+    let mut sample =
+        observe(&Vec::from_iter(&cluster.nodes), case.record_bytes, || bench.programs.produce(load))?;
     let partitions = cluster.partitions()?;
     ensure!(
         partitions.iter().all(|one| one.in_sync_replicas.len() == IDS.len()),
         "a replica has left the ISR"
     );
     check_and_delete(cluster, records)?;
-    let bytes = records as f64 * case.record_bytes as f64;
-    Ok(Replicated {
-        cpu_per_gigabyte: spent / (bytes / 1e9),
-        megabytes_per_second: bytes / 1e6 / ran.seconds,
-    })
+    let peak_bytes = cluster
+        .nodes
+        .iter()
+        .try_fold(0, |most, node| node.usage().map(|usage| usage.peak_bytes.max(most)))?;
+    sample.retain(|(metric, _)| *metric != RESIDENT);
+    sample.push((PEAK, mebibytes(peak_bytes)));
+    Ok(sample)
 }
 
 /// Kills the leader under a steady producer, and returns the longest time to an acknowledgement in seconds.
@@ -202,7 +163,7 @@ fn false_failovers(bench: &Bench, cluster: &Cluster) -> anyhow::Result<f64> {
 
 /// Requires that the topic has exactly `records` committed records, and deletes it.
 fn check_and_delete(cluster: &Cluster, records: u64) -> anyhow::Result<()> {
-    let stored = cluster.committed_records(TOPIC)?;
+    let stored = record_count(&cluster.admin()?, TOPIC)?;
     ensure!(stored == records, "{} has {stored} of {records} records", cluster.side.name());
     delete_topic_from(&cluster.nodes, TOPIC)
 }

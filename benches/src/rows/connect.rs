@@ -1,86 +1,40 @@
-//! Compares a Connect worker's startup time and idle memory with Kafka Connect's. Also has helpers for the
-//! connector rows.
+//! Compares a Connect worker's startup time and idle memory with Kafka Connect's. Also has the setup of the connector rows.
 
-use anyhow::Context;
+use serde_json::Value as Json;
 
-use super::streams::with_broker;
-use crate::bench::{Bench, progress};
-use crate::clients::Ran;
+use crate::bench::{Bench, Plan};
 use crate::database::Database;
-use crate::measure::median;
+use crate::figures::{RESIDENT, SECONDS, mebibytes};
 use crate::peers::Side;
-use crate::targets;
+use crate::tuning::{Tuning, pairs};
 use crate::workers::{Worker, fetch_peer};
 
-pub(super) const GROUP: &str = "connect";
-const NAMES: [&str; 2] = ["start until the REST API answers, s", "resident memory at rest, MB"];
+pub(super) const PEER: &str = "Debezium";
 
-pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
-    if !NAMES.iter().any(|name| bench.wants(GROUP, name)) {
-        return Ok(());
-    }
-    fetch_peer()?;
-    let mut lives: [Vec<[f64; 2]>; 2] = [Vec::new(), Vec::new()];
-    for round in 0..bench.settings.runs {
-        for (side, lives) in Side::BOTH.into_iter().zip(&mut lives) {
-            let life = with_broker(bench, Side::Tidemill, |broker, dir| {
-                let (worker, ready) = Worker::start(side, &broker.address(), dir)?;
-                Ok([ready.as_secs_f64(), worker.resident_bytes()? as f64 / 1e6])
-            })?;
-            progress(&format!("{GROUP}: {} {}: {life:.3?}", side.name(), round + 1));
-            lives.push(life);
-        }
-    }
-    let of = |index: usize| {
-        lives
-            .each_ref()
-            .map(|lives| median(lives.iter().filter_map(|life| life.get(index).copied()).collect()))
-    };
-    let ready = of(0);
-    bench.fact(GROUP, NAMES[0], ready, None);
-    bench.hold(GROUP, NAMES[0], ready[0], targets::WORKER_START);
-    bench.fact(GROUP, NAMES[1], of(1), Some(targets::WORKER_RESIDENT));
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
+    bench.compare(Plan::new("cdc/start of a worker", "Kafka Connect"), |side| {
+        fetch_peer()?;
+        bench.with_broker(|broker, dir| {
+            let (worker, ready) = Worker::start(side, &broker.address(), dir)?;
+            Ok(vec![(SECONDS, ready.as_secs_f64()), (RESIDENT, mebibytes(worker.resident_bytes()?))])
+        })
+    });
     Ok(())
 }
 
-/// Measures one connector row.
-pub(super) type Measure = fn(&mut Bench, &mut Database) -> anyhow::Result<()>;
-
-/// Measures the selected rows on one database. A failed row does not stop the others.
-pub(super) fn with_database(bench: &mut Bench, rows: &[(&str, Measure)]) -> anyhow::Result<()> {
-    if !rows.iter().any(|(name, _)| bench.wants(GROUP, name)) {
-        return Ok(());
-    }
-    fetch_peer()?;
-    let mut database = Database::start()?;
-    for (name, measure) in rows {
-        if bench.wants(GROUP, name)
-            && let Err(error) = measure(bench, &mut database)
-        {
-            bench.failed(&format!("{GROUP}/{name}"), &error);
-        }
-    }
-    Ok(())
-}
-
-/// Runs both sides alternately for several rounds.
-pub(super) fn in_turn(
+/// Measures a row with its own database, if the row is wanted.
+pub(super) fn with_database(
     bench: &Bench,
-    mut run: impl FnMut(Side, usize) -> anyhow::Result<Ran>,
-) -> anyhow::Result<[Vec<Ran>; 2]> {
-    let mut runs = [Vec::new(), Vec::new()];
-    for round in 0..bench.settings.application_runs() {
-        for (side, runs) in Side::BOTH.into_iter().zip(&mut runs) {
-            let ran = run(side, round).with_context(|| side.name())?;
-            let cpu = ran.user_seconds + ran.system_seconds;
-            progress(&format!(
-                "{GROUP}: {} {}: {:.2} s, {cpu:.2} CPU s",
-                side.name(),
-                round + 1,
-                ran.seconds
-            ));
-            runs.push(ran);
-        }
+    name: &str,
+    measure: impl FnOnce(&str, &mut Database) -> anyhow::Result<()>,
+) {
+    if bench.wants(name) {
+        bench.note(name, fetch_peer().and_then(|()| measure(name, &mut Database::start()?)));
     }
-    Ok(runs)
+}
+
+/// Adds the peer's settings to a connector's configuration.
+pub(super) fn tuned(mut config: Json, side: Side, tuning: Tuning) -> Json {
+    pairs(tuning).filter(|_| side == Side::Peer).for_each(|(key, value)| config[key] = value.into());
+    config
 }

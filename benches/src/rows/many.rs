@@ -7,49 +7,28 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use tidemill_client::{NewTopic, OffsetSpec, TopicPartition};
 
-use crate::bench::{Bench, admin, progress};
+use super::brokers::KAFKA;
+use crate::bench::{Bench, Plan};
+use crate::figures::{RESIDENT, Sample, cost, mebibytes};
 use crate::peers::{Durability, Peer, Side};
-use crate::targets::{CONNECTION, CREATED, MANY_DESCRIPTORS, MANY_RESIDENT, SERVED};
+use crate::topics::admin;
 use crate::{clock, wire};
 
-const GROUP: &str = "many";
+const FOLDER: &str = "many";
 /// Kafka accepts 10,000 partitions per request, but not both brokers finish within its timeout, so create a
 /// tenth at a time.
 const TOPICS: i32 = 10;
 const PARTITIONS: i32 = 1_000;
 const CONNECTIONS: usize = 5_000;
 
-const PARTITION_NAMES: [&str; 5] = [
-    "10,000 partitions created, s",
-    "10,000 partitions, resident MB",
-    "10,000 partitions, descriptors",
-    "10,000 partitions, restart to all served, s",
-    "10,000 partitions, resident MB after the restart",
-];
-const CONNECTION_NAME: &str = "5,000 idle connections, KiB each";
-
-pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
-    if PARTITION_NAMES.iter().any(|name| bench.wants(GROUP, name)) {
-        let [tidemill, kafka] = [partitions(bench, Side::Tidemill)?, partitions(bench, Side::Kafka)?];
-        let limits = [CREATED, MANY_RESIDENT, MANY_DESCRIPTORS, SERVED, MANY_RESIDENT];
-        for (((name, limit), ours), theirs) in
-            PARTITION_NAMES.into_iter().zip(limits).zip(tidemill).zip(kafka)
-        {
-            bench.fact(GROUP, name, [ours, theirs], None);
-            bench.hold(GROUP, name, ours, limit);
-        }
-    }
-    if bench.wants(GROUP, CONNECTION_NAME) {
-        let values = [connections(bench, Side::Tidemill)?, connections(bench, Side::Kafka)?];
-        bench.fact(GROUP, CONNECTION_NAME, values, None);
-        bench.hold(GROUP, CONNECTION_NAME, values[0], CONNECTION);
-    }
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
+    bench.compare(Plan::new("broker/10,000 partitions", KAFKA), |side| partitions(bench, side));
+    bench.compare(Plan::new("broker/5,000 idle connections", KAFKA), |side| connections(bench, side));
     Ok(())
 }
 
-fn partitions(bench: &Bench, side: Side) -> anyhow::Result<[f64; 5]> {
-    progress(&format!("{GROUP}: 10,000 partitions for {}", side.name()));
-    let dir = bench.folder(GROUP);
+fn partitions(bench: &Bench, side: Side) -> anyhow::Result<Sample> {
+    let dir = bench.folder(FOLDER);
     let mut peer = Peer::create_started(side, Durability::PageCache, dir.clone())?;
     let begun = clock::now();
     let creator = admin(&peer)?;
@@ -69,9 +48,12 @@ fn partitions(bench: &Bench, side: Side) -> anyhow::Result<[f64; 5]> {
     let again = peer.usage()?;
     drop(peer);
     std::fs::remove_dir_all(dir)?;
-    let megabytes = |bytes: u64| bytes as f64 / 1e6;
-    let descriptors = loaded.descriptors.max(again.descriptors) as f64;
-    Ok([created, megabytes(loaded.resident_bytes), descriptors, served, megabytes(again.resident_bytes)])
+    Ok(vec![
+        (cost("creation, s"), created),
+        (cost("restart, s"), served),
+        (RESIDENT, mebibytes(loaded.resident_bytes.max(again.resident_bytes))),
+        (cost("descriptors"), loaded.descriptors.max(again.descriptors) as f64),
+    ])
 }
 
 fn name(topic: i32) -> String {
@@ -95,9 +77,8 @@ fn all_served(peer: &Peer) -> anyhow::Result<()> {
 }
 
 /// Measures the memory per connection, in KiB, of connections that are idle after one request.
-fn connections(bench: &Bench, side: Side) -> anyhow::Result<f64> {
-    progress(&format!("{GROUP}: {CONNECTIONS} idle connections for {}", side.name()));
-    let dir = bench.folder(GROUP);
+fn connections(bench: &Bench, side: Side) -> anyhow::Result<Sample> {
+    let dir = bench.folder(FOLDER);
     let peer = Peer::create_started(side, Durability::PageCache, dir.clone())?;
     let address = peer.address();
     let open = |count: usize| -> anyhow::Result<Vec<TcpStream>> {
@@ -118,5 +99,6 @@ fn connections(bench: &Bench, side: Side) -> anyhow::Result<f64> {
     drop(held);
     drop(peer);
     std::fs::remove_dir_all(dir)?;
-    Ok(after.resident_bytes.saturating_sub(before.resident_bytes) as f64 / 1_024.0 / CONNECTIONS as f64)
+    let added_bytes = after.resident_bytes.saturating_sub(before.resident_bytes);
+    Ok(vec![(cost("KiB each"), added_bytes as f64 / 1_024.0 / CONNECTIONS as f64)])
 }

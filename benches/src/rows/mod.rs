@@ -1,23 +1,21 @@
-//! The benchmark groups, one per file, and the list that registers them. `sendfile` is the baseline for
-//! `fetch`.
+//! The rows, in groups that share their setup, and the list of the standard ones.
 
+mod brokers;
 mod cluster;
 mod connect;
 mod fetch;
 mod life;
 mod many;
 mod native;
+mod nexmark;
 mod paced;
 mod produce;
 mod schemas;
 mod secured;
-mod sendfile;
 mod sink;
 mod source;
-mod sql;
 mod sql_latency;
 mod sql_load;
-mod sql_shapes;
 mod sql_start;
 mod state;
 mod streams;
@@ -25,29 +23,59 @@ mod views;
 
 use crate::bench::Bench;
 
-/// Measures one group.
-type Group = fn(&mut Bench) -> anyhow::Result<()>;
+/// Measures the wanted rows of one group.
+type Group = fn(&Bench) -> anyhow::Result<()>;
 
 /// All groups, in measurement order.
 pub(crate) const GROUPS: &[(&str, Group)] = &[
-    ("life", life::measure),
-    ("produce", produce::measure),
-    ("fetch", fetch::measure),
-    ("secured", secured::measure),
-    ("paced", paced::measure),
-    ("many", many::measure),
-    ("native", native::measure),
+    ("broker life", life::measure),
+    ("broker produce", produce::measure),
+    ("broker fetch", fetch::measure),
+    ("broker security", secured::measure),
+    ("broker latency", paced::measure),
+    ("broker scale", many::measure),
+    ("client", native::measure),
     ("cluster", cluster::measure),
     ("streams", streams::measure),
-    ("state", state::measure),
+    ("streams state", state::measure),
+    ("nexmark", nexmark::measure),
+    ("sql latency", sql_latency::measure),
+    ("sql start", sql_start::measure),
+    ("sql schemas", schemas::measure),
+    ("sql lookups", sql_load::measure),
     ("connect", connect::measure),
-    ("connect/sources", source::measure),
-    ("connect/sinks", sink::measure),
-    ("sql/start", sql_start::measure),
-    ("sql", sql::measure),
-    ("sql/shapes", sql_shapes::measure),
-    ("sql/schemas", schemas::measure),
-    ("sql/latency", sql_latency::measure),
-    ("sql/load", sql_load::measure),
-    ("sql/views", views::measure),
+    ("sources", source::measure),
+    ("sinks", sink::measure),
+    ("streams growth", streams::measure_growth),
+    ("views growth", views::measure),
+    ("queries growth", sql_load::measure_growth),
+    ("sources growth", source::measure_growth),
 ];
+
+/// The groups, and the rows of other groups, that a run without `BENCH_ROWS` has.
+const STANDARD: [&str; 20] = [
+    "broker/produce 100 B, acks=all",
+    "broker/produce 1 KiB, acks=all",
+    "broker/produce 1 KiB, synced",
+    "broker/fetch 1 KiB",
+    "broker/fetch 100 B",
+    "broker/latency at 10,000 records/s",
+    "cluster/replicate 1 KiB",
+    "cluster/write stall after a leader is killed",
+    "streams/filter and map, exactly once",
+    "streams/count of a million keys, exactly once",
+    "streams/stream-stream join, exactly once",
+    "streams/restore 10 million records",
+    "streams/pause when an instance joins",
+    "nexmark",
+    "sql/latency of a stateless query",
+    "cdc/snapshot",
+    "cdc/latency at 5,000 changes/s",
+    "cdc/Postgres sink",
+    "cdc/OpenSearch sink",
+    "growth",
+];
+
+pub(crate) fn is_standard(row: &str) -> bool {
+    STANDARD.contains(&row) || row.split_once('/').is_some_and(|(group, _)| STANDARD.contains(&group))
+}

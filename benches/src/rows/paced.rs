@@ -1,52 +1,55 @@
-//! Latency benchmarks: end-to-end at a fixed record rate, and sequential transactions.
+//! Latency benchmarks: end-to-end at a fixed rate of 1 KiB records, and sequential transactions of 100 records of 100 B.
 
-use crate::bench::{Bench, Plan, create_topic, delete_topic};
+use anyhow::ensure;
+
+use super::brokers::{KAFKA, warm_pair};
+use crate::bench::{Bench, Plan};
 use crate::clients::Load;
-use crate::measure::{Kind, observe};
-use crate::peers::{Durability, Pair};
+use crate::peers::Durability;
+use crate::topics::{create_topic, delete_topic};
 
-const GROUP: &str = "latency";
 const TOPIC: &str = "paced";
+/// The first second of paced records is discarded, so a run has at least two.
+const MIN_RECORDS: u64 = 20_000;
 
-/// One row: name, workload of `librdkafka.c`, kind, record size, records (6 s at 10,000/s; 1,000 transactions
-/// of 100).
-struct Case(&'static str, &'static str, Kind, usize, u64);
-
-const CACHED: &[Case] = &[
-    Case(
-        "end to end, 10,000 records/s of 1 KiB, acks=all, page cache",
-        "latency",
-        Kind::Paced,
-        1_024,
-        60_000,
-    ),
-    Case("transactions of 100 records of 100 B, page cache", "transact", Kind::Transactions, 100, 100_000),
-];
-const SYNCED: &[Case] = &[
-    Case("end to end, 10,000 records/s of 1 KiB, acks=all, synced", "latency", Kind::Paced, 1_024, 60_000),
-    Case("transactions of 100 records of 100 B, synced", "transact", Kind::Transactions, 100, 50_000),
-];
-
-pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
-    let cases = [(Durability::PageCache, CACHED), (Durability::Synced, SYNCED)];
-    bench.at_each_durability(cases, |bench, case| bench.wants(GROUP, case.0), one)
+struct Case {
+    name: &'static str,
+    /// The workload of `librdkafka.c`.
+    work: &'static str,
+    record_bytes: usize,
+    records: u64,
 }
 
-fn one(bench: &mut Bench, pair: &Pair, case: &Case) {
-    let Case(name, work, kind, record_bytes, records) = *case;
-    // The first second of paced records is discarded, so run for at least two.
-    let records = if kind == Kind::Paced {
-        bench.settings.records(records).max(20_000)
-    } else {
-        bench.settings.records(records)
-    };
-    let plan = Plan { group: GROUP, name: name.into(), client: "librdkafka.c", kind, record_bytes };
-    bench.compare(pair, plan, |programs, peer| {
-        create_topic(peer, TOPIC, 1)?;
-        let address = peer.address();
-        let load = Load { record_bytes, records, ..Load::new(&address, TOPIC) };
-        let sample = observe(peer, || programs.work(&programs.librdkafka, work, load))?;
-        delete_topic(peer, TOPIC)?;
-        Ok(sample)
-    });
+const CASES: [Case; 2] = [
+    Case {
+        name: "broker/latency at 10,000 records/s",
+        work: "latency",
+        record_bytes: 1_024,
+        records: 60_000,
+    },
+    Case { name: "broker/latency of transactions", work: "transact", record_bytes: 100, records: 100_000 },
+];
+
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
+    for (durability, suffix) in [(Durability::PageCache, ""), (Durability::Synced, ", synced")] {
+        let name = |case: &Case| format!("{}{suffix}", case.name);
+        if !CASES.iter().any(|case| bench.wants(&name(case))) {
+            continue;
+        }
+        let pair = warm_pair(bench, durability)?;
+        for case in &CASES {
+            bench.compare(Plan::new(&name(case), KAFKA).warm_ups(1), |side| {
+                let (broker, records) =
+                    (pair.get(side), bench.settings.records(case.records).max(MIN_RECORDS));
+                create_topic(broker, TOPIC, 1)?;
+                let address = broker.address();
+                let load = Load { record_bytes: case.record_bytes, records, ..Load::new(&address, TOPIC) };
+                let ran = bench.programs.work(&bench.programs.librdkafka, case.work, load)?;
+                ensure!(ran.failed == 0, "{} records failed", ran.failed);
+                delete_topic(broker, TOPIC).map(|()| ran.latency())
+            });
+        }
+        pair.discard()?;
+    }
+    Ok(())
 }

@@ -1,69 +1,89 @@
 //! Produce benchmarks across record sizes, acks, durability, partition counts and compression.
 
-use crate::bench::{Bench, Plan, create_topic, delete_topic};
-use crate::clients::Load;
-use crate::measure::{Kind, observe};
-use crate::peers::{Durability, Pair};
+use anyhow::ensure;
 
-const GROUP: &str = "produce";
+use super::brokers::{KAFKA, observe, warm_pair};
+use crate::bench::{Bench, Plan};
+use crate::clients::Load;
+use crate::figures::Sample;
+use crate::peers::Durability::{self, PageCache, Synced};
+use crate::peers::Peer;
+use crate::topics::{admin, create_topic, delete_topic, record_count};
+
 const TOPIC: &str = "produced";
 
-#[derive(Debug, Clone, Copy)]
-enum Client {
-    Performance,
-    Java,
+#[derive(Clone, Copy)]
+struct Case {
+    name: &'static str,
+    durability: Durability,
+    /// Whether Kafka's `ProducerPerformance` replaces `rdkafka_performance`.
+    is_java: bool,
+    acks: &'static str,
+    codec: &'static str,
+    partitions: u32,
+    record_bytes: usize,
+    records: u64,
 }
 
-/// One row: name, client, acks, codec, partitions, record size, records.
-struct Case(&'static str, Client, &'static str, &'static str, u32, usize, u64);
+const KIB: Case = Case {
+    name: "1 KiB, acks=all",
+    durability: PageCache,
+    is_java: false,
+    acks: "all",
+    codec: "none",
+    partitions: 1,
+    record_bytes: 1_024,
+    records: 1_000_000,
+};
+const SMALL: Case = Case { name: "100 B, acks=all", record_bytes: 100, records: 4_000_000, ..KIB };
+const JAVA: Case = Case { name: "1 KiB, Java", is_java: true, records: 400_000, ..KIB };
 
-use Client::{Java, Performance};
-
-/// Both brokers write to the page cache, as Kafka does by default.
-const CACHED: &[Case] = &[
-    Case("100 B, acks=1, page cache", Performance, "1", "none", 1, 100, 4_000_000),
-    Case("100 B, acks=all, page cache", Performance, "all", "none", 1, 100, 4_000_000),
-    Case("1 KiB, acks=1, page cache", Performance, "1", "none", 1, 1_024, 1_000_000),
-    Case(crate::targets::ABSOLUTE_ROW, Performance, "all", "none", 1, 1_024, 1_000_000),
-    Case("100 B, acks=all, 100 partitions", Performance, "all", "none", 100, 100, 3_000_000),
-    Case("1 KiB, acks=all, 100 partitions", Performance, "all", "none", 100, 1_024, 700_000),
-    Case("100 B, acks=all, Java", Java, "all", "none", 1, 100, 3_000_000),
-    Case("1 KiB, acks=all, Java", Java, "all", "none", 1, 1_024, 500_000),
-    Case("1 KiB, gzip", Java, "all", "gzip", 1, 1_024, 100_000),
-    Case("1 KiB, snappy", Java, "all", "snappy", 1, 1_024, 400_000),
-    Case("1 KiB, lz4", Java, "all", "lz4", 1, 1_024, 400_000),
-    Case("1 KiB, zstd", Java, "all", "zstd", 1, 1_024, 300_000),
+const CASES: &[Case] = &[
+    SMALL,
+    KIB,
+    Case { name: "100 B, acks=1", acks: "1", ..SMALL },
+    Case { name: "1 KiB, acks=1", acks: "1", ..KIB },
+    Case { name: "100 B, 100 partitions", partitions: 100, ..SMALL },
+    Case { name: "1 KiB, 100 partitions", partitions: 100, ..KIB },
+    Case { name: "100 B, Java", is_java: true, ..SMALL },
+    JAVA,
+    Case { name: "1 KiB, gzip", codec: "gzip", records: 100_000, ..JAVA },
+    Case { name: "1 KiB, snappy", codec: "snappy", ..JAVA },
+    Case { name: "1 KiB, lz4", codec: "lz4", ..JAVA },
+    Case { name: "1 KiB, zstd", codec: "zstd", ..JAVA },
+    Case { name: "100 B, synced", durability: Synced, records: 2_000_000, ..SMALL },
+    Case { name: "1 KiB, synced", durability: Synced, records: 400_000, ..KIB },
+    Case {
+        name: "1 KiB, synced, 100 partitions",
+        durability: Synced,
+        partitions: 100,
+        records: 200_000,
+        ..KIB
+    },
 ];
 
-/// Both sync before they acknowledge.
-const SYNCED: &[Case] = &[
-    Case("100 B, acks=all, synced", Performance, "all", "none", 1, 100, 2_000_000),
-    Case("1 KiB, acks=all, synced", Performance, "all", "none", 1, 1_024, 400_000),
-    Case("1 KiB, acks=all, synced, 100 partitions", Performance, "all", "none", 100, 1_024, 200_000),
-];
-
-pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
-    let cases = [(Durability::PageCache, CACHED), (Durability::Synced, SYNCED)];
-    bench.at_each_durability(cases, |bench, case| bench.wants(GROUP, case.0), one)
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
+    let name = |case: &Case| format!("broker/produce {}", case.name);
+    let wanted: Vec<&Case> = CASES.iter().filter(|case| bench.wants(&name(case))).collect();
+    for cases in wanted.chunk_by(|one, next| one.durability == next.durability) {
+        let pair = warm_pair(bench, cases[0].durability)?;
+        for case in cases {
+            bench.compare(Plan::new(&name(case), KAFKA).warm_ups(1), |side| run(bench, pair.get(side), case));
+        }
+        pair.discard()?;
+    }
+    Ok(())
 }
 
-fn one(bench: &mut Bench, pair: &Pair, case: &Case) {
-    let Case(name, client, acks, codec, partitions, record_bytes, records) = *case;
-    let records = bench.settings.records(records);
-    let label = match client {
-        Performance => "rdkafka_performance",
-        Java => "ProducerPerformance",
-    };
-    let plan = Plan { group: GROUP, name: name.into(), client: label, kind: Kind::Produce, record_bytes };
-    bench.compare(pair, plan, |programs, peer| {
-        create_topic(peer, TOPIC, partitions)?;
-        let address = peer.address();
-        let load = Load { acks, codec, partitions, record_bytes, records, ..Load::new(&address, TOPIC) };
-        let sample = observe(peer, || match client {
-            Performance => programs.produce(load),
-            Java => programs.java_produce(load),
-        })?;
-        delete_topic(peer, TOPIC)?;
-        Ok(sample)
-    });
+fn run(bench: &Bench, broker: &Peer, case: &Case) -> anyhow::Result<Sample> {
+    let Case { acks, codec, partitions, record_bytes, .. } = *case;
+    create_topic(broker, TOPIC, partitions)?;
+    let (address, records) = (broker.address(), bench.settings.records(case.records));
+    let load = Load { acks, codec, partitions, record_bytes, records, ..Load::new(&address, TOPIC) };
+    let produce =
+        || if case.is_java { bench.programs.java_produce(load) } else { bench.programs.produce(load) };
+    let sample = observe(&[broker], record_bytes, produce)?;
+    let stored = record_count(&admin(broker)?, TOPIC)?;
+    ensure!(stored == records, "the topic has {stored} of {records} records");
+    delete_topic(broker, TOPIC).map(|()| sample)
 }

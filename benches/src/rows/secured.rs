@@ -2,21 +2,21 @@
 
 use std::path::Path;
 
-use crate::bench::{Bench, create_topic, delete_topic};
+use super::brokers::{KAFKA, observe};
+use crate::bench::{Bench, Plan};
 use crate::clients::Load;
-use crate::measure::{Kind, Row, observe};
 use crate::peers::{Durability, Peer, Side, free_port};
-use crate::targets::{SECURED_CPU, SECURED_RESIDENT};
+use crate::topics::{create_topic, delete_topic};
 
-const GROUP: &str = "secured";
-const NAME: &str = "1 KiB over SASL_SSL";
+const PRODUCE: &str = "broker/secured produce";
+const FETCH: &str = "broker/secured fetch";
 const TOPIC: &str = "secured";
 const RECORD_BYTES: usize = 1_024;
 /// Rounds that are discarded, so that the JVM has compiled its TLS code.
 const WARM_UP_ROUNDS: usize = 2;
 
-pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
-    if !bench.wants(GROUP, NAME) {
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
+    if !bench.wants(PRODUCE) && !bench.wants(FETCH) {
         return Ok(());
     }
     let (key_store, authority) = (bench.folder("secured.pem"), bench.folder("secured-ca.pem"));
@@ -31,45 +31,25 @@ pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
         "sasl.password=bench",
         &trust,
     ];
-    let brokers = [start(bench, Side::Tidemill, &key_store)?, start(bench, Side::Kafka, &key_store)?];
-    let [mut produce, mut fetch] = ["produce", "fetch"].map(|name| Row {
-        group: GROUP,
-        name: format!("{name} {NAME}"),
-        client: "rdkafka_performance",
-        kind: Kind::Produce,
-        record_bytes: RECORD_BYTES,
-        tidemill: Vec::new(),
-        kafka: Vec::new(),
-    });
-    for round in 0..WARM_UP_ROUNDS + bench.settings.runs {
-        for (peer, address) in &brokers {
-            let records = bench.settings.records(1_000_000);
+    let brokers = [start(bench, Side::Tidemill, &key_store)?, start(bench, Side::Peer, &key_store)?];
+    for name in [PRODUCE, FETCH] {
+        bench.compare(Plan::new(name, KAFKA).warm_ups(WARM_UP_ROUNDS), |side| {
+            let ((peer, address), records) =
+                (&brokers[usize::from(side == Side::Peer)], bench.settings.records(1_000_000));
             let load = Load {
                 records,
                 record_bytes: RECORD_BYTES,
                 properties: &security,
                 ..Load::new(address, TOPIC)
             };
-            rustix::fs::sync();
             create_topic(peer, TOPIC, 1)?;
-            let produced = observe(peer, || bench.programs.produce(load))?;
-            rustix::fs::sync();
-            let fetched = observe(peer, || bench.programs.consume(load, 1))?;
-            delete_topic(peer, TOPIC)?;
-            for (row, sample) in [(&mut produce, produced), (&mut fetch, fetched)] {
-                let samples = if peer.side == Side::Tidemill { &mut row.tidemill } else { &mut row.kafka };
-                samples.extend((round >= WARM_UP_ROUNDS).then_some(sample));
+            let mut sample = observe(&[peer], RECORD_BYTES, || bench.programs.produce(load))?;
+            if name == FETCH {
+                rustix::fs::sync();
+                sample = observe(&[peer], RECORD_BYTES, || bench.programs.consume(load, 1))?;
             }
-        }
-    }
-    for row in [produce, fetch] {
-        let medians = Side::BOTH.map(|side| row.medians(side));
-        let (name, resident) = (&row.name, medians.map(|side| side.resident_bytes / 1e6));
-        let cpu = medians.map(|side| side.cpu_per_gigabyte);
-        bench.fact(GROUP, &format!("{name}: broker CPU seconds per GB"), cpu, Some(SECURED_CPU));
-        bench.fact(GROUP, &format!("{name}: MB/s"), medians.map(|side| side.megabytes_per_second), None);
-        bench.fact(GROUP, &format!("{name}: resident MB"), resident, None);
-        bench.hold(GROUP, name, resident[0], SECURED_RESIDENT);
+            delete_topic(peer, TOPIC).map(|()| sample)
+        });
     }
     Ok(())
 }
@@ -93,9 +73,6 @@ fn start(bench: &Bench, side: Side, key_store: &Path) -> anyhow::Result<(Peer, S
                 .to_owned(),
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer".to_owned(),
             "allow.everyone.if.no.acl.found=true".to_owned(),
-            // Kafka's fixed 100 KiB buffers would cost it more system calls.
-            "socket.send.buffer.bytes=-1".to_owned(),
-            "socket.receive.buffer.bytes=-1".to_owned(),
         ]
     };
     let dir = bench.folder(&format!("secured-{}", side.name()));

@@ -1,39 +1,56 @@
-//! Sink benchmarks: Postgres against Debezium's JDBC sink, and OpenSearch against Apache Camel's sink.
+//! Sink benchmarks: Postgres against Debezium's JDBC sink, and OpenSearch against a bare bulk loader.
 //!
 //! Our Postgres source fills the input topic. A record counts once the target system has it.
 
 use std::path::Path;
+use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{anyhow, ensure};
 use serde_json::{Value as Json, json};
+use tidemill_client::{Consumer, ConsumerConfig, TopicPartition};
 
-use super::connect::{GROUP, in_turn, with_database};
-use super::source::{Topic, config, name};
-use super::streams::with_broker;
-use crate::bench::Bench;
+use super::connect::{PEER, tuned, with_database};
+use super::source::{config, name};
+use crate::bench::{Bench, Plan};
 use crate::clients::Ran;
+use crate::clock;
 use crate::database::{Database, Service};
+use crate::figures::PER_SECOND;
 use crate::peers::{Peer, Side};
-use crate::rest::ask;
-use crate::targets;
+use crate::rest::{ask, send};
+use crate::topics::{PARTITIONS, admin, create_topic, record_count};
+use crate::tuning::DEBEZIUM_SINK;
 use crate::workers::Worker;
+use crate::workload::properties;
 
-const ROWS: &str = "rows into Postgres";
-const DOCUMENTS: &str = "documents into a search server";
-const RECORDS: u64 = 500_000;
-/// The OpenSearch version whose responses still include mapping types, which the peer's client requires.
-const OPENSEARCH: &str = "1.3.20";
+const TABLE: &str = "orders";
+const ROWS: u64 = 500_000;
+const DOCUMENTS: u64 = 300_000;
+/// The tasks of a sink, and the threads of the bulk loader.
+const TASKS: usize = 2;
+const DOCUMENTS_PER_REQUEST: usize = 2_000;
+/// Counting costs the target system CPU.
+const COUNT_INTERVAL: Duration = Duration::from_millis(200);
 
-pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
-    with_database(bench, &[(ROWS, write_rows), (DOCUMENTS, write_documents)])
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
+    with_database(bench, "cdc/Postgres sink", |name, database| write_rows(bench, name, database));
+    with_database(bench, "cdc/OpenSearch sink", |name, database| write_documents(bench, name, database));
+    Ok(())
 }
 
-/// Snapshots the table to its topic as plain rows, without change event envelopes.
-fn fill(broker: &Peer, dir: &Path, database: &mut Database, has_schemas: bool) -> anyhow::Result<()> {
+/// Snapshots a new table to its topic as plain rows, without change event envelopes.
+fn fill(
+    broker: &Peer,
+    dir: &Path,
+    database: &mut Database,
+    rows: u64,
+    has_schemas: bool,
+) -> anyhow::Result<()> {
     const CONNECTOR: &str = "filling";
-    let topic = Topic::create(broker, "orders")?;
-    let (worker, _) = Worker::start(Side::Tidemill, &broker.address(), dir)?;
-    let mut config = config(database, Side::Tidemill, "orders");
+    database.make_orders(TABLE, rows)?;
+    create_topic(broker, &name(TABLE), PARTITIONS)?;
+    let ((worker, _), admin) = (Worker::start(Side::Tidemill, &broker.address(), dir)?, admin(broker)?);
+    let mut config = config(database, Side::Tidemill, TABLE);
     config["snapshot.mode"] = "initial_only".into();
     config["transforms"] = "row".into();
     config["transforms.row.type"] = "io.debezium.transforms.ExtractNewRecordState".into();
@@ -41,112 +58,138 @@ fn fill(broker: &Peer, dir: &Path, database: &mut Database, has_schemas: bool) -
         config[format!("{converter}.schemas.enable")] = has_schemas.to_string().into();
     }
     worker.create(CONNECTOR, &config)?;
-    let rows = database.number("SELECT count(*) FROM orders")?;
-    worker.wait_until_moved(CONNECTOR, rows, || topic.end())?;
+    worker.wait_until_moved(CONNECTOR, rows, || record_count(&admin, &name(TABLE)))?;
     worker.delete(CONNECTOR)?;
     drop(worker);
     database.forget_readers()
 }
 
-/// Runs a connector on a new worker until `count` reports `records`.
+/// Runs a connector until `count` reports `records`.
 fn run(
-    (broker, dir): (&Peer, &Path),
-    (side, round): (Side, usize),
+    worker: &Worker,
     config: &Json,
     records: u64,
-    count: impl FnMut() -> anyhow::Result<u64>,
+    mut count: impl FnMut() -> anyhow::Result<u64>,
 ) -> anyhow::Result<Ran> {
-    let (worker, _) = Worker::start(side, &broker.address(), dir)?;
     // A unique name gives each run a new consumer group, which starts from the earliest offset.
-    let connector = format!("{}-{round}", side.name());
+    let connector = format!("sink-{}", clock::since_epoch().as_millis());
     worker.create(&connector, config)?;
-    let ran = worker.moved(&connector, records, count)?;
-    worker.delete(&connector)?;
-    Ok(ran)
+    let ran = worker.moved(&connector, records, || {
+        std::thread::sleep(COUNT_INTERVAL);
+        count()
+    })?;
+    worker.delete(&connector).map(|()| ran)
 }
 
-fn write_rows(bench: &mut Bench, database: &mut Database) -> anyhow::Result<()> {
-    let records = bench.settings.records(RECORDS);
-    database.make_orders("orders", records)?;
-    let url = format!("jdbc:postgresql://127.0.0.1:{}/postgres", database.port());
+fn write_rows(bench: &Bench, row: &str, database: &mut Database) -> anyhow::Result<()> {
+    let records = bench.settings.records(ROWS);
     let config = json!({
         "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
-        "topics": name("orders"),
-        "connection.url": url,
+        "tasks.max": TASKS.to_string(),
+        "topics": name(TABLE),
+        "connection.url": format!("jdbc:postgresql://127.0.0.1:{}/postgres", database.port()),
         "connection.username": "postgres",
         "connection.password": "any",
         "insert.mode": "upsert",
         "primary.key.mode": "record_key",
         "collection.name.format": "copied"
     });
-    let runs = with_broker(bench, Side::Tidemill, |broker, dir| {
-        fill(broker, dir, database, true)?;
-        in_turn(bench, |side, round| {
-            database.run("DROP TABLE IF EXISTS copied, __connect_offsets")?;
-            database.run("CREATE TABLE copied (LIKE orders INCLUDING ALL)")?;
-            let ran = run((broker, dir), (side, round), &config, records, || {
-                database.number("SELECT coalesce(max(id), 0) FROM copied")
-            })?;
-            let copied = database
-                .number("SELECT count(*) FROM orders JOIN copied USING (id, product, price, placed_at)")?;
+    bench.with_broker(|broker, dir| {
+        fill(broker, dir, database, records, true)?;
+        bench.compare(Plan::new(row, PEER), |side| {
+            database.run("DROP TABLE IF EXISTS copied, __connect_offsets; CREATE TABLE copied (LIKE orders INCLUDING ALL)")?;
+            let ((worker, _), config) = (Worker::start(side, &broker.address(), dir)?, tuned(config.clone(), side, DEBEZIUM_SINK));
+            let ran = run(&worker, &config, records, || database.number("SELECT count(*) FROM copied"))?;
+            let copied = database.number("SELECT count(*) FROM orders JOIN copied USING (id, product, price, placed_at)")?;
             ensure!(copied == records, "{copied} of {records} rows are the same");
-            Ok(ran)
-        })
-    })?;
-    bench.application(GROUP, ROWS, &runs, Some(targets::ROWS_WRITTEN));
-    Ok(())
+            Ok(ran.throughput())
+        });
+        Ok(())
+    })
 }
 
-/// Returns the sink's configuration: Aiven's keys for our connector, and Apache Camel's for the peer.
-fn documents_config(side: Side, address: &str) -> Json {
-    let index = name("orders");
-    let mut config = match side {
-        Side::Tidemill => json!({
-            "connector.class": "io.aiven.kafka.connect.opensearch.OpenSearchSinkConnector",
-            "topics": index,
-            "connection.url": format!("http://{address}"),
-            "key.ignore": "true",
-            "schema.ignore": "true"
-        }),
-        // By default, Camel reads ahead while the server is busy, which would move most of its work into the
-        // uncounted first quarter. It also drops a bulk request after one rejection.
-        Side::Kafka => json!({
-            "connector.class": "org.apache.camel.kafkaconnector.CamelSinkConnector",
-            "topics": index,
-            "camel.sink.url":
-                format!("elasticsearch-rest:search?hostAddresses={address}&operation=Bulk&indexName={index}"),
-            "camel.beans.aggregate": "#class:org.apache.camel.processor.aggregate.GroupedBodyAggregationStrategy",
-            "camel.aggregation.size": "5000",
-            "camel.threadpool.max-queue-size": "1",
-            "camel.error.handler.max.redeliveries": "5"
-        }),
+/// Returns the bodies of the bulk requests for all records of the topic, with the document ids that the sink assigns.
+fn bulk_bodies(broker: &Peer, records: u64) -> anyhow::Result<Vec<String>> {
+    let config = properties(&[("bootstrap.servers", &broker.address()), ("auto.offset.reset", "earliest")]);
+    let (consumer, topic, mut actions) =
+        (Consumer::connect(ConsumerConfig::from_properties(&config)?)?.blocking(), name(TABLE), Vec::new());
+    consumer.assign(
+        (0..PARTITIONS.cast_signed()).map(|partition| TopicPartition::new(&*topic, partition)).collect(),
+    )?;
+    while (actions.len() as u64) < records {
+        let polled = consumer.poll(Duration::from_secs(30))?;
+        ensure!(!polled.is_empty(), "the topic has {} of {records} records", actions.len());
+        for batch in polled.batches() {
+            for record in batch.records() {
+                let record = record?;
+                let action = json!({ "index": { "_index": topic, "_id": format!("{topic}+{}+{}", batch.partition(), record.offset) } });
+                actions
+                    .push(format!("{action}\n{}\n", std::str::from_utf8(record.value.unwrap_or_default())?));
+            }
+        }
+    }
+    Ok(actions.chunks(DOCUMENTS_PER_REQUEST).map(<[String]>::concat).collect())
+}
+
+/// Sends prepared requests from [`TASKS`] threads.
+fn load(address: &str, bodies: &[String]) -> anyhow::Result<()> {
+    let send = |body: &String| {
+        let answer = send(address, "POST", "/_bulk?filter_path=errors", body)?;
+        ensure!(answer["errors"] == false, "a bulk request has failed");
+        Ok(())
     };
-    config["key.converter"] = "org.apache.kafka.connect.storage.StringConverter".into();
-    config["value.converter"] = "org.apache.kafka.connect.json.JsonConverter".into();
-    config["value.converter.schemas.enable"] = "false".into();
-    config
+    std::thread::scope(|scope| {
+        let threads =
+            Vec::from_iter((0..TASKS).map(|first| {
+                scope.spawn(move || bodies.iter().skip(first).step_by(TASKS).try_for_each(send))
+            }));
+        threads
+            .into_iter()
+            .try_for_each(|thread| thread.join().map_err(|_| anyhow!("a loader has panicked"))?)
+    })
 }
 
-fn write_documents(bench: &mut Bench, database: &mut Database) -> anyhow::Result<()> {
-    let records = bench.settings.records(RECORDS);
-    database.make_orders("orders", records)?;
-    let search = Service::start("opensearch", &[OPENSEARCH])?;
-    let runs = with_broker(bench, Side::Tidemill, |broker, dir| {
-        fill(broker, dir, database, false)?;
-        in_turn(bench, |side, round| {
-            let config = documents_config(side, &search.address);
-            let ran = run((broker, dir), (side, round), &config, records, || {
-                let figures = ask(&search.address, "GET", "/_stats/indexing", None)?;
-                Ok(figures["_all"]["primaries"]["indexing"]["index_total"].as_u64().unwrap_or_default())
-            })?;
-            let index = format!("/{}", name("orders"));
-            ask(&search.address, "POST", &format!("{index}/_refresh"), None)?;
-            let count = ask(&search.address, "GET", &format!("{index}/_count"), None)?["count"].as_u64();
+fn write_documents(bench: &Bench, row: &str, database: &mut Database) -> anyhow::Result<()> {
+    let (records, search, index) =
+        (bench.settings.records(DOCUMENTS), Service::start("opensearch", &[])?, format!("/{}", name(TABLE)));
+    let ask = |method: &str, path: &str| ask(&search.address, method, path, None);
+    let config = json!({
+        "connector.class": "io.aiven.kafka.connect.opensearch.OpenSearchSinkConnector",
+        "tasks.max": TASKS.to_string(),
+        "topics": name(TABLE),
+        "connection.url": format!("http://{}", search.address),
+        "key.ignore": "true",
+        "schema.ignore": "true",
+        "key.converter": "org.apache.kafka.connect.storage.StringConverter",
+        "value.converter": "org.apache.kafka.connect.json.JsonConverter",
+        "value.converter.schemas.enable": "false"
+    });
+    let indexed = || {
+        Ok(ask("GET", "/_stats/indexing")?["_all"]["primaries"]["indexing"]["index_total"]
+            .as_u64()
+            .unwrap_or_default())
+    };
+    bench.with_broker(|broker, dir| {
+        fill(broker, dir, database, records, false)?;
+        let bodies = bulk_bodies(broker, records)?;
+        bench.compare(Plan::new(row, "bulk loader").warm_ups(1), |side| {
+            let per_second = if side == Side::Tidemill {
+                let ran = run(&Worker::start(side, &broker.address(), dir)?.0, &config, records, indexed)?;
+                ran.records as f64 / ran.seconds
+            } else {
+                // As for the sink, the first quarter is not timed.
+                let (first, rest) = bodies.split_at(bodies.len() / 4);
+                load(&search.address, first)?;
+                let begun = clock::now();
+                load(&search.address, rest)?;
+                (records as f64 - (first.len() * DOCUMENTS_PER_REQUEST) as f64)
+                    / begun.elapsed().as_secs_f64()
+            };
+            ask("POST", &format!("{index}/_refresh"))?;
+            let count = ask("GET", &format!("{index}/_count"))?["count"].as_u64();
             ensure!(count == Some(records), "{count:?} of {records} documents are there");
-            ask(&search.address, "DELETE", &index, None)?;
-            Ok(ran)
-        })
-    })?;
-    bench.application(GROUP, DOCUMENTS, &runs, Some(targets::DOCUMENTS_WRITTEN));
-    Ok(())
+            ask("DELETE", &index).map(|_| vec![(PER_SECOND, per_second / 1e3)])
+        });
+        Ok(())
+    })
 }

@@ -3,32 +3,22 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, ensure};
+use anyhow::{anyhow, ensure};
 
-use super::sql::{GROUP, TOPIC, site};
-use super::streams::with_broker;
-use crate::bench::{Bench, create_topic};
-use crate::clients::{Job, Load};
+use crate::bench::Bench;
+use crate::clients::{Job, Load, Ran};
 use crate::clock;
-use crate::measure::median;
-use crate::nexmark::{EVENTS, produce};
+use crate::figures::{PER_SECOND, Sample, cost, rate};
+use crate::nexmark::{self, BID, Events};
 use crate::peers::{Peer, Side};
 use crate::sql_server::{SqlClient, SqlServer};
-use crate::targets;
+use crate::topics::{PARTITIONS, admin, create_topic, record_count};
 use crate::workload::spread;
 
-const FILTERS: &str = "500 filters on one topic";
-const EMPTY: &str = "100 tables of an empty topic";
-const LOOKUPS: &str = "lookups in a table of 10 million keys";
-const WITHIN: &str = "lookups in a table of 10 million keys, in one process";
-const SCAN: &str = "rows of a table of 10 million keys that are scanned each second";
-const QUERIES: usize = 500;
 const TABLES: usize = 100;
 /// Statements in one request.
 const TOGETHER: usize = 50;
-const EVENTS_FOR_ALL: u64 = 20_000;
-/// Warm-up events, which make the queries allocate everything they need.
-const FIRST_EVENTS: u64 = 1_000;
+const EVENTS_FOR_ALL: u64 = 50_000;
 /// How long idle queries are observed.
 const REST: Duration = Duration::from_secs(10);
 /// Timeout for a query to start running.
@@ -38,74 +28,46 @@ const CLIENTS: u64 = 4;
 const LOOKUPS_EACH: u64 = 20_000;
 /// Concurrent requests per client, on one connection.
 const LOOKUPS_AT_ONCE: usize = 4;
-const SCANS: usize = 3;
 
-pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
-    let rows: [(&str, super::Group); 4] =
-        [(FILTERS, filters), (EMPTY, empty_tables), (LOOKUPS, lookups), (WITHIN, lookups_within)];
-    for (name, measure) in rows {
-        if bench.wants(GROUP, name)
-            && let Err(error) = measure(bench)
-        {
-            bench.failed(&format!("{GROUP}/{name}"), &error);
-        }
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
+    bench.measure("sql/100 idle tables", || empty_tables(bench));
+    bench.measure("sql/lookups among 10 million keys", || lookups(bench));
+    bench.measure("sql/lookups among 10 million keys, in one process", || lookups_within(bench));
+    Ok(())
+}
+
+pub(super) fn measure_growth(bench: &Bench) -> anyhow::Result<()> {
+    for queries in [10, 100] {
+        bench.measure(&format!("growth/{queries} filters of one topic"), || filters(bench, queries));
     }
     Ok(())
 }
 
-/// Measures many filters. Each is a topology that reads all events and has its own output topic.
-fn filters(bench: &mut Bench) -> anyhow::Result<()> {
-    let events = site(bench.settings.records(EVENTS_FOR_ALL))?;
-    let [idle, resident, cores, cpu] = with_broker(bench, Side::Tidemill, |broker, dir| {
-        create_topic(broker, TOPIC, 1)?;
+/// Measures the cost of a record in one of many filters. Each reads all bids and has its own output topic.
+fn filters(bench: &Bench, queries: usize) -> anyhow::Result<Sample> {
+    bench.with_broker(|broker, dir| {
+        let events = Events::new(bench.settings.records(EVENTS_FOR_ALL));
+        let bids = nexmark::produce(broker, events, PARTITIONS, |topic| topic == BID)?;
         let mut server = SqlServer::start(broker, dir, "filters")?;
-        server.execute(EVENTS)?;
-        let filter = |number: usize| {
-            format!(
-                "CREATE STREAM f{number} AS SELECT bid->auction AS auction, bid->price AS price FROM events \
-                 WHERE bid->auction % {QUERIES} = {number};"
-            )
-        };
-        let empty = server.resident_bytes()?;
-        for first in (0..QUERIES).step_by(TOGETHER) {
-            server.execute(&(first..first + TOGETHER).map(filter).collect::<String>())?;
-        }
-        produce(&broker.address(), TOPIC, site(FIRST_EVENTS)?)?;
-        server.wait_until_done(QUERIES)?;
-        let begun = server.mark()?;
-        std::thread::sleep(REST);
-        let rested = server.mark()?;
-        let at_rest = server.spent(0, begun, rested)?;
-        let idle = server.resident_bytes()?.saturating_sub(empty) as f64 / 1_024.0 / QUERIES as f64;
-        produce(&broker.address(), TOPIC, events)?;
-        let done = server.wait_until_done(QUERIES)?;
-        let worked = server.spent(events.count, rested, done)?;
-        let cores = (at_rest.user_seconds + at_rest.system_seconds) / at_rest.seconds;
-        let cpu =
-            (worked.user_seconds + worked.system_seconds) * 1e6 / (events.count * QUERIES as u64) as f64;
-        Ok([idle, server.resident_bytes()? as f64 / 1e6, cores, cpu])
-    })?;
-    bench.alone(GROUP, "500 filters on one topic, KiB for each at rest", idle);
-    bench.hold(GROUP, FILTERS, idle, targets::IDLE_QUERY);
-    bench.alone(GROUP, "500 filters on one topic, resident MB", resident);
-    bench.hold(GROUP, FILTERS, resident, targets::FILTERS_RESIDENT);
-    bench.alone(GROUP, "500 filters on one topic, cores that are busy at rest", cores);
-    bench.hold(GROUP, FILTERS, cores, targets::FILTERS_AT_REST);
-    bench.alone(GROUP, "500 filters on one topic, µs of CPU for each record and filter", cpu);
-    Ok(())
+        server.execute(&nexmark::streams())?;
+        let filter = |number| format!("CREATE STREAM f{number} AS SELECT auction, price FROM bid WHERE auction >= 0 AND auction % {queries} = {number};");
+        let first = server.mark()?;
+        Vec::from_iter((0..queries).map(filter)).chunks(TOGETHER).try_for_each(|statements| server.execute(&statements.concat()))?;
+        let (last, admin) = (server.wait_until_done(queries)?, admin(broker)?);
+        let written = (0..queries).map(|number| record_count(&admin, &server.topic(&format!("F{number}")))).sum::<anyhow::Result<u64>>()?;
+        ensure!(written == bids, "the filters have written {written} of {bids} bids");
+        Ok(server.spent(bids * queries as u64, first, last)?.unit_cost())
+    })
 }
 
 /// Measures idle aggregations. Each has an empty repartition topic and state store.
-fn empty_tables(bench: &mut Bench) -> anyhow::Result<()> {
-    let idle = with_broker(bench, Side::Tidemill, |broker, dir| {
-        create_topic(broker, TOPIC, 1)?;
+fn empty_tables(bench: &Bench) -> anyhow::Result<Sample> {
+    bench.with_broker(|broker, dir| {
+        nexmark::produce(broker, Events::new(0), 1, |_| false)?;
         let server = SqlServer::start(broker, dir, "tables")?;
-        server.execute(EVENTS)?;
+        server.execute(&nexmark::streams())?;
         let table = |number: usize| {
-            format!(
-                "CREATE TABLE t{number} AS SELECT bid->auction AS auction, COUNT(*) AS bids FROM events \
-                 GROUP BY bid->auction;"
-            )
+            format!("CREATE TABLE t{number} AS SELECT auction, COUNT(*) AS bids FROM bid GROUP BY auction;")
         };
         let empty = server.resident_bytes()?;
         for first in (0..TABLES).step_by(TOGETHER) {
@@ -120,18 +82,23 @@ fn empty_tables(bench: &mut Bench) -> anyhow::Result<()> {
                 Ok(answer[0].contains("columnNames").then_some(()))
             })?;
         }
+        let first = server.mark()?;
         std::thread::sleep(REST);
-        Ok(server.resident_bytes()?.saturating_sub(empty) as f64 / 1_024.0 / TABLES as f64)
-    })?;
-    bench.alone(GROUP, "100 tables of an empty topic, KiB for each at rest", idle);
-    bench.hold(GROUP, EMPTY, idle, targets::IDLE_QUERY);
-    Ok(())
+        let rested = server.spent(0, first, server.mark()?)?;
+        Ok(vec![
+            (
+                cost("KiB each"),
+                server.resident_bytes()?.saturating_sub(empty) as f64 / 1_024.0 / TABLES as f64,
+            ),
+            (cost("busy cores"), (rested.user_seconds + rested.system_seconds) / rested.seconds),
+        ])
+    })
 }
 
-/// Measures key lookups from clients with one connection each, then full table scans.
-fn lookups(bench: &mut Bench) -> anyhow::Result<()> {
+/// Measures key lookups from clients with one connection each, then a full table scan.
+fn lookups(bench: &Bench) -> anyhow::Result<Sample> {
     let (keys, each) = (bench.settings.records(KEYS), bench.settings.records(LOOKUPS_EACH));
-    let (per_second, p99, scanned) = with_broker(bench, Side::Tidemill, |broker, dir| {
+    bench.with_broker(|broker, dir| {
         number(bench, broker, keys)?;
         let mut server = SqlServer::start(broker, dir, "lookups")?;
         server.execute(
@@ -150,27 +117,18 @@ fn lookups(bench: &mut Bench) -> anyhow::Result<()> {
             let answer = asking.into_iter().map(|asking| asking.join());
             answer.map(|answer| answer.unwrap_or_else(|_| Err(anyhow!("a client has panicked")))).collect()
         });
-        let mut latencies = answered.into_iter().collect::<anyhow::Result<Vec<_>>>()?.concat();
-        let per_second = latencies.len() as f64 / begun.elapsed().as_secs_f64();
-        latencies.sort_unstable_by(f64::total_cmp);
-        let p99 = latencies.get(latencies.len() * 99 / 100).copied();
-        Ok((per_second, p99.context("there were lookups")?, scan(&server, keys)))
-    })?;
-    bench.alone(GROUP, "lookups in a table of 10 million keys, each second", per_second);
-    bench.hold(GROUP, LOOKUPS, per_second, targets::LOOKUPS);
-    bench.alone(GROUP, "lookups in a table of 10 million keys, p99, ms", p99);
-    bench.hold(GROUP, LOOKUPS, p99, targets::LOOKUP_P99);
-    match scanned {
-        Ok(per_second) => bench.alone(GROUP, SCAN, per_second),
-        Err(error) => bench.failed(&format!("{GROUP}/{SCAN}"), &error),
-    }
-    Ok(())
+        let latencies = answered.into_iter().collect::<anyhow::Result<Vec<_>>>()?.concat();
+        let mut sample = vec![(PER_SECOND, latencies.len() as f64 / 1e3 / begun.elapsed().as_secs_f64())];
+        sample.extend(Ran::default().with_latencies(latencies).latency());
+        sample.push((rate("thousand rows scanned per s"), scan(&server, keys)? / 1e3));
+        Ok(sample)
+    })
 }
 
 /// Measures lookups directly in an application's state store, as the server does for a pull query.
-fn lookups_within(bench: &mut Bench) -> anyhow::Result<()> {
+fn lookups_within(bench: &Bench) -> anyhow::Result<Sample> {
     let keys = bench.settings.records(KEYS);
-    let ran = with_broker(bench, Side::Tidemill, |broker, dir| {
+    let ran = bench.with_broker(|broker, dir| {
         number(bench, broker, keys)?;
         let job = Job {
             name: "lookups",
@@ -183,10 +141,7 @@ fn lookups_within(bench: &mut Bench) -> anyhow::Result<()> {
         };
         bench.programs.application(Side::Tidemill, job)
     })?;
-    let per_second = ran.records as f64 / ran.seconds;
-    bench.alone(GROUP, "lookups in a table of 10 million keys, in one process, each second", per_second);
-    bench.hold(GROUP, WITHIN, per_second, targets::LOOKUPS_WITHIN);
-    Ok(())
+    Ok(vec![(PER_SECOND, ran.records as f64 / 1e3 / ran.seconds)])
 }
 
 /// Fills the table's topic.
@@ -210,14 +165,10 @@ fn ask_many(mut client: SqlClient, keys: u64, numbers: Range<u64>) -> anyhow::Re
     answers.into_iter().map(milliseconds).collect()
 }
 
-/// Counts the table's rows several times and returns the median rows per second.
+/// Counts the table's rows, and returns the rows per second.
 fn scan(server: &SqlServer, keys: u64) -> anyhow::Result<f64> {
-    let mut client = server.client()?;
-    let count = |_| {
-        let begun = clock::now();
-        let row = client.lines("SELECT COUNT(*) AS n FROM numbers;")?.pop().unwrap_or_default();
-        ensure!(row == format!("[{keys}]"), "there are {keys} rows, the answer is {row}");
-        Ok(keys as f64 / begun.elapsed().as_secs_f64())
-    };
-    (0..SCANS).map(count).collect::<anyhow::Result<_>>().map(median)
+    let (mut client, begun) = (server.client()?, clock::now());
+    let row = client.lines("SELECT COUNT(*) AS n FROM numbers;")?.pop().unwrap_or_default();
+    ensure!(row == format!("[{keys}]"), "there are {keys} rows, the answer is {row}");
+    Ok(keys as f64 / begun.elapsed().as_secs_f64())
 }

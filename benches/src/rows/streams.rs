@@ -1,100 +1,144 @@
-//! Compares Tidemill Streams with Kafka Streams: the same applications, data and broker, with one thread
-//! each.
+//! Compares Tidemill Streams with Kafka Streams: the same applications, data and broker, with two threads each.
 
 use std::path::Path;
 
-use crate::bench::{Bench, create_topic};
+use crate::bench::{Bench, Plan};
 use crate::clients::{Job, Load, Ran};
-use crate::peers::{Durability, Peer, Side};
-use crate::targets::{self, Limit};
+use crate::outcome::{self, Agreement};
+use crate::peers::{Peer, Side};
+use crate::topics::{PARTITIONS, create_topic, delete_topic};
 
-pub(super) const GROUP: &str = "streams";
+pub(super) const PEER: &str = "Kafka Streams";
 pub(super) const RECORD_BYTES: usize = 100;
-const GUARANTEES: [(&str, &str); 2] =
-    [("at_least_once", "at least once"), ("exactly_once_v2", "exactly once")];
+pub(super) const TWO_THREADS: &str = "num.stream.threads=2";
+pub(super) const EXACTLY_ONCE: &str = "exactly_once_v2";
+const OUTPUT: &str = "out";
 
-/// One application: row name, name in both programs, input topics, keys, records per topic and target.
-struct Case(&'static str, &'static str, &'static [&'static str], u64, u64, Limit);
+#[derive(Clone, Copy)]
+struct Case {
+    name: &'static str,
+    /// The name in both programs.
+    application: &'static str,
+    topics: &'static [&'static str],
+    keys: u64,
+    /// In each topic.
+    records: u64,
+    partitions: u32,
+    /// Whether an output record replaces the last one with its key.
+    is_table: bool,
+}
 
-const BOTH: &[&str] = &["left", "right"];
-const LEFT: &[&str] = &["left"];
+const COUNT: Case = Case {
+    name: "count of 1,000 keys",
+    application: "count",
+    topics: &["left"],
+    keys: 1_000,
+    records: 6_000_000,
+    partitions: PARTITIONS,
+    is_table: true,
+};
+const JOIN: Case = Case {
+    name: "table-table join",
+    application: "table-join",
+    topics: &["left", "right"],
+    keys: 100_000,
+    records: 1_000_000,
+    ..COUNT
+};
 
 const CASES: &[Case] = &[
-    Case("filter and map", "filter-map", LEFT, 1_000, 6_000_000, targets::STATELESS),
-    Case("count, 1,000 keys", "count", LEFT, 1_000, 6_000_000, targets::STATEFUL),
-    Case("count, 1,000,000 keys", "count", LEFT, 1_000_000, 3_000_000, targets::STATEFUL),
-    Case("hopping-window count", "windowed-count", LEFT, 1_000, 2_000_000, targets::STATEFUL),
-    Case("stream-stream join within 10 s", "stream-join", BOTH, 10_000, 500_000, targets::STATEFUL),
-    Case("table-table join", "table-join", BOTH, 100_000, 1_000_000, targets::STATEFUL),
-    Case("foreign-key join", "foreign-key-join", BOTH, 100_000, 300_000, targets::STATEFUL),
+    Case { name: "filter and map", application: "filter-map", is_table: false, ..COUNT },
+    COUNT,
+    Case { name: "count of a million keys", keys: 1_000_000, records: 2_000_000, ..COUNT },
+    Case { name: "hopping-window count", application: "windowed-count", records: 2_000_000, ..COUNT },
+    Case {
+        name: "stream-stream join",
+        application: "stream-join",
+        keys: 10_000,
+        records: 500_000,
+        is_table: false,
+        ..JOIN
+    },
+    JOIN,
+    Case { name: "foreign-key join", application: "foreign-key-join", records: 300_000, ..JOIN },
 ];
 
-pub(super) fn measure(bench: &mut Bench) -> anyhow::Result<()> {
-    for case in CASES {
-        for guarantee in GUARANTEES {
-            for (broker, place) in [(Side::Tidemill, ""), (Side::Kafka, ", on Kafka's broker")] {
-                let name = format!("{}, {}{place}", case.0, guarantee.1);
-                if bench.wants(GROUP, &name)
-                    && let Err(error) = compare(bench, broker, case, (&name, guarantee.0))
-                {
-                    bench.failed(&format!("{GROUP}/{name}"), &error);
-                }
-            }
+const GROWN: Case = Case { keys: 100_000, records: 3_000_000, ..COUNT };
+const GROWTH: &[Case] = &[
+    Case { name: "1 partition", partitions: 1, ..GROWN },
+    Case { name: "10 partitions", partitions: 10, ..GROWN },
+    Case { name: "100 partitions", partitions: 100, ..GROWN },
+    Case { name: "10 partitions, ten times the keys", partitions: 10, keys: 1_000_000, ..GROWN },
+];
+
+pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
+    for (guarantee, title) in [(EXACTLY_ONCE, "exactly once"), ("at_least_once", "at least once")] {
+        for case in CASES {
+            let name = format!("streams/{}, {title}", case.name);
+            with_input(bench, &name, case, |mut input| {
+                bench.compare(Plan::new(&name, PEER), |side| Ok(input.run(side, guarantee)?.throughput()));
+            })?;
         }
     }
     Ok(())
 }
 
-/// Runs `act` with a new broker and a directory for application state.
-pub(super) fn with_broker<T>(
-    bench: &Bench,
-    broker: Side,
-    act: impl FnOnce(&Peer, &Path) -> anyhow::Result<T>,
-) -> anyhow::Result<T> {
-    let dir = bench.folder(GROUP);
-    let peer = Peer::create_started(broker, Durability::PageCache, dir.join("broker"))?;
-    let outcome = act(&peer, &dir.join("state"));
-    drop(peer);
-    std::fs::remove_dir_all(dir)?;
-    outcome
+pub(super) fn measure_growth(bench: &Bench) -> anyhow::Result<()> {
+    GROWTH.iter().try_for_each(|case| {
+        let name = format!("growth/Streams count, {}", case.name);
+        with_input(bench, &name, case, |mut input| {
+            bench.measure(&name, || Ok(input.run(Side::Tidemill, EXACTLY_ONCE)?.unit_cost()))
+        })
+    })
 }
 
-fn compare(
-    bench: &mut Bench,
-    broker: Side,
-    case: &Case,
-    (name, guarantee): (&str, &str),
-) -> anyhow::Result<()> {
-    let Case(_, application, topics, keys, records, limit) = *case;
-    let records = bench.settings.records(records);
-    let mut runs: [Vec<Ran>; 2] = [Vec::new(), Vec::new()];
-    // The broker has little effect on the application, so one round on Kafka is enough.
-    let rounds = if broker == Side::Kafka { 1 } else { bench.settings.application_runs() };
-    with_broker(bench, broker, |peer, state| {
-        create_topic(peer, "out", 1)?;
-        for topic in topics {
-            create_topic(peer, topic, 1)?;
-            let address = peer.address();
-            let load = Load { records, record_bytes: RECORD_BYTES, ..Load::new(&address, topic) };
-            bench.programs.generate(load, keys)?;
+/// The topics of a case on a broker.
+struct Input<'a> {
+    bench: &'a Bench,
+    case: &'a Case,
+    broker: &'a Peer,
+    state: &'a Path,
+    runs: usize,
+    agreement: Agreement,
+}
+
+fn with_input(bench: &Bench, name: &str, case: &Case, act: impl FnOnce(Input<'_>)) -> anyhow::Result<()> {
+    if !bench.wants(name) {
+        return Ok(());
+    }
+    bench.with_broker(|broker, state| {
+        let (address, records, partitions) =
+            (broker.address(), bench.settings.records(case.records), case.partitions);
+        for topic in case.topics {
+            create_topic(broker, topic, partitions)?;
+            bench.programs.generate(
+                Load { records, partitions, record_bytes: RECORD_BYTES, ..Load::new(&address, topic) },
+                case.keys,
+            )?;
         }
-        for round in 0..rounds {
-            for (side, runs) in Side::BOTH.into_iter().zip(&mut runs) {
-                let id = format!("{}-{round}", side.name());
-                let job = Job {
-                    name: application,
-                    address: &peer.address(),
-                    id: &id,
-                    state: &state.join(&id),
-                    records: records * topics.len() as u64,
-                    guarantee,
-                    settings: &[],
-                };
-                runs.push(bench.programs.application(side, job)?);
-            }
-        }
+        act(Input { bench, case, broker, state, runs: 0, agreement: Agreement::default() });
         Ok(())
-    })?;
-    bench.application(GROUP, name, &runs, Some(limit));
-    Ok(())
+    })
+}
+
+impl Input<'_> {
+    /// Runs a new application, and verifies its output.
+    fn run(&mut self, side: Side, guarantee: &str) -> anyhow::Result<Ran> {
+        self.runs += 1;
+        let (id, address, case) = (format!("run-{}", self.runs), &self.broker.address(), self.case);
+        create_topic(self.broker, OUTPUT, case.partitions)?;
+        let records = self.bench.settings.records(case.records) * case.topics.len() as u64;
+        let job = Job {
+            name: case.application,
+            address,
+            id: &id,
+            state: &self.state.join(&id),
+            records,
+            guarantee,
+            settings: &[TWO_THREADS],
+        };
+        let ran = self.bench.programs.application(side, job)?;
+        self.agreement.check(outcome::read(address, OUTPUT, case.is_table, outcome::BYTES)?)?;
+        delete_topic(self.broker, OUTPUT).map(|()| ran)
+    }
 }

@@ -81,7 +81,7 @@ const ALLOWED: [(&str, &[&str]); 29] = [
             "tidemill-http",
         ],
     ),
-    ("tidemill-benches", &["tidemill-client", "tidemill-streams"]),
+    ("tidemill-benches", &["tidemill-client", "tidemill-connect-api", "tidemill-streams"]),
     (
         "tidemill-fuzz",
         &[
