@@ -6,6 +6,8 @@ use crate::state::changes::Changes;
 
 /// The file that is being written, in the directory of the database. RocksDB ignores one that a crash has left.
 const FILE: &str = "tidemill-restored";
+/// Changes that are located together, so that their CPU cache misses overlap.
+const GROUP: usize = 64;
 
 /// Adds changes of one store, which must not be empty, to its family. They are durable when this returns.
 pub(super) fn ingest(
@@ -19,10 +21,14 @@ pub(super) fn ingest(
     drop(std::fs::remove_file(&path));
     let mut writer = SstFileWriter::create(options);
     writer.open(&path)?;
-    for change in changes.latest_in_order() {
-        match change.stored {
-            Some(stored) => writer.put(change.key, stored)?,
-            None => writer.delete(change.key)?,
+    let (mut sorted, mut group) = (changes.latest_in_order().peekable(), Vec::with_capacity(GROUP));
+    while sorted.peek().is_some() {
+        group.extend(sorted.by_ref().take(GROUP));
+        for change in group.drain(..) {
+            match change.stored {
+                Some(stored) => writer.put(change.key, stored)?,
+                None => writer.delete(change.key)?,
+            }
         }
     }
     writer.finish()?;
