@@ -55,6 +55,9 @@ const SHARED_POLL_RECORDS: &str = "1000";
 /// `batch.size`: each batch of a partition needs its own request, which costs as much as processing tens of
 /// records.
 const BATCH_BYTES: &str = "65536";
+/// `fetch.max.wait.ms` of the restore consumer. A standby that becomes active waits for its pending fetch, which gets no
+/// records because the previous owner has stopped.
+const RESTORE_FETCH_WAIT: Duration = Duration::from_millis(100);
 const DESERIALIZATION_HANDLER: &str = "deserialization.exception.handler";
 const PROCESSING_HANDLER: &str = "processing.exception.handler";
 const PRODUCTION_HANDLER: &str = "production.exception.handler";
@@ -445,7 +448,12 @@ impl StreamsConfig {
 
     /// Returns the configuration of a consumer that reads changelogs, in no group.
     pub(super) fn restore_consumer(&self) -> Result<ConsumerConfig, ConfigError> {
-        self.state_consumer("restore.consumer.")
+        let mut config = self.state_consumer("restore.consumer.")?;
+        let properties = self.properties_of(&keys::CONSUMER, &["", "consumer.", "restore.consumer."]);
+        if !properties.contains_key("fetch.max.wait.ms") {
+            config.fetch_max_wait = config.fetch_max_wait.min(RESTORE_FETCH_WAIT);
+        }
+        Ok(config)
     }
 
     /// Returns the configuration of the consumer that reads global tables.

@@ -169,3 +169,15 @@ fn the_declared_defaults_equal_those_of_new() {
         StreamsConfig::from_properties(&properties(&[("application.id", "a"), ("bootstrap.servers", "b:1")]));
     assert_eq!(format!("{:?}", read.unwrap()), format!("{:?}", StreamsConfig::new("a", "b:1")));
 }
+
+#[test]
+fn configured_waits_replace_the_low_latency_defaults() {
+    let required = [("application.id", "a"), ("bootstrap.servers", "localhost:9092")];
+    let config = StreamsConfig::from_properties(&properties(&required)).unwrap();
+    assert_eq!(config.restore_consumer().unwrap().fetch_max_wait, Duration::from_millis(100));
+    assert!(config.sends_when_drained());
+    let waits = [("restore.consumer.fetch.max.wait.ms", "700"), ("producer.linger.ms", "100")];
+    let config = StreamsConfig::from_properties(&properties(&[required, waits].concat())).unwrap();
+    assert_eq!(config.restore_consumer().unwrap().fetch_max_wait, Duration::from_millis(700));
+    assert!(!config.sends_when_drained());
+}

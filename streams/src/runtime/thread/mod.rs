@@ -2,12 +2,14 @@
 //!
 //! * `pool` starts and replaces the threads, and `stream_thread` is the loop of one thread.
 //! * `tasks`, `assigned_partitions` and `shared_context` hold a thread's tasks and their inputs.
+//! * `awaited_tasks` shortens the handover of tasks between members.
 //! * `fetched`, `backpressure`, `scheduler` and `run_size` decide which records are processed next.
 //! * `record_sender`, `commit_interval` and `overlay_memory` produce the output and decide when to commit.
 //! * `shared_threads` and `waiting` multiplex the loops of several applications onto a few OS threads.
 //! * `global_thread` updates the global tables.
 
 pub(super) mod assigned_partitions;
+mod awaited_tasks;
 pub(super) mod backpressure;
 pub(super) mod commit_interval;
 pub(super) mod fetched;

@@ -13,6 +13,7 @@ use tidemill_client::{BlockingConsumer, Consumer, Polled, RebalanceListener, Top
 use tidemill_environment::Clock;
 use tidemill_recovery::{Recoverable, Recovery};
 
+use super::awaited_tasks::AwaitedTasks;
 use super::commit_interval::CommitPace;
 use super::run_size::MAX_PROCESSING;
 use super::tasks::ThreadTasks;
@@ -33,9 +34,6 @@ const RESTORE_POLL: Duration = Duration::from_millis(20);
 const UNCLAIMED_POLL: Duration = Duration::from_millis(10);
 /// The maximum poll timeout of a thread with standby tasks.
 const STANDBY_POLL: Duration = Duration::from_millis(100);
-/// How long to wait for promised tasks before forcing a rebalance. Their owner may have failed before
-/// revoking them, and a static member rejoins without a rebalance.
-const AWAIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long leaving the group may take.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -59,8 +57,7 @@ pub(super) struct StreamThread {
     /// Whether there is more to process than there was time for.
     has_more: bool,
     sends_when_drained: bool,
-    /// When to force a rebalance if promised tasks have not arrived.
-    force_rebalance_at: Option<Duration>,
+    awaited: AwaitedTasks,
     restore_watch: RestoreWatch,
 }
 
@@ -134,7 +131,7 @@ impl StreamThread {
             owned: Arc::new(owned),
             commits,
             has_more: false,
-            force_rebalance_at: None,
+            awaited: AwaitedTasks::default(),
             restore_watch: RestoreWatch::default(),
         }
     }
@@ -229,17 +226,14 @@ impl StreamThread {
                 return Err(ThreadError::StoppedByGroup);
             }
             let now = self.options.clock.now().monotonic;
-            // The owner rejoins as soon as it has revoked the tasks, but only a heartbeat would tell this member so.
-            if instructions.awaits_tasks && self.force_rebalance_at.is_none() {
+            if self.awaited.note(instructions.awaits_tasks, &instructions.standbys, now) {
                 self.consumer.enforce_rebalance();
             }
-            self.force_rebalance_at = instructions.awaits_tasks.then_some(now + AWAIT_TIMEOUT);
             self.owned
                 .with_tasks(|tasks| tasks.set_standbys(instructions.standbys, instructions.warm_ups))?;
         }
-        if self.force_rebalance_at.is_some_and(|due| self.options.clock.now().monotonic >= due) {
+        if self.awaited.take_timeout(self.options.clock.now().monotonic) {
             tracing::info!("tasks moving here were not revoked by their owner in time; forcing a rebalance");
-            self.force_rebalance_at = None;
             self.consumer.enforce_rebalance();
         }
         for batch in polled.batches() {
