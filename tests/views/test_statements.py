@@ -111,6 +111,16 @@ class Statements(unittest.TestCase):
         self.expect("doubled WHERE n = 2", [(2,), (2,)])
         self.assertEqual(len(read(self.sql, "SELECT * FROM doubled LIMIT 3")), 3)
 
+    def test_a_ranking_may_be_larger_than_one_record(self):
+        self.sql.execute("CREATE STREAM pages (n INT, body STRING) WITH (KAFKA_TOPIC='pages', FORMAT='JSON', PARTITIONS=1)")
+        self.sql.execute("CREATE MATERIALIZED VIEW newest AS SELECT n, body FROM pages ORDER BY n DESC LIMIT 16")
+        for numbers, body in [(range(20), "x" * 100_000), (range(20, 25), "y" * 100_000), (range(25, 45), "z"), (range(45, 46), "z")]:
+            for number in numbers:
+                self.deployment.producer.produce("pages", value=f'{{"n": {number}, "body": "{body}"}}')
+            self.deployment.producer.flush()
+            expected = [(number,) for number in range(numbers.stop - 16, numbers.stop)]
+            self.expect("(SELECT n FROM newest) numbers", expected)
+
     def test_a_hot_key_is_joined_in_steps(self):
         self.sql.execute("CREATE STREAM hot (k INT, v INT) WITH (KAFKA_TOPIC='hot', FORMAT='JSON', PARTITIONS=1)")
         for value in range(600):

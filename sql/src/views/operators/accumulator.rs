@@ -5,12 +5,11 @@ use std::sync::Arc;
 
 use datafusion::common::Result;
 use datafusion::physical_expr::aggregate::{AggregateExprBuilder, AggregateFunctionExpr};
-
-use super::evaluator::{Batcher, Compiler};
-use super::exact_sum::ExactSum;
 use hashbrown::HashMap;
 
 use super::changes::Change;
+use super::evaluator::{Batcher, Compiler};
+use super::exact_sum::ExactSum;
 use super::interface::{Outcome, Report, Reporter};
 use super::state::{Cursor, Entry, State, check_loaded, corrupt, row_in};
 use crate::batch::values_as;

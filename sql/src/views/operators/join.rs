@@ -5,8 +5,8 @@
 //! 3 | sequence number            the weight of a change in the backlog; its input, row and progress
 //! ```
 //!
-//! The changes of one call share the stored rows of keys that have few. One call reads a limited amount of state. The remaining changes wait in the backlog, so a key with millions of matches
-//! costs time, but not memory.
+//! The changes of one call share the stored rows of keys that have few. One call reads a limited amount of state. The
+//! remaining changes wait in the backlog, so a key with millions of matches costs time, but not memory.
 
 use std::ops::Range;
 use std::time::Duration;

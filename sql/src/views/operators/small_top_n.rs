@@ -1,17 +1,21 @@
 //! The first few rows of each partition of an append-only input. A change costs one lookup, and no scan.
 //!
 //! ```text
-//! 1 | partition      the rows in order
+//! 1 | partition            the number of parts; the rows of the first part, in order
+//! 1 | partition | part     the rows of a further part
 //! ```
 
 use super::changes::{Change, grouped};
 use super::held_output::{HeldOutput, Rows};
 use super::interface::{Operator, Outcome, Step, needed_until};
 use super::sorted::ROWS;
-use super::state::Entry;
-use crate::value::{Row, Value};
+use super::state::{Entry, State, corrupt};
+use crate::value::{Row, Value, memory_bytes};
 use crate::views::encoding;
 use crate::views::plan::Ordering;
+
+/// Rows that are larger in total are stored one by one, because an entry must fit in a changelog record.
+const MAX_ENTRY_BYTES: usize = 256 << 10;
 
 #[derive(Clone)]
 pub(super) struct SmallTopN {
@@ -25,6 +29,34 @@ fn ranked(top: &[Value]) -> Rows {
         .zip(1..)
         .map(|(row, rank)| row.elements().iter().cloned().chain([Value::Bigint(rank)]).collect())
         .collect()
+}
+
+fn part_key(key: &[u8], part: i64) -> Vec<u8> {
+    let mut key = key.to_vec();
+    encoding::write_integer(part.into(), &mut key);
+    key
+}
+
+/// Returns the first entry of a partition, with the rows of all its parts.
+fn load(key: &[u8], state: &mut State<'_>) -> Outcome<Entry> {
+    let mut top = state.get(key)?.unwrap_or_default();
+    for part in 1..top.count {
+        top.values.extend(state.get(&part_key(key, part))?.ok_or_else(corrupt)?.values);
+    }
+    Ok(top)
+}
+
+/// Replaces the entry that [`load`] returned, whose count `top` still has.
+fn save(key: &[u8], mut top: Entry, state: &mut State<'_>) -> Outcome {
+    let further =
+        if memory_bytes(&top.values) > MAX_ENTRY_BYTES { top.values.split_off(1) } else { Vec::new() };
+    let mut count = 1;
+    for row in further {
+        state.put(&part_key(key, count), Entry { values: vec![row], ..Entry::default() })?;
+        count += 1;
+    }
+    (count..top.count).try_for_each(|part| state.delete(&part_key(key, part)))?;
+    state.put(key, Entry { count, ..top })
 }
 
 impl SmallTopN {
@@ -58,11 +90,11 @@ impl SmallTopN {
 impl Operator for SmallTopN {
     fn process(&mut self, _: usize, changes: &[Change], step: &mut Step<'_>) -> Outcome {
         for (key, changes) in grouped(changes, ROWS, &self.ordering.partition) {
-            let stored = step.state.get(&key)?.unwrap_or_default().values;
+            let Entry { count, values: stored, .. } = load(&key, &mut step.state)?;
             let Some(values) = self.inserted(&stored, &changes) else { continue };
             self.held.replace(&key, || ranked(&stored), ranked(&values), step);
             let needed_until = needed_until(self.ordering.deadline, &changes[0].row);
-            step.state.put(&key, Entry { count: 1, needed_until, values })?;
+            save(&key, Entry { count, needed_until, values }, &mut step.state)?;
         }
         Ok(())
     }
