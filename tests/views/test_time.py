@@ -66,7 +66,10 @@ class Time(unittest.TestCase):
             f"CREATE MATERIALIZED VIEW stays WITH ({FINAL}, IDLE_TIMEOUT='2 SECONDS') AS "
             f"SELECT k, window_start, window_end, COUNT(*) AS n FROM {sessions} GROUP BY k, window_start, window_end"
         )
-        self.expect("stays", [("a", at(1), at(22), 3), ("b", at(5), at(15), 1), ("a", at(30), at(40), 1)])
+        # Its watermark follows the wall clock, so its lag is not steadily 0.
+        self.addCleanup(self.sql.execute, "DROP MATERIALIZED VIEW stays")
+        expected = [("a", at(1), at(22), 3), ("b", at(5), at(15), 1), ("a", at(30), at(40), 1)]
+        eventually(lambda: compare(read(self.sql, "SELECT * FROM stays"), expected), 120)
 
     def test_sessions_merge_when_a_late_row_bridges_them(self):
         calls = "COUNT(*) AS n, COUNT(i) FILTER (WHERE i > 3) AS many, SUM(i) AS total, SUM(d) AS exact, AVG(f) AS mean, MIN(i) AS least, MAX(f) AS most"

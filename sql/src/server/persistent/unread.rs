@@ -34,8 +34,12 @@ pub(crate) fn retain_unread(
         consumer.seek(partition, range.start)?;
     }
     for _ in 0..polls {
-        let found: Vec<TopicPartition> =
-            consumer.poll(POLL)?.batches().map(|batch| batch.topic_partition().clone()).collect();
+        let polled = consumer.poll(POLL)?;
+        // Records may have arrived after the end of a range.
+        let within = polled.batches().filter(|batch| {
+            undecided.get(batch.topic_partition()).is_some_and(|range| batch.last_offset() < range.end)
+        });
+        let found: Vec<TopicPartition> = within.map(|batch| batch.topic_partition().clone()).collect();
         consumer.pause(&found)?;
         undecided.retain(|partition, _| !found.contains(partition));
         for (partition, range) in undecided.clone() {
