@@ -38,7 +38,7 @@ pub(crate) fn mebibytes(bytes: u64) -> f64 {
 }
 
 impl Ran {
-    fn cpu_seconds(&self) -> f64 {
+    pub(crate) fn cpu_seconds(&self) -> f64 {
         self.user_seconds + self.system_seconds
     }
 

@@ -95,7 +95,7 @@ pub(crate) const ALL: [(&str, Option<&Jvm>, Tuning); 8] = [
     ("Tidemill SQL", None, TIDEMILL_SQL),
 ];
 
-/// Splits `KEY=VALUE` texts.
+/// Splits `KEY=VALUE` settings into keys and values.
 pub(crate) fn pairs<'a>(settings: &[&'a str]) -> impl Iterator<Item = (&'a str, &'a str)> {
     settings.iter().map(|setting| setting.split_once('=').unwrap_or((setting, "")))
 }

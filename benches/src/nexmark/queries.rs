@@ -189,9 +189,9 @@ impl Query {
             .replace("$WINDOW", "INTERVAL '10' SECOND")
             .replace("$COUNTS", &counts("*", "bids"))
             .replace("$DISTINCT_COUNTS", &distinct);
-        DIALECTS
-            .iter()
-            .fold(text, |text, (name, texts)| text.replace(name, texts[usize::from(side == Side::Peer)]))
+        DIALECTS.iter().fold(text, |text, (name, spellings)| {
+            text.replace(name, spellings[usize::from(side == Side::Peer)])
+        })
     }
 
     /// Returns whether the query reads a topic.

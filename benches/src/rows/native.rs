@@ -20,10 +20,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
             let produced = bench.programs.work(program, "produce", load)?;
             let consumed = bench.programs.work(program, "consume", load)?;
             Ok(vec![
-                (
-                    cost("CPU µs to produce"),
-                    (produced.user_seconds + produced.system_seconds) * 1e6 / produced.records as f64,
-                ),
+                (cost("CPU µs to produce"), produced.cpu_seconds() * 1e6 / produced.records as f64),
                 (cost("user CPU µs to consume"), consumed.user_seconds * 1e6 / consumed.records as f64),
             ])
         })

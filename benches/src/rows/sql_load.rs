@@ -90,7 +90,7 @@ fn empty_tables(bench: &Bench) -> anyhow::Result<Sample> {
                 cost("KiB each"),
                 server.resident_bytes()?.saturating_sub(empty) as f64 / 1_024.0 / TABLES as f64,
             ),
-            (cost("busy cores"), (rested.user_seconds + rested.system_seconds) / rested.seconds),
+            (cost("busy cores"), rested.cpu_seconds() / rested.seconds),
         ])
     })
 }

@@ -70,7 +70,7 @@ fn restore(bench: &Bench, side: Side, starts: usize) -> anyhow::Result<Sample> {
         let ran = run()?;
         Ok(vec![
             (SECONDS, ran.seconds),
-            (cost("CPU s"), ran.user_seconds + ran.system_seconds),
+            (cost("CPU s"), ran.cpu_seconds()),
             (PEAK, mebibytes(ran.peak_bytes)),
         ])
     })
