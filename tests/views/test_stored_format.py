@@ -27,6 +27,9 @@ STREAM_QUERIES = {
 }
 # All rows with one `s` are one session.
 STREAM_RESULTS = {**STREAM_QUERIES, "visits": "SELECT s, COUNT(*), SUM(d), AVG(f) FROM e GROUP BY s"}
+# Fixtures have this view since plan version 3, with a window that is still open.
+FINAL_VIEW = """CREATE MATERIALIZED VIEW closed WITH (WATERMARK_DELAY='0 SECONDS', EMIT='FINAL', IDLE_TIMEOUT='1 HOUR') AS
+    SELECT window_start, SUM(a) AS total, COUNT(DISTINCT a) AS kinds FROM TUMBLE(w, ts, INTERVAL '1' DAY) GROUP BY window_start"""
 COLUMNS = "id INT, a INT, s VARCHAR, d DECIMAL(6,2), f DOUBLE"
 INSERT = "INSERT INTO t SELECT n, NULLIF(n % 7, 3), 's' || n % 3, n * 37 % 100 / 8.0, n / 4.0 FROM generate_series({}, {}) n"
 
@@ -39,12 +42,18 @@ def stream(deployment, database, **options):
     return Source(deployment, database, "e", COLUMNS, partitions=2, **options)
 
 
+def timed(deployment, database, **options):
+    return Source(deployment, database, "w", "a INT, ts TIMESTAMP", properties=", TIMESTAMP='ts'", **options)
+
+
 class StoredFormat(unittest.TestCase):
     def write(self, path):
         # The stored groups have a static member, which a new server must wait out.
         with postgres() as database, Deployment(options=["-Xksql.streams.session.timeout.ms=6000"]) as deployment:
             table(deployment, database).change(INSERT.format(1, 30))
             stream(deployment, database).change("INSERT INTO e SELECT * FROM t")
+            timed(deployment, database).change("INSERT INTO w VALUES (1, '2020-01-01'), (2, '2020-01-01')")
+            deployment.sql.execute(FINAL_VIEW)
             for name, query in (QUERIES | STREAM_QUERIES).items():
                 deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")
             self.assertEqual(differences(deployment, database, QUERIES | STREAM_RESULTS), [])
@@ -70,4 +79,7 @@ class StoredFormat(unittest.TestCase):
                 source.change(INSERT.format(31, 36))
                 if "copies" in queries:
                     events.change("INSERT INTO e SELECT * FROM t WHERE id % 2 = 1")
+                if fixture.name not in ("views-1.tar.gz", "views-2.tar.gz"):
+                    timed(deployment, database, is_declared=True).change("INSERT INTO w VALUES (2, '2020-01-01'), (9, '2020-01-02')")
+                    queries = queries | {"closed": "SELECT TIMESTAMP '2020-01-01', 5, 2"}
                 self.assertEqual(differences(deployment, database, queries), [])

@@ -57,6 +57,35 @@ class Time(unittest.TestCase):
         self.expect("busiest", [(at(0), 3), (at(10), 2)])
         eventually(lambda: require("behind the watermark" in self.warnings(), "the late record is not reported"), 30)
 
+    def test_final_groups_feed_joins_and_aggregates_as_in_postgres(self):
+        calls = "COUNT(*) AS n, COUNT(DISTINCT i) AS kinds, SUM(i) AS total, MAX(i) AS most"
+        counts = f"SELECT k, window_start, window_end, {calls} FROM {{}} h GROUP BY k, window_start, window_end"
+        peaks = "SELECT window_end, MAX(n) AS n FROM counts GROUP BY window_end"
+        selects = {
+            "hops": counts,
+            "leaders": f"WITH counts AS ({counts}) SELECT c.* FROM counts c JOIN ({peaks}) p ON c.window_end = p.window_end AND c.n >= p.n",
+            "ranks": f"SELECT window_end, MIN(k) AS k FROM (SELECT *, RANK() OVER (PARTITION BY window_end ORDER BY n) AS r FROM ({counts}) c) r "
+            "WHERE r = 1 GROUP BY window_end",
+        }
+        hops = """(SELECT *, window_start + INTERVAL '4' SECOND AS window_end FROM (SELECT *,
+            date_bin('2 s', ts, TIMESTAMP '2020-01-01') - generate_series(0, 1) * INTERVAL '2' SECOND AS window_start FROM hits WHERE k >= 0) s)"""
+        rng = random.Random(2)
+        with postgres() as database:
+            hits = Source(self.deployment, database, "hits", "k INT, ts TIMESTAMP, i INT", partitions=2, properties=", TIMESTAMP='ts'")
+            for name, select in selects.items():
+                windows = "(SELECT * FROM HOP(hits, ts, INTERVAL '2' SECOND, INTERVAL '4' SECOND) WHERE k >= 0)"
+                create = f"CREATE MATERIALIZED VIEW {name} WITH (WATERMARK_DELAY='60 SECONDS', EMIT='FINAL', IDLE_TIMEOUT='1 HOUR') AS {select.format(windows)}"
+                self.assertIn("the groups ahead of the watermark", self.plan(create))
+                self.sql.execute(create)
+            for second in (0, 50, 100):
+                for _ in range(100):
+                    hits.change("INSERT INTO hits VALUES (%s, %s, %s)", [rng.randrange(5), at(second + rng.randrange(50)), rng.choice([None, 1, 2, 3])])
+                # Rows that the views ignore move the watermark of both partitions to the start of this round.
+                self.produce("hits", 0, (-1, second + 60))
+                self.produce("hits", 1, (-1, second + 60))
+                closed = {name: f"SELECT * FROM ({select.format(hops)}) v WHERE window_end <= '{at(second)}'" for name, select in selects.items()}
+                self.assertEqual(differences(self.deployment, database, closed), [])
+
     def test_final_sessions_appear_when_the_input_stops(self):
         self.stream("visits")
         self.produce("visits", 0, ("a", 1), ("a", 4), ("b", 5), ("a", 30))

@@ -89,6 +89,13 @@ impl ViewPlan {
             Operator::Aggregate { keys, .. } => {
                 format!("Aggregate {} by {}", output(keys.len()), names(&input, keys.iter().copied()))
             }
+            Operator::FinalAggregate { keys, .. } => {
+                format!(
+                    "Aggregate {} by {}, emit final",
+                    output(keys.len()),
+                    names(&input, keys.iter().copied())
+                )
+            }
             Operator::Join(join) => {
                 let side = |side: usize| {
                     names(
@@ -129,6 +136,7 @@ impl ViewPlan {
             Operator::Expire { .. } => return Some("the rows within the TTL".to_owned()),
             Operator::Finalize { .. } => return Some("the rows ahead of the watermark".to_owned()),
             Operator::Latest { .. } => return Some("one row per key of the table".to_owned()),
+            Operator::FinalAggregate { .. } => return Some("the groups ahead of the watermark".to_owned()),
             Operator::Aggregate { keys, calls, deadline } => {
                 let keeps_values = calls.iter().any(|call| call.keeps_arguments(is_append_only));
                 let recomputes =

@@ -18,9 +18,9 @@ impl ViewPlan {
             Operator::Values { .. } | Operator::Union => return None,
             Operator::Unnest { columns, .. } if columns.contains(&column) => return None,
             Operator::Project { values } => values[column].as_column()?,
-            Operator::Aggregate { keys, .. } | Operator::Sessions(Sessions { keys, .. }) => {
-                *keys.get(column)?
-            }
+            Operator::Aggregate { keys, .. }
+            | Operator::FinalAggregate { keys, .. }
+            | Operator::Sessions(Sessions { keys, .. }) => *keys.get(column)?,
             _ => column,
         };
         match (column.checked_sub(self.nodes[node.inputs[0]].fields.len()), &node.operator) {

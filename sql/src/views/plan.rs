@@ -25,7 +25,7 @@ pub(crate) struct ViewPlan {
 }
 
 impl ViewPlan {
-    pub(crate) const VERSION: u32 = 2;
+    pub(crate) const VERSION: u32 = 3;
 
     /// Returns whether the rows of the result are only in its topic. Without a key and without retractions, a store would serve
     /// neither lookups nor updates. Plans of version 1 always have one.
@@ -107,6 +107,12 @@ pub(crate) enum Operator {
         keys: Vec<usize>,
         calls: Vec<AggregateCall>,
         deadline: Option<Deadline>,
+    },
+    /// An aggregation that emits each group once, at the earliest of its deadlines.
+    FinalAggregate {
+        keys: Vec<usize>,
+        calls: Vec<AggregateCall>,
+        deadlines: Vec<Deadline>,
     },
     Join(Join),
     /// Emits the rows up to a rank, followed by that rank.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use datafusion::common::Result;
 use datafusion::physical_expr::aggregate::{AggregateExprBuilder, AggregateFunctionExpr};
 use hashbrown::HashMap;
+use smallvec::SmallVec;
 
 use super::changes::Change;
 use super::evaluator::{Batcher, Compiler};
@@ -29,6 +30,9 @@ impl AggregateCall {
         }
     }
 }
+
+/// The rows that a call applies, with their weights.
+type Arguments<'a> = SmallVec<[(&'a [Value], i64); 8]>;
 
 /// A compiled call.
 #[derive(Clone)]
@@ -75,7 +79,7 @@ impl Accumulator {
     }
 
     /// Applies changes to the call's `own` state and to its arguments under `prefix`, and returns the result.
-    pub(super) fn update(
+    fn update(
         &self,
         own: &mut Value,
         changes: &[&Change],
@@ -87,7 +91,7 @@ impl Accumulator {
             self.call.filter.is_none_or(|filter| matches!(change.row[filter], Value::Boolean(true)))
                 && (keeps_nulls || self.columns.iter().all(|column| !change.row[*column].is_null()))
         };
-        let mut rows: Vec<(&[Value], i64)> =
+        let mut rows: Arguments<'_> =
             changes.iter().filter(applies).map(|change| (&*change.row, change.weight)).collect();
         if let Some(order) = &self.order {
             rows = self.store(rows, order, prefix, state)?;
@@ -150,11 +154,11 @@ impl Accumulator {
     /// Stores the arguments, and returns the changes of the set of distinct ones.
     fn store<'a>(
         &self,
-        rows: Vec<(&'a [Value], i64)>,
+        rows: Arguments<'a>,
         order: &[SortKey],
         prefix: &[u8],
         state: &mut State<'_>,
-    ) -> Outcome<Vec<(&'a [Value], i64)>> {
+    ) -> Outcome<Arguments<'a>> {
         let (mut sums, mut key) = (HashMap::<Vec<u8>, _>::new(), prefix.to_vec());
         for (row, weight) in rows {
             key.truncate(prefix.len());
@@ -163,7 +167,7 @@ impl Accumulator {
             encoding::write_all(self.columns.iter().map(|column| &row[*column]), &mut key);
             sums.entry_ref(&key[..]).or_insert((row, start, 0)).2 += weight;
         }
-        let mut distinct = Vec::new();
+        let mut distinct = Arguments::new();
         for (key, (row, start, count)) in sums.into_iter().filter(|(_, (.., count))| *count != 0) {
             let values = vec![Value::Bigint(start.try_into().expect("a length fits"))];
             let before = state.add(&key, Entry { count, needed_until: None, values })?;
@@ -220,7 +224,13 @@ impl Accumulator {
                 exact_result(total, if is_average { count } else { 1 }, kind)
             }
         };
-        *own = Value::structure(vec![Value::Bigint(count), sum]);
+        if let Value::Struct(parts) = own
+            && let Some([own_count, own_sum]) = Arc::get_mut(parts)
+        {
+            (*own_count, *own_sum) = (Value::Bigint(count), sum);
+        } else {
+            *own = Value::Struct([Value::Bigint(count), sum].into());
+        }
         if count <= 0 && self.call.function != Function::Count {
             return Ok(Value::Null);
         }
@@ -296,6 +306,26 @@ impl Accumulator {
         };
         Ok(compute().map_err(|error| error.message().into_owned()))
     }
+}
+
+/// Applies changes to the `values` of a group: the result of each call, then the state of each. Arguments are stored under `key`.
+pub(super) fn update_all(
+    calls: &[Accumulator],
+    values: &mut [Value],
+    changes: &[&Change],
+    key: &[u8],
+    state: &mut State<'_>,
+) -> Outcome {
+    let (results, states) = values.split_at_mut(calls.len());
+    let mut prefix = Vec::new();
+    for (index, (call, (result, own))) in calls.iter().zip(results.iter_mut().zip(states)).enumerate() {
+        if call.order.is_some() {
+            key.clone_into(&mut prefix);
+            encoding::write_integer(index.try_into().expect("a count fits"), &mut prefix);
+        }
+        *result = call.update(own, changes, &prefix, state)?;
+    }
+    Ok(())
 }
 
 /// Converts a sum, divided by `divisor`. Like a batch query, it truncates.

@@ -5,13 +5,12 @@
 //! 1 | keys | call | sort keys | arguments  number of rows, for a call that keeps its arguments
 //! ```
 
-use super::accumulator::Accumulator;
+use super::accumulator::{Accumulator, update_all};
 use super::changes::{Change, grouped};
 use super::held_output::{HeldOutput, Rows};
 use super::interface::{Operator, Outcome, Step, needed_until};
 use super::state::Entry;
 use crate::value::{Value, nulls};
-use crate::views::encoding;
 use crate::views::plan::Deadline;
 
 const GROUPS: &[u8] = &[1];
@@ -27,33 +26,24 @@ pub(super) struct Aggregate {
 impl Aggregate {
     /// Applies the changes of one group, and replaces its result.
     fn update(&mut self, key: &[u8], changes: &[&Change], step: &mut Step<'_>) -> Outcome {
-        let stored = step.state.get(key)?;
+        let stored = step.state.take(key)?;
         let count = stored.as_ref().map_or(0, |entry| entry.count)
             + changes.iter().map(|change| change.weight).sum::<i64>();
-        let emitted = stored.as_ref().map(|entry| entry.values[..self.calls.len()].to_vec());
-        let mut values = stored.map_or_else(|| nulls(2 * self.calls.len()), |entry| entry.values);
-        let (results, states) = values.split_at_mut(self.calls.len());
-        let mut prefix = key.to_vec();
-        for (index, (call, (result, state))) in
-            self.calls.iter().zip(results.iter_mut().zip(states)).enumerate()
-        {
-            prefix.truncate(key.len());
-            encoding::write_integer(index.try_into().expect("a count fits"), &mut prefix);
-            *result = call.update(state, changes, &prefix, &mut step.state)?;
-        }
         let first = changes.first().map_or(&[][..], |change| &change.row);
         let row = |values: &[Value]| {
             self.keys.iter().map(|key| &first[*key]).chain(&values[..self.calls.len()]).cloned().collect()
         };
+        let emitted =
+            stored.iter().filter(|_| !self.held.contains(key)).map(|entry| row(&entry.values)).collect();
+        let mut values = stored.map_or_else(|| nulls(2 * self.calls.len()), |entry| entry.values);
+        update_all(&self.calls, &mut values, changes, key, &mut step.state)?;
         // Without GROUP BY there is always one row.
         let exists = count > 0 || self.keys.is_empty();
-        let before = || emitted.iter().map(|old| row(old)).collect();
-        self.held.replace(key, before, Rows::from_iter(exists.then(|| row(&values))), step);
+        self.held.replace(key, || emitted, Rows::from_iter(exists.then(|| row(&values))), step);
         if exists {
-            step.state.put(key, Entry { count, needed_until: needed_until(self.deadline, first), values })
-        } else {
-            emitted.map_or(Ok(()), |_| step.state.delete(key))
+            step.state.put(key, Entry { count, needed_until: needed_until(self.deadline, first), values })?;
         }
+        Ok(())
     }
 }
 

@@ -1,15 +1,16 @@
 //! The operators of views. Each runs in one task, with the changes of one partition.
 //!
 //! `interface` has their trait, `changes` their input, `state` their store, and `evaluator` computes expressions. `host` runs
-//! one as a Streams processor. The others are in `stateless`, `latest`, `time`, `join`, `aggregate` and `sessions` (with
-//! `accumulator` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`). `held_output` delays the output of
-//! groups. This file registers them.
+//! one as a Streams processor. The others are in `stateless`, `latest`, `time` (with `time_queue`), `join`, `aggregate`,
+//! `final_aggregate` and `sessions` (with `accumulator` and `exact_sum`), and `top_n`, `small_top_n` and `over` (with `sorted`).
+//! `held_output` delays the output of groups. This file registers them.
 
 mod accumulator;
 mod aggregate;
 mod changes;
 mod evaluator;
 mod exact_sum;
+mod final_aggregate;
 mod held_output;
 mod host;
 mod interface;
@@ -22,6 +23,7 @@ mod sorted;
 mod state;
 mod stateless;
 mod time;
+mod time_queue;
 mod top_n;
 
 use std::sync::Arc;
@@ -82,6 +84,9 @@ pub(crate) fn compile(
         Operator::Union => factory(stateless::Union),
         &Operator::Aggregate { ref keys, ref calls, deadline } => {
             factory(aggregate::Aggregate { keys: keys.clone(), calls: accumulators(calls)?, deadline, held })
+        }
+        Operator::FinalAggregate { keys, calls, deadlines } => {
+            factory(final_aggregate::FinalAggregate::new(keys, accumulators(calls)?, deadlines))
         }
         Operator::Sessions(plan) => {
             factory(sessions::Sessions { plan: plan.clone(), calls: accumulators(&plan.calls)?, held })

@@ -6,7 +6,7 @@
 //!
 //! The latest session comes first, so a scan from the time of a new row finds the sessions that it touches.
 
-use super::accumulator::Accumulator;
+use super::accumulator::{Accumulator, update_all};
 use super::changes::{Change, grouped};
 use super::held_output::{HeldOutput, Rows};
 use super::interface::{Operator, Outcome, Step, needed_until, time_ms};
@@ -80,10 +80,7 @@ impl Sessions {
             let states = new.values[count..].iter_mut().zip(&old.values[count..]);
             self.calls.iter().zip(states).for_each(|(call, (own, other))| call.merge(own, other));
         }
-        let (results, states) = new.values.split_at_mut(count);
-        for (call, (result, own)) in self.calls.iter().zip(results.iter_mut().zip(states)) {
-            *result = call.update(own, run, &[], &mut step.state)?;
-        }
+        update_all(&self.calls, &mut new.values, run, &[], &mut step.state)?;
         let (key, row) = (key(prefix, new.first_ms), self.output(&new, member));
         let needed_until = needed_until(self.plan.deadline, &row);
         self.held.replace(&key, Rows::new, [row].into(), step);

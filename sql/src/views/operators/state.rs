@@ -127,20 +127,22 @@ impl State<'_> {
         Ok(self.store().put(&Bytes::copy_from_slice(key), entry, now_ms)?)
     }
 
-    pub(super) fn delete(&mut self, key: &[u8]) -> Outcome {
+    /// Deletes and returns an entry. Unlike [`get`](Self::get), it does not clone it, so an update is cheaper this way.
+    pub(super) fn take(&mut self, key: &[u8]) -> Outcome<Option<Entry>> {
         let now_ms = self.now_ms;
-        Ok(self.store().delete(&Bytes::copy_from_slice(key), now_ms).map(drop)?)
+        Ok(self.store().delete(&Bytes::copy_from_slice(key), now_ms)?)
+    }
+
+    pub(super) fn delete(&mut self, key: &[u8]) -> Outcome {
+        self.take(key).map(drop)
     }
 
     /// Stores `change` with the stored count added to its own, and returns the count from before. An entry without a
     /// positive count is deleted.
     pub(super) fn add(&mut self, key: &[u8], change: Entry) -> Outcome<i64> {
-        let (key, now_ms) = (Bytes::copy_from_slice(key), self.now_ms);
-        // A deletion returns the stored entry without cloning it.
-        let before = self.store().delete(&key, now_ms)?.map_or(0, |entry| entry.count);
+        let before = self.take(key)?.map_or(0, |entry| entry.count);
         if let count @ 1.. = before + change.count {
-            self.writes += 1;
-            self.store().put(&key, Entry { count, ..change }, now_ms)?;
+            self.put(key, Entry { count, ..change })?;
         }
         Ok(before)
     }

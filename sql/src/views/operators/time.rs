@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use super::changes::{Change, consolidate};
 use super::interface::{Operator, Outcome, Report, Reporter, Step, needed_until, time_ms};
-use super::state::{Cursor, Entry, corrupt};
+use super::state::Entry;
+use super::time_queue::TimeQueue;
 use crate::value::Value;
-use crate::views::encoding::{self, Reader};
 use crate::views::plan::Deadline;
 
 /// The interval between checks for an idle partition and for expired rows.
@@ -83,52 +83,6 @@ impl Operator for Watermark {
     }
 }
 
-/// Rows in the order of a time. The key is the time, then the row.
-#[derive(Clone)]
-struct TimeQueue {
-    /// No entry is earlier, so a scan need not pass over deleted ones.
-    earliest: i64,
-}
-
-impl TimeQueue {
-    /// The limit on the bytes that are released in one call.
-    const RELEASED_BYTES: usize = 1 << 20;
-
-    fn key(time: i64) -> Vec<u8> {
-        let mut key = Vec::new();
-        encoding::write_integer(time.into(), &mut key);
-        key
-    }
-
-    fn add(&mut self, time: i64, change: &Change, step: &mut Step<'_>) -> Outcome {
-        self.earliest = self.earliest.min(time);
-        let mut key = Self::key(time);
-        encoding::write_all(change.row.iter(), &mut key);
-        step.state.add(&key, Entry { count: change.weight, ..Entry::default() }).map(drop)
-    }
-
-    /// Removes rows from before `end`, and emits them with `sign`. Returns whether there may be more.
-    fn release(&mut self, end: i64, sign: i64, step: &mut Step<'_>) -> Outcome<bool> {
-        let (mut cursor, mut bytes) = (Cursor::starting_at(&[], Self::key(self.earliest).into()), 0);
-        while self.earliest < end && bytes < Self::RELEASED_BYTES {
-            if cursor.is_done {
-                self.earliest = i64::MAX;
-            }
-            for (key, entry) in step.state.page(&mut cursor)? {
-                let mut reader = Reader(&key);
-                self.earliest = reader.integer().ok_or_else(corrupt)?;
-                if self.earliest >= end {
-                    break;
-                }
-                step.emit(reader.rest().ok_or_else(corrupt)?.into(), sign * entry.count);
-                step.state.delete(&key)?;
-                bytes += key.len();
-            }
-        }
-        Ok(self.earliest < end)
-    }
-}
-
 /// Keeps the rows of a stream for the TTL, and then retracts them.
 #[derive(Clone)]
 pub(super) struct Expire {
@@ -140,7 +94,7 @@ pub(super) struct Expire {
 
 impl Expire {
     pub(super) fn new(time: usize, ttl_ms: i64, reporter: &Reporter) -> Self {
-        Self { time, ttl_ms, reporter: Arc::clone(reporter), queue: TimeQueue { earliest: i64::MIN } }
+        Self { time, ttl_ms, reporter: Arc::clone(reporter), queue: TimeQueue::new() }
     }
 
     fn report(&self, time: &Value) {
@@ -187,7 +141,7 @@ pub(super) struct Finalize {
 
 impl Finalize {
     pub(super) fn new(deadline: Deadline) -> Self {
-        Self { deadline, queue: TimeQueue { earliest: i64::MIN }, has_backlog: false }
+        Self { deadline, queue: TimeQueue::new(), has_backlog: false }
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use datafusion::common::{Result, plan_datafusion_err};
 
 use super::properties::{Distribution, Properties};
-use super::sessions;
+use super::{ViewOptions, sessions};
 use crate::batch::{SESSION_END, sql_type};
 use crate::schema::SqlType;
 use crate::views::plan::{
@@ -23,13 +23,15 @@ const MAX_SMALL_TOP: u64 = 16;
 pub(super) struct Graph<'a> {
     pub(super) functions: &'a Functions,
     partitions: i32,
+    emits_final: bool,
     nodes: Vec<Node>,
     properties: Vec<Properties>,
 }
 
 impl<'a> Graph<'a> {
-    pub(super) fn new(functions: &'a Functions, partitions: i32) -> Self {
-        Self { functions, partitions, nodes: Vec::new(), properties: Vec::new() }
+    pub(super) fn new(functions: &'a Functions, options: &ViewOptions) -> Self {
+        let &ViewOptions { partitions, emits_final, .. } = options;
+        Self { functions, partitions, emits_final, nodes: Vec::new(), properties: Vec::new() }
     }
 
     pub(super) fn node(&self, id: NodeId) -> &Node {
@@ -214,8 +216,14 @@ impl<'a> Graph<'a> {
             .chain(calls.iter().map(|call| &call.result))
             .cloned()
             .collect();
-        let deadline = known.deadline(&keys);
-        Ok(self.add(Operator::Aggregate { keys, calls, deadline }, vec![input], fields, properties))
+        let deadlines: Vec<_> = keys.iter().filter_map(|key| known.deadline(&[*key])).collect();
+        let operator = if self.emits_final && !properties.is_append_only && !deadlines.is_empty() {
+            properties.is_append_only = true;
+            Operator::FinalAggregate { keys, calls, deadlines }
+        } else {
+            Operator::Aggregate { keys, calls, deadline: deadlines.first().copied() }
+        };
+        Ok(self.add(operator, vec![input], fields, properties))
     }
 
     /// Returns the distinct values of some columns. Without columns, there is one row only if the input has any.
@@ -281,9 +289,20 @@ impl<'a> Graph<'a> {
         self.add(Operator::Over { ordering, calls, reach }, vec![input], fields, properties)
     }
 
+    /// Returns whether a node emits its rows only when the watermark has passed them.
+    fn is_final(&self, id: NodeId) -> bool {
+        match self.nodes[id].operator {
+            Operator::Project { .. } | Operator::Filter { .. } => self.is_final(self.nodes[id].inputs[0]),
+            ref other => matches!(other, Operator::FinalAggregate { .. }),
+        }
+    }
+
     /// Returns `None` if the input has no time column.
     pub(super) fn finalize(&mut self, input: NodeId) -> Option<NodeId> {
         let deadline = self.properties[input].deadline(&Vec::from_iter(0..self.width(input)))?;
+        if self.is_final(input) {
+            return Some(input);
+        }
         Some(self.add_after(input, Operator::Finalize { deadline }, |properties| {
             (properties.is_append_only, properties.times) = (true, BTreeMap::new());
         }))

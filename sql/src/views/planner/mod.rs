@@ -131,8 +131,8 @@ pub(crate) fn plan_view(
     let fields = result_fields(logical.schema(), &options.column_names)?;
     let mut scans = Scans::new(catalog, options, first_source);
     // All readers of a source share one scan. The first pass finds its columns.
-    Translator::new(&mut Graph::new(&functions, options.partitions), &mut scans).relation(&logical)?;
-    let mut graph = Graph::new(&functions, options.partitions);
+    Translator::new(&mut Graph::new(&functions, options), &mut scans).relation(&logical)?;
+    let mut graph = Graph::new(&functions, options);
     let mut root = Translator::new(&mut graph, &mut scans).relation(&logical)?.node;
     if options.emits_final {
         root = graph.finalize(root).map_or_else(|| plan_err!("{FINAL_WITHOUT_TIME}"), Ok)?;
