@@ -1,5 +1,6 @@
 //! Classifies the result of each operation in a bulk response.
 
+use serde::Deserialize;
 use serde_json::Value as Json;
 
 use super::document::Operation;
@@ -21,10 +22,35 @@ pub(super) enum Verdict {
     Refused(String),
 }
 
-/// Returns the outcome of each operation, or `None` if the response does not match the request.
-pub(super) fn verdicts(operations: &[&Operation], answer: &Json) -> Option<Vec<Verdict>> {
-    let items = answer["items"].as_array().filter(|items| items.len() == operations.len())?;
-    operations.iter().zip(items).map(|(operation, item)| verdict(operation, item)).collect()
+/// A bulk response. It has an item for each document, so it is not decoded into a JSON tree.
+#[derive(Default, Deserialize)]
+pub(super) struct Response {
+    items: Vec<Item>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Item {
+    #[serde(alias = "create", alias = "update", alias = "delete")]
+    Index {
+        status: u16,
+        #[serde(default)]
+        error: Json,
+    },
+}
+
+impl Response {
+    /// Returns `None` unless the text is JSON. Other JSON than a bulk response has no items.
+    pub(super) fn parse(text: &[u8]) -> Option<Self> {
+        let other = || serde_json::from_slice::<Json>(text).ok().map(|_| Self::default());
+        serde_json::from_slice(text).ok().or_else(other)
+    }
+
+    /// Returns the outcome of each operation, or `None` if the response does not match the request.
+    pub(super) fn verdicts(&self, operations: &[&Operation]) -> Option<Vec<Verdict>> {
+        let verdicts = operations.iter().zip(&self.items).map(|(operation, item)| verdict(operation, item));
+        (self.items.len() == operations.len()).then(|| verdicts.collect())
+    }
 }
 
 /// Returns whether a 400 is caused by the state of the server rather than by a document.
@@ -37,12 +63,9 @@ pub(super) fn is_server_problem(reason: &str) -> bool {
     OF_SETUP.iter().any(|text| reason.contains(text)) || !OF_DOCUMENTS.iter().any(|part| kind.contains(part))
 }
 
-fn verdict(operation: &Operation, item: &Json) -> Option<Verdict> {
-    let result = item.as_object()?.values().next()?;
-    let status = u16::try_from(result["status"].as_u64()?).ok()?;
-    let error = &result["error"];
+fn verdict(operation: &Operation, &Item::Index { status, ref error }: &Item) -> Verdict {
     let reason = || reason_of(error);
-    Some(match status {
+    match status {
         200..=299 => Verdict::Done,
         // Deleting a missing document counts as success.
         404 if error.is_null() => Verdict::Done,
@@ -54,7 +77,7 @@ fn verdict(operation: &Operation, item: &Json) -> Option<Verdict> {
         400 | 413 => Verdict::Malformed(reason()),
         _ if is_temporary(status) => Verdict::Again(reason()),
         _ => Verdict::Refused(reason()),
-    })
+    }
 }
 
 #[cfg(test)]
@@ -63,6 +86,10 @@ mod tests {
     use tidemill_connect_api::{Origin, TopicPartition};
 
     use super::*;
+
+    fn verdicts(operations: &[&Operation], answer: &Json) -> Option<Vec<Verdict>> {
+        Response::parse(answer.to_string().as_bytes()).unwrap().verdicts(operations)
+    }
 
     #[test]
     fn item_status_determines_the_outcome() {
@@ -103,8 +130,14 @@ mod tests {
             ),
         ];
         for (operation, status, error, expected) in cases {
-            let answer = json!({ "items": [{ "index": { "status": status, "error": error } }] });
-            assert_eq!(verdicts(&[operation], &answer), Some(vec![expected]), "{status}");
+            for action in ["index", "create", "update", "delete"] {
+                let answer = json!({ "items": [{ action: { "status": status, "error": error } }] });
+                assert_eq!(
+                    verdicts(&[operation], &answer),
+                    Some(vec![expected.clone()]),
+                    "{action} {status}"
+                );
+            }
         }
     }
 

@@ -205,8 +205,8 @@ impl SendingLane {
     async fn send(&mut self) -> Result<Progress, ConnectorError> {
         let body = self.lane.request();
         let again = |reason: String| Progress { again: Some(reason), ..Progress::default() };
-        match self.client.call(Method::POST, bulk::PATH, Some(body)).await {
-            Ok(answer) => Ok(match bulk::verdicts(&self.lane.sent(), &answer) {
+        match self.client.call_with(Method::POST, bulk::PATH, Some(body), bulk::Response::parse).await {
+            Ok(answer) => Ok(match answer.verdicts(&self.lane.sent()) {
                 Some(verdicts) => self.lane.settle(verdicts),
                 None => again("the bulk response does not match the request".to_owned()),
             }),
