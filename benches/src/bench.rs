@@ -10,6 +10,7 @@ use crate::clients::Programs;
 use crate::clock;
 use crate::figures::{Figure, Sample};
 use crate::peers::{Durability, Peer, Side};
+use crate::tuning::HEAP_FACTOR;
 use crate::{report, rows};
 
 /// Free disk space that a full run needs: several gigabyte-sized rounds on both brokers.
@@ -32,6 +33,10 @@ pub(crate) struct Settings {
 impl Settings {
     pub(crate) fn from_environment() -> anyhow::Result<Self> {
         let value = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
+        if let Some(text) = value("BENCH_HEAP_FACTOR") {
+            let factor = text.parse().context("BENCH_HEAP_FACTOR")?;
+            HEAP_FACTOR.get_or_init(|| factor);
+        }
         Ok(Self {
             rows: value("BENCH_ROWS").map(|text| Regex::new(&text)).transpose().context("BENCH_ROWS")?,
             runs: value("BENCH_RUNS").map_or(Ok(RUNS), |text| text.parse()).context("BENCH_RUNS")?,
@@ -46,7 +51,7 @@ impl Settings {
             && self.has_peers
             && self.runs == RUNS
             && self.scale == 1.0
-            && crate::tuning::heap_factor() == 1.0
+            && HEAP_FACTOR.get().is_none()
     }
 
     /// Scales a record count, to a minimum of 1,000.

@@ -1,5 +1,7 @@
 //! The settings of every system that differ from its defaults. The report lists them.
 
+use std::sync::OnceLock;
+
 /// The `KEY=VALUE` pairs of one system.
 pub(crate) type Tuning = &'static [&'static str];
 
@@ -9,14 +11,12 @@ pub(crate) struct Jvm {
     pub(crate) collector: &'static str,
 }
 
-/// Returns `BENCH_HEAP_FACTOR`, which scales the heaps, to check that larger ones are no faster.
-pub(crate) fn heap_factor() -> f64 {
-    std::env::var("BENCH_HEAP_FACTOR").ok().and_then(|text| text.parse().ok()).unwrap_or(1.0)
-}
+/// `BENCH_HEAP_FACTOR`, if it is set. It scales the heaps, to check that larger ones are no faster.
+pub(crate) static HEAP_FACTOR: OnceLock<f64> = OnceLock::new();
 
 impl Jvm {
     pub(crate) fn heap(&self) -> String {
-        format!("-Xmx{:.0}m", f64::from(self.heap_mib) * heap_factor())
+        format!("-Xmx{:.0}m", f64::from(self.heap_mib) * HEAP_FACTOR.get().unwrap_or(&1.0))
     }
 
     /// Returns the variables that `scripts/kafka` reads.
@@ -28,7 +28,9 @@ impl Jvm {
 /// On two cores it needs less CPU than G1, and no throughput row measures pauses.
 const PARALLEL: &str = "-XX:+UseParallelGC";
 
-pub(crate) const KAFKA_JVM: Jvm = Jvm { heap_mib: 256, collector: "-XX:+UseG1GC -XX:MaxGCPauseMillis=20" };
+/// With the default regions, every request of a megabyte would be a humongous object.
+pub(crate) const KAFKA_JVM: Jvm =
+    Jvm { heap_mib: 1_024, collector: "-XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:G1HeapRegionSize=16M" };
 /// Like Tidemill, Kafka then leaves the size of socket buffers to the kernel.
 pub(crate) const KAFKA: Tuning = &["socket.send.buffer.bytes=-1", "socket.receive.buffer.bytes=-1"];
 
@@ -44,7 +46,7 @@ pub(crate) const KAFKA_STREAMS: Tuning = &[
     "enable.metrics.push=false",
 ];
 
-pub(crate) const KAFKA_CONNECT_JVM: Jvm = Jvm { heap_mib: 512, collector: PARALLEL };
+pub(crate) const KAFKA_CONNECT_JVM: Jvm = Jvm { heap_mib: 1_024, collector: PARALLEL };
 pub(crate) const DEBEZIUM_SOURCE: Tuning = &[
     "poll.interval.ms=5",
     "max.batch.size=8192",
@@ -59,12 +61,15 @@ pub(crate) const DEBEZIUM_SINK: Tuning = &[
 ];
 
 pub(crate) const FLINK_JVM: Jvm = Jvm { heap_mib: 1_024, collector: PARALLEL };
-/// Mini-batches and split distinct aggregates are from Nexmark's own configuration.
+/// Mini-batches and split distinct aggregates are from Nexmark's own configuration. With 256 MiB of managed memory and whole index
+/// blocks, RocksDB decompresses an index for each lookup, and the joins are ten times slower.
 pub(crate) const FLINK: Tuning = &[
     "parallelism.default=2",
     "pipeline.object-reuse=true",
     "state.backend.type=rocksdb",
-    "taskmanager.memory.managed.size=256m",
+    "taskmanager.memory.managed.size=1g",
+    "state.backend.rocksdb.memory.partitioned-index-filters=true",
+    "state.backend.rocksdb.use-bloom-filter=true",
     "execution.checkpointing.interval=10 s",
     "execution.checkpointing.incremental=true",
     "table.exec.mini-batch.enabled=true",
@@ -79,7 +84,7 @@ pub(crate) const FLINK_SOURCE: Tuning =
 pub(crate) const FLINK_SINK: Tuning =
     &["properties.batch.size=65536", "properties.linger.ms=100", "properties.send.buffer.bytes=-1"];
 
-/// For Nexmark. The state memory equals Flink's managed memory.
+/// For Nexmark.
 pub(crate) const TIDEMILL_SQL: Tuning =
     &["ksql.streams.num.stream.threads=2", "ksql.streams.tidemill.state.memory.bytes=268435456"];
 

@@ -53,15 +53,13 @@ pub(crate) const GROUPS: &[(&str, Group)] = &[
 ];
 
 /// The groups, and the rows of other groups, that a run without `BENCH_ROWS` has.
-const STANDARD: [&str; 20] = [
+const STANDARD: [&str; 18] = [
     "broker/produce 100 B, acks=all",
     "broker/produce 1 KiB, acks=all",
     "broker/produce 1 KiB, synced",
     "broker/fetch 1 KiB",
-    "broker/fetch 100 B",
     "broker/latency at 10,000 records/s",
     "cluster/replicate 1 KiB",
-    "cluster/write stall after a leader is killed",
     "streams/filter and map, exactly once",
     "streams/count of a million keys, exactly once",
     "streams/stream-stream join, exactly once",

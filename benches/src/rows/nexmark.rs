@@ -15,9 +15,9 @@ use crate::topics::{PARTITIONS, admin, create_topic};
 use crate::tuning;
 
 pub(super) const PEER: &str = "Flink";
-const EVENTS: u64 = 1_500_000;
+const EVENTS: u64 = 1_000_000;
 /// Persons and auctions are 8% of the events, so a query without bids gets more events.
-const EVENTS_WITHOUT_BIDS: u64 = 15_000_000;
+const EVENTS_WITHOUT_BIDS: u64 = 8_000_000;
 /// The part of the events in Flink's warm-up.
 const WARM_UP_DIVISOR: u64 = 4;
 

@@ -68,7 +68,7 @@ pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     for cases in wanted.chunk_by(|one, next| one.durability == next.durability) {
         let pair = warm_pair(bench, cases[0].durability)?;
         for case in cases {
-            bench.compare(Plan::new(&name(case), KAFKA).warm_ups(1), |side| run(bench, pair.get(side), case));
+            bench.compare(Plan::new(&name(case), KAFKA).warm_ups(2), |side| run(bench, pair.get(side), case));
         }
         pair.discard()?;
     }

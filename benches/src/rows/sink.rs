@@ -24,13 +24,15 @@ use crate::workers::Worker;
 use crate::workload::properties;
 
 const TABLE: &str = "orders";
-const ROWS: u64 = 500_000;
+const ROWS: u64 = 300_000;
 const DOCUMENTS: u64 = 300_000;
 /// The tasks of a sink, and the threads of the bulk loader.
 const TASKS: usize = 2;
 const DOCUMENTS_PER_REQUEST: usize = 2_000;
-/// Counting costs the target system CPU.
+/// Counting the rows of a table costs Postgres CPU.
 const COUNT_INTERVAL: Duration = Duration::from_millis(200);
+/// OpenSearch keeps a counter. The end of a run is noticed half this interval late, and that of the bulk loader at once.
+const STATISTICS_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) fn measure(bench: &Bench) -> anyhow::Result<()> {
     with_database(bench, "cdc/Postgres sink", |name, database| write_rows(bench, name, database));
@@ -69,13 +71,14 @@ fn run(
     worker: &Worker,
     config: &Json,
     records: u64,
+    interval: Duration,
     mut count: impl FnMut() -> anyhow::Result<u64>,
 ) -> anyhow::Result<Ran> {
     // A unique name gives each run a new consumer group, which starts from the earliest offset.
     let connector = format!("sink-{}", clock::since_epoch().as_millis());
     worker.create(&connector, config)?;
     let ran = worker.moved(&connector, records, || {
-        std::thread::sleep(COUNT_INTERVAL);
+        std::thread::sleep(interval);
         count()
     })?;
     worker.delete(&connector).map(|()| ran)
@@ -99,7 +102,7 @@ fn write_rows(bench: &Bench, row: &str, database: &mut Database) -> anyhow::Resu
         bench.compare(Plan::new(row, PEER), |side| {
             database.run("DROP TABLE IF EXISTS copied, __connect_offsets; CREATE TABLE copied (LIKE orders INCLUDING ALL)")?;
             let ((worker, _), config) = (Worker::start(side, &broker.address(), dir)?, tuned(config.clone(), side, DEBEZIUM_SINK));
-            let ran = run(&worker, &config, records, || database.number("SELECT count(*) FROM copied"))?;
+            let ran = run(&worker, &config, records, COUNT_INTERVAL, || database.number("SELECT count(*) FROM copied"))?;
             let copied = database.number("SELECT count(*) FROM orders JOIN copied USING (id, product, price, placed_at)")?;
             ensure!(copied == records, "{copied} of {records} rows are the same");
             Ok(ran.throughput())
@@ -174,7 +177,13 @@ fn write_documents(bench: &Bench, row: &str, database: &mut Database) -> anyhow:
         let bodies = bulk_bodies(broker, records)?;
         bench.compare(Plan::new(row, "bulk loader").warm_ups(1), |side| {
             let per_second = if side == Side::Tidemill {
-                let ran = run(&Worker::start(side, &broker.address(), dir)?.0, &config, records, indexed)?;
+                let ran = run(
+                    &Worker::start(side, &broker.address(), dir)?.0,
+                    &config,
+                    records,
+                    STATISTICS_INTERVAL,
+                    indexed,
+                )?;
                 ran.records as f64 / ran.seconds
             } else {
                 // As for the sink, the first quarter is not timed.

@@ -12,6 +12,8 @@ pub(super) const PEER: &str = "Kafka Streams";
 pub(super) const RECORD_BYTES: usize = 100;
 pub(super) const TWO_THREADS: &str = "num.stream.threads=2";
 pub(super) const EXACTLY_ONCE: &str = "exactly_once_v2";
+/// With the default of 100 ms, only Tidemill would commit less often while it lags.
+const LONG_TRANSACTIONS: &str = "commit.interval.ms=1000";
 const OUTPUT: &str = "out";
 
 #[derive(Clone, Copy)]
@@ -135,7 +137,11 @@ impl Input<'_> {
             state: &self.state.join(&id),
             records,
             guarantee,
-            settings: &[TWO_THREADS],
+            settings: if guarantee == EXACTLY_ONCE {
+                &[TWO_THREADS, LONG_TRANSACTIONS]
+            } else {
+                &[TWO_THREADS]
+            },
         };
         let ran = self.bench.programs.application(side, job)?;
         self.agreement.check(outcome::read(address, OUTPUT, case.is_table, outcome::BYTES)?)?;
