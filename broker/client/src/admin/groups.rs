@@ -1,12 +1,17 @@
 //! Admin calls that list, describe and delete groups.
 
 use bytes::Bytes;
+use tidemill_protocol::ErrorCode;
+use tidemill_protocol::messages::consumer_group_describe::{
+    self, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
+};
 use tidemill_protocol::messages::delete_groups::DeleteGroupsRequest;
 use tidemill_protocol::messages::describe_groups::{DescribeGroupsRequest, DescribedGroup};
 use tidemill_protocol::messages::list_groups::ListGroupsRequest;
 
 use super::{Admin, AdminError, ItemResults};
 use crate::TopicPartition;
+use crate::connection::CallError;
 use crate::consumer::decode_assignment;
 use crate::network::within;
 
@@ -51,7 +56,7 @@ pub struct GroupMember {
     pub client_host: String,
     /// The assigned partitions; empty unless the protocol type is `consumer`.
     pub assignment: Vec<TopicPartition>,
-    /// The serialized assignment.
+    /// The serialized assignment; may be empty in a group of the consumer protocol.
     pub assignment_bytes: Bytes,
 }
 
@@ -110,11 +115,36 @@ impl Admin {
                         answer.groups.first().map_or(0, |group| group.error_code)
                     };
                 let answer = self.request_coordinator(group, |_| request.clone(), first_code).await?;
-                results.extend(answer.groups.into_iter().map(|row| (row.group_id.clone(), described(row))));
+                for row in answer.groups {
+                    let is_unknown =
+                        row.error_code == ErrorCode::GroupIdNotFound.code() || row.group_state == "Dead";
+                    let other = if is_unknown { self.describe_consumer_group(group).await? } else { None };
+                    results.push((row.group_id.clone(), other.unwrap_or_else(|| described(row))));
+                }
             }
             Ok(results)
         })
         .await
+    }
+
+    /// Apache Kafka describes a group of the consumer protocol only through this request. Returns `None` for any other group.
+    async fn describe_consumer_group(
+        &self,
+        group: &str,
+    ) -> Result<Option<Result<GroupDescription, AdminError>>, AdminError> {
+        let request = ConsumerGroupDescribeRequest {
+            group_ids: vec![group.to_owned()],
+            include_authorized_operations: false,
+        };
+        let first_code = |answer: &ConsumerGroupDescribeResponse| {
+            answer.groups.first().map_or(0, |group| group.error_code)
+        };
+        let answer = match self.request_coordinator(group, |_| request.clone(), first_code).await {
+            Err(AdminError::Call { source: CallError::Unsupported { .. }, .. }) => return Ok(None),
+            answer => answer?,
+        };
+        let absent = [ErrorCode::GroupIdNotFound, ErrorCode::UnsupportedVersion].map(ErrorCode::code);
+        Ok(answer.groups.into_iter().find(|row| !absent.contains(&row.error_code)).map(described_consumers))
     }
 
     /// Deletes groups that have no members, with their offsets.
@@ -162,5 +192,29 @@ fn described(group: DescribedGroup) -> Result<GroupDescription, AdminError> {
         state: group.group_state,
         protocol_type: group.protocol_type,
         assignor: group.protocol_data,
+    })
+}
+
+fn described_consumers(
+    group: consumer_group_describe::DescribedGroup,
+) -> Result<GroupDescription, AdminError> {
+    AdminError::check(&format!("group {}", group.group_id), group.error_code, group.error_message)?;
+    let of_topic = |topic: consumer_group_describe::TopicPartitions| {
+        topic.partitions.into_iter().map(move |partition| TopicPartition::new(&*topic.topic_name, partition))
+    };
+    let members = group.members.into_iter().map(|member| GroupMember {
+        member_id: member.member_id,
+        group_instance_id: member.instance_id,
+        client_id: member.client_id,
+        client_host: member.client_host,
+        assignment: member.assignment.topic_partitions.into_iter().flat_map(of_topic).collect(),
+        assignment_bytes: Bytes::new(),
+    });
+    Ok(GroupDescription {
+        members: members.collect(),
+        group_id: group.group_id,
+        state: group.group_state,
+        protocol_type: "consumer".to_owned(),
+        assignor: group.assignor_name,
     })
 }
