@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::{StatusCode, header};
+use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use axum::routing::get;
 use tidemill_http::RequestGuard;
+use tidemill_http::metrics::{Registry, respond};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
@@ -16,9 +17,8 @@ use crate::broker_state::BrokerState;
 use crate::cluster::health::Problem;
 use crate::cluster::node::Startup;
 use crate::disk_space;
-
-/// The content type of OpenMetrics 1.0, as Prometheus requests it.
-const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+use crate::environment::blocking;
+use crate::metrics::{groups, logs};
 
 /// Serves until `stopping` turns true.
 pub(crate) async fn run(
@@ -47,10 +47,12 @@ pub(crate) async fn run(
 async fn metrics(State(broker): State<Arc<BrokerState>>) -> impl IntoResponse {
     broker.metrics.set_fetch_sessions(broker.fetch_sessions.counts());
     broker.metrics.replication.update(&broker);
-    match broker.metrics.render() {
-        Ok(text) => Ok(([(header::CONTENT_TYPE, OPEN_METRICS)], text)),
-        Err(error) => Err((StatusCode::INTERNAL_SERVER_ERROR, format!("cannot write metrics: {error}\n"))),
-    }
+    let mut scraped = Registry::default();
+    groups::collect(&broker, &mut scraped).await;
+    blocking(|| {
+        logs::collect(&broker, &mut scraped);
+        respond(&[&broker.metrics.registry, &scraped])
+    })
 }
 
 /// Ready means that every local partition accepts writes, and that the node is a working member of its cluster.

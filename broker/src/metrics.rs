@@ -1,4 +1,9 @@
-//! Broker metrics, under the names that Strimzi's dashboards and alerts use.
+//! Broker metrics, under the names that Strimzi's dashboards and alerts use. This file has the counters, `requests` times the
+//! requests, and `logs` and `groups` read their values at each scrape.
+
+pub(crate) mod groups;
+pub(crate) mod logs;
+pub(crate) mod requests;
 
 use std::sync::atomic::AtomicU64;
 
@@ -6,8 +11,10 @@ use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
+use self::requests::RequestMetrics;
 use crate::fetch_session::sessions::SessionCounts;
 use crate::partition::cleaner_metrics::CleanerMetrics;
 use crate::replication::metrics::ReplicationMetrics;
@@ -21,7 +28,8 @@ pub(crate) struct TopicLabel {
 /// Counters of one broker.
 #[derive(Debug)]
 pub(crate) struct Metrics {
-    registry: Registry,
+    pub(crate) registry: Registry,
+    pub(crate) requests: RequestMetrics,
     pub(crate) connections: Counter<u64, AtomicU64>,
     pub(crate) request_panics: Counter<u64, AtomicU64>,
     open_connections: Gauge,
@@ -48,9 +56,16 @@ impl Drop for OpenConnection {
 
 impl Metrics {
     /// Creates and registers all metrics.
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(sync_times_ms: Histogram) -> Self {
+        let mut registry = Registry::default();
+        registry.register(
+            "kafka_log_logflushstats_logflushrateandtimems",
+            "Time to sync a log, in milliseconds",
+            sync_times_ms,
+        );
         let mut metrics = Self {
-            registry: Registry::default(),
+            requests: RequestMetrics::new(&mut registry),
+            registry,
             connections: Counter::default(),
             request_panics: Counter::default(),
             open_connections: Gauge::default(),
@@ -110,13 +125,6 @@ impl Metrics {
         for family in [&self.bytes_in, &self.bytes_out, &self.messages_in] {
             family.remove(&label);
         }
-    }
-
-    /// Writes all metrics in the OpenMetrics text format.
-    pub(crate) fn render(&self) -> Result<String, std::fmt::Error> {
-        let mut text = String::new();
-        prometheus_client::encoding::text::encode(&mut text, &self.registry)?;
-        Ok(text)
     }
 
     fn register(&mut self) {

@@ -115,9 +115,11 @@ pub(crate) fn open(
     };
     let consumer_groups = ConsumerGroupConfig::new(BrokerLayers::of_static(&config.fixed))
         .map_err(|error| metadata_error(path, error))?;
+    let group_commit = Arc::new(GroupCommit::start(&commit_options, clock).map_err(StartError::Threads)?);
     Ok(BrokerState {
         node_id: config.node_id,
-        group_commit: Arc::new(GroupCommit::start(&commit_options, clock).map_err(StartError::Threads)?),
+        metrics: Metrics::new(group_commit.sync_times_ms.clone()),
+        group_commit,
         groups: GroupService::with_consumer_config(config.groups, consumer_groups, Arc::clone(clock)),
         fetch_sessions: FetchSessions::new(config.network.max_fetch_sessions, random.next_u64()),
         transactions: TransactionService::new(config.transactions, Arc::clone(clock)),
@@ -127,7 +129,6 @@ pub(crate) fn open(
         metadata,
         partitions,
         producer_ids: ProducerIds::default(),
-        metrics: Metrics::new(),
         frame_buffers: FrameBuffers::default(),
         request_memory: RequestMemory::new(config),
         connection_limit: ConnectionLimit::new(config, open_log_files()),

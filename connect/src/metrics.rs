@@ -4,21 +4,14 @@
 //! Rates are omitted, because Prometheus derives them from the counters.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use prometheus_client::encoding::text;
-use prometheus_client::metrics::counter::Counter;
-use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
-use prometheus_client::registry::Registry;
+use tidemill_http::metrics::{Labels, Registry, counter, gauge, single};
 
 use crate::storage::{StoredConnector, TaskId, TaskState};
 use crate::worker::{Herder, TaskCounts, TaskMetrics};
 
-type Labels = Vec<(&'static str, String)>;
 /// A metric's name, help text and accessor.
 type Metric = (&'static str, &'static str, fn(&TaskCounts) -> f64);
 
@@ -115,11 +108,8 @@ impl Running {
     }
 }
 
-/// Renders the current metrics in the OpenMetrics text format.
-///
-/// # Errors
-/// Never fails, because writing to a string cannot fail.
-pub(crate) async fn render(herder: &Herder) -> Result<String, fmt::Error> {
+/// Reads the current metrics.
+pub(crate) async fn collect(herder: &Herder) -> Registry {
     let metrics = herder.metrics().await;
     let running = metrics.into_iter().filter_map(|(id, metrics)| {
         let connector = herder.connector(&id.connector).ok()?;
@@ -139,9 +129,7 @@ pub(crate) async fn render(herder: &Herder) -> Result<String, fmt::Error> {
     of_tasks(kafka, &sources, OF_SOURCES, TOTALS_OF_SOURCES);
     of_tasks(kafka, &sinks, OF_SINKS, TOTALS_OF_SINKS);
     of_connectors(&mut registry, &running);
-    let mut text = String::new();
-    text::encode(&mut text, &registry)?;
-    Ok(text)
+    registry
 }
 
 fn of_worker(registry: &mut Registry, running: &[Running]) {
@@ -153,9 +141,7 @@ fn of_worker(registry: &mut Registry, running: &[Running]) {
         ("worker_connector_count", "Connectors with tasks on this worker", connectors.len()),
         ("worker_task_count", "Tasks on this worker", running.len()),
     ] {
-        let gauge = Gauge::<f64, AtomicU64>::default();
-        gauge.set(value as f64);
-        registry.register(name, help, gauge);
+        gauge(registry, name, help, single(value as f64));
     }
     let count = |is_meant: &dyn Fn(TaskState) -> bool| {
         let counts = connectors.iter().map(|(connector, states)| {
@@ -184,13 +170,14 @@ fn of_worker(registry: &mut Registry, running: &[Running]) {
 }
 
 fn of_rebalances(registry: &mut Registry, (count, since): (u64, Duration)) {
-    let total = Counter::<f64, AtomicU64>::default();
-    total.inc_by(count as f64);
-    let help = "Rebalances completed by this worker";
-    registry.register("worker_rebalance_completed_rebalances", help, total);
-    let age = Gauge::<f64, AtomicU64>::default();
-    age.set(since.as_secs_f64() * 1000.0);
-    registry.register("worker_rebalance_time_since_last_rebalance_ms", "Time since the last rebalance", age);
+    counter(
+        registry,
+        "worker_rebalance_completed_rebalances",
+        "Rebalances completed by this worker",
+        single(count as f64),
+    );
+    let age_ms = single(since.as_secs_f64() * 1000.0);
+    gauge(registry, "worker_rebalance_time_since_last_rebalance_ms", "Time since the last rebalance", age_ms);
 }
 
 fn of_tasks(registry: &mut Registry, running: &[&Running], gauges: &[Metric], totals: &[Metric]) {
@@ -200,11 +187,7 @@ fn of_tasks(registry: &mut Registry, running: &[&Running], gauges: &[Metric], to
         gauge(registry, name, help, values(*read));
     }
     for (name, help, read) in totals {
-        let family = Family::<Labels, Counter<f64, AtomicU64>>::default();
-        for (labels, value) in values(*read) {
-            family.get_or_create(&labels).inc_by(value);
-        }
-        registry.register(*name, *help, family);
+        counter(registry, name, help, values(*read));
     }
 }
 
@@ -223,12 +206,4 @@ fn of_connectors(registry: &mut Registry, running: &[Running]) {
     for (name, values) in metrics {
         gauge(registry, &name, "Metric reported by the connector", values);
     }
-}
-
-fn gauge(registry: &mut Registry, name: &str, help: &str, values: impl IntoIterator<Item = (Labels, f64)>) {
-    let family = Family::<Labels, Gauge<f64, AtomicU64>>::default();
-    for (labels, value) in values {
-        family.get_or_create(&labels).set(value);
-    }
-    registry.register(name, help, family);
 }

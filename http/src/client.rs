@@ -181,6 +181,14 @@ impl Request {
         request.header("Content-Type", content_type)
     }
 
+    /// Sends the request from an async task, for a body that is read chunk by chunk. Dropping the response closes its connection.
+    ///
+    /// # Errors
+    /// As [`send`](Self::send), which alone applies [`Timeouts::response`].
+    pub async fn stream(self) -> Result<reqwest::Response, HttpError> {
+        self.builder.map_err(HttpError::Transport)?.send().await.map_err(HttpError::Transport)
+    }
+
     /// Sends the request and waits for the response headers.
     ///
     /// # Errors

@@ -44,6 +44,8 @@ PREVIEW = "PUT /connector-plugins/{class}/config/preview"
 CASES = [
     case("GET /", "describe_server"),
     case("GET /health", "skipped_path"),
+    case("GET /health/live", "describe_server"),
+    case("GET /health/ready", "describe_server"),
     case("GET /metrics", "describe_server"),
     case("GET /connectors", "describe_server"),
     case("GET /connector-plugins", "describe_server"),

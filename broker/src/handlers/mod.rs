@@ -195,6 +195,14 @@ pub(crate) fn is_request_of(api: ApiKey, frame: &Bytes) -> bool {
     frame.first_chunk::<2>().is_some_and(|key| i16::from_be_bytes(*key) == api.code())
 }
 
+/// Returns the name of the API of a request.
+pub(crate) fn api_name(frame: &Bytes) -> &'static str {
+    frame
+        .first_chunk::<2>()
+        .and_then(|key| ApiKey::from_code(i16::from_be_bytes(*key)))
+        .map_or("Other", ApiKey::name)
+}
+
 /// Starts the request in `frame`.
 ///
 /// For a Produce request, the append order in each partition is fixed when this returns. All other work

@@ -59,6 +59,9 @@ async fn answer(
         PeerRequest::Admit(admission) => {
             encode(Ok(broker.admit_to_transaction(admission).await.err().unwrap_or(ErrorCode::None).code()))
         }
+        PeerRequest::HighWatermarks(partitions) => {
+            encode(Ok(crate::metrics::groups::high_watermarks(broker, partitions)))
+        }
         PeerRequest::WriteMarkers(request) => {
             let errors = marker_log::write_in_order(broker, request).await;
             encode(Ok(errors.into_iter().map(ErrorCode::code).collect::<Vec<_>>()))

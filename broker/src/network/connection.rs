@@ -25,6 +25,7 @@ use bytes::Bytes;
 use tidemill_protocol::ApiKey;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
+use tracing::instrument::{Instrument as _, Instrumented};
 
 use super::authentication::{self, AuthenticationError, Authenticator};
 use super::frame_reader::{FrameError, FrameLimit, FrameReader};
@@ -175,8 +176,7 @@ impl<'a> Connection<'a> {
                 // Do not flush while buffered frames complete immediately, so that one system call sends all
                 // responses.
                 if let Some(outcome) = poll_once(&mut in_flight).await {
-                    in_flight.pop_front();
-                    self.answer(outcome).await?;
+                    self.answer(in_flight.pop_front(), outcome).await?;
                 }
                 continue;
             }
@@ -188,8 +188,7 @@ impl<'a> Connection<'a> {
             tokio::select! {
                 biased;
                 outcome = oldest(&mut in_flight), if answering => {
-                    in_flight.pop_front();
-                    self.answer(outcome).await?;
+                    self.answer(in_flight.pop_front(), outcome).await?;
                 }
                 frame = self.frames.next(&mut self.transport), if held.is_none() && !is_stopping => match frame? {
                     Some(frame) => held = Some(frame),
@@ -214,11 +213,23 @@ impl<'a> Connection<'a> {
             return Err(AuthenticationError::Expired.into());
         }
         let overlaps = overlaps(&frame);
-        let future = handlers::start(self.broker, &mut self.context, frame).await?;
-        Ok(Some(InFlight { overlaps, future, _memory }))
+        let (api, begun) = (handlers::api_name(&frame), Instant::now());
+        let span = tracing::debug_span!("request", api);
+        let future = handlers::start(self.broker, &mut self.context, frame)
+            .instrument(span.clone())
+            .await?
+            .instrument(span);
+        Ok(Some(InFlight { overlaps, api, begun, future, _memory }))
     }
 
-    async fn answer(&mut self, outcome: Outcome) -> Result<(), ConnectionError> {
+    async fn answer(
+        &mut self,
+        request: Option<InFlight<'_>>,
+        outcome: Outcome,
+    ) -> Result<(), ConnectionError> {
+        request
+            .into_iter()
+            .for_each(|done| self.broker.metrics.requests.note(done.api, done.begun.elapsed()));
         match outcome {
             Outcome::Respond(response) => {
                 self.responses.write(&mut self.transport, response).await.map_err(ConnectionError::Write)
@@ -256,7 +267,9 @@ async fn sleep(limit: Option<Duration>) {
 
 struct InFlight<'a> {
     overlaps: bool,
-    future: Pending<'a>,
+    api: &'static str,
+    begun: Instant,
+    future: Instrumented<Pending<'a>>,
     _memory: Option<OwnedSemaphorePermit>,
 }
 

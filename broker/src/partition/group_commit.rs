@@ -13,12 +13,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use prometheus_client::metrics::histogram::Histogram;
 use tidemill_environment::Clock;
 use tidemill_log::{AppendError, AppendOptions, AppendedInfo};
 use tokio::sync::{Semaphore, oneshot};
 
 use super::partition::{MustSync, Partition};
 use super::shard::{AppendJob, Shard};
+use crate::metrics::requests::BUCKETS_MS;
 
 /// An append failure.
 #[derive(Debug, thiserror::Error)]
@@ -38,6 +40,7 @@ pub(crate) struct GroupCommit {
     clock: Arc<dyn Clock>,
     /// Limits concurrent inline appends.
     callers: Semaphore,
+    pub(crate) sync_times_ms: Histogram,
 }
 
 /// Options for [`GroupCommit::start`].
@@ -56,10 +59,13 @@ impl GroupCommit {
     /// # Errors
     /// If a thread cannot be spawned.
     pub(crate) fn start(options: &GroupCommitOptions, clock: &Arc<dyn Clock>) -> std::io::Result<Self> {
+        let sync_times_ms = Histogram::new(BUCKETS_MS);
         let shards = (0..options.shards)
-            .map(|number| Shard::start(number, options.queue_length, Arc::clone(clock)))
+            .map(|number| {
+                Shard::start(number, options.queue_length, Arc::clone(clock), sync_times_ms.clone())
+            })
             .collect::<Result<_, _>>()?;
-        Ok(Self { shards, clock: Arc::clone(clock), callers: Semaphore::new(options.callers) })
+        Ok(Self { shards, clock: Arc::clone(clock), callers: Semaphore::new(options.callers), sync_times_ms })
     }
 
     /// Appends batches to the partition: inline if the shard is idle, otherwise on the shard's thread,

@@ -11,6 +11,7 @@ use std::thread::JoinHandle;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use prometheus_client::metrics::histogram::Histogram;
 use tidemill_environment::Clock;
 use tidemill_log::{AppendOptions, AppendedInfo};
 use tokio::sync::{mpsc, oneshot};
@@ -80,7 +81,12 @@ impl Drop for Waiting {
 }
 
 impl Shard {
-    pub(super) fn start(number: usize, queue_length: usize, clock: Arc<dyn Clock>) -> std::io::Result<Self> {
+    pub(super) fn start(
+        number: usize,
+        queue_length: usize,
+        clock: Arc<dyn Clock>,
+        sync_times_ms: Histogram,
+    ) -> std::io::Result<Self> {
         let (jobs, queue) = mpsc::channel(queue_length.max(1));
         let lane = Arc::new(Lane {
             turn: Mutex::default(),
@@ -94,7 +100,7 @@ impl Shard {
             .spawn(move || for_appends.append_all(queue))?;
         let syncs = std::thread::Builder::new()
             .name(format!("sync-{number}"))
-            .spawn(move || for_syncs.syncs.run(&*for_syncs.clock))?;
+            .spawn(move || for_syncs.syncs.run(&*for_syncs.clock, &sync_times_ms))?;
         Ok(Self { jobs, lane, threads: Mutex::new(vec![appends, syncs]) })
     }
 

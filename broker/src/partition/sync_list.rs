@@ -2,8 +2,10 @@
 
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
+use prometheus_client::metrics::histogram::Histogram;
 use tidemill_environment::Clock;
 
 use super::partition::Partition;
@@ -34,7 +36,7 @@ impl SyncList {
     }
 
     /// Syncs the listed logs until the list is stopped and empty.
-    pub(super) fn run(&self, clock: &dyn Clock) {
+    pub(super) fn run(&self, clock: &dyn Clock, times_ms: &Histogram) {
         loop {
             let batch = {
                 let mut state = self.state.lock();
@@ -46,14 +48,18 @@ impl SyncList {
             if batch.is_empty() {
                 return;
             }
-            batch.iter().for_each(|partition| sync(partition, clock));
+            for partition in &batch {
+                let begun = clock.now().monotonic;
+                sync(partition, begun);
+                times_ms.observe(clock.now().monotonic.saturating_sub(begun).as_secs_f64() * 1e3);
+            }
         }
     }
 }
 
 /// Syncs one partition. A panic must not stop the syncs of the shard's other partitions.
-fn sync(partition: &Partition, clock: &dyn Clock) {
-    if panic::catch_unwind(AssertUnwindSafe(|| partition.sync(clock.now().monotonic))).is_err() {
+fn sync(partition: &Partition, now: Duration) {
+    if panic::catch_unwind(AssertUnwindSafe(|| partition.sync(now))).is_err() {
         // The state on disk is unknown, so acknowledge nothing further.
         partition.close(Closed::SyncFailed);
         tracing::error!(topic = %partition.topic(), partition = partition.id().index,

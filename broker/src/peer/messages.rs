@@ -46,6 +46,8 @@ pub(crate) enum PeerRequest {
     Admit(Admission),
     /// To the leader of the partitions. Returns an error code for each.
     WriteMarkers(MarkerWrite),
+    /// To the leader of the partitions, for the lag of groups. Returns the high watermark of each.
+    HighWatermarks(Vec<PartitionKey>),
 }
 
 /// A request to the active controller. Unless stated otherwise, it returns the end offset of the metadata after the request.

@@ -19,12 +19,14 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post, put};
 use serde_json::json;
+use tidemill_http_server::RequestMetrics;
 use tower_http::normalize_path::NormalizePath;
+use tracing::Instrument as _;
 
 use self::response::{ErrorResponse, RestResult, ok, with_json_errors, with_status};
 use crate::metrics;
@@ -45,6 +47,8 @@ fn routes(herder: Arc<Herder>) -> Router {
     Router::new()
         .route("/", get(root))
         .route("/health", get(health))
+        .route("/health/live", get(async || "live\n"))
+        .route("/health/ready", get(ready))
         .route("/connectors", get(connectors::list).post(connectors::create))
         .route("/connectors/{name}", get(connectors::info).delete(connectors::delete))
         .route(
@@ -78,7 +82,8 @@ fn routes(herder: Arc<Herder>) -> Router {
 
 /// Runs a request to completion even if the client disconnects, so that no change is left half applied.
 async fn run_to_completion(request: Request, next: Next) -> Response {
-    let handled = tokio::time::timeout(forward::TIMEOUT, tokio::spawn(next.run(request))).await;
+    let handled =
+        tokio::time::timeout(forward::TIMEOUT, tokio::spawn(next.run(request).in_current_span())).await;
     match handled {
         Ok(Ok(response)) => with_json_errors(response).await,
         Ok(Err(error)) => ErrorResponse::failed(&error).into_response(),
@@ -93,10 +98,19 @@ async fn root(State(herder): State<Arc<Herder>>) -> RestResult {
     ok(&json!({ "version": version, "commit": "", "kafka_cluster_id": herder.cluster_id() }))
 }
 
-async fn render_metrics(State(herder): State<Arc<Herder>>) -> RestResult {
-    const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-    let text = metrics::render(&herder).await.map_err(ErrorResponse::failed)?;
-    Ok(([(header::CONTENT_TYPE, OPEN_METRICS)], text).into_response())
+async fn render_metrics(State(herder): State<Arc<Herder>>, requests: RequestMetrics) -> Response {
+    requests.respond(&metrics::collect(&herder).await)
+}
+
+/// Unlike `/health`, it is not affected by a slow change of a connector.
+async fn ready(State(herder): State<Arc<Herder>>) -> Response {
+    match herder.outage() {
+        Some(message) => with_status(
+            StatusCode::SERVICE_UNAVAILABLE,
+            &json!({ "status": "unhealthy", "message": message }),
+        ),
+        None => with_status(StatusCode::OK, &json!({ "status": "healthy" })),
+    }
 }
 
 async fn health(State(herder): State<Arc<Herder>>) -> RestResult {

@@ -152,9 +152,12 @@ async fn run(job: TaskJob, stop: watch::Receiver<bool>) -> Result<(), TaskError>
     let (shared, id) = (job.shared.clone(), &job.id);
     job.metrics.count(|counts| (counts.active, counts.partitions) = (0, 0));
     let (name, clock) = (format!("connect-{}-{}", id.connector, id.number), shared.clock.clone());
-    let mut thread = TaskThread::start(name, stop, clock, move |calls| match job.plugin.new_task() {
-        Task::Source(task) => source_task::run(&job, task, calls),
-        Task::Sink(task) => sink_task::run(&job, task, calls),
+    let span = tracing::info_span!("connector_task", connector = ?id.connector, task = id.number);
+    let mut thread = TaskThread::start(name, stop, clock, move |calls| {
+        span.in_scope(|| match job.plugin.new_task() {
+            Task::Source(task) => source_task::run(&job, task, calls),
+            Task::Sink(task) => sink_task::run(&job, task, calls),
+        })
     })?;
     thread.join(shared.config.call_timeout).await
 }

@@ -38,6 +38,7 @@ pub struct ServerConfig {
     /// The `ssl.` keys, if the listener uses TLS.
     pub(crate) tls: Option<Properties>,
     pub(crate) authentication: Option<Arc<AuthenticationConfig>>,
+    pub(crate) delegates_authentication: bool,
     peers: Client,
     warnings: Vec<Warning>,
 }
@@ -128,6 +129,7 @@ impl ServerConfig {
             guard: RequestGuard::new(properties),
             tls: is_https.then_some(tls),
             authentication: authentication.map(Arc::new),
+            delegates_authentication: false,
             peers,
             warnings,
         })
@@ -143,6 +145,12 @@ impl ServerConfig {
     #[must_use]
     pub fn allowing_host(self, address: &str) -> Self {
         Self { guard: self.guard.allowing_host(address), ..self }
+    }
+
+    /// Declares that the routes pass the caller's credentials on to servers that check them.
+    #[must_use]
+    pub fn delegating_authentication(self) -> Self {
+        Self { delegates_authentication: true, ..self }
     }
 
     /// Returns a warning for each key that is set but has no effect.

@@ -1,7 +1,7 @@
 //! The server layer of the SQL server, the Connect worker and interactive queries.
 //!
 //! ```text
-//! listener (TLS) -> Origin and Host guard -> authentication -> body limit -> the role's routes, which ask the Caller
+//! listener (TLS) -> Origin and Host guard -> observation -> authentication -> body limit -> the role's routes, which ask the Caller
 //! ```
 //!
 //! Users and ACLs are the Kafka cluster's, and are reached through its public protocol. `config` reads the keys and
@@ -14,6 +14,7 @@ mod caller;
 mod config;
 mod listener;
 mod logins;
+mod observation;
 mod passwords;
 mod serve;
 
@@ -21,4 +22,6 @@ pub use caller::Caller;
 pub use config::{Endpoint, KEYS, ServerConfig};
 pub use listener::{Socket, without_delay};
 pub use logins::Logins;
+pub use observation::RequestMetrics;
+pub use passwords::with_password;
 pub use serve::{RunningServer, ServeError};

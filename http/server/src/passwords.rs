@@ -31,6 +31,17 @@ struct Verified {
     expires: Instant,
 }
 
+/// Returns the connection keys `kafka` with the SASL credentials of a caller.
+#[must_use]
+pub fn with_password(kafka: &Properties, user: &str, password: &str) -> Properties {
+    // Escaping `$` also keeps config providers from resolving a reference in the caller's text.
+    let quoted = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"").replace('$', "\\044");
+    let entry = format!("Login required username=\"{}\" password=\"{}\";", quoted(user), quoted(password));
+    let mut properties = kafka.clone();
+    properties.insert("sasl.jaas.config".to_owned(), entry);
+    properties
+}
+
 impl Passwords {
     pub(crate) fn new(kafka: &Properties, mechanism: Option<&str>) -> Result<Self, ConfigError> {
         let conflict = |conflict: &str| ConfigError::Conflict {
@@ -85,12 +96,7 @@ impl Passwords {
         if [user, password].iter().any(|text| text.is_empty() || text.contains('\0')) {
             return Err(wrong());
         }
-        // Escaping `$` also keeps config providers from resolving a reference in the caller's text.
-        let quoted = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"").replace('$', "\\044");
-        let entry =
-            format!("Login required username=\"{}\" password=\"{}\";", quoted(user), quoted(password));
-        let mut properties = self.kafka.clone();
-        properties.insert("sasl.jaas.config".to_owned(), entry);
+        let properties = with_password(&self.kafka, user, password);
         let connect = move || AdminConfig::from_properties(&properties).and_then(Admin::connect);
         let unavailable = |error: &dyn std::fmt::Display| {
             Rejection::Unavailable(format!("cannot verify the password: {error}"))

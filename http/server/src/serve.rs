@@ -18,6 +18,7 @@ use crate::acls::ClusterAcls;
 use crate::authentication::{Authenticator, identify};
 use crate::config::ServerConfig;
 use crate::listener::{Peer, SecureListener};
+use crate::observation::{RequestMetrics, observe};
 
 /// Why a server cannot start. The message includes the cause.
 #[derive(Debug, thiserror::Error)]
@@ -66,7 +67,8 @@ impl ServerConfig {
         }
         let router = router
             .layer(DefaultBodyLimit::max(max_body_bytes))
-            .layer(from_fn_with_state(authenticator.clone(), identify));
+            .layer(from_fn_with_state(authenticator.clone(), identify))
+            .layer(from_fn_with_state(RequestMetrics::new(), observe));
         let service =
             self.guard.clone().protect(router, address).into_make_service_with_connect_info::<Peer>();
         let (stop, stopped) = oneshot::channel::<()>();
@@ -101,11 +103,11 @@ impl ServerConfig {
 
     pub(crate) fn risk(&self) -> Option<&'static str> {
         let client_auth = self.tls.as_ref().and_then(|keys| keys.get("ssl.client.auth"));
-        match (&self.authentication, &self.tls) {
-            (Some(_), Some(_)) => None,
-            (Some(_), None) => Some("without encryption; use an https listener"),
-            (None, _) if client_auth.is_some_and(|mode| mode == "required") => None,
-            (None, _) => Some("without authentication; set authentication.method and use an https listener"),
+        match (self.authentication.is_some() || self.delegates_authentication, &self.tls) {
+            (true, Some(_)) => None,
+            (true, None) => Some("without encryption; use an https listener"),
+            (false, _) if client_auth.is_some_and(|mode| mode == "required") => None,
+            (false, _) => Some("without authentication; set authentication.method and use an https listener"),
         }
     }
 }

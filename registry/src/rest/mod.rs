@@ -8,8 +8,11 @@ mod subjects;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::routing::{MethodFilter, on};
+use axum::response::Response;
+use axum::routing::{MethodFilter, get, on};
 use serde_json::{Value as Json, json};
+use tidemill_http::metrics::{Registry, gauge, single};
+use tidemill_http_server::RequestMetrics;
 use tidemill_schemas::SchemaType;
 use tower_http::normalize_path::NormalizePath;
 
@@ -71,11 +74,34 @@ fn cluster_ids(call: &Call) -> Result<Json, ApiError> {
     Ok(json!({ "scope": { "path": [], "clusters": clusters } }))
 }
 
+async fn metrics(requests: RequestMetrics, call: Call) -> Response {
+    if let Err(denied) = call.authorize(None, tidemill_access::Operation::Describe) {
+        return respond(Err(denied));
+    }
+    let (state, mut registry) = (call.service.store.cached(), Registry::default());
+    let versions = single(state.in_scope(None).count() as f64);
+    gauge(
+        &mut registry,
+        "kafka_schema_registry_registered_count",
+        "Stored versions, including soft-deleted ones",
+        versions,
+    );
+    let bytes = single(state.size_bytes() as f64);
+    gauge(
+        &mut registry,
+        "tidemill_registry_schema_bytes",
+        "The size that tidemill.registry.max.bytes limits",
+        bytes,
+    );
+    requests.respond(&registry)
+}
+
 pub(crate) fn router(service: Arc<Service>) -> Router {
     let router = ROUTES.into_iter().fold(Router::new(), |router, (method, path, handler)| {
         router.route(path, on(method, move |call: Call| call.run(path, handler)))
     });
     let router = router
+        .route("/metrics", get(metrics))
         .fallback(async || respond(Err(ApiError::NoRoute)))
         .method_not_allowed_fallback(async || respond(Err(ApiError::WrongMethod)));
     Router::new().fallback_service(NormalizePath::trim_trailing_slash(router.with_state(service)))

@@ -1,8 +1,9 @@
 //! Summarizes the per-record errors of a query for the client that ran it. The processing log lists them
 //! individually.
 
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
@@ -18,6 +19,8 @@ pub(crate) struct Tally {
     notes: Mutex<Vec<String>>,
     failure: OnceLock<String>,
     pulled_bytes: AtomicUsize,
+    /// The changes that each node of a view has emitted.
+    emitted: Mutex<BTreeMap<usize, Arc<AtomicU64>>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +40,15 @@ impl Tally {
             *first = message();
         }
         *count += 1;
+    }
+
+    pub(crate) fn count(&self, kind: Kind) -> u64 {
+        self.counts.lock()[kind as usize].0
+    }
+
+    /// Returns the counter of the changes that a node of a view emits.
+    pub(crate) fn emitted_by(&self, node: usize) -> Arc<AtomicU64> {
+        Arc::clone(self.emitted.lock().entry(node).or_default())
     }
 
     /// Adds a warning about the whole query, and returns whether it is new.

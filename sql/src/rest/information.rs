@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use axum::extract::{Path, State};
-use axum::http::HeaderMap;
-use axum::response::{IntoResponse, Redirect};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Redirect, Response};
 use serde_json::{Value as Json, json};
+use tidemill_http_server::RequestMetrics;
 
 use super::response::{HandlerResult, ok};
 use crate::server::{Instance, RequestError, blocking, check_name};
@@ -34,6 +35,21 @@ pub(super) async fn health(State(instance): Server, headers: HeaderMap) -> Handl
     let details =
         json!({ "metastore": detail(true), "kafka": detail(reaches), "commandRunner": detail(follows) });
     ok(&headers, &json!({ "isHealthy": reaches && follows, "details": details, "serverState": "READY" }))
+}
+
+/// Unlike `/healthcheck`, it reports a problem by its status code.
+pub(super) async fn ready(State(instance): Server) -> Response {
+    if let Err(error) = instance.commands.check_commands() {
+        return (StatusCode::SERVICE_UNAVAILABLE, format!("{error}\n")).into_response();
+    }
+    match blocking(move || Ok(instance.context.reaches_cluster())).await {
+        Ok(true) => "ready\n".into_response(),
+        _ => (StatusCode::SERVICE_UNAVAILABLE, "the Kafka cluster does not respond\n").into_response(),
+    }
+}
+
+pub(super) async fn metrics(State(instance): Server, requests: RequestMetrics) -> Response {
+    requests.respond(&instance.metrics())
 }
 
 /// Returns the Kafka cluster id and the service id.

@@ -46,6 +46,11 @@ pub(crate) struct Instance {
 }
 
 impl Instance {
+    /// Reads the current metrics.
+    pub(crate) fn metrics(&self) -> tidemill_http::metrics::Registry {
+        super::persistent::metrics::collect(&self.persistent)
+    }
+
     /// Replays the command log, and returns the instance with the reader of later commands.
     pub(super) fn open(
         config: SqlServerConfig,

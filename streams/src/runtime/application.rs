@@ -37,7 +37,7 @@ use crate::state::{
     PublishedState, RocksDbBackend, StateBackend, StateDirectory, StateError, StateMemory, StoreLayout,
 };
 use crate::task_id::TaskId;
-use crate::topology::Topology;
+use crate::topology::{NodeRole, TopicName, Topology};
 
 /// A running topology. Dropping it closes it.
 ///
@@ -304,6 +304,21 @@ impl Application {
             own.map(|(_, _, count)| count).sum()
         };
         Some([given(Some(node)), given(next)])
+    }
+
+    /// Returns the records that the tasks of this process have read from source topics and written to sink topics. Repartition
+    /// topics do not count, and neither do tasks that have been closed.
+    #[must_use]
+    pub fn topic_records(&self) -> [u64; 2] {
+        let (mut totals, is_external) = ([0; 2], |topic: &TopicName| matches!(topic, TopicName::External(_)));
+        for (_, node, count) in self.collector.node_counts.all() {
+            match &self.topology.nodes()[node].role {
+                NodeRole::Source { topics, .. } if topics.iter().all(is_external) => totals[0] += count,
+                NodeRole::Sink { topic, .. } if topic.iter().all(is_external) => totals[1] += count,
+                _ => {}
+            }
+        }
+        totals
     }
 
     /// Returns the changelog lag, in records, of each task with state in this process: active, standby or no

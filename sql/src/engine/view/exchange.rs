@@ -38,7 +38,7 @@ pub(super) struct Topic {
 }
 
 impl Topic {
-    pub(super) fn lower(self, input: &Messages) -> Messages {
+    pub(super) fn lower(self, input: &Messages, batch: Batch) -> Messages {
         let addresses: Arc<[Bytes]> = addresses(self.partitions).into();
         let repartitioned =
             Repartitioned::with(bytes(), bytes()).named(&self.name).partitions(self.partitions);
@@ -49,7 +49,7 @@ impl Topic {
             &[],
         );
         sent.repartition(repartitioned)
-            .process(move || Receiver { topic: self.clone(), batch: Batch::default() }, &stores)
+            .process(move || Receiver { topic: self.clone(), batch: batch.clone() }, &stores)
     }
 
     fn partition_of(&self, row: &[Value], task: i32, key: &mut Vec<u8>) -> i32 {

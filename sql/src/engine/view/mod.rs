@@ -15,6 +15,7 @@ use std::sync::Arc;
 use tidemill_streams::serde::bytes;
 use tidemill_streams::{KStream, StoreBuilder};
 
+use self::batch::Batch;
 use super::key::{Key, KeySerde};
 use super::lowering::{Flow, Lowering};
 use super::materialized_table::{MaterializedTable, STORE};
@@ -46,8 +47,11 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
     let mut outputs: Vec<Messages> = Vec::with_capacity(plan.nodes.len());
     for (id, node) in plan.nodes.iter().enumerate() {
         let name: Arc<str> = format!("node-{id}").into();
+        let emitted = lowering.problems.tally().emitted_by(id);
         outputs.push(match &node.operator {
-            Operator::Scan(read) => scan::lower(lowering, read, &view.sources[&read.source])?,
+            Operator::Scan(read) => {
+                scan::lower(lowering, read, &view.sources[&read.source], Batch::new(emitted))?
+            }
             Operator::Exchange { keys, senders } => {
                 let topic = exchange::Topic {
                     name,
@@ -57,7 +61,7 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
                     senders: *senders,
                 };
                 senders.iter().for_each(|_| add_store(&topic.name));
-                topic.lower(&outputs[node.inputs[0]])
+                topic.lower(&outputs[node.inputs[0]], Batch::new(emitted))
             }
             _ => {
                 let (create, count) =
@@ -72,7 +76,10 @@ pub(super) fn lower(lowering: &Lowering, step: &Node, view: &View) -> Result<Flo
                 let stores = Vec::from_iter(create().is_stateful().then_some(&*name));
                 stores.iter().for_each(|name| add_store(name));
                 let store = Arc::clone(&name);
-                input.process(move || Host::new(create(), Arc::clone(&store), count), &stores)
+                input.process(
+                    move || Host::new(create(), Arc::clone(&store), count, Arc::clone(&emitted)),
+                    &stores,
+                )
             }
         });
     }

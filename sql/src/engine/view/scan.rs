@@ -20,6 +20,7 @@ pub(super) fn lower(
     lowering: &Lowering,
     scan: &Scan,
     source: &Arc<Source>,
+    batch: Batch,
 ) -> Result<Messages, LoweringError> {
     let mut needed = if source.has_change_events() { Needed::Whole } else { Needed::default() };
     let names = scan
@@ -38,7 +39,7 @@ pub(super) fn lower(
         .map(locate)
         .collect::<Option<_>>()
         .ok_or(LoweringError::InvalidPlan("a source lacks a column"))?;
-    let batcher = Batcher { source: Arc::clone(source), columns, batch: Batch::default() };
+    let batcher = Batcher { source: Arc::clone(source), columns, batch };
     let records = source::read(
         &lowering.builder,
         source,

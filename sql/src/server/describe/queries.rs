@@ -16,7 +16,9 @@ use crate::expressions::AnalysisError;
 use crate::parser::ParsedStatement;
 use crate::plan::explain;
 use crate::server::context::ServerContext;
+use crate::server::persistent::metrics::row_counts;
 use crate::server::persistent::registry::PersistentQueries;
+use crate::server::persistent::running_query::RunningQuery;
 use crate::server::request::RequestError;
 use crate::server::transient::open_queries::OpenQueries;
 
@@ -80,6 +82,7 @@ impl QueryDescriber {
             self.context.advertised_address(),
             self.context.config.shared(),
         );
+        let is_running = |running: &Arc<RunningQuery>| Arc::ptr_eq(&running.started.query, query);
         let properties = started.properties.iter();
         let overridden: BTreeMap<&String, &String> =
             properties.filter(|(name, value)| shared.get(*name) != Some(*value)).collect();
@@ -91,7 +94,7 @@ impl QueryDescriber {
             "topology": topology.describe(), "executionPlan": explain(id, &query.plan, sink),
             "overriddenProperties": overridden, "ksqlHostQueryStatus": { address: state },
             "queryType": "PERSISTENT", "queryErrors": self.persistent.query_errors(id), "tasksMetadata": [],
-            "state": state,
+            "state": state, "rowCounts": self.persistent.get(id).filter(is_running).and_then(|running| row_counts(&running)),
         }))
     }
 

@@ -1,6 +1,7 @@
 //! Runs an operator as a Streams processor: tracks the watermarks of its inputs, wakes it, and deletes its expired state.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -35,6 +36,8 @@ pub(crate) struct Host {
     watermarks: Vec<i64>,
     forwarded_watermark: i64,
     sweeper: Sweeper,
+    /// The output of all tasks, in changes.
+    emitted: Arc<AtomicU64>,
 }
 
 /// Goes round the state in slices.
@@ -73,7 +76,12 @@ impl Sweeper {
 }
 
 impl Host {
-    pub(crate) fn new(operator: Box<dyn Operator>, store: Arc<str>, inputs: usize) -> Self {
+    pub(crate) fn new(
+        operator: Box<dyn Operator>,
+        store: Arc<str>,
+        inputs: usize,
+        emitted: Arc<AtomicU64>,
+    ) -> Self {
         let sweeper =
             Sweeper { cursor: Cursor::new(&[]), checks: 0, expired: None, round_watermark: i64::MIN };
         Self {
@@ -84,6 +92,7 @@ impl Host {
             watermarks: vec![i64::MIN; inputs],
             forwarded_watermark: i64::MIN,
             sweeper,
+            emitted,
         }
     }
 
@@ -110,6 +119,7 @@ impl Host {
                 .sweep(&mut step.state, if advances { step.watermark } else { self.forwarded_watermark })?;
         }
         let Step { output, watermark, wake_after, .. } = step;
+        self.emitted.fetch_add(output.len() as u64, Ordering::Relaxed);
         let mut output = output.into_iter();
         while output.len() > 0 {
             let changes = output.by_ref().take(MAX_CHANGES).collect();

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use crate::THREAD_STACK_BYTES;
 use tidemill_client::{Admin, AdminError, ConfigError, Consumer, park_until};
+use tracing::Instrument as _;
 
 use super::record_sender::RecordSender;
 use super::shared_context::SharedTaskContext;
@@ -81,11 +82,12 @@ impl StreamThreads {
     /// Runs a thread, and its replacements if the failure handler chooses them.
     async fn run(&self, number: usize, mut thread: StreamThread) {
         let status = &self.context.status;
+        let span = tracing::info_span!("application", id = ?self.context.application_id, thread = number);
         let mut pause = FIRST_PAUSE;
         let mut timing_out_since = None;
         loop {
             let started = self.context.clock.now().monotonic;
-            let failure = match caught(thread.run()).await {
+            let failure = match caught(thread.run().instrument(span.clone())).await {
                 Ok(Ok(())) => break,
                 Ok(Err(error)) => error,
                 Err(_) => ThreadError::Panicked,
