@@ -43,6 +43,7 @@ demo-cdc: build ## Postgres to SQL to Postgres and Elasticsearch, verified again
 setup-build:
 	@scripts/setup build
 	@scripts/rocksdb
+	@scripts/console-pages
 
 .PHONY: setup-test
 setup-test: setup-build
@@ -57,6 +58,7 @@ build: setup-build ## Compiles the unoptimised development binary
 .PHONY: release
 release: ## Compiles the optimised, stripped binary
 	@scripts/setup build
+	@scripts/console-pages
 	@[ -x $(RELEASE) ] || echo "Compiling the optimised binary: the first build takes about half an hour on two cores."
 	@$(RELEASE_ENV) cargo build --release --locked -p tidemill
 
@@ -71,7 +73,9 @@ dist: release ## Writes a tarball of the optimised binary to DIST (default dist/
 
 .PHONY: package
 package: setup-build ## Packages every published crate and checks that each package compiles
-	@CARGO_PROFILE_DEV_DEBUG=false cargo package --workspace --locked \
+	@# Cargo counts the console's built pages as uncommitted changes, so git checks for real ones.
+	@[ -z "$$(git status --porcelain)" ] || { echo "Commit or stash the changes in the working tree first." >&2; exit 1; }
+	@CARGO_PROFILE_DEV_DEBUG=false cargo package --workspace --locked --allow-dirty \
 	  --exclude tidemill-benches --exclude tidemill-fuzz --exclude tidemill-history \
 	  --exclude tidemill-protocol-generator --exclude tidemill-tidy
 
@@ -91,9 +95,11 @@ test-servers: build setup-test ## Connector tests and the CDC model test against
 	@scripts/test-servers $(TIDEMILL)
 
 .PHONY: lint
-lint: setup-test ## Formatting, shellcheck, ruff, mypy, clippy and the house rules
+lint: setup-test ## Formatting, shellcheck, ruff, mypy, ESLint, svelte-check, clippy and the house rules
 	@cargo fmt --all --check
 	@scripts/lint-scripts
+	@scripts/console-pages lint
+	@scripts/console-pages check
 	@cargo clippy --workspace --all-targets --quiet -- -D warnings
 	@cargo test -p tidemill-tidy --quiet --test tidy
 
@@ -132,10 +138,12 @@ conformance-cases: setup-build ## Expectations of other projects' tests, read fr
 	@$(KSQL_CASES) --on server --jobs 6
 
 .PHONY: test-kafka
-test-kafka: build ## Client and Streams tests against Apache Kafka; Streams, SQL and Connect on three nodes, under faults and with TLS, SASL and ACLs
+test-kafka: build ## Client, console and Streams tests against Apache Kafka; Streams, SQL and Connect on three nodes, under faults and with TLS, SASL and ACLs
 	@scripts/setup kafka jdk
 	@broker/client/kafka/run.sh
 	@scripts/kafka libs >/dev/null
+	@scripts/setup test
+	@TIDEMILL=$(TIDEMILL) scripts/console-pages test --project=apache-kafka
 	@TIDEMILL_TEST_KAFKA=$(CURDIR)/scripts/kafka cargo test --workspace --test streams -- --test-threads=2 \
 	  applications:: async_values:: bad_input:: exactly_once:: globals:: queries:: sources:: threads::
 	@libs=$$(scripts/kafka libs); classes=$$(mktemp -d); trap 'rm -r $$classes' EXIT; \

@@ -1,52 +1,31 @@
-//! `tidemill dev`: runs a broker, a Schema Registry, a Connect worker and a SQL server in one process, with
+//! `tidemill dev`: runs a broker, a Schema Registry, a Connect worker, a SQL server and the console in one process, with
 //! generated sample data.
 
 mod brokers;
+mod samples;
 mod secure;
 
-use std::fs;
-use std::net::TcpListener;
-use std::path::{Path, PathBuf};
+use std::net::{SocketAddr, TcpListener};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Context;
 use clap::Args;
-use serde_json::json;
+use tidemill_broker::Broker;
 use tidemill_broker::config::environment;
 use tidemill_client::Properties;
 use tidemill_connect::{Worker, WorkerConfig};
+use tidemill_console::{Console, ConsoleConfig};
+use tidemill_registry::Registry;
+use tidemill_sql::SqlServer;
 
 use self::secure::Secured;
-use crate::connector;
 use crate::interrupt::Termination;
 use crate::logging;
 use crate::output;
 use crate::rest_access::client_of;
 use crate::sql::embedded::{self, FOLDER, start_registry, start_sql};
-use crate::sql::{Service, Settings, postgres_field};
-
-/// Declares the streams and the table over the sample topics.
-const SOURCES: &str = "
-    CREATE STREAM IF NOT EXISTS orders (
-        orderid INT KEY, ordertime BIGINT, itemid STRING, orderunits DOUBLE,
-        address STRUCT<city STRING, state STRING, zipcode BIGINT>
-    ) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='JSON', PARTITIONS=1);
-    CREATE STREAM IF NOT EXISTS pageviews (userid STRING KEY, viewtime BIGINT, pageid STRING)
-        WITH (KAFKA_TOPIC='pageviews', VALUE_FORMAT='JSON', PARTITIONS=1);
-    CREATE SOURCE TABLE IF NOT EXISTS users (
-        userid STRING PRIMARY KEY, registertime BIGINT, regionid STRING, gender STRING
-    ) WITH (KAFKA_TOPIC='users', VALUE_FORMAT='JSON', PARTITIONS=1);";
-/// The command id of the first statement in `SOURCES`.
-const FIRST_COMMAND: &str = "stream/ORDERS/create";
-/// Marker file that exists while the samples are being created, so that the next start resumes an interrupted
-/// setup.
-const SETUP_MARKER: &str = "begun";
-/// The sample topics, each with its key field and key converter.
-const TOPICS: [(&str, &str, &str); 3] = [
-    ("orders", "orderid", "org.apache.kafka.connect.converters.IntegerConverter"),
-    ("pageviews", "userid", "org.apache.kafka.connect.storage.StringConverter"),
-    ("users", "userid", "org.apache.kafka.connect.storage.StringConverter"),
-];
+use crate::sql::{Service, postgres_field};
 
 /// Arguments of `tidemill dev`.
 #[derive(Debug, Args)]
@@ -70,6 +49,12 @@ pub(crate) struct DevArguments {
     /// Listen address of the Postgres wire protocol [default: 127.0.0.1:8432, or a free port if that is in use or --sql-listen is changed]
     #[arg(long, value_name = "HOST:PORT")]
     pg_listen: Option<String>,
+    /// Listen address of the web console [default: 127.0.0.1:8080, or a free port if that is in use or --sql-listen is changed]
+    #[arg(long, value_name = "HOST:PORT")]
+    console_listen: Option<String>,
+    /// Listen address of the first broker's /metrics and /health [default: 127.0.0.1:9404, or a free port as for the console; none with --secure]
+    #[arg(long, value_name = "HOST:PORT")]
+    metrics_listen: Option<String>,
     /// Run a cluster of this many brokers, on consecutive ports; a data directory keeps the brokers that it has
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=9), conflicts_with = "secure")]
     brokers: u16,
@@ -92,26 +77,15 @@ pub(crate) struct DevArguments {
 
 pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     let DevArguments { data_dir, kafka_listen, connect_listen, sql_listen, .. } = arguments;
-    check_free(kafka_listen, "--kafka-listen")?;
-    check_free(connect_listen, "--connect-listen")?;
-    check_free(sql_listen, "--sql-listen")?;
-    arguments.registry_listen.iter().try_for_each(|address| check_free(address, "--registry-listen"))?;
-    arguments.pg_listen.iter().try_for_each(|address| check_free(address, "--pg-listen"))?;
+    arguments.check_addresses()?;
     warn_about_variables();
     let secured = arguments.secure.then(|| Secured::open(data_dir, arguments.host_names())).transpose()?;
-    let server_keys = |listen: &str| {
-        let mut keys =
-            secured.as_ref().map(|secured| secured.server(listen)).transpose()?.unwrap_or_default();
-        keys.extend(embedded::properties([
-            ("access.control.allow.origin", &arguments.allowed_origins),
-            ("tidemill.http.allowed.hosts", &arguments.allowed_hosts),
-        ]));
-        anyhow::Ok(keys)
-    };
+    let server_keys = |listen: &str| arguments.server_keys(secured.as_ref(), listen);
     let mut termination = Termination::watch()?;
     // If a server fails to start, the earlier ones are dropped in reverse order.
     let broker_keys = secured.as_ref().map(|secured| secured.broker(kafka_listen)).transpose()?;
-    let brokers = brokers::start(data_dir, kafka_listen, arguments.brokers, broker_keys.unwrap_or_default())?;
+    let (security, metrics_listen) = (broker_keys.unwrap_or_default(), arguments.metrics_address());
+    let brokers = brokers::start(data_dir, kafka_listen, arguments.brokers, security, metrics_listen)?;
     for broker in &brokers {
         if !termination.wait_for(broker)? {
             return Ok(ExitCode::SUCCESS);
@@ -136,24 +110,27 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     let sql = start_sql(&bootstrap_servers, data_dir, sql_listen, sql_keys)?;
     let admin = secured.as_ref().map(Secured::client).transpose()?.unwrap_or_default();
     let service = Service::with_client(&local(&sql.url()), &client_of(&admin)?);
-    let samples = (!arguments.no_samples).then(|| create_samples(data_dir, &worker, &service));
+    let samples = (!arguments.no_samples).then(|| samples::create(data_dir, &worker, &service));
     secured.iter().try_for_each(|secured| secured.write_client_file(&bootstrap_servers))?;
-    let more =
-        registry.as_ref().map(|registry| format!(" registry={}", registry.address())).unwrap_or_default();
-    output::write(&format!(
-        "READY kafka={} connect={} sql={}{more}{}\n",
-        brokers[0].address(),
-        worker.address(),
-        sql.address(),
-        postgres_field(&sql)
-    ))?;
+    let console_listen = arguments.console_address();
+    let mut console_keys = server_keys(console_listen)?;
+    console_keys.extend(embedded::properties([
+        ("bootstrap.servers", &*bootstrap_servers),
+        ("sql.url", &local(&sql.url())),
+        ("connect.url", &local(&worker.url())),
+    ]));
+    console_keys.extend(registry.iter().map(|one| ("schema.registry.url".to_owned(), local(one.url()))));
+    let console = start_console(console_keys, console_listen)?;
+    output::write(&ready_line(&brokers[0], &worker, &sql, registry.as_ref(), &console))?;
+    eprintln!("The console is at {}", local(console.url()));
     let client_file = secured.as_ref().map(|secured| secured.client_file().display().to_string());
     client_file.iter().for_each(|file| eprintln!("The client file of the user admin is {file}"));
     let file_option = client_file.map(|file| format!(" --client-config {file}")).unwrap_or_default();
     if let Some(samples) = samples {
-        report_samples(samples, &bootstrap_servers, &sql.url(), &worker.url(), &file_option);
+        samples::report(samples, &bootstrap_servers, &sql.url(), &worker.url(), &file_option);
     }
     termination.wait();
+    drop(console);
     sql.shutdown();
     worker.shutdown();
     drop(registry);
@@ -161,25 +138,26 @@ pub(crate) fn run(arguments: &DevArguments) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn report_samples(
-    created: anyhow::Result<()>,
-    bootstrap_servers: &str,
-    sql_url: &str,
-    connect_url: &str,
-    file_option: &str,
-) {
-    match created {
-        Ok(()) => eprintln!(
-            "Generating sample orders, page views and users. Try in another terminal:\n  \
-             tidemill sql --server {}{file_option} -e 'SELECT * FROM orders EMIT CHANGES LIMIT 3;'\n  \
-             tidemill consume users --bootstrap-server {bootstrap_servers}{file_option} --follow\n  \
-             tidemill connector list --connect-url {}{file_option}",
-            local(sql_url),
-            local(connect_url)
-        ),
-        // A topic of the same name may already exist with other contents.
-        Err(error) => eprintln!("cannot create the sample data: {}", output::error_line(&error)),
-    }
+fn ready_line(
+    broker: &Broker,
+    worker: &Worker,
+    sql: &SqlServer,
+    registry: Option<&Registry>,
+    console: &Console,
+) -> String {
+    let optional = |name: &str, address: Option<SocketAddr>| {
+        address.map(|address| format!(" {name}={address}")).unwrap_or_default()
+    };
+    format!(
+        "READY kafka={} connect={} sql={}{}{} console={}{}\n",
+        broker.address(),
+        worker.address(),
+        sql.address(),
+        optional("registry", registry.map(Registry::address)),
+        postgres_field(sql),
+        console.address(),
+        optional("metrics", broker.http_address())
+    )
 }
 
 fn warn_about_variables() {
@@ -190,6 +168,16 @@ fn warn_about_variables() {
 }
 
 impl DevArguments {
+    /// Returns the keys that every HTTP server gets.
+    fn server_keys(&self, secured: Option<&Secured>, listen: &str) -> anyhow::Result<Properties> {
+        let mut keys = secured.map(|secured| secured.server(listen)).transpose()?.unwrap_or_default();
+        keys.extend(embedded::properties([
+            ("access.control.allow.origin", &self.allowed_origins),
+            ("tidemill.http.allowed.hosts", &self.allowed_hosts),
+        ]));
+        Ok(keys)
+    }
+
     /// Returns the registry's listen address. Without the option, a command line must not fail because of it.
     fn registry_address(&self) -> &str {
         const USUAL: &str = "127.0.0.1:8081";
@@ -202,21 +190,59 @@ impl DevArguments {
         self.registry_listen.as_deref().unwrap_or_else(|| if is_taken() { "127.0.0.1:0" } else { USUAL })
     }
 
-    /// Only the process that has the usual SQL port tries the usual Postgres port, so that two cannot race for it.
+    /// Only the process that has the usual SQL port tries the other usual ports, so that two cannot race for them.
+    fn given_or_usual<'a>(&'a self, given: Option<&'a str>, usual: &'a str) -> &'a str {
+        let is_free = || {
+            let port = usual.trim_start_matches("127.0.0.1");
+            self.sql_listen.ends_with(":8088")
+                && !self.addresses().any(|(_, other)| other.ends_with(port))
+                && TcpListener::bind(usual).is_ok()
+        };
+        given.unwrap_or_else(|| if is_free() { usual } else { "127.0.0.1:0" })
+    }
+
     fn postgres_address(&self) -> &str {
-        const USUAL: &str = "127.0.0.1:8432";
-        let is_free = || self.sql_listen.ends_with(":8088") && TcpListener::bind(USUAL).is_ok();
-        self.pg_listen.as_deref().unwrap_or_else(|| if is_free() { USUAL } else { "127.0.0.1:0" })
+        self.given_or_usual(self.pg_listen.as_deref(), "127.0.0.1:8432")
+    }
+
+    fn console_address(&self) -> &str {
+        self.given_or_usual(self.console_listen.as_deref(), "127.0.0.1:8080")
+    }
+
+    /// That listener has no authentication, so `--secure` opens it only on request.
+    fn metrics_address(&self) -> Option<&str> {
+        (!self.secure || self.metrics_listen.is_some())
+            .then(|| self.given_or_usual(self.metrics_listen.as_deref(), "127.0.0.1:9404"))
+    }
+
+    /// Returns each listener's option and its address, unless it has neither a value nor a fixed default.
+    fn addresses(&self) -> impl Iterator<Item = (&str, &str)> {
+        let all = [
+            ("--kafka-listen", Some(&self.kafka_listen)),
+            ("--connect-listen", Some(&self.connect_listen)),
+            ("--sql-listen", Some(&self.sql_listen)),
+            ("--registry-listen", self.registry_listen.as_ref()),
+            ("--pg-listen", self.pg_listen.as_ref()),
+            ("--console-listen", self.console_listen.as_ref()),
+            ("--metrics-listen", self.metrics_listen.as_ref()),
+        ];
+        all.into_iter().filter_map(|(option, address)| Some((option, address?.as_str())))
+    }
+
+    /// Detects a port in use before any server starts.
+    fn check_addresses(&self) -> anyhow::Result<()> {
+        self.addresses().try_for_each(|(option, address)| {
+            let context =
+                || format!("cannot listen on {address}: choose another address with {option} HOST:PORT");
+            TcpListener::bind(address).map(drop).with_context(context)
+        })
     }
 
     /// Returns the names under which clients may reach the listeners.
     fn host_names(&self) -> Vec<String> {
-        let listeners = [&self.kafka_listen, &self.connect_listen, &self.sql_listen]
-            .into_iter()
-            .chain(&self.registry_listen)
-            .chain(&self.pg_listen);
-        let listened =
-            listeners.filter_map(|address| Some(address.rsplit_once(':')?.0.trim_matches(['[', ']'])));
+        let listened = self
+            .addresses()
+            .filter_map(|(_, address)| Some(address.rsplit_once(':')?.0.trim_matches(['[', ']'])));
         let names = listened.chain(self.allowed_hosts.split(',').map(str::trim));
         names.filter(|name| !["", "*", "0.0.0.0", "::"].contains(name)).map(str::to_owned).collect()
     }
@@ -232,14 +258,6 @@ fn local(address: &str) -> String {
     }
 }
 
-/// Detects a port in use before any server starts.
-fn check_free(address: &str, option: &str) -> anyhow::Result<()> {
-    let listener = TcpListener::bind(address);
-    listener.map(drop).with_context(|| {
-        format!("cannot listen on {address}: choose another address with {option} HOST:PORT")
-    })
-}
-
 fn start_worker(bootstrap_servers: &str, listen: &str, more: Properties) -> anyhow::Result<Worker> {
     let mut properties = embedded::properties([
         ("bootstrap.servers", bootstrap_servers),
@@ -253,30 +271,11 @@ fn start_worker(bootstrap_servers: &str, listen: &str, more: Properties) -> anyh
     worker.log_filter(logging::change).start().context("cannot start the Connect worker")
 }
 
-/// Creates the sample sources and their datagen connectors, once per data directory, so that dropped samples
-/// stay dropped.
-fn create_samples(data_dir: &Path, worker: &Worker, service: &Service) -> anyhow::Result<()> {
-    let begun = data_dir.join(SETUP_MARKER);
-    if !begun.exists() && service.has_executed(FIRST_COMMAND)? {
-        return Ok(());
-    }
-    let context = || format!("cannot write {}", begun.display());
-    fs::write(&begun, "").with_context(context)?;
-    // A rejected request has created nothing. Remove the marker, because the user may take these names before
-    // the next start.
-    service.execute(SOURCES, &Settings::default()).inspect_err(|_| drop(fs::remove_file(&begun)))?;
-    TOPICS.iter().try_for_each(|(topic, key, key_converter)| {
-        let config = json!({
-            "connector.class": "io.confluent.kafka.connect.datagen.DatagenConnector",
-            "kafka.topic": topic,
-            "quickstart": topic,
-            "schema.keyfield": key,
-            "max.interval": "200",
-            "key.converter": key_converter,
-            "value.converter": "org.apache.kafka.connect.json.JsonConverter",
-            "value.converter.schemas.enable": "false",
-        });
-        connector::put(worker, &format!("datagen-{topic}"), &config)
-    })?;
-    fs::remove_file(&begun).with_context(context)
+/// Starts the console for the servers in `keys`. It gets none of the admin's credentials.
+fn start_console(mut keys: Properties, listen: &str) -> anyhow::Result<Console> {
+    keys.retain(|key, _| {
+        !["sasl.jaas.config", "authentication.method", "super.users"].contains(&key.as_str())
+    });
+    keys.entry("listeners".to_owned()).or_insert_with(|| listen.to_owned());
+    Console::start(ConsoleConfig::from_properties(&keys)?).context("cannot start the console")
 }

@@ -11,6 +11,7 @@ mod config;
 mod connect;
 mod connection;
 mod connector;
+mod console;
 mod consume;
 mod demo;
 mod dev;
@@ -70,6 +71,8 @@ enum Command {
     Connector(connector::ConnectorArguments),
     /// Run a Schema Registry that is compatible with Confluent's REST API
     Registry(registry::RegistryArguments),
+    /// Serve the web console for a cluster
+    Console(console::ConsoleArguments),
     /// List, show, register, check, compare and delete schemas
     Schema(schema::SchemaArguments),
     /// Create, list, describe, alter and delete topics
@@ -114,7 +117,7 @@ enum Command {
 fn main() -> ExitCode {
     let cli = Cli::parse();
     let is_server = match &cli.command {
-        Command::Broker(_) | Command::Connect(_) | Command::Registry(_) => true,
+        Command::Broker(_) | Command::Connect(_) | Command::Registry(_) | Command::Console(_) => true,
         Command::Sql(arguments) => arguments.is_server(),
         _ => false,
     };
@@ -128,6 +131,7 @@ fn main() -> ExitCode {
         Command::Connect(arguments) => connect::run(&arguments),
         Command::Connector(arguments) => connector::run(&arguments),
         Command::Registry(arguments) => registry::run(&arguments),
+        Command::Console(arguments) => console::run(&arguments),
         Command::Schema(arguments) => schema::run(&arguments),
         Command::Topic(arguments) => topic::run(&arguments),
         Command::Config(arguments) => config::run(&arguments),

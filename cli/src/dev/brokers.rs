@@ -7,7 +7,7 @@ use anyhow::{Context, ensure};
 use tidemill_broker::Broker;
 use tidemill_client::Properties;
 
-use crate::sql::embedded::{broker_config, properties, start_broker, start_configured};
+use crate::sql::embedded::{broker_config, properties, start_configured};
 
 /// The largest number of voters, and the replication factor of a cluster that has as many brokers.
 const MAX_VOTERS: u16 = 3;
@@ -18,10 +18,13 @@ pub(super) fn start(
     listen: &str,
     wanted: u16,
     security: Properties,
+    http_listener: Option<&str>,
 ) -> anyhow::Result<Vec<Broker>> {
     let count = (2..).take_while(|id| directory(data_dir, *id).exists()).last().unwrap_or(1).max(wanted);
+    let of_first =
+        Properties::from_iter(http_listener.map(|address| ("http.listener".to_owned(), address.to_owned())));
     if count == 1 {
-        return Ok(vec![start_broker(data_dir, listen, security)?]);
+        return Ok(vec![start_configured(data_dir, broker_config(data_dir, listen, security, of_first)?)?]);
     }
     ensure!(
         security.is_empty(),
@@ -44,7 +47,7 @@ pub(super) fn start(
         let port = if first_port == 0 { 0 } else { first_port.saturating_add(id - 1) };
         let controller =
             controllers.get(usize::from(id - 1)).map(|address| format!(",CONTROLLER://{address}"));
-        let keys = properties([
+        let mut keys = properties([
             ("node.id", &id.to_string()),
             ("process.roles", if controller.is_some() { "broker,controller" } else { "broker" }),
             ("listeners", &format!("PLAINTEXT://{host}:{port}{}", controller.unwrap_or_default())),
@@ -55,6 +58,7 @@ pub(super) fn start(
             // All brokers stop together, so there is no broker to hand partitions to.
             ("controlled.shutdown.enable", "false"),
         ]);
+        keys.extend(of_first.clone().into_iter().filter(|_| id == 1));
         let mut config = broker_config(data_dir, listen, Properties::new(), keys)?;
         (config.log_dirs, config.cluster_id) = (vec![directory(data_dir, id)], Some(cluster_id.clone()));
         drop(sockets.next());

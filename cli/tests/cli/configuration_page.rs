@@ -12,7 +12,7 @@ const MARKER: &str =
     "<!-- Generated from here on: UPDATE_DOCS=1 cargo test --workspace --test cli configuration_page -->\n";
 
 fn generated() -> String {
-    let sections: [(&str, &Catalog); 15] = [
+    let sections: [(&str, &Catalog); 16] = [
         ("Broker", &registry::BROKER),
         ("Topic", &registry::TOPIC),
         ("Client connection", &keys::CONNECTION),
@@ -23,6 +23,7 @@ fn generated() -> String {
         ("SQL server", &tidemill_sql::CONFIG_KEYS),
         ("Connect worker", &tidemill_connect::CONFIG_KEYS),
         ("Schema Registry", &tidemill_registry::KEYS),
+        ("Console", &tidemill_console::KEYS),
         ("Schema Registry client", &tidemill_registry_client::CLIENT_KEYS),
         ("Schema serdes", &tidemill_registry_client::SERDE_KEYS),
         ("HTTP listeners", &tidemill_http::KEYS),

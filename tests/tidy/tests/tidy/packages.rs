@@ -8,7 +8,7 @@ use super::tree;
 const SHARED: [&str; 5] =
     ["tidemill-environment", "tidemill-config", "tidemill-access", "tidemill-recovery", "tidemill-text"];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 29] = [
+const ALLOWED: [(&str, &[&str]); 30] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
@@ -27,7 +27,7 @@ const ALLOWED: [(&str, &[&str]); 29] = [
         "tidemill-registry-client",
         &["tidemill-schemas", "tidemill-client", "tidemill-credentials", "tidemill-http"],
     ),
-    ("tidemill-registry", &["tidemill-schemas", "tidemill-client", "tidemill-http-server"]),
+    ("tidemill-registry", &["tidemill-schemas", "tidemill-client", "tidemill-http", "tidemill-http-server"]),
     ("tidemill-converters", &["tidemill-schemas", "tidemill-connect-api"]),
     (
         "tidemill-streams",
@@ -63,6 +63,17 @@ const ALLOWED: [(&str, &[&str]); 29] = [
             "tidemill-http-server",
         ],
     ),
+    (
+        "tidemill-console",
+        &[
+            "tidemill-client",
+            "tidemill-connect-api",
+            "tidemill-http",
+            "tidemill-http-server",
+            "tidemill-registry-client",
+            "tidemill-schemas",
+        ],
+    ),
     ("tidemill-examples", &["tidemill-streams", "tidemill-client"]),
     (
         "tidemill",
@@ -73,6 +84,7 @@ const ALLOWED: [(&str, &[&str]); 29] = [
             "tidemill-connect",
             "tidemill-connectors",
             "tidemill-sql",
+            "tidemill-console",
             "tidemill-examples",
             "tidemill-schemas",
             "tidemill-registry",
