@@ -67,7 +67,7 @@ pub use runtime::THREAD_STACK_BYTES;
 pub use runtime::{
     Application, ApplicationState, CONFIG_KEYS, DeserializationExceptionHandler, ProcessingGuarantee,
     RestoreProgress, SharedRuntime, StartError, StateHost, StreamsConfig, ThreadError, ThreadFailureHandler,
-    ThreadFailureResponse,
+    ThreadFailureResponse, TopicRecords,
 };
 pub use state::{
     CustomChange, CustomStore, Emission, KeyValueStore, ReadOnlyKeyValueStore, ReadOnlySessionStore,

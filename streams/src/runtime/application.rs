@@ -21,7 +21,7 @@ use super::config::StreamsConfig;
 use super::errors::kinds::{StartError, ThreadError};
 use super::errors::undecodable::Undecodable;
 use super::metrics::collector::MetricsCollector;
-use super::metrics::node_counts::AllNodeCounts;
+use super::metrics::node_counts::{AllNodeCounts, TopicRecords};
 use super::restore::progress::RestoreProgress;
 use super::status::{ApplicationState, Status};
 use super::task::global_tables::GlobalTables;
@@ -37,7 +37,7 @@ use crate::state::{
     PublishedState, RocksDbBackend, StateBackend, StateDirectory, StateError, StateMemory, StoreLayout,
 };
 use crate::task_id::TaskId;
-use crate::topology::{NodeRole, TopicName, Topology};
+use crate::topology::Topology;
 
 /// A running topology. Dropping it closes it.
 ///
@@ -306,19 +306,10 @@ impl Application {
         Some([given(Some(node)), given(next)])
     }
 
-    /// Returns the records that the tasks of this process have read from source topics and written to sink topics. Repartition
-    /// topics do not count, and neither do tasks that have been closed.
+    /// Returns the numbers of records read and written. They never decrease.
     #[must_use]
-    pub fn topic_records(&self) -> [u64; 2] {
-        let (mut totals, is_external) = ([0; 2], |topic: &TopicName| matches!(topic, TopicName::External(_)));
-        for (_, node, count) in self.collector.node_counts.all() {
-            match &self.topology.nodes()[node].role {
-                NodeRole::Source { topics, .. } if topics.iter().all(is_external) => totals[0] += count,
-                NodeRole::Sink { topic, .. } if topic.iter().all(is_external) => totals[1] += count,
-                _ => {}
-            }
-        }
-        totals
+    pub fn topic_records(&self) -> TopicRecords {
+        self.collector.node_counts.topic_records(&self.topology)
     }
 
     /// Returns the changelog lag, in records, of each task with state in this process: active, standby or no

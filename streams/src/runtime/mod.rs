@@ -25,6 +25,7 @@ pub use assignor::StateHost;
 pub use config::{DeserializationExceptionHandler, KEYS as CONFIG_KEYS, ProcessingGuarantee, StreamsConfig};
 pub use errors::kinds::{StartError, ThreadError};
 pub use errors::uncaught::{ThreadFailureHandler, ThreadFailureResponse};
+pub use metrics::node_counts::TopicRecords;
 pub use restore::progress::RestoreProgress;
 pub use shared_runtime::SharedRuntime;
 pub use status::ApplicationState;

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use tidemill_http::metrics::{Registry, counter, gauge, single};
-use tidemill_streams::Application;
+use tidemill_streams::{Application, TopicRecords};
 
 use super::registry::PersistentQueries;
 use super::running_query::RunningQuery;
@@ -14,8 +14,8 @@ use crate::plan::{Node, Step};
 type Metric = (&'static str, &'static str, fn(&RunningQuery) -> u64);
 
 const OF_QUERIES: [Metric; 6] = [
-    ("rows_in", "Records read from the source topics", |query| topic_records(query)[0]),
-    ("rows_out", "Records written to the output topic", |query| topic_records(query)[1]),
+    ("rows_in", "Records read from the source topics", |query| topic_records(query).read),
+    ("rows_out", "Records written to the output topic", |query| topic_records(query).written),
     ("rows_skipped", "Records that were unreadable or failed", |query| {
         query.tally().count(TallyKind::Skipped)
     }),
@@ -28,7 +28,7 @@ const OF_QUERIES: [Metric; 6] = [
     }),
 ];
 
-fn topic_records(query: &RunningQuery) -> [u64; 2] {
+fn topic_records(query: &RunningQuery) -> TopicRecords {
     query.application().map(Application::topic_records).unwrap_or_default()
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn collect(queries: &PersistentQueries) -> Registry {
 /// Returns the output of each line of a query's plan in `EXPLAIN`. Steps that are fused with their neighbours have no count.
 pub(crate) fn row_counts(query: &RunningQuery) -> Option<Vec<Option<u64>>> {
     let (application, plan) = (query.application().ok()?, &query.started.query.plan);
-    let [read, written] = application.topic_records();
+    let TopicRecords { read, written, .. } = application.topic_records();
     let mut counts = Vec::from_iter((!query.started.only_materializes).then_some(Some(written)));
     match plan.view() {
         Some(view) => counts.extend(
