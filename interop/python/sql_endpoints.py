@@ -10,6 +10,7 @@ from registry import check, equal
 from sql_statements import new_stream
 
 VERSIONS = [{"version": "1.1"}, {"version": "2"}]
+PLAIN_TEXT = ("/health/ready", "/metrics")
 # What makes a request one for a WebSocket (RFC 6455, 1.3).
 UPGRADE = (
     "Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13",
@@ -27,6 +28,9 @@ def requests(stream):
         ("/healthcheck", [], 200, lambda answer: answer["details"]["kafka"]["isHealthy"]),
         ("/chc/ready", [], 200, lambda answer: answer == {}),
         ("/chc/live", [], 200, lambda answer: answer == {}),
+        ("/health/live", [], 200, lambda answer: answer == {}),
+        ("/health/ready", [], 200, lambda answer: answer == "ready\n"),
+        ("/metrics", [], 200, lambda answer: "\nprocess_open_fds " in answer and answer.endswith("# EOF\n")),
         ("/v1/metadata", [], 200, lambda answer: answer["version"] and answer["clusterId"]["scope"]),
         ("/v1/metadata/id", [], 200, lambda answer: answer["scope"]["clusters"]["ksql-cluster"]),
         ("/clusterStatus", [], 200, lambda answer: any(host["hostAlive"] for host in answer["clusterStatus"].values())),
@@ -59,7 +63,7 @@ def endpoints(context, version):
         with context.step(f"curl gets what {path.replace(stream, 'NAME')} has over HTTP/{version}"):
             status, text = curl.ask(path, *lines, version=version)
             equal(status, expected, f"status of {text}")
-            assert holds(parsed(text)), f"the answer is {text}"
+            assert holds(text if path in PLAIN_TEXT else parsed(text)), f"the answer is {text}"
 
 
 @check("curl ends over HTTP/{version} the query that another one listens to", over=VERSIONS)

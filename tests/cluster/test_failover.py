@@ -129,8 +129,9 @@ class FailoverTest(ClusterCase):
         def require_totals(expected: dict[str, int]) -> None:
             pages = [node.get("/metrics").body for node in cluster.live_nodes]
             samples = [line.rsplit(" ", 1) for page in pages for line in page.splitlines() if line and line[0] != "#"]
+            values = [(series.partition("{")[0], float(value)) for series, value in samples]
             for word, total in expected.items():
-                found = [(name, float(value)) for name, value in samples if word in name.lower().replace("_", "")]
+                found = [(name, value) for name, value in values if word in name.lower().replace("_", "")]
                 require(found and sum(value for _, value in found) == total, f"{word} is not {total}: {found}")
 
         wait_until(lambda: require_totals({"activecontroller": 1, "underreplicated": 0, "offlinepartitions": 0}))
