@@ -52,7 +52,7 @@ setup-test: setup-build
 
 .PHONY: build
 build: setup-build ## Compiles the unoptimised development binary
-	@[ -x $(TIDEMILL) ] || echo "Compiling Tidemill: the first build takes up to ten minutes on two cores."
+	@[ -x $(TIDEMILL) ] || echo "Compiling Tidemill: the first build takes up to 15 minutes on two cores."
 	@cargo build -p tidemill
 
 .PHONY: release
