@@ -8,7 +8,7 @@ use super::tree;
 const SHARED: [&str; 5] =
     ["tidemill-environment", "tidemill-config", "tidemill-access", "tidemill-recovery", "tidemill-text"];
 /// All other permitted dependencies.
-const ALLOWED: [(&str, &[&str]); 30] = [
+const ALLOWED: [(&str, &[&str]); 31] = [
     ("tidemill-access", &[]),
     ("tidemill-recovery", &[]),
     ("tidemill-text", &[]),
@@ -107,10 +107,12 @@ const ALLOWED: [(&str, &[&str]); 30] = [
         ],
     ),
     ("tidemill-history", &[]),
+    ("tidemill-testkit", &["tidemill-broker", "tidemill-client", "tidemill-protocol"]),
     ("tidemill-tidy", &[]),
 ];
-/// External crates that only one package may use.
-const ONLY_USER: [(&str, &str); 2] = [("rocksdb", "tidemill-streams"), ("ureq", "tidemill-benches")];
+/// External crates that only the listed packages may use.
+const ONLY_USER: [(&str, &[&str]); 2] =
+    [("rocksdb", &["tidemill-streams"]), ("ureq", &["tidemill-benches", "tidemill-testkit"])];
 
 struct Manifest {
     path: String,
@@ -161,7 +163,7 @@ fn package_dependencies_follow_the_layering() {
             if ours && !is_shared && !allowed.contains(&dependency) {
                 findings.push(format!("{} must not depend on {dependency}", manifest.name));
             }
-            if ONLY_USER.iter().any(|(name, user)| *name == dependency && *user != manifest.name) {
+            if ONLY_USER.iter().any(|(name, users)| *name == dependency && !users.contains(&&*manifest.name)) {
                 findings.push(format!("{} must not use {dependency}", manifest.name));
             }
         }
