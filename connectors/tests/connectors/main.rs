@@ -3,10 +3,11 @@
 //!
 //! * `worker`, `topics`: fixtures for a broker and worker, REST requests, producing and consuming;
 //! * `postgres_server`, `postgres_source`: fixtures for a Postgres server and a source connector on it;
-//! * `search_server`, `faulty_search_server`: a real Elasticsearch server, and a mock that injects faults;
+//! * `configs`: shared connector configurations;
+//! * `faulty_search_server`: a mock of Elasticsearch that injects faults;
 //! * `postgres_source_*`, `postgres_sink*`, `postgres_tls`: the Postgres source and sink;
-//! * `search_sink`, `search_source`, `search_faults`: the Elasticsearch sink and source;
-//! * `postgres_copy`, `search_changes`: CDC pipelines from Postgres to Postgres and to Elasticsearch;
+//! * `search_faults`: the Elasticsearch sink against the mock;
+//! * `postgres_copy`: CDC pipelines from Postgres to Postgres;
 //! * `files`, `datagen`: the file and datagen connectors;
 //! * `requests`: REST responses and configuration validation;
 //! * `management`: the topics, offsets, loggers and metrics endpoints;
@@ -16,14 +17,17 @@
 //! * `secrets`: config providers and secret redaction;
 //! * `cluster`: distributed mode;
 //! * `takeover`: internal topics written by Apache Kafka Connect;
-//! * `faults`: crashes of workers and servers; `rounds`: the scale of those tests.
+//! * `faults`: crashes of workers and servers; `rounds`: the scale of those tests;
+//! * `external`: the tests that need Elasticsearch, a JVM or conda.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod access;
 mod cluster;
+mod configs;
 mod datagen;
 mod exactly_once;
+mod external;
 mod faults;
 mod faulty_search_server;
 mod files;
@@ -49,11 +53,7 @@ mod postgres_tls;
 mod requests;
 mod rounds;
 mod schemas;
-mod search_changes;
 mod search_faults;
-mod search_server;
-mod search_sink;
-mod search_source;
 mod secrets;
 mod sink_defaults;
 mod takeover;

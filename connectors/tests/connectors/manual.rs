@@ -1,19 +1,19 @@
 //! The examples in `docs/connectors` work as written. Only the server addresses are replaced.
+//!
+//! `external::search_manual` tests the pages of the Elasticsearch connectors.
 
 use serde_json::{Value as Json, json};
 
 use crate::postgres_server::PostgresServer;
 use crate::postgres_sink::wait_for_rows;
-use crate::search_server::SearchServer;
-use crate::search_sink::wait_for_documents;
 use crate::topics::consume;
 use crate::worker::Connect;
 
 /// The text of a page in `docs/connectors`.
-struct Page(String);
+pub(crate) struct Page(pub(crate) String);
 
 impl Page {
-    fn read(name: &str) -> Self {
+    pub(crate) fn read(name: &str) -> Self {
         let path = format!("{}/../docs/connectors/{name}.md", env!("CARGO_MANIFEST_DIR"));
         Self(std::fs::read_to_string(path).unwrap())
     }
@@ -23,25 +23,18 @@ impl Page {
         Self(self.0.replace("5432", &server.port().to_string()))
     }
 
-    fn with_elasticsearch(self) -> Self {
-        assert!(self.0.contains("9200"));
-        let url = SearchServer::shared().url();
-        let (host, port) = url.trim_start_matches("http://").split_once(':').unwrap();
-        Self(self.0.replace("9200", port).replace("127.0.0.1", host))
-    }
-
     /// Returns each passage between `start` and the next `end`.
-    fn passages(&self, start: &str, end: &str) -> Vec<&str> {
+    pub(crate) fn passages(&self, start: &str, end: &str) -> Vec<&str> {
         self.0.split(start).skip(1).map(|rest| rest.split_once(end).unwrap().0).collect()
     }
 
     /// Returns the shell here-documents, which hold the example's input.
-    fn inputs(&self) -> Vec<&str> {
+    pub(crate) fn inputs(&self) -> Vec<&str> {
         self.passages("<<'EOF'\n", "EOF\n")
     }
 
     /// Validates and creates the connector of every JSON block.
-    fn apply(&self, connect: &Connect) {
+    pub(crate) fn apply(&self, connect: &Connect) {
         let blocks = self.passages("```json\n", "```");
         assert!(!blocks.is_empty(), "the page has no connector");
         // Other blocks are schemas or records.
@@ -59,7 +52,7 @@ impl Page {
     }
 }
 
-fn parse(text: &str) -> Json {
+pub(crate) fn parse(text: &str) -> Json {
     serde_json::from_str(text).unwrap()
 }
 
@@ -102,30 +95,6 @@ fn postgres_sink_examples_write_json_records_and_change_events() {
     wait_for_rows(&connect, &server, copy, "1|Acme\n2|Globex");
     server.query("UPDATE customers SET name = 'Acme GmbH' WHERE id = 1; DELETE FROM customers WHERE id = 2");
     wait_for_rows(&connect, &server, copy, "1|Acme GmbH");
-}
-
-#[test]
-fn elasticsearch_sink_example_indexes_and_deletes_documents() {
-    let connect = Connect::start();
-    let page = Page::read("elasticsearch-sink").with_elasticsearch();
-    let records: Vec<(&str, &str)> =
-        page.inputs()[0].lines().map(|line| line.split_once('|').unwrap()).collect();
-    connect.send("products", &records);
-    page.apply(&connect);
-    let pen = json!({ "name": "pen", "price": 1.5 });
-    wait_for_documents(&connect, "products", &json!({ "p1": pen, "p2": { "name": "ink", "price": 4.25 } }));
-    connect.send("products", &[("p2", "")]);
-    wait_for_documents(&connect, "products", &json!({ "p1": pen }));
-}
-
-#[test]
-fn elasticsearch_source_example_emits_the_documented_record() {
-    let connect = Connect::start();
-    let page = Page::read("elasticsearch-source").with_elasticsearch();
-    SearchServer::shared().ask("PUT", "/tickets/_doc/t1?refresh=true", &parse(page.inputs()[0]));
-    page.apply(&connect);
-    let records = consume(&connect, "es_tickets", 1);
-    assert_eq!(parse(&records[0].value), parse(page.passages("```text\n", "```")[0]));
 }
 
 #[test]

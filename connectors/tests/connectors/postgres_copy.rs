@@ -2,8 +2,8 @@
 
 use serde_json::{Value as Json, json};
 
+use crate::configs::with;
 use crate::postgres_source::Source;
-use crate::search_sink::with;
 use crate::worker::eventually;
 
 /// An expression for 12 kB of text that does not compress, so that Postgres stores it out of line.

@@ -2,9 +2,9 @@
 
 use serde_json::{Value as Json, json};
 
+use crate::configs::with;
 use crate::postgres_server::PostgresServer;
 use crate::postgres_sink::{confluent, wait_for_rows};
-use crate::search_sink::with;
 use crate::topics::{consume, produce};
 use crate::worker::Connect;
 

@@ -6,9 +6,9 @@ use std::time::Duration;
 use serde_json::{Value as Json, json};
 use tidemill_environment::{Random, SeededRandom};
 
+use crate::configs::sink;
 use crate::faulty_search_server::{Behaviour, FaultySearchServer};
 use crate::rounds::rounds;
-use crate::search_sink::sink;
 use crate::topics::produce;
 use crate::worker::{Connect, eventually};
 

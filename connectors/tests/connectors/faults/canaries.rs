@@ -8,11 +8,11 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value as Json, json};
 
 use super::worker_process::WorkerProcess;
+use crate::configs::sink;
 use crate::faulty_search_server::{Behaviour, FaultySearchServer};
 use crate::postgres_sink::confluent;
 use crate::postgres_source::Source;
 use crate::search_faults::SOUND;
-use crate::search_sink::sink;
 use crate::topics::consume;
 use crate::worker::eventually;
 

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
+use crate::configs::sink;
 use crate::faulty_search_server::FaultySearchServer;
 use crate::rounds::rounds;
 use crate::search_faults::SOUND;
-use crate::search_sink::sink;
 use crate::topics::consume_until;
 use crate::worker::{Connect, eventually};
 

@@ -4,18 +4,16 @@
 //! Each test prints a line of results, which `make faults` collects.
 //!
 //! * `worker_process`: a worker in a child process; `mortal`: source tasks that kill it at a chosen step;
-//! * `worker_kills`: workers killed while they read Postgres or Elasticsearch;
+//! * `worker_kills`: workers killed while they read Postgres;
 //! * `postgres_restarts`: repeated Postgres crashes under a write load;
 //! * `lost_changes`: dropped and invalidated replication slots;
 //! * `dead_letters`: the dead letter queue;
-//! * `canaries`: password leaks;
-//! * `java_workers`: internal topics shared with Apache Kafka Connect.
+//! * `canaries`: password leaks.
 
 mod canaries;
 mod dead_letters;
-mod java_workers;
 mod lost_changes;
 mod mortal;
 mod postgres_restarts;
-mod worker_kills;
+pub(crate) mod worker_kills;
 mod worker_process;

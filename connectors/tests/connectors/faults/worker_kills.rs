@@ -1,5 +1,4 @@
-//! Kills workers while their source tasks read Postgres or Elasticsearch, and checks that the next worker
-//! resumes.
+//! Kills workers while their source tasks read Postgres, and checks that the next worker resumes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,12 +9,10 @@ use super::worker_process::WorkerProcess;
 use crate::postgres_source::{Entry, Source};
 use crate::postgres_source_snapshot::{fold, rows_of};
 use crate::rounds::rounds;
-use crate::search_source::{put, source};
-use crate::topics::{Read, consume, consume_until};
 use crate::worker::Connect;
 
 /// Kills successive workers, at each [`Step`], while the source changes. Returns the number of kills.
-fn kill_workers(connect: &Connect, topic: &str, mut change: impl FnMut()) -> usize {
+pub(crate) fn kill_workers(connect: &Connect, topic: &str, mut change: impl FnMut()) -> usize {
     let deaths = Step::ALL.repeat(rounds(1, 30));
     for step in &deaths {
         let death = Death { step: *step, topic: topic.to_owned(), min_records: 0 };
@@ -105,34 +102,4 @@ fn a_snapshot_whose_worker_is_killed_halfway_goes_on_there() {
     let repeated = read.len() - read.iter().collect::<BTreeSet<_>>().len();
     assert!(repeated < ROWS / 10, "{repeated} rows were read again");
     println!("connect: a snapshot killed halfway through {ROWS} rows; 0 missing, {repeated} read again");
-}
-
-#[test]
-fn killed_workers_miss_no_document_of_a_search_server() {
-    const TOPIC: &str = "es_killed";
-    let mut connect = Connect::start();
-    let mut config = source("killed");
-    config["incrementing.field.name"] = "n".into();
-    config["incrementing.field.overlap"] = "10".into();
-    let mut count = 0_u64;
-    let mut write = || {
-        put("killed", &count.to_string(), &json!({ "n": count }));
-        count += 1;
-    };
-    write();
-    connect.create("read", &config);
-    consume(&connect, TOPIC, 1);
-    connect.stop();
-    let kills = kill_workers(&connect, TOPIC, &mut write);
-    connect.restart();
-    write();
-    let number = |read: &Read| serde_json::from_str::<Json>(&read.value).unwrap()["n"].as_u64().unwrap();
-    let is_last = |read: &Read| number(read) == count - 1;
-    let read = consume_until(&connect, TOPIC, |read| read.last().is_some_and(is_last));
-    let documents: BTreeSet<u64> = read.iter().map(number).collect();
-    assert!(documents.iter().copied().eq(0..count), "{documents:?} of {count}");
-    let repeated = read.len() - documents.len();
-    println!(
-        "connect: {kills} workers killed, search source; {count} documents, 0 missing, {repeated} repeated"
-    );
 }

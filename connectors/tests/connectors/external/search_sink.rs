@@ -2,26 +2,10 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::search_server::SearchServer;
+use super::search_server::SearchServer;
+use crate::configs::{sink, with};
 use crate::topics::{consume, produce};
 use crate::worker::{Connect, eventually};
-
-/// Returns the configuration of a sink that reads JSON without schemas.
-pub(crate) fn sink(url: &str, topic: &str) -> Json {
-    json!({
-        "connector.class": "io.confluent.connect.elasticsearch.ElasticsearchSinkConnector",
-        "connection.url": url, "topics": topic, "read.timeout.ms": "30000",
-        "key.converter": "org.apache.kafka.connect.storage.StringConverter",
-        "value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false",
-        "behavior.on.null.values": "delete",
-    })
-}
-
-/// Returns a configuration with more keys.
-pub(crate) fn with(mut config: Json, keys: Json) -> Json {
-    config.as_object_mut().unwrap().extend(keys.as_object().unwrap().clone());
-    config
-}
 
 pub(crate) fn wait_for_documents(connect: &Connect, index: &str, expected: &Json) {
     eventually(|| {

@@ -2,8 +2,8 @@
 
 use serde_json::{Value as Json, json};
 
-use crate::search_server::SearchServer;
-use crate::search_sink::with;
+use super::search_server::SearchServer;
+use crate::configs::with;
 use crate::topics::consume;
 use crate::worker::{Connect, eventually};
 

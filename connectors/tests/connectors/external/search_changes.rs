@@ -2,10 +2,11 @@
 
 use serde_json::{Value as Json, json};
 
+use super::search_server::SearchServer;
+use super::search_sink::wait_for_documents;
+use crate::configs::{sink, with};
 use crate::postgres_copy::{LONG_TEXT, with_schemas};
 use crate::postgres_source::Source;
-use crate::search_server::SearchServer;
-use crate::search_sink::{sink, wait_for_documents, with};
 use crate::topics::produce;
 use crate::worker::{Connect, eventually};
 
