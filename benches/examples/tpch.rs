@@ -1,4 +1,4 @@
-//! Prints the tables and the query templates of TPC-H as JSON, for `tests/views/slow_tpch.py`: `tpch SCALE_FACTOR`.
+//! Prints the tables and the query templates of TPC-H as JSON, for `tests/system/views/slow_tpch.py`: `tpch SCALE_FACTOR`.
 
 use std::fmt::Display;
 

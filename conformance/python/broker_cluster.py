@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Self
 
-from shared_fixtures import processes
+from shared_fixtures import ports
 from slow_relay import SlowRelay
 
 from broker import Broker
@@ -32,7 +32,7 @@ COMMON_SETTINGS = {
 
 
 def free_address() -> str:
-    return f"127.0.0.1:{processes.free_port()}"
+    return f"127.0.0.1:{ports.free_port()}"
 
 
 def node_settings(config: Mapping[str, str], relays: Sequence[SlowRelay]) -> list[dict[str, str]]:

@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from random import Random
 
-from checks import CheckFailed
-from pipeline import STEP_PAUSE_SECONDS, Environment, Pipeline
-from workload import PHASES, STEPS_PER_PHASE, Workload
+from system.cdc.pipeline import STEP_PAUSE_SECONDS, Environment, Pipeline
+from system.cdc.workload import PHASES, STEPS_PER_PHASE, Workload
+from system.support.checks import CheckFailed
 
 
 class Batch:

@@ -7,10 +7,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from decimal import Decimal
 
-import forms
-import values
-from forms import Form
-from values import Generator
+from system.cdc import forms, values
+from system.cdc.forms import Form
+from system.cdc.values import Generator
 
 
 @dataclass(frozen=True)
@@ -74,7 +73,8 @@ def native(declaration: str, generate: Generator, document: View, sql: SqlView) 
 
 
 def numeric(declaration: str, generate: Generator, sql: SqlView, carried: str = "nullif({}, 'NaN')") -> ColumnType:
-    created, document = View("numeric", "{}::numeric"), View("double", "{}::numeric", Decimal)
+    created = View("numeric", "{}::numeric")
+    document = View("double", "{}::numeric", Decimal)
     return ColumnType(declaration, declaration, generate, created, document, sql, carried)
 
 
@@ -84,7 +84,8 @@ def json_type(declaration: str, generate: Generator, as_jsonb: str, sql: SqlView
 
 
 def bit_string(declaration: str, generate: Generator, carried: str = "{}") -> ColumnType:
-    document, sql = View("binary", "little_endian({})", forms.base64_bytes), replace(BYTES, expression="little_endian({})")
+    document = View("binary", "little_endian({})", forms.base64_bytes)
+    sql = replace(BYTES, expression="little_endian({})")
     return ColumnType(declaration, declaration, generate, View("bit varying"), document, sql, carried)
 
 

@@ -24,7 +24,7 @@ class Difference:
         place = " ".join(part for part in (self.kind, self.key, self.column) if part)
         if self.expected == self.actual:
             return place
-        pairs = enumerate(zip(self.expected, self.actual))
+        pairs = enumerate(zip(self.expected, self.actual, strict=False))
         start = max(0, next((index for index, (left, right) in pairs if left != right), 0) - 50)
         return f"{place}: expected {self.expected[start : start + 120]}, found {self.actual[start : start + 120]}"
 
@@ -48,7 +48,8 @@ def compare(keys: list[str], expected: Contents, actual: Contents) -> list[Diffe
             continue
         for name in sorted(wanted.keys() | row.keys()):
             # A document that was written before a column was added has no such field.
-            left, right = wanted.get(name, "no column"), row.get(name, "null")
+            left = wanted.get(name, "no column")
+            right = row.get(name, "null")
             if left != right:
                 differences.append(Difference("wrong value", key, name, left, right))
     return differences + [Difference("missing row", key) for key in remaining]

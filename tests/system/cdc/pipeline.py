@@ -3,12 +3,11 @@
 import time
 from dataclasses import dataclass
 
-from checks import TIMEOUT_SECONDS, CheckFailed, eventually
-from postgres import Database
-from rest import request
-from servers import Tidemill
-from targets import PostgresCopy, SearchIndex, SqlCopy, SqlTable, Target
-from workload import Table, ToastRemedy, Workload
+from system.cdc.deployment import Tidemill, request
+from system.cdc.postgres import Database
+from system.cdc.targets import PostgresCopy, SearchIndex, SqlCopy, SqlTable, Target
+from system.cdc.workload import Table, ToastRemedy, Workload
+from system.support.checks import CheckFailed, eventually, require
 
 STEP_PAUSE_SECONDS = 0.1
 UNUSUAL_SETTINGS = [
@@ -96,7 +95,7 @@ class Pipeline:
             topics.append(f"{name}_sql")
             inferred = {column.name for column in table.initial_columns}
             common = (self.source, table, [column for column in table.columns if column.name in inferred])
-            self.targets.append(SqlTable(f"SQL table {table.name}", *common, self.environment.tidemill.sql.address, name))
+            self.targets.append(SqlTable(f"SQL table {table.name}", *common, self.environment.tidemill.sql_address, name))
             self.targets.append(SqlCopy(f"Postgres copy of SQL table {table.name}", *common, self.copy, f"{name}_sql"))
         if topics:
             self._create_connector("sql-copy", self._postgres_sink(",".join(topics)))
@@ -123,7 +122,7 @@ class Pipeline:
             if step.source_sql:
                 self.source.execute(step.source_sql)
             if step.restarts_source:
-                eventually(lambda: self._ask_worker("POST", f"/connectors/{self.name}-source/tasks/0/restart"))
+                eventually(lambda: self._call_worker("POST", f"/connectors/{self.name}-source/tasks/0/restart"))
             time.sleep(STEP_PAUSE_SECONDS)
 
     def verify(self) -> None:
@@ -132,7 +131,8 @@ class Pipeline:
         recreated: list[Target] = []
         for table in self.workload.tables:
             if table.columns != table.initial_columns:
-                name, address = f"{self.name}_{table.name}_new", self.environment.tidemill.sql.address
+                name = f"{self.name}_{table.name}_new"
+                address = self.environment.tidemill.sql_address
                 self._create_source_table(name, table)
                 recreated.append(SqlTable(f"recreated SQL table {table.name}", self.source, table, table.columns, address, name))
         self._await_equality(recreated)
@@ -140,22 +140,25 @@ class Pipeline:
     def _await_equality(self, targets: list[Target]) -> None:
         pending = [(target, target.expected()) for target in targets]
         self.compared_values += sum(len(row) for _, expected in pending for row in expected.rows)
-        deadline = time.monotonic() + TIMEOUT_SECONDS
-        while pending:
-            target, expected = pending[0]
-            failures = self._task_failures()
-            if not failures and not target.differences(expected):
+
+        def failures_once_equal() -> list[str]:
+            while pending and not (failures := self._task_failures()):
+                target, expected = pending[0]
+                require(not target.differences(expected), f"the {target.label} differs")
                 pending.pop(0)
-            elif failures or time.monotonic() > deadline:
-                for target, expected in pending:
-                    examples = {(found.kind, found.column): found for found in target.differences(expected)}
-                    failures += [f"{target.label}: {difference}" for difference in examples.values()]
-                raise CheckFailed("\n".join(failures))
-            else:
-                time.sleep(0.5)
+            return failures if pending else []
+
+        try:
+            failures = eventually(failures_once_equal)
+        except CheckFailed as timeout:
+            failures = [str(timeout)]
+        for target, expected in pending:
+            examples = {(found.kind, found.column): found for found in target.differences(expected)}
+            failures += [f"{target.label}: {difference}" for difference in examples.values()]
+        require(not failures, "\n".join(failures))
 
     def _task_failures(self) -> list[str]:
-        connectors = request(self.environment.tidemill.worker.address, "GET", "/connectors?expand=status")
+        connectors = request(self.environment.tidemill.worker_address, "GET", "/connectors?expand=status")
         return [
             f"{name} failed: {task.get('trace')}"
             for name, connector in connectors.items()
@@ -178,17 +181,17 @@ class Pipeline:
             "schema.evolution": "basic",
         }
 
-    def _ask_worker(self, method: str, path: str, body: object = None) -> None:
-        request(self.environment.tidemill.worker.address, method, path, body)
+    def _call_worker(self, method: str, path: str, body: object = None) -> None:
+        request(self.environment.tidemill.worker_address, method, path, body)
 
     def _create_connector(self, role: str, config: dict[str, str]) -> None:
         if role != "source":
             # After a kill, a static member replaces its predecessor at once instead of after session.timeout.ms.
             config = config | {"consumer.override.group.instance.id": role}
-        self._ask_worker("PUT", f"/connectors/{self.name}-{role}/config", config)
+        self._call_worker("PUT", f"/connectors/{self.name}-{role}/config", config)
 
     def _execute_sql(self, statement: str) -> None:
-        request(self.environment.tidemill.sql.address, "POST", "/ksql", {"ksql": statement})
+        request(self.environment.tidemill.sql_address, "POST", "/ksql", {"ksql": statement})
 
     def _create_source_table(self, name: str, table: Table) -> None:
         format_ = "DEBEZIUM_AVRO" if self.environment.tidemill.uses_avro else "DEBEZIUM_JSON"

@@ -4,13 +4,13 @@ from collections.abc import Callable
 from functools import partial
 from urllib.parse import quote
 
-from checks import CheckFailed, eventually
-from comparison import Contents
-from pipeline import Pipeline
-from postgres import Database, identifier
-from rest import request
-from targets import PostgresTarget, SearchIndex, SqlTable, Target
-from workload import FINAL_KEY_NUMBERS, Table
+from system.cdc.comparison import Contents
+from system.cdc.deployment import request
+from system.cdc.pipeline import Pipeline
+from system.cdc.postgres import Database, identifier
+from system.cdc.targets import PostgresTarget, SearchIndex, SqlTable, Target
+from system.cdc.workload import FINAL_KEY_NUMBERS, Table
+from system.support.checks import CheckFailed, eventually
 
 CHANGED, REMOVED, MOVED = FINAL_KEY_NUMBERS[:3]
 UNUSED_KEY_NUMBER = 999

@@ -4,13 +4,13 @@ from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from typing import Any
 
-import forms
-from checks import CheckFailed
-from column_types import ColumnType, View
-from comparison import Contents, Difference, Row, compare
-from postgres import Database, identifier
-from rest import request
-from workload import AWKWARD_NAMES, REVISION, Column, Table
+from system.cdc import forms
+from system.cdc.column_types import ColumnType, View
+from system.cdc.comparison import Contents, Difference, Row, compare
+from system.cdc.deployment import request
+from system.cdc.postgres import Database, identifier
+from system.cdc.workload import AWKWARD_NAMES, REVISION, Column, Table
+from system.support.checks import CheckFailed
 
 
 def _select_text(name: str, expression: str, is_array: bool) -> str:
@@ -146,4 +146,4 @@ class SqlTable(Target):
             raise CheckFailed(f"the pull query failed: {rows[-1]}")
         # SQL has a lower-case Postgres name in upper case, so that it needs no quotes.
         names = [name if any(map(str.islower, name)) and name.isascii() else name.lower() for name in header["columnNames"]]
-        return Contents(dict(zip(names, header["columnTypes"])), [self._row(dict(zip(names, row))) for row in rows])
+        return Contents(dict(zip(names, header["columnTypes"], strict=True)), [self._row(dict(zip(names, row, strict=True))) for row in rows])

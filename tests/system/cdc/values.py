@@ -132,7 +132,7 @@ def json_text(random: Random, depth: int = 2) -> str:
     if kind == 4:
         return "[" + ",\n ".join(members) + "]"
     names = random.sample(["a", "b", "a.b", "", "é", "schema", "payload"], len(members))
-    return "{" + ", ".join(f'"{name}" : {member}' for name, member in zip(names, members)) + "}"
+    return "{" + ", ".join(f'"{name}" : {member}' for name, member in zip(names, members, strict=True)) + "}"
 
 
 def long_json(random: Random) -> str:

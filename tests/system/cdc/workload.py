@@ -5,8 +5,8 @@ from dataclasses import dataclass, field, replace
 from enum import Enum
 from random import Random
 
-from column_types import BY_NAME, KEYS, WIDENINGS, ColumnType
-from postgres import identifier, literal
+from system.cdc.column_types import BY_NAME, KEYS, WIDENINGS, ColumnType
+from system.cdc.postgres import identifier, literal
 
 PHASES = 4
 STEPS_PER_PHASE = 8
@@ -65,7 +65,7 @@ class Table:
     def key_values(self, number: int) -> dict[str, str]:
         """The rows of a composite key share values in each of its columns."""
         numbers = [number] if len(self.keys) == 1 else divmod(number, 5)
-        return {key.name: literal(KEYS[key.type.name](part)) for key, part in zip(self.keys, numbers)}
+        return {key.name: literal(KEYS[key.type.name](part)) for key, part in zip(self.keys, numbers, strict=True)}
 
     def condition(self, number: int) -> str:
         return " AND ".join(f"{identifier(name)} = {value}" for name, value in self.key_values(number).items())
@@ -101,7 +101,7 @@ class Workload:
         """Deals every type to one of two tables."""
         random = self._random
         columns = [self._new_column(type_, random.random() > 0.1) for type_ in random.sample(self._types, len(self._types))]
-        for index, name in zip(random.sample(range(len(columns)), min(3, len(columns))), random.sample(self._names, 3)):
+        for index, name in zip(random.sample(range(len(columns)), min(3, len(columns))), random.sample(self._names, 3), strict=False):
             columns[index] = replace(columns[index], name=name)
         split = random.randint(0, len(columns) // 2)
         prepared = random.randrange(2)
@@ -151,7 +151,7 @@ class Workload:
         statements = [self._statement(random.choice(self.tables)) for _ in range(random.choice([1, 1, 2, 6]))]
         is_rolled_back = random.random() < 0.1
         if is_rolled_back:
-            for table, rows in zip(self.tables, rows_before):
+            for table, rows in zip(self.tables, rows_before, strict=True):
                 table.rows = rows
         return "\n".join(["BEGIN;", *statements, "ROLLBACK;" if is_rolled_back else "COMMIT;"])
 
@@ -193,7 +193,8 @@ class Workload:
         return f"UPDATE {table.name} SET revision = revision + 1 WHERE revision % 3 = {self._random.randrange(3)};"
 
     def _update_key(self, table: Table) -> str:
-        old, new = self._random.choice(table.rows), self._free_key(table)
+        old = self._random.choice(table.rows)
+        new = self._free_key(table)
         table.rows[table.rows.index(old)] = new
         return self._update_row(table, old, table.key_values(new) | self._values([]))
 
@@ -218,7 +219,8 @@ class Workload:
         return replace(step, source_sql=step.source_sql + self._assign_some(table, column))
 
     def _widen(self, table: Table, column: Column) -> Step:
-        widening, name = WIDENINGS[column.type.name], identifier(column.name)
+        widening = WIDENINGS[column.type.name]
+        name = identifier(column.name)
         wide = replace(column, type=widening.to)
         table.columns[table.columns.index(column)] = wide
         was_inferred = any(initial.name == column.name for initial in table.initial_columns)

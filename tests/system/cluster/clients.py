@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Future
 from typing import NamedTuple, Self
 
-from checks import CheckFailed, require, require_none, require_records
 from confluent_kafka import (
     OFFSET_BEGINNING,
     Consumer,
@@ -21,8 +20,12 @@ from confluent_kafka import (
     TopicPartition,
 )
 from confluent_kafka.admin import AdminClient, NewTopic
-from nodes import WAIT, Cluster, Settings, wait_until
 
+from system.cluster.nodes import Cluster, Settings
+from system.support.checks import CheckFailed, eventually, require, require_none, require_records
+
+# The timeout of client calls, in seconds. A producer's delivery timeout must not exceed transaction.timeout.ms.
+WAIT = 60
 # librdkafka logs every failed connection, and most tests stop nodes.
 QUIET = logging.getLogger("librdkafka")
 QUIET.disabled = True
@@ -92,7 +95,7 @@ class Clients:
             topic = NewTopic(name, len(partitions), replica_assignment=list(map(list, partitions)), config=config)
         admin = self.admin()
         results_of(admin.create_topics([topic], request_timeout=WAIT))
-        wait_until(lambda: self.partitions(name))
+        eventually(lambda: self.partitions(name))
 
     def partitions(self, topic: str) -> list[Partition]:
         admin = self.admin()
@@ -114,7 +117,7 @@ class Clients:
             require(all(map(condition, partitions)), f"partitions of {topic}: {partitions}")
             return partitions
 
-        return wait_until(require_condition)
+        return eventually(require_condition)
 
     def elect_preferred_leader(self, topic: str) -> None:
         """Moves the leadership of a topic with one partition to its first replica."""
@@ -143,10 +146,11 @@ class Clients:
 
     def read(self, topic: str, settings: Settings | None = None) -> list[Message]:
         """Returns the committed records of all partitions."""
-        unfinished = set(range(len(wait_until(lambda: self.partitions(topic)))))
+        unfinished = set(range(len(eventually(lambda: self.partitions(topic)))))
         consumer = self.consumer("unused", {"enable.partition.eof": True, **(settings or {})})
         consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in unfinished])
-        messages, last_error = [], None
+        messages = []
+        last_error = None
         deadline = time.monotonic() + WAIT
         while unfinished and time.monotonic() < deadline:
             for message in consumer.consume(10_000, 0.05):
@@ -184,11 +188,12 @@ class Clients:
             request = [ConsumerGroupTopicPartitions(group)]
             return results_of(admin.list_consumer_group_offsets(request, request_timeout=10))[0]
 
-        return {(entry.topic, entry.partition): entry.offset for entry in wait_until(fetch).topic_partitions}
+        return {(entry.topic, entry.partition): entry.offset for entry in eventually(fetch).topic_partitions}
 
 
 def poll_values(consumer: Consumer, count: int) -> list[str]:
-    values, last_error = [], None
+    values = []
+    last_error = None
     deadline = time.monotonic() + WAIT
     while len(values) < count:
         require(time.monotonic() < deadline, f"received {len(values)} of {count} records; error: {last_error}")
@@ -230,7 +235,7 @@ class BackgroundProducer:
 
     def wait_for_progress(self) -> None:
         target = len(self.acknowledged) + 20
-        wait_until(lambda: require(len(self.acknowledged) >= target, f"writes are stalled: {self._errors[:3]}"))
+        eventually(lambda: require(len(self.acknowledged) >= target, f"writes are stalled: {self._errors[:3]}"))
 
     def __enter__(self) -> Self:
         self._thread.start()

@@ -3,9 +3,10 @@
 import re
 import unittest
 
-from checks import require
-from clients import Clients
-from nodes import Cluster, Settings, succeeded, wait_until
+from system.cluster.clients import Clients
+from system.cluster.nodes import Cluster, Settings
+from system.support.checks import eventually, require
+from system.support.commands import succeeded
 
 # The default of 50 partitions for each internal topic only makes the tests slower.
 SMALL = {
@@ -44,4 +45,4 @@ class ClusterCase(unittest.TestCase):
             output = result.stdout + result.stderr
             require(result.returncode != 0 and re.search(message, output), f"exit code {result.returncode}\n{output}")
 
-        wait_until(require_status)
+        eventually(require_status)

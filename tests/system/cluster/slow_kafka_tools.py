@@ -4,13 +4,16 @@ import json
 import re
 from pathlib import Path
 
-from checks import require, require_records
-from clients import numbered
-from cluster_case import ClusterCase
-from nodes import BROKER, CONTROLLER, WAIT, wait_until
-from processes import Process, run_command, write_properties
+from system.cluster.clients import numbered
+from system.cluster.cluster_case import ClusterCase
+from system.cluster.nodes import BROKER, CONTROLLER
+from system.support.checks import eventually, require, require_records
+from system.support.commands import output_of
+from system.support.files import write_properties
+from system.support.java import java
+from system.support.servers import Server
+from system.support.tools import kafka_classpath
 
-KAFKA = Path(__file__).resolve().parents[2] / "scripts/kafka"
 REASSIGN_PARTITIONS = "reassign.ReassignPartitionsCommand"
 LEADER_ELECTION = "LeaderElectionCommand"
 CONSOLE_CONSUMER = "consumer.ConsoleConsumer"
@@ -21,11 +24,10 @@ METADATA_QUORUM = "MetadataQuorumCommand"
 class KafkaToolsTest(ClusterCase):
     def tool_command(self, name: str, *arguments: object) -> list[object]:
         bootstrap = ",".join(node.address for node in self.cluster.live_nodes if node.is_broker)
-        command = ["env", "KAFKA_HEAP_OPTS=-Xmx128m -XX:TieredStopAtLevel=1", KAFKA, "tool"]
-        return [*command, f"org.apache.kafka.tools.{name}", "--bootstrap-server", bootstrap, *arguments]
+        return java(kafka_classpath(), f"org.apache.kafka.tools.{name}", "--bootstrap-server", bootstrap, *arguments)
 
     def tool(self, name: str, *arguments: object) -> str:
-        return run_command(self.tool_command(name, *arguments), timeout=5 * WAIT)
+        return output_of(*self.tool_command(name, *arguments), timeout=300)
 
     def json_file(self, content: object) -> Path:
         path = self.cluster.directory / "input.json"
@@ -59,7 +61,8 @@ class KafkaToolsTest(ClusterCase):
     def test_preferred_and_unclean_elections(self) -> None:
         cluster = self.define(0, {"default.replication.factor": 2, "auto.leader.rebalance.enable": "false"})
         cluster.add(10, CONTROLLER)
-        first, second = cluster.add(1, BROKER), cluster.add(2, BROKER)
+        first = cluster.add(1, BROKER)
+        second = cluster.add(2, BROKER)
         cluster.start()
         self.clients.create_topic("events", [[1, 2]])
         first.stop()
@@ -80,28 +83,26 @@ class KafkaToolsTest(ClusterCase):
         self.clients.create_topic("events", 3)
         options = ["--include=event.*", "--group=readers", "--from-beginning"]
         options += ["--command-property=group.protocol=consumer", "--command-property=auto.commit.interval.ms=200"]
-        consumer = Process(self.tool_command(CONSOLE_CONSUMER, *options), cluster.directory / "consumer.log")
-        self.addCleanup(consumer.wait)
-        self.addCleanup(consumer.kill)
+        consumer = self.enterContext(Server("consumer", self.tool_command(CONSOLE_CONSUMER, *options))).launch()
 
         def require_consumed(values: list[str]) -> None:
             consumer.require_alive()
-            require_records(re.findall(r"(?m)^record-.*", consumer.log.read_text()), values)
+            require_records(re.findall(r"(?m)^record-.*", consumer.log()), values)
             offsets = self.clients.committed_offsets("readers")
             require(sum(offsets.values()) == len(values), f"committed offsets: {offsets}")
 
         values = self.clients.produce("events", numbered("record-before", 30))
-        wait_until(lambda: require_consumed(values), 2 * WAIT)
+        eventually(lambda: require_consumed(values))
         cluster[self.clients.partitions("__consumer_offsets")[0].leader].kill()
         values += self.clients.produce("events", numbered("record-after", 30))
-        wait_until(lambda: require_consumed(values))
+        eventually(lambda: require_consumed(values))
 
         self.assertRegex(self.tool(CONSUMER_GROUPS, "--list", "--type", "--state"), r"readers +Consumer +Stable")
         describe = ["--describe", "--group=readers"]
         self.assertRegex(self.tool(CONSUMER_GROUPS, *describe, "--state"), r"uniform +Stable +1")
         self.assertIn("events:0,1,2", self.tool(CONSUMER_GROUPS, *describe, "--members", "--verbose"))
-        consumer.terminate()
-        consumer.wait(WAIT)
+        consumer.process.terminate()
+        consumer.wait_for_exit()
         self.tool(CONSUMER_GROUPS, "--reset-offsets", "--group=readers", "--all-topics", "--to-earliest", "--execute")
         self.assertEqual(set(self.clients.committed_offsets("readers").values()), {0})
         self.assertIn("successful", self.tool(CONSUMER_GROUPS, "--delete", "--group=readers"))

@@ -2,7 +2,7 @@
 
 The archive is frozen: when that test fails, fix the product. For a new format, add an archive with
 
-    ARCHIVE=NAME.tar.gz tests/cluster/run TIDEMILL_BINARY stored_cluster
+    ARCHIVE=NAME.tar.gz tests/system/run cluster/stored_cluster.py
 """
 
 import gzip
@@ -10,10 +10,11 @@ import os
 import tarfile
 from pathlib import Path
 
-from checks import require
-from clients import numbered
-from cluster_case import ClusterCase
-from nodes import WAIT, Cluster, succeeded
+from system.cluster.clients import WAIT, numbered
+from system.cluster.cluster_case import ClusterCase
+from system.cluster.nodes import Cluster
+from system.support.checks import require
+from system.support.commands import succeeded
 
 ARCHIVES = Path(__file__).resolve().parent / "stored"
 CLUSTER_ID = "c3RvcmVkLWNsdXN0ZXItMQ"

@@ -1,10 +1,11 @@
 """Compaction and deletion while a replica is stopped."""
 
-from checks import require
-from clients import numbered, results_of, text
-from cluster_case import ClusterCase
+import pytest
 from confluent_kafka import TopicPartition
-from nodes import WAIT, wait_until
+
+from system.cluster.clients import WAIT, numbered, results_of, text
+from system.cluster.cluster_case import ClusterCase
+from system.support.checks import eventually, require
 
 COMPACT_EAGERLY = {
     "cleanup.policy": "compact",
@@ -21,7 +22,7 @@ class CleanupTest(ClusterCase):
             self.clients.produce_records("table", [("filler", "filler")])
             require((key, value) not in self.table(), f"{key}={value} is still in the log")
 
-        wait_until(require_removed)
+        eventually(require_removed)
 
     def table(self) -> list[tuple[str, str | None]]:
         messages = self.clients.read("table")
@@ -66,6 +67,7 @@ class CleanupTest(ClusterCase):
             self.clients.elect_preferred_leader(topic)
             self.assertEqual(self.clients.values(topic), values[offset:])
 
+    @pytest.mark.short
     def test_recreated_topic_has_no_records_from_a_stopped_replica(self) -> None:
         cluster = self.define(3).start()
         self.clients.create_topic("events", [[3, 1, 2]])

@@ -1,10 +1,10 @@
 """Three nodes with the variables of a KRaft compose file for Apache Kafka."""
 
-from checks import require_records
-from clients import numbered, poll_values
-from cluster_case import ClusterCase
-from nodes import WAIT, Cluster, Node, voter_list
-from processes import free_port
+from system.cluster.clients import WAIT, numbered, poll_values
+from system.cluster.cluster_case import ClusterCase
+from system.cluster.nodes import Cluster, Node, voter_list
+from system.support.checks import require_records
+from system.support.ports import free_port
 
 
 def compose_settings(node: Node) -> dict[str, object]:

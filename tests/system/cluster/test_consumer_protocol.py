@@ -1,10 +1,10 @@
 """Consumer groups with `group.protocol=consumer` (KIP-848)."""
 
-from checks import require, require_records
-from clients import numbered, results_of
-from cluster_case import ClusterCase
 from confluent_kafka import Consumer, ConsumerGroupType, KafkaError
-from nodes import WAIT, wait_until
+
+from system.cluster.clients import WAIT, numbered, results_of
+from system.cluster.cluster_case import ClusterCase
+from system.support.checks import eventually, require, require_records
 
 SETTINGS = {
     "offsets.topic.num.partitions": 1,
@@ -54,14 +54,14 @@ class ConsumerProtocolTest(ClusterCase):
             self.assertEqual(len(owned), len(set(owned)), assignments)
             require(list(map(len, assignments)) == sizes, f"assignments: {assignments}; errors: {self.errors}")
 
-        wait_until(require_sizes)
+        eventually(require_sizes)
 
     def wait_for_records(self, values: list[str]) -> None:
         def require_values() -> None:
             self.poll()
             require_records(self.received, values)
 
-        wait_until(require_values)
+        eventually(require_values)
 
     def commit(self) -> None:
         for member in self.members:
@@ -118,7 +118,7 @@ class ConsumerProtocolTest(ClusterCase):
             self.poll()
             require(any("instance" in error.str().lower() for error in self.errors), f"errors: {self.errors}")
 
-        wait_until(require_rejection)
+        eventually(require_rejection)
         self.wait_for_assignment([2, 2, 0])
 
     def test_transaction_commits_offsets_that_a_classic_member_resumes_from(self) -> None:

@@ -2,12 +2,12 @@
 
 import json
 
-from checks import require, require_records
-from clients import BackgroundProducer, numbered, poll_values, results_of
-from cluster_case import ClusterCase
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import ConfigResource
-from nodes import WAIT, wait_until
+
+from system.cluster.clients import WAIT, BackgroundProducer, numbered, poll_values, results_of
+from system.cluster.cluster_case import ClusterCase
+from system.support.checks import eventually, require, require_records
 
 ONE_PARTITION_EACH = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1}
 
@@ -77,7 +77,7 @@ class FailoverTest(ClusterCase):
         cluster[self.clients.partitions("__transaction_state")[0].leader].kill()
         self.assertEqual(self.clients.values("events"), [])
         producer.commit_transaction(WAIT)
-        wait_until(lambda: self.clients.require_values("events", values))
+        eventually(lambda: self.clients.require_values("events", values))
 
     def test_killing_all_nodes_loses_no_record(self) -> None:
         cluster = self.define(3).start()
@@ -127,13 +127,13 @@ class FailoverTest(ClusterCase):
         self.clients.create_topic("single", [[3]])
 
         def require_totals(expected: dict[str, int]) -> None:
-            pages = [node.get("/metrics").body for node in cluster.live_nodes]
+            pages = [node.get("/metrics").text for node in cluster.live_nodes]
             samples = [line.rsplit(" ", 1) for page in pages for line in page.splitlines() if line and line[0] != "#"]
             values = [(series.partition("{")[0], float(value)) for series, value in samples]
             for word, total in expected.items():
                 found = [(name, value) for name, value in values if word in name.lower().replace("_", "")]
                 require(found and sum(value for _, value in found) == total, f"{word} is not {total}: {found}")
 
-        wait_until(lambda: require_totals({"activecontroller": 1, "underreplicated": 0, "offlinepartitions": 0}))
+        eventually(lambda: require_totals({"activecontroller": 1, "underreplicated": 0, "offlinepartitions": 0}))
         cluster[3].stop()
-        wait_until(lambda: require_totals({"activecontroller": 1, "underreplicated": 3, "offlinepartitions": 1}))
+        eventually(lambda: require_totals({"activecontroller": 1, "underreplicated": 3, "offlinepartitions": 1}))

@@ -1,21 +1,13 @@
 """Each symptom in the recovery table of docs/cluster.md appears in the node's log and in /health/ready."""
 
-from checks import require
-from clients import numbered
-from cluster_case import ClusterCase
-from nodes import BROKER, Node, voter_list, wait_until
+import pytest
+
+from system.cluster.clients import numbered
+from system.cluster.cluster_case import ClusterCase
+from system.cluster.nodes import BROKER, voter_list
+from system.support.checks import eventually
 
 OTHER_CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
-
-
-def wait_for_symptom(node: Node, *messages: str) -> None:
-    def require_symptom() -> None:
-        response = node.get("/health/ready")
-        for message in messages:
-            require(response.status == 503 and message in response.body, f"no {message!r} in {response}")
-            require(message in node.log(), f"no {message!r} in the log{node.log_tail()}")
-
-    wait_until(require_symptom)
 
 
 class MisconfigurationTest(ClusterCase):
@@ -30,19 +22,20 @@ class MisconfigurationTest(ClusterCase):
                 duplicate = cluster.add(original.id, original.roles, voter=False)
                 duplicate.launch()
                 try:
-                    wait_for_symptom(duplicate, "duplicate node.id")
-                    self.assertNotIn("READY ", duplicate.log())
+                    duplicate.wait_for_symptom("duplicate node.id")
+                    self.assertNotIn("READY ", duplicate.current_log())
                 finally:
                     duplicate.kill()
                 cluster.wait_until_healthy()
                 self.assertEqual([partition.leader for partition in self.clients.partitions("events")], [2, 4])
         self.clients.require_values("events", values)
 
+    @pytest.mark.short
     def test_wrong_cluster_id_of_a_new_broker_is_reported(self) -> None:
         cluster = self.define(3).start()
         stranger = cluster.add(4, BROKER, settings={"cluster.id": OTHER_CLUSTER_ID})
         stranger.launch()
-        wait_for_symptom(stranger, "it has cluster id")
+        stranger.wait_for_symptom("it has cluster id")
         stranger.wipe()
         stranger.settings.clear()
         cluster.start()
@@ -53,7 +46,7 @@ class MisconfigurationTest(ClusterCase):
         for node in cluster:
             node.launch()
         for node in cluster:
-            wait_for_symptom(node, "it has cluster id")
+            node.wait_for_symptom("it has cluster id")
         cluster[3].wipe()
         cluster[3].settings.clear()
         cluster.start()
@@ -63,9 +56,8 @@ class MisconfigurationTest(ClusterCase):
         node.stop()
         node.settings["cluster.id"] = OTHER_CLUSTER_ID
         node.launch()
-        wait_until(lambda: require(not node.is_running, f"still running{node.log_tail()}"))
-        self.assertNotEqual(node.process.returncode, 0)
-        self.assertIn(OTHER_CLUSTER_ID, node.log())
+        self.assertNotEqual(node.wait_for_exit(), 0)
+        self.assertIn(OTHER_CLUSTER_ID, node.current_log())
 
     def test_inconsistent_voter_list_blocks_the_first_start(self) -> None:
         cluster = self.define(3)
@@ -73,7 +65,7 @@ class MisconfigurationTest(ClusterCase):
         for node in cluster:
             node.launch()
         for node in cluster:
-            wait_for_symptom(node, "inconsistent controller.quorum.voters")
+            node.wait_for_symptom("inconsistent controller.quorum.voters")
         cluster[3].kill()
         cluster[3].settings.clear()
         cluster.start()
@@ -91,8 +83,8 @@ class MisconfigurationTest(ClusterCase):
         for node_id in (1, 2):
             cluster[node_id].launch()
         for node in cluster.live_nodes:
-            wait_for_symptom(node, cluster[3].controller_address)
-            self.assertNotIn("READY ", node.log())
+            node.wait_for_symptom(cluster[3].controller_address)
+            self.assertNotIn("READY ", node.current_log())
             self.assertEqual(node.get("/health/live").status, 200)
         cluster[2].stop()
         cluster.start()
@@ -101,7 +93,7 @@ class MisconfigurationTest(ClusterCase):
         cluster = self.define(3).start()
         cluster[2].kill()
         cluster[3].kill()
-        wait_for_symptom(cluster[1], "no quorum", cluster[2].controller_address, cluster[3].controller_address)
+        cluster[1].wait_for_symptom("no quorum", cluster[2].controller_address, cluster[3].controller_address)
         self.fail_with("quorum", "cluster", "status")
         cluster[2].start()
-        wait_until(cluster[1].require_ready)
+        eventually(cluster[1].require_ready)

@@ -3,9 +3,14 @@
 import json
 import socket
 
-from clients import numbered
-from cluster_case import ClusterCase
-from nodes import BROKER, CONTROLLER, succeeded, tidemill, wait_until
+import pytest
+
+from system.cluster.clients import numbered
+from system.cluster.cluster_case import ClusterCase
+from system.cluster.nodes import BROKER, CONTROLLER
+from system.support.checks import eventually
+from system.support.commands import run, succeeded
+from system.support.files import TIDEMILL
 
 
 class QuorumTest(ClusterCase):
@@ -14,7 +19,7 @@ class QuorumTest(ClusterCase):
         controllers = [cluster.add(node_id, CONTROLLER) for node_id in (1, 2, 3)]
         brokers = [cluster.add(node_id, BROKER) for node_id in (4, 5, 6)]
         cluster.start()
-        self.assertIn(f"READY controller={controllers[0].controller_address}", controllers[0].log())
+        self.assertIn(f"READY controller={controllers[0].controller_address}", controllers[0].current_log())
         for node in controllers:
             node.kill()
             topic = f"without-{node.id}"
@@ -43,6 +48,7 @@ class QuorumTest(ClusterCase):
         self.clients.create_topic("events", 1)
         self.assertEqual(self.clients.partitions("events")[0].isr, [2, 3, 4])
 
+    @pytest.mark.short
     def test_added_voter_counts_and_removed_voter_does_not(self) -> None:
         cluster = self.define(3).start()
         new = cluster.add(4, CONTROLLER, voter=False)
@@ -73,7 +79,7 @@ class QuorumTest(ClusterCase):
         self.clients.create_topic("events", 3)
         values = self.clients.produce("events", numbered("record", 30))
         recover = ["storage", "recover-quorum", "--data-dir", cluster[1].data_directory]
-        self.assertNotEqual(tidemill(*recover, "--yes").returncode, 0, "the directory is in use")
+        self.assertNotEqual(run(TIDEMILL, *recover, "--yes").returncode, 0, "the directory is in use")
         for node_id in (2, 3):
             cluster[node_id].kill()
         for node_id in (2, 3):
@@ -83,8 +89,8 @@ class QuorumTest(ClusterCase):
 
         for node in cluster:
             node.stop()
-        self.assertNotEqual(tidemill(*recover).returncode, 0, "--yes is missing")
-        succeeded(tidemill(*recover, "--yes"))
+        self.assertNotEqual(run(TIDEMILL, *recover).returncode, 0, "--yes is missing")
+        succeeded(run(TIDEMILL, *recover, "--yes"))
         for node in cluster:
             node.launch()
         for node in cluster:
@@ -95,5 +101,5 @@ class QuorumTest(ClusterCase):
         self.succeed("cluster", "elect-unclean", "events", "--yes")
         cluster.wait_until_healthy()
         cluster[1].kill()
-        wait_until(lambda: self.clients.create_topic("later", [[2, 3]]))
+        eventually(lambda: self.clients.create_topic("later", [[2, 3]]))
         self.clients.require_values("events", values)

@@ -3,11 +3,15 @@
 import time
 from collections import Counter
 
-from checks import require
-from clients import BackgroundProducer, numbered
-from cluster_case import ClusterCase
-from nodes import BROKER, CONTROLLER, TIDEMILL, succeeded, wait_until
-from processes import Process
+import pytest
+
+from system.cluster.clients import BackgroundProducer, numbered
+from system.cluster.cluster_case import ClusterCase
+from system.cluster.nodes import BROKER, CONTROLLER
+from system.support.checks import eventually, require
+from system.support.commands import succeeded
+from system.support.files import TIDEMILL
+from system.support.servers import Server
 
 PARTITION_BYTES = 6_000_000
 THROTTLE_IS_SET = r"throttled\.rate +[0-9]{1,9} "
@@ -17,6 +21,7 @@ class RebalanceTest(ClusterCase):
     def replica_counts(self, topic: str) -> dict[int, int]:
         return dict(Counter(replica for partition in self.clients.partitions(topic) for replica in partition.replicas))
 
+    @pytest.mark.short
     def test_broker_is_added_and_decommissioned_during_writes(self) -> None:
         cluster = self.define(3).start()
         self.clients.create_topic("events", 8)
@@ -42,7 +47,7 @@ class RebalanceTest(ClusterCase):
             self.assertEqual(self.replica_counts("events"), dict.fromkeys([1, 2, 3], 8))
             self.clients.create_topic("after-decommission", 4)
             self.assertNotIn(4, self.replica_counts("after-decommission"))
-            wait_until(lambda: require(not list(cluster[4].data_directory.glob("events-*")), "replicas remain on disk"))
+            eventually(lambda: require(not list(cluster[4].data_directory.glob("events-*")), "replicas remain on disk"))
             cluster[4].stop()
             producer.wait_for_progress()
         cluster.wait_until_healthy()
@@ -98,11 +103,8 @@ class RebalanceTest(ClusterCase):
     def test_move_outlives_its_command_and_is_cancelled(self) -> None:
         values = self.start_with_one_large_partition()
         arguments = ["cluster", "rebalance", "--min-replicas", 2, "--throttle", 10_000, "-b", self.cluster.bootstrap]
-        with Process([TIDEMILL, *arguments], self.cluster.directory / "rebalance.log") as command:
-            try:
-                self.clients.wait_for_partitions("events", lambda partition: len(partition.replicas) == 2)
-            finally:
-                command.kill()
+        with Server("rebalance", [TIDEMILL, *arguments], self.cluster.directory).launch():
+            self.clients.wait_for_partitions("events", lambda partition: len(partition.replicas) == 2)
         self.assertRegex(self.succeed("config", "get", "--broker", 1), THROTTLE_IS_SET)
         self.succeed("cluster", "rebalance", "--cancel")
         self.clients.wait_for_partitions("events", lambda partition: partition.replicas == [2])
@@ -120,7 +122,7 @@ class RebalanceTest(ClusterCase):
             counts = self.replica_counts("events")
             require(counts == dict.fromkeys([1, 2, 3, 4], 18), counts)
 
-        wait_until(require_balance)
+        eventually(require_balance)
         cluster.wait_until_healthy()
         self.clients.require_values("events", values)
 

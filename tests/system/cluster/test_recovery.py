@@ -2,13 +2,16 @@
 
 import shutil
 
-from clients import numbered
-from cluster_case import ClusterCase
-from nodes import BROKER, CONTROLLER
-from processes import free_port
+import pytest
+
+from system.cluster.clients import numbered
+from system.cluster.cluster_case import ClusterCase
+from system.cluster.nodes import BROKER, CONTROLLER
+from system.support.ports import free_port
 
 
 class RecoveryTest(ClusterCase):
+    @pytest.mark.short
     def test_replacing_every_disk_in_turn_loses_nothing(self) -> None:
         cluster = self.define(3).start()
         self.clients.create_topic("events", 3)
@@ -27,7 +30,8 @@ class RecoveryTest(ClusterCase):
         values = self.clients.produce("events", numbered("record", 60))
         replacement = cluster[3]
         replacement.wipe()
-        replacement.port, replacement.controller_port = free_port(), free_port()
+        replacement.port = free_port()
+        replacement.controller_port = free_port()
         replacement.launch()
         for node_id in (1, 2):
             cluster[node_id].stop()

@@ -1,13 +1,15 @@
 """TLS, SASL and ACLs on the controller and inter-broker listeners."""
 
-from certificates import LOOPBACK, Generator
-from checks import require
-from clients import Clients, numbered
-from cluster_case import ClusterCase
+import pytest
 from confluent_kafka import KafkaError
-from nodes import BROKER, Node, Settings, succeeded, wait_until
-from processes import write_properties
-from servers import AUTHORIZER, jaas
+
+from system.cluster.clients import Clients, numbered
+from system.cluster.cluster_case import ClusterCase
+from system.cluster.nodes import BROKER, Node, Settings
+from system.support.broker import AUTHORIZER, jaas
+from system.support.certificates import LOOPBACK, Generator
+from system.support.commands import succeeded
+from system.support.files import write_properties
 
 NODE_PASSWORD = "node-password"
 
@@ -52,16 +54,9 @@ class SecurityTest(ClusterCase):
 
     def require_rejected(self, node: Node, reason: str) -> None:
         """Starts the node, and requires the reason in its log and in /health/ready."""
-
-        def require_reason() -> None:
-            response = node.get("/health/ready")
-            require(response.status == 503 and reason in response.body, f"no {reason!r} in {response}")
-            require(reason in node.log(), f"no {reason!r} in the log{node.log_tail()}")
-
-        node.launch()
-        wait_until(require_reason)
+        node.launch().wait_for_symptom(reason)
         node.kill()
-        self.assertNotIn("READY ", node.log())
+        self.assertNotIn("READY ", node.current_log())
 
     def test_mutual_tls(self) -> None:
         self.start("SSL", {"ssl.client.auth": "required", "super.users": "User:CN=node"}, {})
@@ -79,6 +74,7 @@ class SecurityTest(ClusterCase):
         self.start("SASL_PLAINTEXT", {**sasl_settings("PLAIN"), **entries}, login("node", NODE_PASSWORD, "PLAIN"))
         self.require_failover()
 
+    @pytest.mark.short
     def test_scram_over_tls_with_users_and_acls(self) -> None:
         settings = {
             **sasl_settings("SCRAM-SHA-512"),
@@ -107,4 +103,4 @@ class SecurityTest(ClusterCase):
                 entry = {"sasl.jaas.config": jaas("scram.Scram", username=user, password=password)}
                 self.require_rejected(self.cluster.add(node_id, BROKER, settings=entry), reason)
         for node in self.cluster:
-            self.assertNotRegex(node.log_file.read_text(), "(node|writer|wrong)-password")
+            self.assertNotRegex(node.log(), "(node|writer|wrong)-password")

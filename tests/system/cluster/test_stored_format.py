@@ -2,10 +2,9 @@
 
 import tarfile
 
-from clients import numbered
-from cluster_case import ClusterCase
-from nodes import WAIT
-from stored_cluster import ARCHIVES, ASSIGNMENT, CLUSTER_ID, ROUNDS
+from system.cluster.clients import WAIT, numbered
+from system.cluster.cluster_case import ClusterCase
+from system.cluster.stored_cluster import ARCHIVES, ASSIGNMENT, CLUSTER_ID, ROUNDS
 
 
 class StoredFormatTest(ClusterCase):

@@ -2,17 +2,18 @@
 
 import json
 import shutil
-import subprocess
 from collections import Counter
 from pathlib import Path
 
-from checks import require
-from clients import text
-from cluster_case import ClusterCase
-from nodes import TIDEMILL, WAIT, succeeded, tidemill, wait_until
-from processes import Process, free_port
+from system.cluster.clients import WAIT, text
+from system.cluster.cluster_case import ClusterCase
+from system.support.checks import eventually, require
+from system.support.commands import output_of
+from system.support.files import ROOT, TIDEMILL
+from system.support.ports import free_port
+from system.support.servers import Server
 
-FROZEN = Path(__file__).resolve().parents[2] / "compatibility/v0.1/data"
+FROZEN = ROOT / "compatibility/v0.1/data"
 
 
 def read_lines(name: str) -> list[dict]:
@@ -39,14 +40,11 @@ class UpgradeTest(ClusterCase):
         self.assertEqual(self.clients.committed_offsets("readers"), {("events", index): 5 for index in range(3)})
         self.assertEqual(self.clients.committed_offsets("committed"), {("events", 0): 1})
 
-    def start_sql_server(self, state_directory: Path) -> Process:
+    def start_sql_server(self, state_directory: Path) -> Server:
         address = f"127.0.0.1:{free_port()}"
         self.sql_url = f"http://{address}"
         command = [TIDEMILL, "sql", "-b", self.cluster.bootstrap, "--listen", address, f"-Xstate.dir={state_directory}"]
-        server = Process(command, self.cluster.directory / "sql.log")
-        self.addCleanup(server.wait)
-        self.addCleanup(server.kill)
-        return server
+        return self.enterContext(Server("sql", command, self.cluster.directory)).launch()
 
     def wait_for_totals(self, records: list[dict]) -> None:
         expected = Counter()
@@ -54,17 +52,17 @@ class UpgradeTest(ClusterCase):
             expected[record["value"]["customer"]] += record["value"]["cents"]
 
         def require_totals() -> None:
-            output = succeeded(tidemill("sql", "--server", self.sql_url, "-o", "jsonl", "-e", "SELECT * FROM totals;"))
+            output = output_of(TIDEMILL, "sql", "--server", self.sql_url, "-o", "jsonl", "-e", "SELECT * FROM totals;")
             totals = {row["CUSTOMER"]: row["TOTAL"] for row in map(json.loads, output.splitlines())}
             require(totals == expected, f"{totals} instead of {dict(expected)}")
 
-        wait_until(require_totals, 2 * WAIT)
+        eventually(require_totals)
 
     def test_standalone_broker_grows_to_three_nodes_and_survives_the_loss_of_the_first(self) -> None:
         cluster = self.define(3)
         cluster.settings.clear()
         # RocksDB state with an old modification time would expire.
-        subprocess.run(["tar", "-xmzf", FROZEN / "data.tar.gz", "-C", cluster.directory], check=True)
+        output_of("tar", "-xmzf", FROZEN / "data.tar.gz", "-C", cluster.directory)
         (cluster.directory / ".tidemill/broker").rename(cluster[1].data_directory)
         meta = dict(line.split("=") for line in (cluster[1].data_directory / "meta.properties").read_text().split())
         self.assertEqual(meta["node.id"], "1")
@@ -93,7 +91,7 @@ class UpgradeTest(ClusterCase):
 
         # The tasks are restored from the changelogs on nodes 2 and 3. The process ids stay, because a server with new
         # ones would wait for the session timeout of its predecessor.
-        server.require_clean_shutdown()
+        server.stop()
         tasks = list(state.glob("*/[0-9]_[0-9]"))
         self.assertTrue(tasks)
         for task in tasks:

@@ -1,51 +1,28 @@
 """Runs the commands of containers as processes. Each container gets a loopback address of its own, and keeps its ports."""
 
 import json
-import os
 import random
 import re
-import tempfile
-import urllib.error
-import urllib.request
-from contextlib import ExitStack
 from pathlib import Path
 
-from checks import CheckFailed, eventually, require
-from processes import Processes, run_command
+from system.support.checks import eventually, require
+from system.support.commands import output_of
+from system.support.files import ROOT, TIDEMILL
+from system.support.rest import RestClient
+from system.support.servers import ServerGroup
 
-TIDEMILL = os.environ["TIDEMILL"]
-ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "deploy"
 
 
 def fetch(url, body=None, method=None):
-    request = urllib.request.Request(url, body and json.dumps(body).encode(), {"Content-Type": "application/json"}, method=method)
-    try:
-        with urllib.request.urlopen(request, timeout=30) as response:
-            return response.read().decode()
-    except urllib.error.HTTPError as error:
-        raise CheckFailed(f"{url}: {error.code} {error.read().decode()}") from None
-    except OSError as error:
-        raise CheckFailed(f"{url}: {error}") from None
+    """Sends a GET, or by default a POST if there is a body. Requires a 2xx status and returns the response text."""
+    address, path = re.fullmatch("(?i)http://([^/]+)(.*)", url).groups()
+    return RestClient(address).call(method or ("POST" if body else "GET"), path, body).text
 
 
-def await_ready(process):
-    """Returns the fields of a process's READY line."""
-
-    def ready():
-        process.require_alive()
-        line = re.search(r"^READY (.*)\n", process.log.read_text(), re.MULTILINE)
-        require(line, f"no READY line{process.log_tail()}")
-        return dict(field.split("=") for field in line[1].split())
-
-    return eventually(ready, 120, 0.2)
-
-
-class Network(ExitStack):
+class Network(ServerGroup):
     def __init__(self):
-        super().__init__()
-        self.folder = Path(self.enter_context(tempfile.TemporaryDirectory(prefix="tidemill-deploy-")))
-        self.processes = self.enter_context(Processes(self.folder / "run"))
+        super().__init__("deploy")
         self._prefix = f"127.{random.randrange(1, 255)}.{random.randrange(255)}"
         self.addresses = {}
 
@@ -56,26 +33,26 @@ class Network(ExitStack):
     def localize(self, name, text):
         """Replaces host names, the wildcard address and the container's paths."""
         text = re.sub(r"[\w.-]+(?=:\d+)|(?<=host\.name=)[\w.-]+", lambda host: self.addresses.get(host[0], host[0]), text)
-        return re.sub(r"/(var/lib|etc)/tidemill", rf"{self.folder / name}\g<0>", text.replace("0.0.0.0", self.addresses[name]))
+        return re.sub(r"/(var/lib|etc)/tidemill", rf"{self.directory / name}\g<0>", text.replace("0.0.0.0", self.addresses[name]))
 
     def write(self, name, path, text):
         file = Path(self.localize(name, path))
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(self.localize(name, text))
 
-    def start(self, name, arguments, environment):
-        variables = [f"{key}={self.localize(name, value)}" for key, value in environment.items()]
-        return self.processes.start(name, ["env", *variables, TIDEMILL, *(self.localize(name, argument) for argument in arguments)])
+    def launch_container(self, name, arguments, environment):
+        variables = {key: self.localize(name, value) for key, value in environment.items()}
+        return self.launch(name, [TIDEMILL, *(self.localize(name, argument) for argument in arguments)], variables)
 
     def tidemill(self, name, *arguments, stdin=""):
         """Runs the command line as if inside a container."""
-        return run_command([TIDEMILL, *(self.localize(name, argument.replace("127.0.0.1", "0.0.0.0")) for argument in arguments)], stdin)
+        return output_of(TIDEMILL, *(self.localize(name, argument.replace("127.0.0.1", "0.0.0.0")) for argument in arguments), stdin=stdin)
 
 
-def require_no_warnings(process):
+def require_no_warnings(server):
     """The only expected warning about the configuration is that of an open listener, and there is none on loopback."""
-    lines = [line for line in process.log.read_text().splitlines() if re.search("unknown|no effect|ignored", line) and "WARN" in line.upper()]
-    require(not lines, f"{process.log.name}: {lines}")
+    lines = [line for line in server.log().splitlines() if re.search("unknown|no effect|ignored", line) and "WARN" in line.upper()]
+    require(not lines, f"{server.name}: {lines}")
 
 
 def require_working_pipeline(console, brokers):
@@ -85,7 +62,7 @@ def require_working_pipeline(console, brokers):
     fetch(f"{api}/topics", {"name": "users", "partitions": 3, "config": {}})
     source = {"connector.class": "DatagenConnector", "kafka.topic": "users", "quickstart": "users", "iterations": "20", "max.interval": "1"}
     fetch(f"{api}/connect/connectors/users/config", {**source, "value.converter": "io.confluent.connect.avro.AvroConverter"}, "PUT")
-    eventually(lambda: require("users-value" in fetch(f"{api}/registry/subjects"), "no schema"), 60)
+    eventually(lambda: require("users-value" in fetch(f"{api}/registry/subjects"), "no schema"))
     view = "CREATE STREAM users WITH (KAFKA_TOPIC='users', VALUE_FORMAT='AVRO'); CREATE MATERIALIZED VIEW total AS SELECT COUNT(*) AS n FROM users;"
     fetch(f"{api}/sql/ksql", {"ksql": view})
 
@@ -93,4 +70,4 @@ def require_working_pipeline(console, brokers):
         rows = fetch(f"{api}/sql/query-stream", {"sql": "SELECT n FROM total;"})
         require(rows.split()[-1] == "[20]", f"wrong count: {rows} of {fetch(f'{api}/topics/users')}")
 
-    eventually(has_counted, 90)
+    eventually(has_counted)

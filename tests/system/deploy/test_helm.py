@@ -4,22 +4,17 @@ import re
 import unittest
 
 import yaml
-from checks import CheckFailed, eventually
-from loopback import (
-    DEPLOY,
-    Network,
-    await_ready,
-    fetch,
-    require_no_warnings,
-    require_working_pipeline,
-)
-from processes import run_command
+
+from system.deploy.loopback import DEPLOY, Network, fetch, require_no_warnings, require_working_pipeline
+from system.support.checks import CheckFailed, eventually
+from system.support.commands import output_of
+from system.support.tools import program
 
 CHART = DEPLOY / "helm" / "tidemill"
 
 
 def render(*values):
-    objects = yaml.safe_load_all(run_command(["helm", "template", "shop", CHART, "--namespace=data", "--kube-version=1.31.0", *values]))
+    objects = yaml.safe_load_all(output_of(program("helm"), "template", "shop", CHART, "--namespace=data", "--kube-version=1.31.0", *values))
     return {(found["kind"], found["metadata"]["name"]): found for found in objects if found}
 
 
@@ -40,25 +35,24 @@ class Helm(unittest.TestCase):
                 network.write(name, f"{mounts[volume['name']]}/{file}", text)
         fields = {"metadata.name": name, "metadata.labels['apps.kubernetes.io/pod-index']": str(index)}
         variables = {variable["name"]: fields[variable["valueFrom"]["fieldRef"]["fieldPath"]] for variable in container["env"]}
-        return network.start(name, [re.sub(r"\$\((\w+)\)", lambda used: variables[used[1]], argument) for argument in container["args"]], variables)
+        return network.launch_container(name, [re.sub(r"\$\((\w+)\)", lambda used: variables[used[1]], argument) for argument in container["args"]], variables)
 
     def test_the_pods_pass_their_probes_and_run_a_pipeline(self):
-        run_command(["helm", "lint", "--strict", "--kube-version=1.31.0", CHART])
+        output_of(program("helm"), "lint", "--strict", "--kube-version=1.31.0", CHART)
         objects = render("--set=broker.replicas=4,sql.replicas=2,connect.replicas=2")
         network = self.enterContext(Network())
         for name, index, found in pods(objects):
             service = [] if index else [objects["Service", found["metadata"]["name"]]["metadata"]["name"]]
             network.add(name, f"{name}.{found['spec']['serviceName']}.data.svc.cluster.local", *service)
         for is_broker in (True, False):
-            for process in [self.start(network, objects, *pod) for pod in pods(objects) if ("broker" in pod[0]) == is_broker]:
-                await_ready(process)
-                require_no_warnings(process)
+            for server in [self.start(network, objects, *pod) for pod in pods(objects) if ("broker" in pod[0]) == is_broker]:
+                require_no_warnings(server.wait_until_ready())
         for name, _, found in pods(objects):
             container = found["spec"]["template"]["spec"]["containers"][0]
             ports = {port["name"]: port["containerPort"] for port in container["ports"]}
             for probe in (container[f"{kind}Probe"]["httpGet"] for kind in ("startup", "liveness", "readiness")):
                 url = f"{probe['scheme']}://{network.addresses[name]}:{ports[probe['port']]}{probe['path']}"
-                eventually(lambda url=url: fetch(url), 30)
+                eventually(lambda url=url: fetch(url))
             self.assertIn("process_cpu_seconds_total", fetch(f"http://{network.addresses[name]}:{ports['http']}/metrics"))
         require_working_pipeline(f"{network.addresses['shop-console']}:8080", 4)
 

@@ -2,14 +2,18 @@
 
 import json
 import re
-import subprocess
 import unittest
 import urllib.parse
 
 import yaml
-from checks import eventually, require
-from loopback import DEPLOY, ROOT, TIDEMILL, Network, await_ready, fetch
-from processes import free_port, run_command
+
+from system.deploy.loopback import DEPLOY, fetch
+from system.support.checks import eventually, require
+from system.support.commands import output_of
+from system.support.files import ROOT, TIDEMILL, new_directory
+from system.support.ports import free_port
+from system.support.servers import DevServer, Server, start_postgres
+from system.support.tools import program, psql
 
 ALERTS = DEPLOY / "prometheus" / "alerts.yaml"
 GROUP = 'a "quoted" \\ group'
@@ -23,16 +27,16 @@ QUERIES = """
 class Metrics(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        network = cls.enterClassContext(Network())
-        listeners = [f"--{role}-listen=127.0.0.1:0" for role in ("kafka", "connect", "sql")]
-        cls.at = await_ready(network.processes.start("dev", [TIDEMILL, "dev", "--no-samples", f"--data-dir={network.folder / 'dev'}", *listeners]))
+        cls.at = cls.enterClassContext(DevServer()).start().addresses
+        directory = new_directory("prometheus")
         config = yaml.safe_load((DEPLOY / "prometheus" / "prometheus.yaml").read_text())
         config |= {"global": {"scrape_interval": "1s", "evaluation_interval": "1s"}, "rule_files": [str(ALERTS)]}
         config["scrape_configs"][0]["static_configs"] = [{"targets": [cls.at[role] for role in ("metrics", "connect", "sql", "registry", "console")]}]
-        file, cls.prometheus = network.folder / "prometheus.yaml", f"127.0.0.1:{free_port()}"
+        file = directory / "prometheus.yaml"
+        cls.prometheus = f"127.0.0.1:{free_port()}"
         file.write_text(yaml.safe_dump(config))
-        options = [f"--config.file={file}", f"--storage.tsdb.path={network.folder / 'tsdb'}", f"--web.listen-address={cls.prometheus}"]
-        network.processes.start("prometheus", ["prometheus", *options])
+        options = [f"--config.file={file}", f"--storage.tsdb.path={directory / 'tsdb'}", f"--web.listen-address={cls.prometheus}"]
+        cls.enterClassContext(Server("prometheus", [program("prometheus"), *options], directory)).launch()
         cls.start_connectors()
         fetch(f"http://{cls.at['sql']}/ksql", {"ksql": QUERIES})
         clicks = [{"page": "home", "ts": 5000}, {"page": "shop", "ts": 6000}, {"page": "home", "ts": 1000}]
@@ -41,14 +45,13 @@ class Metrics(unittest.TestCase):
 
     @classmethod
     def tidemill(cls, *arguments, stdin=""):
-        return run_command([TIDEMILL, *arguments, f"--bootstrap-server={cls.at['kafka']}"], stdin)
+        return output_of(TIDEMILL, *arguments, f"--bootstrap-server={cls.at['kafka']}", stdin=stdin)
 
     @classmethod
     def start_connectors(cls):
-        postgres = cls.enterClassContext(subprocess.Popen([ROOT / "scripts/postgres", "serve"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
-        port = postgres.stdout.readline().strip().rpartition(":")[2]
+        port = str(cls.enterClassContext(start_postgres()).port)
         tables = "CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1), (2); CREATE DATABASE reports;"
-        run_command(["psql", "-X", "-h127.0.0.1", f"-p{port}", "-Upostgres"], tables)
+        output_of(psql(), "-X", "-h127.0.0.1", f"-p{port}", "-Upostgres", stdin=tables)
         source, sink = (json.loads((ROOT / "examples/cdc" / file).read_text().replace("5432", port)) for file in ("shop.json", "postgres-sink.json"))
         sink["config"]["topics"] = "shop.public.items"
         for connector in (source, sink):
@@ -60,7 +63,7 @@ class Metrics(unittest.TestCase):
 
     def require_series(self, expression):
         with self.subTest(expression):
-            eventually(lambda: require(self.query(expression), "no series"), 30)
+            eventually(lambda: require(self.query(expression), "no series"))
 
     def test_the_values_are_those_of_the_workload(self):
         expected = {
@@ -77,7 +80,7 @@ class Metrics(unittest.TestCase):
         }
         for expression, value in expected.items():
             with self.subTest(expression):
-                eventually(lambda e=expression, v=value: require(self.query(e) == [v], f"{self.query(e)}, not {v}"), 60)
+                eventually(lambda e=expression, v=value: require(self.query(e) == [v], f"{self.query(e)}, not {v}"))
 
     def test_every_panel_has_data(self):
         panels = json.loads((DEPLOY / "grafana" / "tidemill.json").read_text())["panels"]

@@ -1,8 +1,9 @@
 """Client settings, topic creation and metadata through librdkafka, independently of Tidemill's client."""
 
-from checks import CheckFailed, eventually, require
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
+
+from system.support.checks import CheckFailed, eventually, require
 
 PARTITIONS = 3
 
@@ -45,4 +46,4 @@ def create_topics(bootstrap, names, replicas=-1):
             for name in names:
                 require(all(p.leader >= 0 for p in partitions_of(broker, name)), f"{name} has no leader")
 
-    eventually(have_leaders, 30)
+    eventually(have_leaders)

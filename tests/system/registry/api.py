@@ -1,13 +1,11 @@
 """A client of the registry's REST API that checks the status and the form of every response."""
 
-import base64
-import contextlib
-import http.client
 import json
-from typing import NamedTuple
 
-from checks import require
-from deployment import CONTENT_TYPE, WAIT
+from system.support.checks import require
+from system.support.rest import RestClient
+
+CONTENT_TYPE = "application/vnd.schemaregistry.v1+json"
 
 
 def avro(*fields, name="Order"):
@@ -37,40 +35,16 @@ def compact(value):
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False)
 
 
-class Reply(NamedTuple):
-    status: int
-    headers: http.client.HTTPMessage
-    text: str
-
-
-class Api:
-    def __init__(self, address, tls_context=None, credentials=None):
-        self.address, self.tls_context = address, tls_context
-        self.headers = {"Content-Type": CONTENT_TYPE}
-        if credentials:
-            self.headers["Authorization"] = f"Basic {base64.b64encode(credentials.encode()).decode()}"
-
-    def send(self, method, path, body=None, headers=None):
-        """Sends `body` as JSON unless it is bytes, and returns the response whatever its status."""
-        if self.tls_context:
-            connection = http.client.HTTPSConnection(self.address, timeout=WAIT, context=self.tls_context)
-        else:
-            connection = http.client.HTTPConnection(self.address, timeout=WAIT)
-        data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
-        with contextlib.closing(connection):
-            connection.connect()
-            # The server may reject a long body, and close the connection, before the body has been sent.
-            with contextlib.suppress(BrokenPipeError, ConnectionResetError):
-                connection.request(method, path, data, {**self.headers, **(headers or {})})
-            response = connection.getresponse()
-            return Reply(response.status, response.headers, response.read().decode())
+class Api(RestClient):
+    def __init__(self, address, tls_context=None, authorization=None):
+        super().__init__(address, tls_context, {"Content-Type": CONTENT_TYPE})
+        if authorization:
+            self.headers["Authorization"] = authorization
 
     def text(self, method, path, body=None, status=200):
-        reply = self.send(method, path, body)
-        request = f"{method} {path[:200]}"
-        require(reply.status == status, f"{request}: status {reply.status}, not {status}: {reply.text[:500]}")
-        require(reply.headers["Content-Type"] == CONTENT_TYPE, f"{request}: {reply.headers}")
-        return reply.text
+        response = self.send(method, path, body).expect(status)
+        require(response.headers["Content-Type"] == CONTENT_TYPE, f"{response.request}: {response.headers}")
+        return response.text
 
     def get(self, path):
         return json.loads(self.text("GET", path))

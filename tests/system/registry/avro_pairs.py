@@ -111,7 +111,8 @@ class Generator:
         if node.kind in LOGICAL_TYPES and self.chance(0.3):
             node.attributes |= self.random.choice(LOGICAL_TYPES[node.kind])
         if node.kind in NAMED:
-            node.name, node.namespace = self.new_name("T"), self.random.choice(NAMESPACES)
+            node.name = self.new_name("T")
+            node.namespace = self.random.choice(NAMESPACES)
             node.aliases = [self.new_name("Old")] if self.chance(0.15) else []
             node.attributes |= {"doc": "A type."} if self.chance(0.2) else {}
             self.named.append(node)
@@ -128,7 +129,8 @@ class Generator:
         return node
 
     def mutate(self, root):
-        slots, seen = [root], set()
+        slots = [root]
+        seen = set()
         for slot in slots:
             if slot.type not in seen:
                 seen.add(slot.type)

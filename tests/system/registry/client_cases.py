@@ -2,7 +2,7 @@
 
 import json
 
-from order_schemas import (
+from system.registry.order_schemas import (
     AVRO,
     JSON,
     NOTED_ORDER,

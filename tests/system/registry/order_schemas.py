@@ -1,14 +1,16 @@
 """Schemas and records of an order in each schema type. The records have the fields of the `orders` example."""
 
+import functools
 import json
-import os
 import re
 import sys
 import unittest
 from typing import NamedTuple
 
-from deployment import dev, run, succeeded
-from servers import new_directory
+from system.registry.api import Api
+from system.registry.deployment import dev
+from system.support.commands import output_of, succeeded
+from system.support.files import EXAMPLES, new_directory
 
 ORDER = {
     "id": 2**40 + 1,
@@ -144,13 +146,14 @@ def parse_lines(text):
     return [json.loads(line) for line in text.splitlines()]
 
 
+@functools.cache
 def protoc(text):
     """Returns a serialized FileDescriptorSet of `text` as order.proto. The text can import address.proto."""
     directory = PROTOBUF.file(text).parent
     (directory / PROTOBUF.reference_name).write_text(PROTOBUF.address)
     output = directory / "descriptors"
     options = [f"--proto_path={directory}", "--include_imports", f"--descriptor_set_out={output}"]
-    succeeded(run(sys.executable, "-m", "grpc_tools.protoc", *options, "order.proto"))
+    output_of(sys.executable, "-m", "grpc_tools.protoc", *options, "order.proto")
     return output.read_bytes()
 
 
@@ -166,13 +169,13 @@ class OrderTestCase(unittest.TestCase):
         self.subject = f"{self.topic}-value"
 
     def get(self, path):
-        return self.server.request("GET", path).expect()
+        return Api(self.server.address).get(path)
 
     def versions(self, subject=None):
         return self.get(f"/subjects/{subject or self.subject}/versions")
 
     def tidemill(self, *arguments, stdin=""):
-        return succeeded(self.server.command(*arguments, stdin=stdin))
+        return succeeded(self.server.run(*arguments, stdin=stdin))
 
     def produce_with_command(self, values, schema, *options):
         self.tidemill("produce", self.topic, "--schema", schema, *options, stdin=json_lines(values))
@@ -183,7 +186,7 @@ class OrderTestCase(unittest.TestCase):
     def example(self, action, schema, values=()):
         addresses = [self.server.bootstrap, self.server.url]
         arguments = [action, *addresses, self.topic, self.schemas.type, self.schemas.file(schema)]
-        return parse_lines(succeeded(run(os.environ["ORDERS_EXAMPLE"], *arguments, stdin=json_lines(values))))
+        return parse_lines(output_of(EXAMPLES / "orders", *arguments, stdin=json_lines(values)))
 
     def assert_orders(self, actual, expected):
         """Ignores the differences between JSON mappings: a null or absent note, and an int64 as a string."""

@@ -1,6 +1,6 @@
 """Compares the registry's compatibility verdicts and canonical text with those of Apache Avro's Java library.
 
-SEED selects the random schema pairs, and PAIRS their number. Needs java 17 or later, and mvn to fetch the jars.
+SEED selects the random schema pairs, and PAIRS their number.
 """
 
 import json
@@ -10,34 +10,20 @@ import unittest
 from collections import Counter
 from pathlib import Path
 
-from api import Api
-from avro_pairs import Generator
-from deployment import Broker, Registry
-from processes import java, run_command
+from system.registry.api import Api
+from system.registry.avro_pairs import Generator
+from system.registry.deployment import PlainBroker, Registry
+from system.support.commands import output_of
+from system.support.java import java
+from system.support.tools import avro_classpath
 
 SEED = int(os.environ.get("SEED", "1"))
 PAIRS = int(os.environ.get("PAIRS", "1000"))
-AVRO_VERSION = "1.12.0"
-ARTIFACTS = [
-    f"org.apache.avro:avro:{AVRO_VERSION}",
-    *(f"com.fasterxml.jackson.core:jackson-{name}:2.17.2" for name in ["annotations", "core", "databind"]),
-    "org.slf4j:slf4j-api:2.0.13",
-]
-
-
-def classpath():
-    cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "tidemill" / f"avro-{AVRO_VERSION}"
-    jars = {artifact: cache / f"{'-'.join(artifact.split(':')[1:])}.jar" for artifact in ARTIFACTS}
-    for artifact, jar in jars.items():
-        if not jar.exists():
-            options = [f"-Dartifact={artifact}", f"-DoutputDirectory={cache}"]
-            run_command(["mvn", "-q", "-B", "dependency:copy", *options], timeout=300)
-    return ":".join(map(str, jars.values()))
 
 
 def java_verdicts(pairs):
-    command = java(classpath(), Path(__file__).with_name("AvroVerdicts.java"))
-    output = run_command(command, "".join(f"{json.dumps(pair)}\n" for pair in pairs), timeout=600)
+    command = java(avro_classpath(), Path(__file__).with_name("AvroVerdicts.java"))
+    output = output_of(*command, stdin="".join(f"{json.dumps(pair)}\n" for pair in pairs), timeout=600)
     return [json.loads(line) for line in output.splitlines()]
 
 
@@ -54,10 +40,11 @@ def registry_verdict(api, subject, writer, reader):
 
 class AvroVerdicts(unittest.TestCase):
     def test_the_registry_agrees_with_apache_avro(self):
-        api = Api(Registry(Broker().start().bootstrap).start().address)
+        api = Api(Registry(PlainBroker().start().bootstrap).start().address)
         generator = Generator(random.Random(SEED))
         ours = [registry_verdict(api, f"pair-{number}", *generator.pair()) for number in range(PAIRS)]
-        counts, failures = Counter(), []
+        counts = Counter()
+        failures = []
         for own, expected in zip(ours, java_verdicts(ours), strict=True):
             counts.update(name for name, holds in expected.items() if holds)
             for direction in ["backward", "forward"]:

@@ -3,8 +3,8 @@
 import json
 
 from confluent_kafka import Producer
-from deployment import TIDEMILL, WAIT, run
-from order_schemas import (
+
+from system.registry.order_schemas import (
     AVRO,
     JSON,
     NOTED_ORDER,
@@ -16,7 +16,10 @@ from order_schemas import (
     parse_lines,
     write_file,
 )
-from processes import free_port
+from system.support.checks import TIMEOUT
+from system.support.commands import run
+from system.support.files import TIDEMILL
+from system.support.ports import free_port
 
 
 class CommandTestCase(OrderTestCase):
@@ -54,16 +57,16 @@ class SchemaTypeCases:
         file = self.schemas.file(self.schemas.new)
         self.assertEqual(self.tidemill("schema", "check", self.subject, file), "compatible\n")
         file = self.schemas.file(self.schemas.incompatible)
-        result = self.server.command("schema", "check", self.subject, file)
+        result = self.server.run("schema", "check", self.subject, file)
         self.assertEqual(result.returncode, 1)
         self.assertRegex(result.stdout, r"^incompatible\n  field (Order\.)?item: ")
-        self.assert_fails(self.server.command("schema", "register", self.subject, file), "item", "BACKWARD")
+        self.assert_fails(self.server.run("schema", "register", self.subject, file), "item", "BACKWARD")
         self.assertEqual(self.versions(), [1])
 
     def test_syntax_error_names_line(self):
         lines = self.schemas.old.splitlines()
         lines[3] = "  ?"
-        result = self.server.command("schema", "register", self.subject, self.schemas.file("\n".join(lines)))
+        result = self.server.run("schema", "register", self.subject, self.schemas.file("\n".join(lines)))
         self.assert_fails(result, "line 4")
 
     def test_file_with_byte_order_mark_and_crlf(self):
@@ -78,16 +81,17 @@ class SchemaTypeCases:
         self.assertEqual(self.tidemill("schema", "diff", self.subject, 1, 1), "")
 
     def test_references(self):
-        name, address = self.schemas.reference_name, f"{self.topic}-address"
+        name = self.schemas.reference_name
+        address = f"{self.topic}-address"
         self.register(self.schemas.address, subject=address)
         file = self.schemas.file(self.schemas.referencing)
-        self.assert_fails(self.server.command("schema", "register", self.subject, file), name)
+        self.assert_fails(self.server.run("schema", "register", self.subject, file), name)
         self.register(self.schemas.referencing, "--reference", f"{name}={address}")
         references = self.schema_json("get", self.subject)["references"]
         self.assertEqual(references, [{"name": name, "subject": address, "version": 1}])
         self.produce_with_command([ORDER], "latest")
         self.assertEqual(self.consume_with_command(), [ORDER])
-        self.assert_fails(self.server.command("schema", "delete", address), "42206")
+        self.assert_fails(self.server.run("schema", "delete", address), "42206")
 
     def test_produce_with_file_id_and_latest(self):
         self.produce_with_command([ORDER], self.schemas.file(self.schemas.old))
@@ -107,7 +111,7 @@ class SchemaTypeCases:
 
     def produce_after_valid_line(self, line):
         file = self.schemas.file(self.schemas.old)
-        result = self.server.command("produce", self.topic, "--schema", file, stdin=json_lines([ORDER]) + line)
+        result = self.server.run("produce", self.topic, "--schema", file, stdin=json_lines([ORDER]) + line)
         self.assertEqual(self.consume_with_command(), [ORDER])
         return result
 
@@ -133,9 +137,9 @@ class SchemaTypeCases:
         producer = Producer({"bootstrap.servers": self.server.bootstrap})
         for payload in reasons:
             producer.produce(self.topic, payload)
-        self.assertEqual(producer.flush(WAIT), 0)
+        self.assertEqual(producer.flush(TIMEOUT), 0)
         self.produce_with_command([ORDER], "latest")
-        result = self.server.command("consume", self.topic, "--decode", "--output", "jsonl")
+        result = self.server.run("consume", self.topic, "--decode", "--output", "jsonl")
         self.assertEqual(result.returncode, 1)
         for offset, reason in enumerate(reasons.values()):
             self.assertRegex(result.stderr, f"offset {offset} of {self.topic}-0: .*{reason}")
@@ -151,7 +155,7 @@ class ProtobufTest(SchemaTypeCases, CommandTestCase):
 
     def test_unknown_message_lists_messages(self):
         options = ["--schema", PROTOBUF.file(PROTOBUF.old), "--message", "Invoice", "--value", "{}"]
-        self.assert_fails(self.server.command("produce", self.topic, *options), "Invoice", "shop.Order")
+        self.assert_fails(self.server.run("produce", self.topic, *options), "Invoice", "shop.Order")
 
 
 class JsonTest(SchemaTypeCases, CommandTestCase):
@@ -165,7 +169,7 @@ class SubjectTest(CommandTestCase):
         self.assertEqual(self.tidemill("schema", "compatibility", self.subject, "--set", "none"), "NONE\n")
         self.assertEqual(self.tidemill("schema", "compatibility"), "BACKWARD\n")
         self.assertEqual(self.register(AVRO.incompatible)["version"], 2)
-        result = self.server.command("schema", "compatibility", self.subject, "--set", "sideways")
+        result = self.server.run("schema", "compatibility", self.subject, "--set", "sideways")
         self.assert_fails(result, "sideways", "FULL_TRANSITIVE", code=2)
 
     def test_records_stay_readable_until_permanent_deletion(self):
@@ -179,7 +183,7 @@ class SubjectTest(CommandTestCase):
         self.assertNotIn(self.subject, self.get("/subjects"))
         self.assertEqual(self.consume_with_command(), [ORDER])
         self.tidemill("schema", "delete", self.subject, "--permanent")
-        self.assert_fails(self.server.command("consume", self.topic, "--decode"), "no schema with id")
+        self.assert_fails(self.server.run("consume", self.topic, "--decode"), "no schema with id")
 
     def test_avro_schema_in_json_file(self):
         [row] = self.schema_json("register", self.subject, write_file("order.json", AVRO.old))
@@ -187,7 +191,7 @@ class SubjectTest(CommandTestCase):
 
     def test_invalid_json_file_is_not_parsed_as_protobuf(self):
         file = JSON.file(f"// An order.\n{JSON.old}")
-        self.assert_fails(self.server.command("schema", "register", self.subject, file), "JSON", "line 1")
+        self.assert_fails(self.server.run("schema", "register", self.subject, file), "JSON", "line 1")
 
     def test_unknown_names(self):
         self.register(AVRO.old)
@@ -204,7 +208,7 @@ class SubjectTest(CommandTestCase):
         ]
         for arguments, message in cases:
             with self.subTest(arguments):
-                self.assert_fails(self.server.command(*arguments), message)
+                self.assert_fails(self.server.run(*arguments), message)
 
     def test_unreachable_registry_names_address(self):
         address = f"127.0.0.1:{free_port()}"

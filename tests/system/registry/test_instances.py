@@ -3,7 +3,6 @@
 ROUNDS is the number of kills. CLUSTER=HOST:PORT selects a running cluster instead of a new broker.
 """
 
-import http.client
 import itertools
 import json
 import os
@@ -16,9 +15,10 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
-from api import Api, avro, optional
-from checks import eventually, require
-from deployment import Broker, Registry, wait_until
+from system.registry.api import Api, avro, optional
+from system.registry.deployment import PlainBroker, Registry
+from system.support.checks import eventually, require
+from system.support.rest import NoResponse
 
 ROUNDS = int(os.environ.get("ROUNDS", "5"))
 WRITERS_PER_INSTANCE = 2
@@ -44,27 +44,26 @@ def all_versions(api):
 
 class Instances(unittest.TestCase):
     def setUp(self):
-        self.bootstrap = os.environ.get("CLUSTER") or Broker().start().bootstrap
+        self.bootstrap = os.environ.get("CLUSTER") or self.enterContext(PlainBroker()).start().bootstrap
         self.properties = {"kafkastore.topic": f"schemas-{uuid.uuid4().hex}"}
         self.registries = [self.new_registry() for _ in range(2)]
         self.apis = [Api(registry.address) for registry in self.registries]
-        self.writes, self.kills = [], []
+        self.writes = []
+        self.kills = []
         self.visible_writes = []
         # An instance's number is odd from just before its kill until it is ready again.
         self.generations = [0, 0]
         self.stop = threading.Event()
 
     def new_registry(self):
-        registry = Registry(self.bootstrap, self.properties).start()
-        self.addCleanup(registry.kill)
-        return registry
+        return self.enterContext(Registry(self.bootstrap, self.properties)).start()
 
     def call(self, instance, method, path, body=None):
         """Returns None if the instance was killed. Every other failure is an error."""
         generation = self.generations[instance]
         try:
             return json.loads(self.apis[instance].text(method, path, body))
-        except (OSError, http.client.HTTPException):
+        except NoResponse:
             if generation % 2 == 0 and generation == self.generations[instance]:
                 raise
             time.sleep(0.02)
@@ -77,7 +76,8 @@ class Instances(unittest.TestCase):
             if self.stop.is_set():
                 return
             name = f"common{len(self.writes) // 4}" if number % 3 == 0 else f"writer{writer}_{number}"
-            subject, body = f"subject-{random.randrange(SHARED_SUBJECTS)}", avro(optional(name))
+            subject = f"subject-{random.randrange(SHARED_SUBJECTS)}"
+            body = avro(optional(name))
             started = time.monotonic()
             entry = self.call(instance, "POST", f"/subjects/{subject}/versions", body)
             if entry is None:
@@ -97,7 +97,7 @@ class Instances(unittest.TestCase):
             has_write = any(write.instance == instance and write.started > since for write in reversed(self.writes))
             require(has_write or any(writer.done() for writer in writers), f"no write through instance {instance}")
 
-        wait_until(require_write)
+        eventually(require_write)
         for writer in writers:
             if writer.done():
                 writer.result()
@@ -176,7 +176,7 @@ class Instances(unittest.TestCase):
             self.assertEqual(api.get(f"/schemas/ids/{schema_id}")["schema"], avro("a")["schema"])
         self.apis[0].purge("/subjects/orders")
         self.apis[0].fails(40403, "GET", f"/schemas/ids/{schema_id}")
-        eventually(lambda: self.apis[1].fails(40403, "GET", f"/schemas/ids/{schema_id}"), timeout=5, interval=0.1)
+        eventually(lambda: self.apis[1].fails(40403, "GET", f"/schemas/ids/{schema_id}"), timeout=5)
 
     def test_only_one_of_two_conflicting_schemas_is_registered(self):
         def register(instance, subject):

@@ -1,41 +1,31 @@
 """Confluent's Node.js client, @confluentinc/schemaregistry, with kafkajs as the Kafka client."""
 
-import atexit
 import base64
 import functools
 import json
-import select
-import subprocess
 from pathlib import Path
 
-import client_cases
-from checks import require
-from client_cases import Rejected
-from deployment import WAIT, Dev
-from order_schemas import AVRO, ORDER, PROTOBUF, OrderTestCase, protoc
-from processes import DIE_WITH_PARENT
+from system.registry import client_cases
+from system.registry.client_cases import Rejected
+from system.registry.deployment import Dev
+from system.registry.order_schemas import AVRO, ORDER, PROTOBUF, OrderTestCase, protoc
+from system.support.checks import require
+from system.support.servers import Agent
+from system.support.tools import node_modules
 
 AUTO_REGISTER = {"autoRegisterSchemas": True}
 
 
 @functools.cache
 def agent():
-    command = [*DIE_WITH_PARENT, "node", "--no-warnings", Path(__file__).parent / "node" / "agent.js"]
-    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-    atexit.register(process.kill)
-    return process
+    command = ["node", "--no-warnings", Path(__file__).with_name("agent.js")]
+    return Agent("node-client", command, environment={"NODE_PATH": node_modules()})
 
 
 class NodeTestCase(OrderTestCase):
     def ask(self, action, **request):
         context = {"url": self.server.url, "bootstrap": self.server.bootstrap, "topic": self.topic}
-        line = json.dumps({"action": action, "type": self.schemas.type, **context, **request})
-        print(line, file=agent().stdin, flush=True)
-        if not select.select([agent().stdout], [], [], WAIT)[0]:
-            agent().kill()
-            agent.cache_clear()
-            self.fail(f"no response to {action} within {WAIT} s")
-        response = json.loads(agent().stdout.readline())
+        response = agent().request({"action": action, "type": self.schemas.type, **context, **request})
         if "errorCode" in response:
             raise Rejected(response["status"], response["errorCode"])
         require("error" not in response, response.get("error"))
@@ -107,8 +97,7 @@ class AdminTest(NodeTestCase):
     def setUp(self):
         super().setUp()
         # The lists and the global settings must not depend on other tests.
-        self.server = Dev().start()
-        self.addCleanup(self.server.kill)
+        self.server = self.enterContext(Dev()).start()
         self.ids = [self.register("orders", text) for text in [AVRO.old, AVRO.new]]
 
     def test_reads(self):
@@ -122,7 +111,8 @@ class AdminTest(NodeTestCase):
         self.assertEqual(json.loads(self.call("getBySubjectAndId", "orders", self.ids[0])["schema"])["name"], "Order")
 
     def test_compatibility(self):
-        old, incompatible = {"schema": AVRO.old}, {"schema": AVRO.incompatible}
+        old = {"schema": AVRO.old}
+        incompatible = {"schema": AVRO.incompatible}
         self.assertIs(self.call("testSubjectCompatibility", "orders", old), True)
         self.assertIs(self.call("testSubjectCompatibility", "orders", incompatible), False)
         self.assertIs(self.call("testCompatibility", "orders", 1, incompatible), False)

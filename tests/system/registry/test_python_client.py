@@ -7,9 +7,6 @@ import functools
 import json
 import uuid
 
-import client_cases
-from checks import require
-from client_cases import Rejected
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.schema_registry import (
     ConfigCompatibilityLevel,
@@ -29,22 +26,18 @@ from confluent_kafka.schema_registry.protobuf import (
     ProtobufSerializer,
 )
 from confluent_kafka.serialization import MessageField, SerializationContext
-from deployment import WAIT, Dev
 from google.protobuf import (
     descriptor_pb2,
     descriptor_pool,
     json_format,
     message_factory,
 )
-from order_schemas import (
-    AVRO,
-    JSON,
-    NOTED_ORDER,
-    ORDER,
-    PROTOBUF,
-    OrderTestCase,
-    protoc,
-)
+
+from system.registry import client_cases
+from system.registry.client_cases import Rejected
+from system.registry.deployment import Dev
+from system.registry.order_schemas import AVRO, JSON, NOTED_ORDER, ORDER, PROTOBUF, OrderTestCase, protoc
+from system.support.checks import TIMEOUT, require
 
 
 @contextlib.contextmanager
@@ -87,7 +80,7 @@ class PythonTestCase(OrderTestCase):
         producer = Producer({"bootstrap.servers": self.server.bootstrap})
         for payload in payloads:
             producer.produce(self.topic, payload)
-        self.assertEqual(producer.flush(WAIT), 0)
+        self.assertEqual(producer.flush(TIMEOUT), 0)
         return [int.from_bytes(payload[1:5], "big") for payload in payloads]
 
     def consume(self, count, text, references=(), message="shop.Order", latest=False):
@@ -95,7 +88,7 @@ class PythonTestCase(OrderTestCase):
         deserialize = self.deserializer(self.schema(text, references), message, settings)
         with Consumer({"bootstrap.servers": self.server.bootstrap, "group.id": self.topic}) as consumer:
             consumer.assign([TopicPartition(self.topic, 0, 0)])
-            records = consumer.consume(count, WAIT)
+            records = consumer.consume(count, TIMEOUT)
         require(not any(record.error() for record in records), "the consumer returned an error")
         return [deserialize(record.value(), SerializationContext(self.topic, MessageField.VALUE)) for record in records]
 
@@ -104,7 +97,8 @@ class SerializerCases:
     def test_subject_name_strategies(self):
         # The subject of the record strategy is global, so each schema type needs its own record name.
         package = f"shop_{self.schemas.extension}"
-        text, name = self.schemas.old.replace("shop", package), f"{package}.Order"
+        text = self.schemas.old.replace("shop", package)
+        name = f"{package}.Order"
         strategies = {
             self.subject: topic_subject_name_strategy,
             name: record_subject_name_strategy,
@@ -192,9 +186,9 @@ class AdminTest(PythonTestCase):
     def setUp(self):
         super().setUp()
         # The lists and the global settings must not depend on other tests.
-        self.server = Dev().start()
-        self.addCleanup(self.server.kill)
-        self.old, self.new = Schema(AVRO.old, "AVRO"), Schema(AVRO.new, "AVRO")
+        self.server = self.enterContext(Dev()).start()
+        self.old = Schema(AVRO.old, "AVRO")
+        self.new = Schema(AVRO.new, "AVRO")
         self.ids = [self.client().register_schema("orders", schema) for schema in [self.old, self.new]]
 
     def assert_error(self, error_code, function, *arguments):
@@ -231,7 +225,8 @@ class AdminTest(PythonTestCase):
         self.assertEqual(self.client().delete_subject(subject), [1])
 
     def test_compatibility(self):
-        client, incompatible = self.client(), Schema(AVRO.incompatible, "AVRO")
+        client = self.client()
+        incompatible = Schema(AVRO.incompatible, "AVRO")
         self.assertTrue(client.test_compatibility("orders", self.old))
         self.assertFalse(client.test_compatibility("orders", incompatible, 1, verbose=True))
         self.assertTrue(client.test_compatibility_all_versions("orders", self.new))
@@ -243,7 +238,8 @@ class AdminTest(PythonTestCase):
         self.assert_error(42203, client.set_compatibility, "orders", "SIDEWAYS")
 
     def test_config(self):
-        client, forward = self.client(), ConfigCompatibilityLevel.FORWARD
+        client = self.client()
+        forward = ConfigCompatibilityLevel.FORWARD
         self.assertEqual(client.get_config().compatibility_level, ConfigCompatibilityLevel.BACKWARD)
         client.set_config("orders", ServerConfig(compatibility=forward))
         self.assertEqual(client.get_config("orders").compatibility_level, forward)

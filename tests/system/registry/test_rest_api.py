@@ -6,8 +6,8 @@ import json
 import unittest
 from urllib.parse import quote
 
-from api import Api, avro, compact, json_schema, optional, protobuf, referencing
-from deployment import Broker, Registry
+from system.registry.api import Api, avro, compact, json_schema, optional, protobuf, referencing
+from system.registry.deployment import PlainBroker, Registry
 
 MAX_SCHEMA_BYTES = 1 << 20
 MAX_DEPENDENCIES = 100
@@ -20,7 +20,7 @@ LEVELS = ["NONE", *(f"{kind}{scope}" for kind in ["BACKWARD", "FORWARD", "FULL"]
 
 @functools.cache
 def broker():
-    return Broker().start()
+    return PlainBroker().start()
 
 
 class RegistryCase(unittest.TestCase):

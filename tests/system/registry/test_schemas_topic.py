@@ -4,20 +4,22 @@ import functools
 import json
 import unittest
 
-from api import Api, avro, compact, json_schema, optional, protobuf, referencing
-from checks import require
-from deployment import TIDEMILL, Broker, Registry, run, succeeded, wait_until
+from system.registry.api import Api, avro, compact, json_schema, optional, protobuf, referencing
+from system.registry.deployment import PlainBroker, Registry
+from system.support.checks import eventually, require
+from system.support.commands import output_of, run
+from system.support.files import TIDEMILL
 
 FIRST, SECOND, THIRD = [avro("id", *map(optional, names)) for names in ["", "a", "ab"]]
 
 
 @functools.cache
 def broker():
-    return Broker({"log.cleaner.backoff.ms": 100}).start()
+    return PlainBroker({"log.cleaner.backoff.ms": 100}).start()
 
 
 def tidemill(*arguments, stdin=""):
-    return succeeded(run(TIDEMILL, *arguments, "--bootstrap-server", broker().bootstrap, stdin=stdin))
+    return output_of(TIDEMILL, *arguments, "--bootstrap-server", broker().bootstrap, stdin=stdin)
 
 
 def schema_key(subject, version):
@@ -74,7 +76,7 @@ class SchemasTopic(unittest.TestCase):
         paths += ["/subjects/orders/versions/1/referencedby", "/schemas/ids/1?fetchMaxId=true"]
         expected = [self.api.get(path) for path in paths]
         self.assertEqual(len(expected[0]), 5)
-        for stop in [self.registry.process.require_clean_shutdown, self.registry.kill]:
+        for stop in [self.registry.stop, self.registry.kill]:
             stop()
             self.start()
             self.assertEqual([self.api.get(path) for path in paths], expected)
@@ -96,7 +98,7 @@ class SchemasTopic(unittest.TestCase):
             self.api.put("/config", compatibility="BACKWARD")
             require(schema_key("purged", 1) not in dict(self.records()), "the schema is still in the topic")
 
-        wait_until(require_compacted)
+        eventually(require_compacted)
         self.registry.kill()
         self.start()
         self.assertEqual(self.api.get("/subjects?deleted=true"), ["kept", "revived"])
@@ -106,7 +108,8 @@ class SchemasTopic(unittest.TestCase):
 
     def test_records_have_confluents_format(self):
         self.start()
-        subject, path = "größe", "gr%C3%B6%C3%9Fe"
+        subject = "größe"
+        path = "gr%C3%B6%C3%9Fe"
         body = referencing(json_schema({"$ref": "a.json"}), "a.json", "a")
         self.api.register("a", json_schema({}))
         self.api.register("b", body)
@@ -213,7 +216,7 @@ class SchemasTopic(unittest.TestCase):
 
 class BrokerOutage(unittest.TestCase):
     def test_known_ids_are_served_and_writes_resume(self):
-        own_broker = Broker().start()
+        own_broker = PlainBroker().start()
         registry = Registry(own_broker.bootstrap, {"tidemill.registry.timeout.ms": 1000}).start()
         self.addCleanup(registry.kill)
         api = Api(registry.address)
@@ -224,5 +227,5 @@ class BrokerOutage(unittest.TestCase):
         api.fails(50001, "GET", "/health/ready")
         api.fails(50001, "POST", "/subjects/orders/versions", SECOND)
         own_broker.start()
-        self.assertEqual(wait_until(lambda: api.register("orders", THIRD)), 2)
+        self.assertEqual(eventually(lambda: api.register("orders", THIRD)), 2)
         self.assertEqual(api.get("/subjects/orders/versions"), [1, 2])

@@ -1,23 +1,25 @@
 """TLS, authentication and ACLs of the registry, and the ACLs that its own Kafka user needs."""
 
 import functools
-import http.client
 import json
 import re
 import ssl
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-from api import Api, avro, optional, referencing
-from certificates import CANARY, STORE_PASSWORD, Generator
-from deployment import TIDEMILL, Dev, Registry, run, succeeded, wait_until
-from processes import write_properties
-from servers import AUTHORIZER, Server, jaas, new_directory
+from system.registry.api import Api, avro, optional, referencing
+from system.registry.deployment import Dev, Registry
+from system.support.broker import AUTHORIZER, Broker, jaas
+from system.support.certificates import CANARY, STORE_PASSWORD, Generator, tls_context
+from system.support.checks import eventually
+from system.support.commands import output_of, run
+from system.support.files import ROOT, TIDEMILL, new_directory, write_properties
+from system.support.rest import NoResponse, basic_authorization
 
-ROUTER = Path(__file__).resolve().parents[2] / "registry" / "src" / "rest" / "mod.rs"
-FIRST, SECOND = avro("id"), avro("id", optional("a"))
+ROUTER = ROOT / "registry" / "src" / "rest" / "mod.rs"
+FIRST = avro("id")
+SECOND = avro("id", optional("a"))
 # An ACL change takes effect within a second.
 ACL_DELAY = 1.1
 
@@ -37,7 +39,8 @@ READ_REGISTRY = {"registry-reader", "registry-writer", "all-but-orders"}
 ALTER_REGISTRY = {"registry-writer", "all-but-orders"}
 READ_SUBJECT = {"reader", "writer"}
 ALTER_SUBJECT = {"writer"}
-LEVEL, MODE = {"compatibility": "FULL"}, {"mode": "READWRITE"}
+LEVEL = {"compatibility": "FULL"}
+MODE = {"mode": "READWRITE"}
 # The callers that a route admits besides `admin`, and the body of the request. The subject is `orders`.
 MATRIX = {
     "GET /": (AUTHENTICATED, None),
@@ -92,13 +95,6 @@ def password(user):
     return f"{user}-{CANARY}"
 
 
-def tls_context(ca_file):
-    context = ssl.create_default_context(cafile=ca_file)
-    # Since Python 3.13, the default rejects a CA certificate without a key usage extension.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    return context
-
-
 class Cluster:
     """A broker with SASL_SSL and ACLs. Its registries log in as users that are not super users."""
 
@@ -119,7 +115,7 @@ class Cluster:
             "authorizer.class.name": AUTHORIZER,
             "super.users": "User:admin",
         }
-        self.bootstrap = Server({"SASL_SSL": "SASL_SSL"}, properties).start().address("SASL_SSL")
+        self.bootstrap = Broker({"SASL_SSL": "SASL_SSL"}, properties).start().address("SASL_SSL")
         self.admin_file = write_properties(generator.directory / "admin.properties", self.client_properties("admin"))
 
     def client_properties(self, user):
@@ -132,7 +128,7 @@ class Cluster:
         }
 
     def admin(self, arguments):
-        return succeeded(run(TIDEMILL, *arguments.split(), "--client-config", self.admin_file))
+        return output_of(TIDEMILL, *arguments.split(), "--client-config", self.admin_file)
 
     def allow(self, user, rule):
         self.admin(f"acl add --allow-principal {user} --operation {rule}")
@@ -149,11 +145,12 @@ class Cluster:
             **{f"kafkastore.{key}": value for key, value in self.client_properties(user).items()},
             **(properties or {}),
         }
-        registry.arguments = ["--config", write_properties(registry.directory / "registry.properties", settings)]
+        file = write_properties(registry.directory / "registry.properties", settings)
+        registry.command = [TIDEMILL, "registry", "--config", file]
         return registry
 
     def api(self, registry, user, secret=None):
-        return Api(registry.address, tls_context(self.ca_file), user and f"{user}:{secret or password(user)}")
+        return Api(registry.address, tls_context(self.ca_file), user and basic_authorization(user, secret or password(user)))
 
 
 @functools.cache
@@ -222,7 +219,8 @@ class SecuredRegistry(unittest.TestCase):
                     self.prepare_orders()
 
     def test_listings_are_filtered_and_an_id_is_readable_with_any_subject(self):
-        shared, private = self.admin.register("orders", FIRST), self.admin.register("orders", SECOND)
+        shared = self.admin.register("orders", FIRST)
+        private = self.admin.register("orders", SECOND)
         self.apis["team"].register("team-a", FIRST)
         visible = {"nobody": [], "registry-writer": [], "reader": ["orders"], "all-but-orders": ["team-a"]}
         for user, subjects in {**visible, "team": ["team-a"], "admin": ["orders", "team-a"]}.items():
@@ -265,15 +263,15 @@ class SecuredRegistry(unittest.TestCase):
         self.admin.register("orders", FIRST)
         rule = "--allow-principal revoked --operation DescribeConfigs --group schema-registry/orders"
         cluster().admin(f"acl add {rule}")
-        self.assertEqual(wait_until(lambda: self.apis["revoked"].get("/subjects/orders/versions")), [1])
+        self.assertEqual(eventually(lambda: self.apis["revoked"].get("/subjects/orders/versions")), [1])
         cluster().admin(f"acl remove {rule}")
         time.sleep(ACL_DELAY)
         self.apis["revoked"].fails(40301, "GET", "/subjects/orders/versions")
 
     def test_the_listener_requires_tls_and_credentials(self):
-        with self.assertRaises((OSError, http.client.HTTPException)):
+        with self.assertRaises(NoResponse):
             Api(self.registry.address).send("GET", "/subjects")
-        with self.assertRaises(ssl.SSLCertVerificationError):
+        with self.assertRaisesRegex(NoResponse, "SSLCertVerificationError"):
             Api(self.registry.address, ssl.create_default_context()).send("GET", "/subjects")
         wrong = [cluster().api(self.registry, user, "wrong").headers for user in ["admin", "unknown"]]
         for headers in [*wrong, {}, {"Authorization": "Basic !"}, {"Authorization": "Bearer token"}]:
@@ -311,7 +309,7 @@ class ServerAcls(unittest.TestCase):
                     self.addCleanup(registry.start().kill)
                     report = cluster().api(registry, "admin").fails(50001, "POST", "/subjects/a/versions", FIRST)
                 else:
-                    result = run(TIDEMILL, "registry", *registry.arguments)
+                    result = run(*registry.command)
                     self.assertNotEqual(result.returncode, 0)
                     report = result.stderr
                 self.assertIn(error, report)
@@ -319,14 +317,13 @@ class ServerAcls(unittest.TestCase):
 
 class DevSecure(unittest.TestCase):
     def test_the_registry_uses_the_certificate_and_the_users(self):
-        dev = Dev()
-        dev.arguments.append("--secure")
-        self.addCleanup(dev.start().kill)
-        security = dev.directory / "data" / "security"
-        client_file, context = security / "client.properties", tls_context(security / "ca.pem")
+        dev = self.enterContext(Dev("--secure")).start()
+        security = dev.security_directory
+        client_file = security / "client.properties"
+        context = tls_context(security / "ca.pem")
         secret = re.search(r'password="([^"]+)"', client_file.read_text())[1]
         self.assertEqual(Api(dev.address, context).send("GET", "/subjects").status, 401)
-        self.assertEqual(Api(dev.address, context, f"admin:{secret}").register("orders", FIRST), 1)
-        own_secret = succeeded(run(TIDEMILL, "user", "set", "ann", "--client-config", client_file)).strip()
-        Api(dev.address, context, f"ann:{own_secret}").fails(40301, "GET", "/schemas/ids/1")
+        self.assertEqual(Api(dev.address, context, basic_authorization("admin", secret)).register("orders", FIRST), 1)
+        own_secret = output_of(TIDEMILL, "user", "set", "ann", "--client-config", client_file).strip()
+        Api(dev.address, context, basic_authorization("ann", own_secret)).fails(40301, "GET", "/schemas/ids/1")
         self.assertNotIn(secret, dev.log())

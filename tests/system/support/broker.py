@@ -1,20 +1,14 @@
-"""Starts a Tidemill broker or one Apache Kafka node from the same server properties."""
+"""A single Tidemill broker or Apache Kafka node, configured by the same server properties."""
 
-import atexit
-import functools
-import os
-import shutil
-import socket
-import tempfile
-from pathlib import Path
+from collections.abc import Mapping
+from typing import Self
 
-import processes
-from checks import eventually, require
-from processes import Process, free_port, run_command, write_properties
+from system.support.files import TIDEMILL, write_properties
+from system.support.java import KAFKA_READY_PATTERN, format_kafka_node, java
+from system.support.ports import free_port
+from system.support.servers import Server
+from system.support.tools import kafka_classpath
 
-BROKER = os.environ.get("BROKER", "tidemill")
-require(BROKER in ("tidemill", "kafka"), f"BROKER is {BROKER!r}; expected tidemill or kafka")
-IS_KAFKA = BROKER == "kafka"
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 SINGLE_NODE = {
     "process.roles": "broker,controller",
@@ -35,50 +29,25 @@ KAFKA_ONLY = {
 }
 
 
-def tidemill_only(test_class):
-    """Removes a test class from a run against Apache Kafka, which does not have the tested behaviour."""
-    return None if IS_KAFKA else test_class
-
-
-@functools.cache
-def root_directory():
-    root = Path(tempfile.mkdtemp(prefix="tidemill-broker-security-"))
-    if os.environ.get("KEEP"):
-        print(f"Keeping {root}")
-    else:
-        atexit.register(shutil.rmtree, root)
-    return root
-
-
-def new_directory(name):
-    return Path(tempfile.mkdtemp(prefix=f"{name}-", dir=root_directory()))
-
-
-def java(*arguments, heap="256m"):
-    """Returns the command of a low-priority JVM with Apache Kafka's jars on its class path."""
-    return ["nice", "-n", "15", *processes.java(os.environ["KAFKA_CLASSPATH"], *arguments, heap=heap)]
-
-
-def jaas(module, **options):
+def jaas(module: str, **options: str) -> str:
     """Returns a JAAS entry; `module` is "plain.Plain", "scram.Scram" or "oauthbearer.OAuthBearer"."""
-    pairs = "".join(f' {name}="{value}"' for name, value in options.items())
+    escaped = {name: value.replace("\\", "\\\\").replace('"', '\\"') for name, value in options.items()}
+    pairs = "".join(f' {name}="{value}"' for name, value in escaped.items())
     return f"org.apache.kafka.common.security.{module}LoginModule required{pairs};"
 
 
-class Server:
-    """One broker with its own folder and free loopback ports. It is killed at the latest when the run ends.
+class Broker(Server):
+    """A broker that keeps its ports across restarts. Tidemill logs at debug level.
 
     `listeners` maps listener names to security protocols. The first one is the inter-broker listener.
     Apache Kafka connects to its own PLAINTEXT controller listener, so with an authorizer `super.users`
     must contain User:ANONYMOUS.
     """
 
-    def __init__(self, listeners, properties, is_kafka=IS_KAFKA):
+    def __init__(self, listeners: Mapping[str, str], properties: Mapping[str, object], is_kafka: bool = False) -> None:
+        super().__init__("kafka" if is_kafka else "broker", environment={"RUST_LOG": "debug"})
         self.is_kafka = is_kafka
-        self.directory = new_directory("kafka" if is_kafka else "tidemill")
         self.data_directory = self.directory / "data"
-        self.log_file = self.directory / "server.log"
-        self.process = None
         protocols = {**listeners, "CONTROLLER": "PLAINTEXT"}
         self.ports = {name: free_port() for name in protocols}
         self.properties = {
@@ -92,49 +61,21 @@ class Server:
             "log.dirs": self.data_directory,
             **properties,
         }
-        atexit.register(self.kill)
 
-    def address(self, listener):
+    def address(self, listener: str) -> str:
         return f"127.0.0.1:{self.ports[listener]}"
 
-    def log(self):
-        """Returns the stdout and stderr of all starts. Tidemill logs at debug level."""
-        return self.log_file.read_text(errors="replace")
-
-    def launch(self):
-        """Starts the process without waiting for it. Call from the main thread."""
+    def launch(self) -> Self:
         escaped = {key: str(value).replace("\\", "\\\\") for key, value in self.properties.items()}
         file = write_properties(self.directory / "server.properties", escaped)
         if self.is_kafka:
             if not self.data_directory.exists():
-                run_command(java("kafka.tools.StorageTool", "format", "-t", "A" * 21 + "w", "-c", file), timeout=180)
+                format_kafka_node(file)
             # Apache Kafka only fetches a JWKS from the URLs in this system property.
             urls = ",".join(value for key, value in escaped.items() if key.endswith(".endpoint.url"))
-            command = java(f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={urls}", "kafka.Kafka", file, heap="512m")
+            allowed_urls = f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={urls}"
+            self.command = java(kafka_classpath(), allowed_urls, "kafka.Kafka", file, heap="512m")
+            self.ready_pattern = KAFKA_READY_PATTERN
         else:
-            command = ["env", "RUST_LOG=debug", os.environ["TIDEMILL"], "broker", "--config", file]
-        self.process = Process(command, self.log_file)
-
-    def start(self):
-        """Starts or restarts the broker, and returns it once it accepts connections."""
-        offset = len(self.log()) if self.process else 0
-        self.launch()
-
-        def require_ready_or_exited():
-            require(self.process.poll() is not None or self._is_ready(offset), f"not ready{self.process.log_tail()}")
-
-        eventually(require_ready_or_exited, timeout=180 if self.is_kafka else 30, interval=0.05)
-        self.process.require_alive()
-        return self
-
-    def _is_ready(self, log_offset):
-        return ("Kafka Server started" if self.is_kafka else "READY kafka=") in self.log()[log_offset:]
-
-    def kill(self):
-        """Sends SIGKILL and waits for the exit."""
-        if self.process:
-            self.process.kill()
-            self.process.wait()
-
-    def connect(self, listener, timeout=20):
-        return socket.create_connection(("127.0.0.1", self.ports[listener]), timeout)
+            self.command = [TIDEMILL, "broker", "--config", file]
+        return super().launch()

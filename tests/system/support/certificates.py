@@ -1,36 +1,39 @@
 """Generates certificates and key stores with openssl and keytool, the tools that users make theirs with."""
 
 import shlex
-import subprocess
+import ssl
+from pathlib import Path
 
-# Every secret of the suite contains this word, which no output may contain.
+from system.support.commands import run, succeeded
+
+# Every secret of the tests contains this word, which no output may contain.
 CANARY = "canary"
 STORE_PASSWORD = f"store-{CANARY}"
 KEY_PASSWORD = f"key-{CANARY}"
 LOOPBACK = "subjectAltName=IP:127.0.0.1"
 CLIENT_AUTH = "extendedKeyUsage=clientAuth"
 RSA = "-newkey rsa:2048 -nodes"
-KEYTOOL = "nice -n 15 keytool -J-Xmx64m"
+KEYTOOL = "keytool -J-Xmx64m -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC"
 
 
 class Generator:
     """Writes NAME.key, NAME.crt, NAME.pem (both together) and key stores into one directory."""
 
-    def __init__(self, directory):
+    def __init__(self, directory: Path) -> None:
         self.directory = directory
 
-    def run(self, command):
-        subprocess.run(shlex.split(command), cwd=self.directory, check=True, capture_output=True)
+    def run(self, command: str) -> None:
+        succeeded(run(*shlex.split(command), directory=self.directory))
 
-    def _bundle(self, name):
+    def _bundle(self, name: str) -> None:
         parts = [(self.directory / f"{name}.{suffix}").read_text() for suffix in ("key", "crt")]
         (self.directory / f"{name}.pem").write_text("".join(parts))
 
-    def self_signed(self, name):
+    def self_signed(self, name: str) -> None:
         self.run(f"openssl req -x509 {RSA} -keyout {name}.key -out {name}.crt -subj /CN={name} -addext {LOOPBACK}")
         self._bundle(name)
 
-    def signed(self, name, extension=LOOPBACK, days=2, subject=None, issuer="ca"):
+    def signed(self, name: str, extension: str = LOOPBACK, days: int = 2, subject: str = "", issuer: str = "ca") -> None:
         (self.directory / "extension").write_text(extension)
         self.run(f"openssl req {RSA} -keyout {name}.key -out request -subj {subject or f'/CN={name}'}")
         self.run(
@@ -39,13 +42,13 @@ class Generator:
         )
         self._bundle(name)
 
-    def pkcs12(self, name, file, options=""):
+    def pkcs12(self, name: str, file: str, options: str = "") -> None:
         self.run(
             f"openssl pkcs12 -export -inkey {name}.key -in {name}.crt -name {name} -passout pass:{STORE_PASSWORD} "
             f"{options} -out {file}"
         )
 
-    def key_stores(self, name):
+    def key_stores(self, name: str) -> None:
         """Writes NAME.p12 and NAME.jks. Only the latter has a separate key password."""
         self.pkcs12(name, f"{name}.p12")
         self.run(
@@ -53,7 +56,7 @@ class Generator:
             f"-destkeystore {name}.jks -deststoretype JKS -deststorepass {STORE_PASSWORD} -destkeypass {KEY_PASSWORD}"
         )
 
-    def trust_stores(self):
+    def trust_stores(self) -> None:
         for name, kind in [("trust.jks", "JKS"), ("trust.p12", "PKCS12")]:
             self.run(
                 f"{KEYTOOL} -importcert -noprompt -file ca.crt -keystore {name} -storetype {kind} "
@@ -61,17 +64,10 @@ class Generator:
             )
 
 
-def generate(directory):
-    generator = Generator(directory)
-    generator.self_signed("ca")
-    generator.self_signed("selfsigned")
-    generator.signed("broker")
-    generator.signed("admin", CLIENT_AUTH)
-    generator.signed("otherhost", "subjectAltName=DNS:other.invalid")
-    generator.signed("expired", days=0)
-
-    generator.key_stores("admin")
-    generator.pkcs12("admin", "legacy.p12", "-legacy")
-    generator.run(f"openssl pkcs8 -topk8 -in admin.key -out encrypted.key -passout pass:{KEY_PASSWORD}")
-    generator.run("openssl rsa -traditional -in admin.key -out pkcs1.key")
-    generator.trust_stores()
+def tls_context(ca_file: Path, client_certificate: Path | None = None) -> ssl.SSLContext:
+    context = ssl.create_default_context(cafile=ca_file)
+    # Since Python 3.13, the default rejects a CA certificate without a key usage extension.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    if client_certificate:
+        context.load_cert_chain(client_certificate)
+    return context

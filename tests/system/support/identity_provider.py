@@ -1,45 +1,58 @@
-"""An OAuth identity provider that issues RS256 and ES256 JWTs and publishes its keys as a JWKS."""
+"""An OAuth token endpoint that issues RS256, ES256 and unsigned JWTs, and publishes its keys as a JWKS."""
 
 import base64
 import functools
 import json
-import subprocess
+import threading
 import time
+from collections.abc import Mapping
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-import token_endpoint
-from servers import new_directory
+from system.support.certificates import CANARY
+from system.support.commands import output_of
+from system.support.files import new_directory
 
+CLIENT_ID = "admin"
+CLIENT_SECRET = f"oauth-{CANARY}"
 ISSUER = "https://issuer.invalid"
 AUDIENCE = "kafka"
 ALGORITHMS = ["RS256", "ES256"]
 KEY_OPTIONS = {"RS256": ["RSA"], "ES256": ["EC", "-pkeyopt", "ec_paramgen_curve:P-256"]}
 
 
-def openssl(*arguments, stdin=b""):
-    return subprocess.run(["openssl", *arguments], input=stdin, capture_output=True, check=True).stdout
-
-
-def encode(content):
+def encode(content: bytes) -> str:
     return base64.urlsafe_b64encode(content).decode().rstrip("=")
 
 
+def signing_input(header: Mapping[str, object], claims: Mapping[str, object]) -> str:
+    return ".".join(encode(json.dumps(part).encode()) for part in (header, claims))
+
+
+def unsigned_token(lifetime_seconds: int = 600) -> str:
+    """Returns a JWT for the client, which Apache Kafka's default validator accepts."""
+    now = int(time.time())
+    return signing_input({"alg": "none"}, {"sub": CLIENT_ID, "iat": now - 1000, "exp": now + lifetime_seconds}) + "."
+
+
 class SigningKey:
-    def __init__(self, algorithm):
+    def __init__(self, algorithm: str) -> None:
         self.algorithm = algorithm
         self.file = new_directory("jwt") / "key.pem"
-        openssl("genpkey", "-algorithm", *KEY_OPTIONS[algorithm], "-out", self.file)
+        output_of("openssl", "genpkey", "-algorithm", *KEY_OPTIONS[algorithm], "-out", self.file)
 
-    def jwk(self):
+    def jwk(self) -> dict[str, str]:
+        pem = output_of("openssl", "pkey", "-in", self.file, "-pubout")
         # The DER public key ends with the modulus and the five-byte exponent field, or with both coordinates.
-        der = openssl("pkey", "-in", self.file, "-pubout", "-outform", "DER")
+        der = base64.b64decode("".join(pem.splitlines()[1:-1]))
         if self.algorithm == "RS256":
             numbers = {"kty": "RSA", "n": encode(der[-261:-5]), "e": encode(der[-3:])}
         else:
             numbers = {"kty": "EC", "crv": "P-256", "x": encode(der[-64:-32]), "y": encode(der[-32:])}
         return {"kid": self.algorithm, "alg": self.algorithm, "use": "sig", **numbers}
 
-    def sign(self, message):
-        signature = openssl("dgst", "-sha256", "-sign", self.file, stdin=message.encode())
+    def sign(self, message: str) -> bytes:
+        output = output_of("openssl", "dgst", "-sha256", "-hex", "-sign", self.file, stdin=message)
+        signature = bytes.fromhex(output.split()[-1])
         if self.algorithm == "RS256":
             return signature
         # OpenSSL writes a DER sequence of the integers r and s; a JWT has them as 32 bytes each.
@@ -47,29 +60,52 @@ class SigningKey:
         return b"".join(number[-32:].rjust(32, b"\0") for number in (signature[4:r_end], signature[r_end + 2 :]))
 
 
-class Handler(token_endpoint.Handler):
-    def access_token(self):
-        return self.server.token(self.path.rsplit("/", 1)[1])
+class Handler(BaseHTTPRequestHandler):
+    server: "IdentityProvider"
 
-    def do_GET(self):
+    def do_GET(self) -> None:
         self.respond(200, self.server.jwks)
 
+    def do_POST(self) -> None:
+        self.server.forms.append(self.rfile.read(int(self.headers["Content-Length"])).decode())
+        credentials = base64.b64decode(self.headers["Authorization"].removeprefix("Basic ")).decode()
+        algorithm = self.path.rsplit("/", 1)[1]
+        if credentials != f"{CLIENT_ID}:{CLIENT_SECRET}":
+            self.respond(401, {"error": "invalid_client", "error_description": credentials})
+        elif algorithm == "none":
+            self.respond(200, {"access_token": unsigned_token()})
+        else:
+            self.respond(200, {"access_token": self.server.token(algorithm)})
 
-class IdentityProvider(token_endpoint.TokenEndpoint):
-    def __init__(self):
-        super().__init__(Handler)
+    def respond(self, status: int, body: Mapping[str, object]) -> None:
+        self.send_response(status)
+        self.send_header("Content-Type", "application/json")
+        self.end_headers()
+        self.wfile.write(json.dumps(body).encode())
+
+    def log_message(self, *_arguments: object, **_options: object) -> None:
+        pass
+
+
+class IdentityProvider(ThreadingHTTPServer):
+    def __init__(self) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        url = f"http://127.0.0.1:{self.server_port}"
         self.keys = {algorithm: SigningKey(algorithm) for algorithm in ALGORITHMS}
         self.jwks = {"keys": [key.jwk() for key in self.keys.values()]}
-        self.jwks_url = f"http://127.0.0.1:{self.server_port}/jwks"
-        self.token_urls = {algorithm: f"{self.url}/{algorithm}" for algorithm in ALGORITHMS}
-        self.signatures = []
+        self.jwks_url = f"{url}/jwks"
+        self.token_urls = {algorithm: f"{url}/token/{algorithm}" for algorithm in [*ALGORITHMS, "none"]}
+        # The bodies of the token requests, and the signatures of the issued tokens.
+        self.forms: list[str] = []
+        self.signatures: list[str] = []
+        threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def token(self, algorithm="RS256", key=None, **claims):
+    def token(self, algorithm: str = "RS256", key: SigningKey | None = None, **claims: object) -> str:
         """Returns a valid JWT for alice, unless the arguments override a part of it."""
         now = int(time.time())
         header = {"alg": algorithm, "kid": algorithm if algorithm in self.keys else "RS256", "typ": "JWT"}
-        claims = {"sub": "alice", "iss": ISSUER, "aud": AUDIENCE, "iat": now - 7200, "exp": now + 3600, **claims}
-        message = ".".join(encode(json.dumps(part).encode()) for part in (header, claims))
+        defaults = {"sub": "alice", "iss": ISSUER, "aud": AUDIENCE, "iat": now - 7200, "exp": now + 3600}
+        message = signing_input(header, defaults | claims)
         if algorithm == "none":
             return f"{message}."
         signature = encode((key or self.keys[algorithm]).sign(message))
@@ -78,5 +114,5 @@ class IdentityProvider(token_endpoint.TokenEndpoint):
 
 
 @functools.cache
-def identity_provider():
+def identity_provider() -> IdentityProvider:
     return IdentityProvider()

@@ -2,42 +2,43 @@
 
 import time
 import traceback
+from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
 
-from checks import CheckFailed
+from system.support.checks import CheckFailed
 
 
 class Report:
-    def __init__(self):
+    def __init__(self) -> None:
         self.started = time.monotonic()
         self.scenario = "setup"
         self.passed = 0
-        self.failures = []
-        self.resume_times = {}  # scenario -> output name -> table cell
+        self.failures: list[str] = []
+        self.resume_times: dict[str, dict[str, str]] = {}  # scenario -> output name -> table cell
 
-    def log(self, message):
+    def log(self, message: str) -> None:
         # UTC, like the server logs.
         print(f"{datetime.now(UTC):%H:%M:%S} {self.scenario}: {message}", flush=True)
 
     @contextmanager
-    def check(self, description):
+    def check(self, description: str) -> Iterator[None]:
         """Records the outcome of the block. A failure does not end the run."""
         try:
             yield
         except CheckFailed as failure:
             self.fail(f"{description}: {failure}")
-        except Exception:  # noqa: BLE001 - malformed output must not hide the results of the other checks
+        except Exception:  # Malformed output must not hide the results of the other checks.
             self.fail(f"{description}: {traceback.format_exc()}")
         else:
             self.passed += 1
             self.log(f"ok    {description}")
 
-    def fail(self, message):
+    def fail(self, message: str) -> None:
         self.failures.append(f"{self.scenario}: {message.splitlines()[0]}")
         self.log(f"FAIL  {message}")
 
-    def print_summary(self):
+    def print_summary(self) -> None:
         if self.resume_times:
             print("\nSeconds from the start of the fault to new output on every partition (! marks a failure)")
             print(" " * 24 + "".join(f"{scenario:>9}" for scenario in self.resume_times))

@@ -11,7 +11,9 @@ FRAMES = ["ROWS BETWEEN 1 PRECEDING AND CURRENT ROW", "ROWS BETWEEN 2 PRECEDING 
 
 class Generator:
     def __init__(self, random, sources):
-        self._random, self._pick, self.sources = random, random.choice, list(sources)
+        self._random = random
+        self._pick = random.choice
+        self.sources = list(sources)
         self._aliases = (f"r{number}" for number in itertools.count())
 
     def query(self, depth):
@@ -33,7 +35,8 @@ class Generator:
         return f"{self._pick(aliases)}.{self._pick('ab')}"
 
     def _number(self, *aliases):
-        one, other = self._column(*aliases), self._column(*aliases)
+        one = self._column(*aliases)
+        other = self._column(*aliases)
         forms = [f"{one} + {other}", f"{one} - 1", f"{one} % 2", f"COALESCE({one}, {other}, 0)", f"NULLIF({one}, 1)"]
         return self._pick([one] * 8 + [*forms, f"CASE WHEN {one} > 1 THEN {other} ELSE 2 END"])
 
@@ -42,7 +45,8 @@ class Generator:
         return self._pick([column] * 4 + [f"COALESCE({column}, 'x')", f"({column} || 'x')"])
 
     def _condition(self, *aliases):
-        one, text = self._number(*aliases), self._text(*aliases)
+        one = self._number(*aliases)
+        text = self._text(*aliases)
         forms = [f"{one} {self._pick(COMPARISONS)} {self._pick([self._number(*aliases), 1, 2])}"] * 3
         forms += [f"{one} IS NOT NULL", f"{one} IN (0, 1, 3)", f"{one} BETWEEN 1 AND 3", f"{text} <> 'y'", f"{text} IS NULL"]
         condition = self._pick(forms)
@@ -71,7 +75,9 @@ class Generator:
         return f"SELECT {self._maybe('DISTINCT ')}{self._columns(alias)} FROM {relation}{self._where(alias)}"
 
     def _join(self, depth):
-        (left, one), (right, other), kind = self._from(depth), self._from(depth - 1), self._pick(JOINS)
+        left, one = self._from(depth)
+        right, other = self._from(depth - 1)
+        kind = self._pick(JOINS)
         # Postgres needs an equality for a full join.
         operator = "=" if kind == "FULL JOIN" else self._pick(["="] * 6 + ["IS NOT DISTINCT FROM", "<"])
         on = f"({self._number(one)}) {operator} ({self._number(other)})"
@@ -91,11 +97,14 @@ class Generator:
         return f"({self._select(depth)}) {self._pick(SET_OPERATIONS)} ({self._select(depth - 1)})"
 
     def _subquery(self, depth):
-        (relation, outer), (rows, inner) = self._from(depth), self._from(depth - 1)
+        relation, outer = self._from(depth)
+        rows, inner = self._from(depth - 1)
         correlation = f"{self._column(inner)} {self._pick(['=', '=', '=', '<', '<>'])} {self._column(outer)}"
         conditions = [self._maybe(correlation, 0.7), self._maybe(self._condition(inner, inner, outer), 0.4)]
         source = f"FROM {rows} WHERE {' AND '.join(filter(None, conditions)) or 'TRUE'}"
-        operand, values, negation = self._number(outer), f"(SELECT {self._number(inner)} {source})", self._maybe("NOT ")
+        operand = self._number(outer)
+        values = f"(SELECT {self._number(inner)} {source})"
+        negation = self._maybe("NOT ")
         scalar = f"(SELECT {self._aggregate(inner)} {source})"
         test = self._pick(
             [f"{negation}EXISTS (SELECT 1 {source})", f"({operand}) {negation}IN {values}"] * 2
@@ -107,7 +116,8 @@ class Generator:
         return f"SELECT {self._columns(outer)} FROM {relation} WHERE {test}{self._maybe(f' OR {self._condition(outer)}', 0.2)}"
 
     def _top_n(self, depth):
-        (relation, alias), ranked = self._from(depth), next(self._aliases)
+        relation, alias = self._from(depth)
+        ranked = next(self._aliases)
         function = self._pick(["ROW_NUMBER", "ROW_NUMBER", "RANK", "DENSE_RANK"])
         order = self._total_order(alias) if function == "ROW_NUMBER" else f"{self._column(alias)}{self._pick(DIRECTIONS)}"
         rows = f"SELECT {alias}.a, {alias}.b, {alias}.s, {function}() OVER ({self._partition(alias)}ORDER BY {order}) AS n FROM {relation}"
@@ -126,7 +136,8 @@ class Generator:
 
     def _over(self, depth):
         relation, alias = self._from(depth)
-        value, partition = self._column(alias), self._partition(alias)
+        value = self._column(alias)
+        partition = self._partition(alias)
         ordered = f"{partition}ORDER BY {self._total_order(alias)}"
         aggregate = f"{self._pick(['SUM', 'COUNT', 'MIN', 'MAX'])}({value})"
         calls = [f"{self._pick(['LAG', 'LEAD'])}({value}{self._pick(['', ', 2', ', 1, 9'])}) OVER ({ordered})"] * 2
@@ -135,7 +146,9 @@ class Generator:
         return f"SELECT {alias}.a, {self._pick(calls)} AS b, {alias}.s FROM {relation}"
 
     def _cte(self, depth):
-        name, definition, sources = next(self._aliases), self.query(depth), self.sources
+        name = next(self._aliases)
+        definition = self.query(depth)
+        sources = self.sources
         self.sources = [name]
         body = self._pick([self._join, self._subquery, self._set_operation])(0)
         self.sources = sources

@@ -6,7 +6,8 @@ import math
 from decimal import Decimal
 
 import psycopg
-from checks import CheckFailed, eventually, require
+
+from system.support.checks import TIMEOUT, CheckFailed, eventually, require
 
 EPOCH = datetime.datetime(1970, 1, 1)
 
@@ -23,7 +24,10 @@ class Source:
     """A table, or a stream if it has no key. `columns` is a list such as `id INT, name VARCHAR`, which starts with the key."""
 
     def __init__(self, deployment, postgres, name, columns, *, keys=0, partitions=1, properties="", is_declared=False):
-        self._producer, self._postgres, self.name, self._keys = deployment.producer, postgres, name, keys
+        self._producer = deployment.producer
+        self._postgres = postgres
+        self.name = name
+        self._keys = keys
         declared = columns.split(", ")
         self._names = [column.split()[0] for column in declared]
         declared = [f"{column} PRIMARY KEY" for column in declared[:keys]] + declared[keys:]
@@ -66,7 +70,8 @@ def _in_order(rows):
 
 
 def compare(actual, expected):
-    actual, expected = _in_order(actual), _in_order(expected)
+    actual = _in_order(actual)
+    expected = _in_order(expected)
     for one, other in zip(actual, expected, strict=False):
         if len(one) != len(other) or not all(map(_is_same, one, other)):
             raise CheckFailed(f"{len(actual)} rows, expected {len(expected)}; found {one} in place of {other}")
@@ -88,7 +93,7 @@ def await_idle(server, timeout):
         busy = [row for row in rows if (row["source_lag"], row["internal_lag"]) != ("0", "0")]
         require(not busy, f"{len(busy)} views are behind, for example {busy[:1]}")
 
-    eventually(check, timeout, 1)
+    eventually(check, timeout)
 
 
 def differences(deployment, postgres, queries, timeout=300):
@@ -97,9 +102,10 @@ def differences(deployment, postgres, queries, timeout=300):
     await_idle(deployment.sql, timeout)
     found = []
     for number, (name, query) in enumerate(queries.items()):
-        server, expected = deployment.servers[number % len(deployment.servers)], postgres.execute(query).fetchall()
+        server = deployment.servers[number % len(deployment.servers)]
+        expected = postgres.execute(query).fetchall()
         try:
-            eventually(lambda s=server, n=name, e=expected: compare(read(s, f"SELECT * FROM {n}"), e), 1 if found else 30)
+            eventually(lambda s=server, n=name, e=expected: compare(read(s, f"SELECT * FROM {n}"), e), 1 if found else TIMEOUT)
         except CheckFailed as failure:
             found.append(f"{name}: {failure}\n    {query}")
     return found

@@ -4,9 +4,9 @@ import datetime
 import random
 import unittest
 
-from nexmark import QUERIES, in_postgres
-from oracle import Source, differences
-from servers import Deployment, postgres
+from system.views.deployment import Deployment, postgres
+from system.views.nexmark import QUERIES, in_postgres
+from system.views.oracle import Source, differences
 
 STREAMS = {
     "person": "id BIGINT, name VARCHAR, city VARCHAR, state VARCHAR, ts TIMESTAMP",
@@ -19,21 +19,26 @@ EVENTS = 2_500
 
 def events():
     """Returns the rows of each stream, in Nexmark's proportions. Prices and times are unique, so that no ranking has ties."""
-    rng, rows = random.Random(1), {name: [] for name in STREAMS}
+    rng = random.Random(1)
+    rows = {name: [] for name in STREAMS}
     prices = list({int(10 ** rng.uniform(2, 8)) for _ in range(EVENTS * 2)})
     rng.shuffle(prices)
     # The events cross midnight.
     start = datetime.datetime.fromisoformat("2026-01-01T23:58:00")
     for number in range(EVENTS):
-        time, people, auctions = start + datetime.timedelta(milliseconds=97 * number), len(rows["person"]), len(rows["auction"])
+        time = start + datetime.timedelta(milliseconds=97 * number)
+        people = len(rows["person"])
+        auctions = len(rows["auction"])
         if number % 50 == 0:
             rows["person"].append([people, f"person {people}", f"city {people % 7}", rng.choice(["OR", "ID", "CA", "WA"]), time])
         elif number % 50 < 4:
-            expires, seller = time + datetime.timedelta(seconds=rng.randrange(1, 20)), max(people - rng.randrange(1, 5), 0)
+            expires = time + datetime.timedelta(seconds=rng.randrange(1, 20))
+            seller = max(people - rng.randrange(1, 5), 0)
             rows["auction"].append([auctions, f"item {auctions}", "used", 10, 500, time, expires, seller, rng.randrange(10, 13), "x"])
         else:
             url = f"https://example.com/a{number % 3}/b{number % 5}/c/item.htm?query=1" + rng.choice(["", f"&channel_id={number % 9}"])
-            channel, extra = rng.choice(["Apple", "Google", "channel-1", "channel-2"]), "".join(rng.choices("abc", k=6))
+            channel = rng.choice(["Apple", "Google", "channel-1", "channel-2"])
+            extra = "".join(rng.choices("abc", k=6))
             rows["bid"].append([max(auctions - rng.randrange(1, 9), 0), rng.randrange(people), prices[number], channel, url, time, extra])
     return rows
 

@@ -5,12 +5,12 @@ The data and the query templates come from the tpchgen crate, through the exampl
 
 import json
 import re
-import subprocess
 import unittest
-from pathlib import Path
 
-from oracle import Source, differences
-from servers import TIDEMILL, Deployment, postgres
+from system.support.commands import output_of
+from system.support.files import EXAMPLES
+from system.views.deployment import Deployment, postgres
+from system.views.oracle import Source, differences
 
 SCALE = "0.002"
 MONEY = "DECIMAL(15,2)"
@@ -103,7 +103,7 @@ def unique_rows(table, text):
 
 class TpcH(unittest.TestCase):
     def test_all_queries_equal_postgres(self):
-        generated = json.loads(subprocess.check_output([Path(TIDEMILL).parent / "examples" / "tpch", SCALE]))
+        generated = json.loads(output_of(EXAMPLES / "tpch", SCALE))
         with postgres() as database, Deployment() as deployment:
             tables = {}
             for name, (keys, columns) in TABLES.items():

@@ -1,7 +1,7 @@
 """Compares views of generated queries with Postgres, under generated inserts, updates and deletes.
 
 A seed determines a round: its queries, its history, 1 or 4 partitions, and whether a server is killed. Each run of 4 seeds has all
-combinations. Part of the history precedes the views, so every view backfills.
+combinations. SEED is the first seed (0), and ROUNDS the number of rounds (4). Part of the history precedes the views, so every view backfills.
 """
 
 import os
@@ -10,9 +10,11 @@ import time
 import unittest
 
 import psycopg
-from generator import Generator
-from oracle import Source, differences
-from servers import Deployment, postgres
+
+from system.support.files import discard_directory
+from system.views.deployment import Deployment, postgres
+from system.views.generator import Generator
+from system.views.oracle import Source, differences
 
 QUERIES_PER_ROUND = 25
 MAX_RESULT_ROWS = 500
@@ -21,7 +23,10 @@ COLUMNS = "a INT, b INT, s VARCHAR"
 
 class Round:
     def __init__(self, seed, deployment, database):
-        self.seed, self.random, self.deployment, self.database = seed, random.Random(seed), deployment, database
+        self.seed = seed
+        self.random = random.Random(seed)
+        self.deployment = deployment
+        self.database = database
         partitions = 4 if seed % 2 else 1
         # One table has another partition count than the others.
         self.tables = [
@@ -29,14 +34,17 @@ class Round:
             for number, count in enumerate([partitions, max(partitions - 1, 1)])
         ]
         self.stream = Source(deployment, database, f"s{seed}", COLUMNS, partitions=partitions)
-        self.queries, self.problems = {}, []
+        self.queries = {}
+        self.problems = []
 
     def row(self):
         return [self.random.choice(values) for values in ([None, 0, 1, 2, 3, 4], [None, 0, 1, 1, 2, 3], [None, "x", "y", "z"])]
 
     def change(self, count):
         for _ in range(count):
-            table, key, choice = self.random.choice(self.tables), self.random.randrange(12), self.random.random()
+            table = self.random.choice(self.tables)
+            key = self.random.randrange(12)
+            choice = self.random.random()
             if choice < 0.1:
                 self.stream.change(f"INSERT INTO {self.stream.name} VALUES (%s, %s, %s)", self.row())
             elif choice < 0.3:
@@ -51,7 +59,8 @@ class Round:
     def create_views(self):
         generator = Generator(self.random, [source.name for source in [*self.tables, self.stream]])
         while len(self.queries) + len(self.problems) < QUERIES_PER_ROUND:
-            name, query = f"v{self.seed}_{len(self.queries)}", generator.query(self.random.choice([1, 2, 2, 3]))
+            name = f"v{self.seed}_{len(self.queries)}"
+            query = generator.query(self.random.choice([1, 2, 2, 3]))
             try:
                 rows = len(self.database.execute(query).fetchall())
             except psycopg.errors.FeatureNotSupported:
@@ -89,13 +98,16 @@ class Round:
 
 class Differential(unittest.TestCase):
     def test_views_equal_postgres(self):
-        first, problems = int(os.environ.get("SEED", "0")), []
+        first = int(os.environ.get("SEED", "0"))
+        problems = []
         seeds = range(first, first + int(os.environ.get("ROUNDS", "4")))
         with postgres() as database:
             for seed in seeds:
                 started = time.monotonic()
                 with Deployment(servers=2 if seed % 4 >= 2 else 1) as deployment:
                     found = Round(seed, deployment, database).run()
+                if not found:
+                    discard_directory(deployment.directory)
                 print(f"seed {seed}: {len(found)} differences, {time.monotonic() - started:.0f} s", *found, sep="\n", flush=True)
                 problems += found
         print(f"{len(seeds) * QUERIES_PER_ROUND} queries, {len(problems)} differences")

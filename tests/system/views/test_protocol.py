@@ -4,17 +4,19 @@ import datetime
 import re
 import socket
 import struct
-import subprocess
 import threading
 import unittest
 from decimal import Decimal
 
 import psycopg
-from checks import eventually, require
-from processes import run_command
-from servers import SCRIPTS, TIDEMILL, Deployment, await_ready, processes
 
-PSQL = subprocess.check_output([SCRIPTS / "postgres", "bindir"], text=True).strip() + "/psql"
+from system.support.checks import TIMEOUT, eventually, require
+from system.support.commands import output_of
+from system.support.files import TIDEMILL
+from system.support.servers import DevServer
+from system.support.tools import psql
+from system.views.deployment import Deployment
+
 VALUES = {
     "BOOLEAN": True,
     "BIGINT": -(2**62),
@@ -35,7 +37,7 @@ class Protocol(unittest.TestCase):
         cls.sql.execute("CREATE TABLE items (id INT PRIMARY KEY, price DECIMAL(8, 2)) WITH (KAFKA_TOPIC='items', FORMAT='JSON', PARTITIONS=2)")
 
     def psql(self, *commands):
-        return run_command([PSQL, "-XAt", "-vON_ERROR_STOP=1", "-h127.0.0.1", f"-p{self.sql.port}", *(f"-c{command}" for command in commands)])
+        return output_of(psql(), "-XAt", "-vON_ERROR_STOP=1", "-h127.0.0.1", f"-p{self.sql.port}", *(f"-c{command}" for command in commands))
 
     def test_values_survive_as_text_and_binary_parameters_and_results(self):
         columns = ", ".join(f"c{number} {kind}" for number, kind in enumerate(VALUES))
@@ -44,7 +46,7 @@ class Protocol(unittest.TestCase):
         rows = [(0, *VALUES.values()), (1, *VALUES.values()), (2, *[None] * len(VALUES))]
         for row, placeholder in zip(rows, ["%t", "%b", "%s"], strict=True):
             self.sql.execute(f"INSERT INTO typed VALUES ({', '.join([placeholder] * len(row))})", row)
-        eventually(lambda: require(len(self.sql.execute("SELECT * FROM copied").fetchall()) == 3, "rows are missing"), 60)
+        eventually(lambda: require(len(self.sql.execute("SELECT * FROM copied").fetchall()) == 3, "rows are missing"))
         for binary in [False, True]:
             for row in rows:
                 found = self.sql.connection.execute('SELECT * FROM public."copied" WHERE id = %s', row[:1], binary=binary, prepare=True)
@@ -83,7 +85,7 @@ class Protocol(unittest.TestCase):
 
     def test_a_malformed_message_ends_only_its_connection(self):
         for message in [b"POST / HTTP/1.1\r\n\r\n", struct.pack("!ii", 8, 1), struct.pack("!ii", 3, 3 << 16)]:
-            with self.subTest(message), socket.create_connection(("127.0.0.1", self.sql.port), 30) as raw:
+            with self.subTest(message), socket.create_connection(("127.0.0.1", self.sql.port), TIMEOUT) as raw:
                 raw.sendall(message)
                 self.assertIn(b"08P01", raw.recv(1000))
         self.assertEqual(self.psql("SELECT 1"), "1\n")
@@ -91,10 +93,9 @@ class Protocol(unittest.TestCase):
 
 class Secured(unittest.TestCase):
     def test_tls_passwords_and_acls_are_those_of_the_rest_api(self):
-        started = self.enterContext(processes())
-        listeners = [f"--{name}-listen=127.0.0.1:0" for name in ["kafka", "connect", "sql"]]
-        ready = await_ready(started.start("dev", [TIDEMILL, "dev", "--secure", "--no-samples", "--no-registry", *listeners]))
-        security = started.directory / ".tidemill" / "security"
+        dev = self.enterContext(DevServer("--secure", "--no-registry")).start()
+        ready = dev.addresses
+        security = dev.security_directory
         password = re.search(r'password="([^"]+)"', (security / "client.properties").read_text())[1]
 
         def connect(**options):
@@ -102,7 +103,7 @@ class Secured(unittest.TestCase):
             return psycopg.connect(f"postgresql://{ready['pg']}", autocommit=True, **known | options)
 
         def admin(*arguments, stdin=""):
-            run_command([TIDEMILL, *arguments, "--bootstrap-server", ready["kafka"], "--client-config", security / "client.properties"], stdin)
+            output_of(TIDEMILL, *arguments, "--bootstrap-server", ready["kafka"], "--client-config", security / "client.properties", stdin=stdin)
 
         self.assertRaisesRegex(psycopg.OperationalError, "requires TLS", connect, sslmode="disable")
         self.assertRaisesRegex(psycopg.OperationalError, "authentication failed", connect, password="wrong")
@@ -120,6 +121,6 @@ class Secured(unittest.TestCase):
             except psycopg.OperationalError as error:
                 return require(False, error)
 
-        with eventually(log_in, 60) as connection:
+        with eventually(log_in) as connection:
             for statement in ["SELECT * FROM secrets", "CREATE MATERIALIZED VIEW leak AS SELECT * FROM secrets"]:
                 self.assertRaises(psycopg.errors.InsufficientPrivilege, connection.execute, statement)

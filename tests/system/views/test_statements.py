@@ -3,9 +3,10 @@
 import unittest
 
 import psycopg
-from checks import eventually, require
-from oracle import compare, read
-from servers import Deployment, postgres
+
+from system.support.checks import eventually, require
+from system.views.deployment import Deployment, postgres
+from system.views.oracle import compare, read
 
 REJECTED = [
     ("SELECT a, COUNT(*) AS n FROM t\n  GROUP BY ROLLUP (a)", r"Line: 2, Col: 12: .*do not support GROUPING SETS"),
@@ -48,7 +49,7 @@ class Statements(unittest.TestCase):
         cls.sql.execute("INSERT INTO t VALUES (1, 10), (2, 10), (3, 0)")
 
     def expect(self, view, rows):
-        eventually(lambda: compare(read(self.sql, f"SELECT * FROM {view}"), rows), 120)
+        eventually(lambda: compare(read(self.sql, f"SELECT * FROM {view}"), rows))
 
     def test_unsupported_constructs_are_rejected_by_name_and_position(self):
         for query, message in REJECTED:
@@ -99,7 +100,7 @@ class Statements(unittest.TestCase):
         notices = []
         with self.sql.connect(autocommit=True) as connection:
             connection.add_notice_handler(lambda notice: notices.append(notice.message_primary))
-            eventually(lambda: require(connection.execute("SHOW MATERIALIZED VIEWS") and "zero" in "".join(notices), notices), 30)
+            eventually(lambda: require(connection.execute("SHOW MATERIALIZED VIEWS") and "zero" in "".join(notices), notices))
 
     def test_a_view_that_only_appends_is_read_from_its_topic(self):
         self.sql.execute("CREATE STREAM notes (n INT) WITH (KAFKA_TOPIC='notes', FORMAT='JSON', PARTITIONS=2)")

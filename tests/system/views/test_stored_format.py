@@ -8,8 +8,8 @@ import tarfile
 import unittest
 from pathlib import Path
 
-from oracle import Source, differences
-from servers import Deployment, postgres
+from system.views.deployment import Deployment, postgres
+from system.views.oracle import Source, differences
 
 STORED = Path(__file__).with_name("stored")
 QUERIES = {
@@ -57,10 +57,10 @@ class StoredFormat(unittest.TestCase):
             for name, query in (QUERIES | STREAM_QUERIES).items():
                 deployment.sql.execute(f"CREATE MATERIALIZED VIEW {name} AS {query}")
             self.assertEqual(differences(deployment, database, QUERIES | STREAM_RESULTS), [])
-            deployment.sql.process.require_clean_shutdown()
-            deployment.broker.require_clean_shutdown()
+            deployment.sql.stop()
+            deployment.broker.stop()
             with tarfile.open(path, "x:gz") as archive:
-                archive.add(deployment.broker.log.with_name("log"), "log")
+                archive.add(deployment.directory / "log", "log")
 
     def test_stored_views_retract_their_stored_rows(self):
         if name := os.environ.get("WRITE_FIXTURE"):

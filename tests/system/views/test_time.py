@@ -5,9 +5,9 @@ import random
 import time
 import unittest
 
-from checks import eventually, require
-from oracle import Source, await_idle, compare, differences, read
-from servers import Deployment, postgres
+from system.support.checks import eventually, require
+from system.views.deployment import Deployment, postgres
+from system.views.oracle import Source, await_idle, compare, differences, read
 
 START = datetime.datetime.fromisoformat("2020-01-01T00:00:00")
 FINAL = "WATERMARK_DELAY='5 SECONDS', EMIT='FINAL'"
@@ -33,7 +33,7 @@ class Time(unittest.TestCase):
 
     def expect(self, view, rows):
         await_idle(self.sql, 120)
-        eventually(lambda: compare(read(self.sql, f"SELECT * FROM {view}"), rows), 60)
+        eventually(lambda: compare(read(self.sql, f"SELECT * FROM {view}"), rows))
 
     def warnings(self):
         found = []
@@ -55,7 +55,7 @@ class Time(unittest.TestCase):
         self.expect("busiest", [(at(0), 3)])
         self.produce("clicks", 1, ("a", 4), ("b", 26))
         self.expect("busiest", [(at(0), 3), (at(10), 2)])
-        eventually(lambda: require("behind the watermark" in self.warnings(), "the late record is not reported"), 30)
+        eventually(lambda: require("behind the watermark" in self.warnings(), "the late record is not reported"))
 
     def test_final_groups_feed_joins_and_aggregates_as_in_postgres(self):
         calls = "COUNT(*) AS n, COUNT(DISTINCT i) AS kinds, SUM(i) AS total, MAX(i) AS most"
@@ -98,7 +98,7 @@ class Time(unittest.TestCase):
         # Its watermark follows the wall clock, so its lag is not steadily 0.
         self.addCleanup(self.sql.execute, "DROP MATERIALIZED VIEW stays")
         expected = [("a", at(1), at(22), 3), ("b", at(5), at(15), 1), ("a", at(30), at(40), 1)]
-        eventually(lambda: compare(read(self.sql, "SELECT * FROM stays"), expected), 120)
+        eventually(lambda: compare(read(self.sql, "SELECT * FROM stays"), expected))
 
     def test_sessions_merge_when_a_late_row_bridges_them(self):
         calls = "COUNT(*) AS n, COUNT(i) FILTER (WHERE i > 3) AS many, SUM(i) AS total, SUM(d) AS exact, AVG(f) AS mean, MIN(i) AS least, MAX(f) AS most"

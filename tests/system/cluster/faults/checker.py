@@ -4,7 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from itertools import pairwise, zip_longest
 
-from fault_history import COPY_TOPIC, TRANSACTIONAL_TOPIC, History, Outcome, Record
+from system.cluster.faults.history import COPY_TOPIC, TRANSACTIONAL_TOPIC, History, Outcome, Record
 
 # The kind of anomaly, and an affected record.
 Anomaly = tuple[str, Record]

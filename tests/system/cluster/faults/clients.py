@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from functools import partial
 from itertools import count
+from typing import NamedTuple
 
-from checks import require
 from confluent_kafka import (
     OFFSET_BEGINNING,
     Consumer,
@@ -19,7 +19,8 @@ from confluent_kafka import (
     Producer,
     TopicPartition,
 )
-from fault_history import (
+
+from system.cluster.faults.history import (
     COPY_TOPIC,
     IDEMPOTENT_TOPIC,
     TOPICS,
@@ -29,7 +30,8 @@ from fault_history import (
     Record,
     Write,
 )
-from kafka_admin import PARTITIONS, client_config
+from system.kafka.admin import PARTITIONS, client_config
+from system.support.checks import require
 
 # The timeout of one attempt of a transactional call, and of all attempts.
 CALL_TIMEOUT = 4
@@ -37,10 +39,14 @@ RETRY_TIMEOUT = 120
 READERS_GROUP = "readers"
 COPIER_ID = "copier"
 
-# The offsets that a transaction commits, and the metadata of their group.
-ConsumedOffsets = tuple[list[TopicPartition], object]
-
 log = logging.getLogger("clients")
+
+
+class ConsumedOffsets(NamedTuple):
+    """The offsets that a transaction commits."""
+
+    positions: list[TopicPartition]
+    group_metadata: object
 
 
 def common_settings(bootstrap: str, name: str) -> dict[str, object]:
@@ -232,14 +238,16 @@ class Copier:
     def step(self) -> None:
         while message := poll(self._consumer, 0):
             self._batch.append(to_record(message))
-        batch, self._batch = self._batch, []
+        batch = self._batch
+        self._batch = []
         if not batch or not self._is_assigned:
             return
         ends = {record.partition: record.offset + 1 for record in batch}
         offsets = [TopicPartition(TRANSACTIONAL_TOPIC, partition, end) for partition, end in ends.items()]
         copies = [record._replace(topic=COPY_TOPIC, offset=None) for record in batch]
         commit = self._random.random() >= 0.03
-        if self._transactions.run(copies, commit, (offsets, self._consumer.consumer_group_metadata())) != Outcome.COMMITTED:
+        consumed = ConsumedOffsets(offsets, self._consumer.consumer_group_metadata())
+        if self._transactions.run(copies, commit, consumed) != Outcome.COMMITTED:
             self._rejoin()
 
     def close(self) -> None:
@@ -247,7 +255,8 @@ class Copier:
 
     def _rejoin(self) -> None:
         self._is_assigned = False
-        on_assign, on_revoke = partial(self._on_rebalance, True), partial(self._on_rebalance, False)
+        on_assign = partial(self._on_rebalance, True)
+        on_revoke = partial(self._on_rebalance, False)
         self._consumer.subscribe([TRANSACTIONAL_TOPIC], on_assign=on_assign, on_revoke=on_revoke)
 
     def _on_rebalance(self, is_assigned: bool, _consumer: Consumer, _partitions: list[TopicPartition]) -> None:

@@ -5,18 +5,26 @@ import socket
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import NamedTuple
 
-from checks import CheckFailed
-from fault_load import Load
-from fault_network import CLIENTS, Link, Network
-from fault_targets import ROLES
-from nodes import Cluster, Node, wait_until
+from system.cluster.faults.load import Load
+from system.cluster.faults.network import CLIENTS, Link, Network
+from system.cluster.faults.targets import ROLES
+from system.cluster.nodes import Cluster, Node
+from system.support.checks import CheckFailed, eventually
 
+
+class Seconds(NamedTuple):
+    min: float
+    max: float
+
+
+DOWN_SECONDS = Seconds(0, 1)
 # Durations are on both sides of the broker session timeout of 3 s.
-PAUSE_SECONDS = (0.2, 4.5)
-PARTITION_SECONDS = (0.5, 5.0)
+PAUSE_SECONDS = Seconds(0.2, 4.5)
+PARTITION_SECONDS = Seconds(0.5, 5.0)
 # Beyond replica.lag.time.max.ms, so that a leader removes a follower that the controller has not fenced.
-LONG_PARTITION_SECONDS = (13.0, 16.0)
+LONG_PARTITION_SECONDS = Seconds(13.0, 16.0)
 
 
 def both_ways(links: list[Link]) -> list[Link]:
@@ -47,7 +55,7 @@ class Injector:
     def kill_leader(self) -> None:
         node = self._target()
         node.kill()
-        self._hold((0, 1), failover_probability=0.4)
+        self._hold(DOWN_SECONDS, failover_probability=0.4)
         node.start()
 
     def pause(self) -> None:
@@ -81,19 +89,19 @@ class Injector:
     def wipe_disk(self) -> None:
         node = self._target()
         node.wipe()
-        self._hold((0, 1), failover_probability=0.4)
+        self._hold(DOWN_SECONDS, failover_probability=0.4)
         node.start()
 
     def _target(self) -> Node:
         role = self.chooser.choice(list(ROLES))
-        node = wait_until(lambda: ROLES[role](self.cluster, self.chooser))
+        node = eventually(lambda: ROLES[role](self.cluster, self.chooser))
         self.log(f"the target is node {node.id}, the {role}")
         return node
 
-    def _hold(self, seconds: tuple[float, float], failover_probability: float) -> None:
+    def _hold(self, seconds: Seconds, failover_probability: float) -> None:
         """Keeps the fault in place, either until the load continues without the target or for a time in `seconds`."""
         if self.chooser.random() >= failover_probability:
-            duration = self.chooser.uniform(*seconds)
+            duration = self.chooser.uniform(seconds.min, seconds.max)
             self.log(f"the fault lasts {duration:.1f} s")
             time.sleep(duration)
             return

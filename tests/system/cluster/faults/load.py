@@ -2,11 +2,11 @@
 
 from contextlib import ExitStack
 
-from checks import eventually, require_none
-from fault_clients import Copier, IdempotentWriter, Reader, TransactionalWriter
-from fault_history import COPY_TOPIC, TRANSACTIONAL_TOPIC, History, Outcome
-from kafka_admin import PARTITIONS
-from periodic import Periodic
+from system.cluster.faults.clients import Copier, IdempotentWriter, Reader, TransactionalWriter
+from system.cluster.faults.history import COPY_TOPIC, TRANSACTIONAL_TOPIC, History, Outcome
+from system.kafka.admin import PARTITIONS
+from system.support.checks import eventually, require_none
+from system.support.periodic import Periodic
 
 WRITER_IDS = ("writer-a", "writer-b")
 PROGRESS_TIMEOUT = 60
@@ -66,4 +66,4 @@ class Load(ExitStack):
             stalled = [key for key, target in targets.items() if all(r.latest.get(key, -1) < target for r in self._readers)]
             require_none(stalled, f"of {len(targets)} combinations of topic, partition and writer are stalled")
 
-        eventually(require_targets, PROGRESS_TIMEOUT, interval=0.05)
+        eventually(require_targets, PROGRESS_TIMEOUT)

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 from pathlib import Path
 
-from checks import require
+from system.support.checks import require
 
 BATCH_PREFIX = struct.Struct(">qi")  # base offset, length of the rest
 

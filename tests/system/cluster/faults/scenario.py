@@ -1,29 +1,30 @@
-"""Runs the faults in a seeded order under load, then checks the history and the replicas. Start it with `faults`."""
+"""Runs the faults in a seeded order under load, then checks the history and the replicas. slow_faults.py starts it."""
 
 import faulthandler
 import logging
 import math
 import os
 import random
+import sys
 import time
-import unittest
 from collections import Counter
 from collections.abc import Callable
+from contextlib import ExitStack
 from typing import NamedTuple
 
-from checks import require, require_none
-from fault_checker import anomalies
-from fault_clients import read_final_log
-from fault_history import IDEMPOTENT_TOPIC, TOPICS, History, Outcome
-from fault_injection import Injector
-from fault_load import Load
-from fault_network import Network, host
-from fault_replicas import require_identical_replicas
-from fault_targets import GROUP_TOPIC, TRANSACTION_TOPIC
-from kafka_admin import create_topics, partitions_of
-from nodes import Cluster, wait_until
-from processes import Processes
-from report import Report
+from system.cluster.faults.checker import anomalies
+from system.cluster.faults.clients import read_final_log
+from system.cluster.faults.history import IDEMPOTENT_TOPIC, TOPICS, History, Outcome
+from system.cluster.faults.injection import Injector
+from system.cluster.faults.load import Load
+from system.cluster.faults.network import Network, host
+from system.cluster.faults.replicas import require_identical_replicas
+from system.cluster.faults.targets import GROUP_TOPIC, TRANSACTION_TOPIC
+from system.cluster.nodes import Cluster
+from system.kafka.admin import create_topics, partitions_of
+from system.support.checks import eventually, require, require_none
+from system.support.report import Report
+from system.support.servers import ServerGroup
 
 NODE_IDS = (1, 2, 3)
 FULL_ROUNDS = 200
@@ -52,23 +53,25 @@ def schedule(rounds: int, seed: int) -> list[Fault]:
     return faults
 
 
-class FaultSuite(unittest.TestCase):
-    def setUp(self) -> None:
-        self.rounds, self.seed = int(os.environ["ROUNDS"]), int(os.environ["SEED"])
+class Scenario(ExitStack):
+    def __init__(self, rounds: int, seed: int) -> None:
+        super().__init__()
+        self.rounds = rounds
+        self.seed = seed
         require(self.rounds > 0, "ROUNDS must be positive")
         self.report = Report()
         self.history = History()
         self.injected: Counter[str] = Counter()
         self.compared_batches = 0
-        self.cluster = self.enterContext(Cluster(name="faults"))
+        self.cluster = self.enter_context(Cluster(name="faults"))
         logging.basicConfig(filename=self.cluster.directory / "clients.log", level="INFO", format="%(asctime)s %(message)s")
-        self.network = Network(self.enterContext(Processes(self.cluster.directory / "network")), NODE_IDS)
+        self.network = Network(self.enter_context(ServerGroup("network")), NODE_IDS)
         for node_id in NODE_IDS:
             self.cluster.add(node_id, host=host(node_id), prefix=self.network.prefix(node_id))
         self.cluster.start()
         create_topics(self.cluster.bootstrap, TOPICS)
 
-    def test_faults_under_load(self) -> None:
+    def run(self) -> None:
         with self.report.check("the load runs to its end"), Load(self.cluster.bootstrap, self.history, self.seed) as load:
             load.wait_for_progress()
             for number, fault in enumerate(schedule(self.rounds, self.seed), start=1):
@@ -82,7 +85,6 @@ class FaultSuite(unittest.TestCase):
         self.history.save(self.cluster.directory / "history.json")
         self.report.print_summary()
         print(self.summary(), flush=True)
-        self.assertFalse(self.report.failures)
 
     def run_fault(self, fault: Fault, injector: Injector) -> None:
         """Raises an exception, which ends the faults, only if the cluster or the load cannot be brought back."""
@@ -93,7 +95,7 @@ class FaultSuite(unittest.TestCase):
             self.cluster.wait_until_healthy()
             injector.load.wait_for_progress()
             for node in self.cluster:
-                node.process.require_alive()
+                node.require_alive()
         if len(self.report.failures) > failures:
             self.network.heal()
             for node in self.cluster:
@@ -116,9 +118,9 @@ class FaultSuite(unittest.TestCase):
                 for partition in partitions_of(self.cluster.bootstrap, topic)
             ]
             directories = [node.data_directory for node in self.cluster]
-            self.compared_batches = wait_until(lambda: require_identical_replicas(directories, partitions), 30)
+            self.compared_batches = eventually(lambda: require_identical_replicas(directories, partitions))
         with self.report.check("no node has panicked"):
-            lines = [line for node in self.cluster for line in node.log_file.read_text(errors="replace").splitlines()]
+            lines = [line for node in self.cluster for line in node.log().splitlines()]
             require_none([line for line in lines if "panicked" in line], "log lines report a panic")
 
     def summary(self) -> str:
@@ -130,3 +132,9 @@ class FaultSuite(unittest.TestCase):
             f"{transactions[Outcome.ABORTED]} aborted transactions, {len(self.history.final_log)} records, "
             f"{self.compared_batches} identical batches on each replica; {time.monotonic() - self.report.started:.0f} s"
         )
+
+
+if __name__ == "__main__":
+    with Scenario(int(os.environ.get("ROUNDS", FULL_ROUNDS)), int(os.environ.get("SEED", "0"))) as scenario:
+        scenario.run()
+    sys.exit(1 if scenario.report.failures else 0)

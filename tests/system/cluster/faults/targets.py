@@ -4,12 +4,13 @@ import json
 import random
 from functools import partial
 
-from checks import require
-from fault_clients import COPIER_ID, READERS_GROUP
-from fault_history import TOPICS
-from fault_load import WRITER_IDS
-from kafka_admin import partitions_of
-from nodes import Cluster, Node, succeeded
+from system.cluster.faults.clients import COPIER_ID, READERS_GROUP
+from system.cluster.faults.history import TOPICS
+from system.cluster.faults.load import WRITER_IDS
+from system.cluster.nodes import Cluster, Node
+from system.kafka.admin import partitions_of
+from system.support.checks import require
+from system.support.commands import succeeded
 
 GROUP_TOPIC = "__consumer_offsets"
 TRANSACTION_TOPIC = "__transaction_state"
@@ -25,7 +26,7 @@ def java_hash_code(text: str) -> int:
     return unsigned - 2**32 if unsigned >= 2**31 else unsigned
 
 
-def coordinator(topic: str, keys: tuple[str, ...], cluster: Cluster, chooser: random.Random) -> Node:
+def coordinator(topic: str, keys: list[str], cluster: Cluster, chooser: random.Random) -> Node:
     leaders = {partition.id: partition.leader for partition in partitions_of(cluster.bootstrap, topic)}
     return cluster[leaders[abs(java_hash_code(chooser.choice(keys))) % len(leaders)]]
 
@@ -39,7 +40,7 @@ def active_controller(cluster: Cluster, _chooser: random.Random) -> Node:
 
 ROLES = {
     "partition leader": partition_leader,
-    "group coordinator": partial(coordinator, GROUP_TOPIC, (READERS_GROUP, COPIER_ID)),
-    "transaction coordinator": partial(coordinator, TRANSACTION_TOPIC, (*WRITER_IDS, COPIER_ID)),
+    "group coordinator": partial(coordinator, GROUP_TOPIC, [READERS_GROUP, COPIER_ID]),
+    "transaction coordinator": partial(coordinator, TRANSACTION_TOPIC, [*WRITER_IDS, COPIER_ID]),
     "active controller": active_controller,
 }

@@ -4,9 +4,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from checks import CheckFailed
-from fault_checker import anomalies
-from fault_history import (
+from system.cluster.faults.checker import anomalies
+from system.cluster.faults.history import (
     COPY_TOPIC,
     IDEMPOTENT_TOPIC,
     TRANSACTIONAL_TOPIC,
@@ -15,7 +14,8 @@ from fault_history import (
     Record,
     Write,
 )
-from fault_replicas import BATCH_PREFIX, require_identical_replicas
+from system.cluster.faults.replicas import BATCH_PREFIX, require_identical_replicas
+from system.support.checks import CheckFailed
 
 PLAIN = [Record(IDEMPOTENT_TOPIC, 0, number, "plain", number) for number in range(3)]
 COMMITTED = [Record(TRANSACTIONAL_TOPIC, number, 0, "a", number) for number in range(2)]

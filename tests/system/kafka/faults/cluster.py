@@ -1,13 +1,13 @@
 """Three Apache Kafka or Tidemill nodes with the same properties, each a broker and a controller."""
 
-import os
-import signal
-import uuid
 from abc import ABC, abstractmethod
 
-from checks import eventually, require, require_none
-from kafka_admin import metadata
-from processes import free_port, java, run_command, write_properties
+from system.kafka.admin import metadata
+from system.support.checks import TIMEOUT, eventually, require, require_none
+from system.support.files import TIDEMILL, write_properties
+from system.support.java import CLUSTER_ID, kafka_node
+from system.support.ports import free_port
+from system.support.servers import Server
 
 NODE_IDS = (1, 2, 3)
 SETTINGS = {
@@ -29,22 +29,14 @@ SETTINGS = {
 class Cluster(ABC):
     def __init__(self, environment):
         self.environment = environment
-        self.processes = environment.processes
-        self.cluster_id = uuid.uuid4().hex[:21] + "A"
+        self.directory = environment.directory
         self.addresses = {node: f"127.0.0.1:{free_port()}" for node in NODE_IDS}
         self.bootstrap = ",".join(self.addresses.values())
-        self.running = {}
+        self.nodes = {}
 
     @abstractmethod
-    def _format_node(self, properties_file):
-        """Prepares the data directory of a node."""
-
-    @abstractmethod
-    def _node_command(self, properties_file):
-        """Returns the command that runs a node."""
-
-    def _properties_file(self, node):
-        return self.processes.directory / f"node-{node}.properties"
+    def _new_node(self, properties_file):
+        """Returns the server of a node without launching it."""
 
     def format(self):
         controllers = {node: f"127.0.0.1:{free_port()}" for node in NODE_IDS}
@@ -55,36 +47,29 @@ class Cluster(ABC):
                 "controller.quorum.voters": ",".join(f"{voter}@{at}" for voter, at in controllers.items()),
                 "listeners": f"PLAINTEXT://{address},CONTROLLER://{controllers[node]}",
                 "advertised.listeners": f"PLAINTEXT://{address}",
-                "log.dirs": self.processes.directory / f"node-{node}",
+                "log.dirs": self.directory / f"node-{node}",
             }
-            self._format_node(write_properties(self._properties_file(node), properties))
+            file = write_properties(self.directory / f"node-{node}.properties", properties)
+            self.nodes[node] = self.environment.enter_context(self._new_node(file))
 
     def start(self, *nodes):
         for node in nodes:
-            command = self._node_command(self._properties_file(node))
-            self.running[node] = self.processes.start(f"node-{node}", command)
+            self.nodes[node].launch()
 
     def kill(self, *nodes):
         for node in nodes:
-            self.running[node].require_alive()
-            self.running[node].kill()
+            self.nodes[node].require_alive()
+            self.nodes[node].process.kill()
         for node in nodes:
-            self.running[node].wait()
-
-    def suspend(self, node):
-        self.running[node].require_alive()
-        self.running[node].send_signal(signal.SIGSTOP)
-
-    def resume(self, node):
-        self.running[node].send_signal(signal.SIGCONT)
+            self.nodes[node].wait_for_exit()
 
     def wait_until_healthy(self):
         """Waits until every node reports three brokers, full ISRs and preferred leaders."""
-        eventually(self._require_healthy, 180, interval=1)
+        eventually(self._require_healthy, 2 * TIMEOUT)
 
     def _require_healthy(self):
         for node, address in self.addresses.items():
-            self.running[node].require_alive()
+            self.nodes[node].require_alive()
             view = metadata(address)
             require(len(view.brokers) == len(NODE_IDS), f"node {node} reports the brokers {list(view.brokers)}")
             degraded = [
@@ -97,20 +82,14 @@ class Cluster(ABC):
 
 
 class KafkaCluster(Cluster):
-    def _format_node(self, properties_file):
-        arguments = ["format", "-t", self.cluster_id, "-c", properties_file]
-        run_command(java(os.environ["KAFKA_CLASSPATH"], "kafka.tools.StorageTool", *arguments))
-
-    def _node_command(self, properties_file):
-        return java(os.environ["KAFKA_CLASSPATH"], "kafka.Kafka", properties_file)
+    def _new_node(self, properties_file):
+        return kafka_node(properties_file)
 
 
 class TidemillCluster(Cluster):
-    def _format_node(self, properties_file):
-        """A Tidemill node formats its directory at its first start."""
-
-    def _node_command(self, properties_file):
-        return [self.environment.tidemill, "broker", properties_file, f"-Xcluster.id={self.cluster_id}"]
+    def _new_node(self, properties_file):
+        command = [TIDEMILL, "broker", properties_file, f"-Xcluster.id={CLUSTER_ID}"]
+        return Server(properties_file.stem, command, self.directory)
 
 
 CLUSTERS = {"kafka": KafkaCluster, "tidemill": TidemillCluster}

@@ -3,17 +3,17 @@
 import time
 from functools import partial
 
-import connect_status
-from checks import require
-from cluster import CLUSTERS, NODE_IDS
-from deployment import Deployment
-from kafka_admin import partitions_of
-from periodic import Periodic
-from processes import run_command
-from resume_times import ResumeTimer
-from workloads import WORKLOADS
-from workloads.connect import Connect
-from workloads.control import Control
+from system.kafka.admin import partitions_of
+from system.kafka.faults import connect_status
+from system.kafka.faults.cluster import CLUSTERS, NODE_IDS
+from system.kafka.faults.deployment import Deployment
+from system.kafka.faults.resume_times import ResumeTimer
+from system.kafka.faults.workloads.connect import Connect
+from system.kafka.faults.workloads.control import Control
+from system.support.checks import require
+from system.support.commands import output_of
+from system.support.files import TIDEMILL
+from system.support.periodic import Periodic
 
 OUTAGE_SECONDS = 180
 # Shorter than the connection setup timeout of 10 s, which a request to the suspended node would wait for.
@@ -29,15 +29,15 @@ def kill_node(node, cluster, _deployment, start_timer):
 def suspend_node(node, cluster, deployment, start_timer):
     environment = deployment.environment
     partition = next(p for p in partitions_of(cluster.bootstrap, "control-input") if p.leader != node)
-    cluster.suspend(node)
+    cluster.nodes[node].pause()
     timer = start_timer()
     with environment.report.check("a read from a healthy broker does not wait for the suspended broker"):
-        consume = [environment.tidemill, "consume", "control-input", "--from-beginning", "--count", 1, "-o", "jsonl"]
+        consume = [TIDEMILL, "consume", "control-input", "--from-beginning", "--count", 1, "-o", "jsonl"]
         target = ["--partition", partition.id, "--bootstrap-server", cluster.addresses[partition.leader]]
-        printed = run_command(consume + target, timeout=HEALTHY_READ_TIMEOUT)
+        printed = output_of(*consume, *target, timeout=HEALTHY_READ_TIMEOUT)
         require(len(printed.splitlines()) == 1, f"expected one record, got {printed!r}")
     timer.check()
-    cluster.resume(node)
+    cluster.nodes[node].resume()
 
 
 def outage(cluster, deployment, start_timer):
@@ -62,20 +62,22 @@ def log_coordinators(cluster, report):
     report.log(f"injecting the fault; group coordinator: node {group}, transaction coordinator: node {transaction}")
 
 
-def run(environment, brokers, workload_names, faults):
+def run_faults(environment, brokers, workloads, faults):
     report = environment.report
     report.scenario = "first-start"
     cluster = CLUSTERS[brokers](environment)
     cluster.format()
     cluster.start(*NODE_IDS)
     cluster.wait_until_healthy()
-    environment.bootstrap, environment.brokers = cluster.bootstrap, len(NODE_IDS)
+    environment.bootstrap = cluster.bootstrap
+    environment.brokers = len(NODE_IDS)
     report.log(f"three {brokers} nodes listen on {cluster.bootstrap}")
 
     with Deployment(environment) as deployment:
         # The control starts last, so that Tidemill meets a cluster without coordinator topics.
-        deployment.start([*(workload for name in workload_names for workload in WORKLOADS[name]), Control])
-        control, connect = deployment.find(Control), deployment.find(Connect)
+        deployment.start([*workloads, Control])
+        control = deployment.find(Control)
+        connect = deployment.find(Connect)
         require(control, "the control is not running")
         monitor = None
         if connect:

@@ -4,8 +4,7 @@ import re
 import time
 from collections import Counter
 
-import rest
-from checks import CheckFailed, require
+from system.support.checks import CheckFailed, require
 
 INTERVAL = 0.5
 # The status and the metrics are separate requests, and a task needs a moment to start or stop.
@@ -22,7 +21,9 @@ def task_count(metrics, connector):
 
 class StatusMonitor:
     def __init__(self, connect, control_output, report):
-        self.connect, self.control_output, self.report = connect, control_output, report
+        self.connect = connect
+        self.control_output = control_output
+        self.report = report
         self.confirmed = Counter()  # connector -> samples in which the status and the metrics both showed the task
         self._states = {}
         self._suspect_since = {}
@@ -36,7 +37,9 @@ class StatusMonitor:
                 is_absent = is_running and not self._has_task(output.name)
             except CheckFailed:
                 # An error response does not claim that the task runs.
-                states, is_running, is_absent = "unavailable", False, False
+                states = "unavailable"
+                is_running = False
+                is_absent = False
             if self._states.get(output.name) != states:
                 self._states[output.name] = states
                 self.report.log(f"task states of {output.name}: {states}")
@@ -50,7 +53,7 @@ class StatusMonitor:
             self._track(output.name, "only the control has output", is_stalled, STALLED_TOLERANCE)
 
     def _has_task(self, connector):
-        return task_count(rest.request(self.connect.address, "/metrics", timeout=2), connector) > 0
+        return task_count(self.connect.status_client.call("GET", "/metrics").text, connector) > 0
 
     def _track(self, connector, symptom, is_present, tolerance):
         now = time.monotonic()
@@ -61,7 +64,8 @@ class StatusMonitor:
 
     def check(self):
         """Reports the violations since the previous call."""
-        violations, self._violations = self._violations, set()
+        violations = self._violations
+        self._violations = set()
         with self.report.check("Connect reports only running tasks as RUNNING"):
             require(not violations, "; ".join(sorted(violations)))
             for output in self.connect.outputs:

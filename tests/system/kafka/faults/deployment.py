@@ -4,10 +4,10 @@ import time
 from contextlib import ExitStack
 from functools import partial
 
-import feeder
-from checks import eventually, require, require_none
-from periodic import Periodic
-from workloads.control import Control
+from system.kafka.faults import feeder
+from system.kafka.faults.workloads.control import Control
+from system.support.checks import TIMEOUT, eventually, require, require_none
+from system.support.periodic import Periodic
 
 
 class Deployment(ExitStack):
@@ -40,11 +40,11 @@ class Deployment(ExitStack):
 
     def check_processes(self):
         """Reports each workload that has exited, and excludes it from later checks."""
-        exited = [workload for workload in self.workloads if workload.process.poll() is not None]
+        exited = [workload for workload in self.workloads if not workload.server.is_running]
         self.workloads = [workload for workload in self.workloads if workload not in exited]
         for workload in exited:
             with self.report.check(f"{workload.name} stays alive"):
-                workload.process.require_alive()
+                workload.server.require_alive()
 
     def check_progress(self):
         first_sequence = self.feeder.next_sequence
@@ -55,14 +55,14 @@ class Deployment(ExitStack):
             require_none(stalled, "outputs are stalled")
 
         with self.report.check("all workloads process new records on every partition"):
-            eventually(all_have_progressed, 60)
+            eventually(all_have_progressed)
             require(self.workloads, "no workload is running")
 
     def check_results(self):
         self._feeding.close()
         self.feeder.flush()
         total = self.feeder.next_sequence
-        deadline = time.monotonic() + 45
+        deadline = time.monotonic() + TIMEOUT
         correct = []
         for workload in self.workloads:
             with self.report.check(f"{workload.name} has the expected output for {total} records"):
@@ -73,7 +73,7 @@ class Deployment(ExitStack):
         for workload in self.workloads:
             if not isinstance(workload, Control):
                 with self.report.check(f"{workload.name} exits with code 0 on SIGTERM"):
-                    workload.process.require_clean_shutdown()
+                    workload.server.stop()
         # A shutdown commits open transactions, which may contain duplicates.
         time.sleep(2)
         for workload in correct:

@@ -2,9 +2,10 @@
 
 import threading
 
-from checks import require, require_none
 from confluent_kafka import Producer
-from kafka_admin import PARTITIONS, client_config
+
+from system.kafka.admin import PARTITIONS, client_config
+from system.support.checks import require, require_none
 
 INTERVAL = 0.1
 

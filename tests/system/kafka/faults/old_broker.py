@@ -1,16 +1,20 @@
 """One Apache Kafka 2.6 broker with ZooKeeper."""
 
-import os
 
-from checks import eventually, require
-from kafka_admin import metadata
-from processes import free_port, java, write_properties
+from system.kafka.admin import metadata
+from system.support.checks import eventually, require
+from system.support.files import write_properties
+from system.support.java import java
+from system.support.ports import free_port
+from system.support.tools import old_kafka_classpath
 
 
-def start(processes):
+def start_old_broker(servers):
     """Returns the address of the broker once it serves metadata."""
-    classpath, directory = os.environ["OLD_KAFKA_CLASSPATH"], processes.directory
-    zookeeper_port, address = free_port(), f"127.0.0.1:{free_port()}"
+    classpath = old_kafka_classpath()
+    directory = servers.directory
+    zookeeper_port = free_port()
+    address = f"127.0.0.1:{free_port()}"
     zookeeper = {
         "dataDir": directory / "zookeeper",
         "clientPortAddress": "127.0.0.1",
@@ -18,7 +22,7 @@ def start(processes):
         "admin.enableServer": "false",
     }
     file = write_properties(directory / "zookeeper.properties", zookeeper)
-    processes.start("zookeeper", java(classpath, "org.apache.zookeeper.server.ZooKeeperServerMain", file, heap="128m"))
+    servers.launch("zookeeper", java(classpath, "org.apache.zookeeper.server.ZooKeeperServerMain", file, heap="128m"))
     broker = {
         "broker.id": 1,
         "zookeeper.connect": f"127.0.0.1:{zookeeper_port}",
@@ -34,11 +38,11 @@ def start(processes):
         "log.cleaner.dedupe.buffer.size": 8 << 20,
     }
     file = write_properties(directory / "broker.properties", broker)
-    process = processes.start("broker", java(classpath, "kafka.Kafka", file))
+    server = servers.launch("broker", java(classpath, "kafka.Kafka", file))
 
     def is_ready():
-        process.require_alive()
+        server.require_alive()
         require(metadata(address).brokers, "the broker has not registered")
 
-    eventually(is_ready, 90)
+    eventually(is_ready)
     return address

@@ -2,12 +2,12 @@
 
 import json
 
-import old_broker
-from checks import require, require_records
-from deployment import Deployment
-from kafka_admin import PARTITIONS, create_topics, partitions_of
-from processes import run_command
-from workloads import WORKLOADS
+from system.kafka.admin import PARTITIONS, create_topics, partitions_of
+from system.kafka.faults.deployment import Deployment
+from system.kafka.faults.old_broker import start_old_broker
+from system.support.checks import require, require_records
+from system.support.commands import output_of
+from system.support.files import TIDEMILL
 
 LINES = ["one", "two", "three"]
 
@@ -17,7 +17,7 @@ def check_commands(environment):
 
     def tidemill(*arguments, stdin=""):
         options = ["--bootstrap-server", environment.bootstrap, "--output", "jsonl"]
-        printed = run_command([environment.tidemill, *arguments, *options], stdin, timeout=30)
+        printed = output_of(TIDEMILL, *arguments, *options, stdin=stdin)
         return [json.loads(line) for line in printed.splitlines()]
 
     # The other commands use a topic that does not depend on `topic create`.
@@ -45,11 +45,12 @@ def check_commands(environment):
         require_records([(row["healthy"], row["brokers"]) for row in tidemill("health")], [(True, 1)])
 
 
-def run(environment, workload_names):
+def run_on_old_broker(environment, workloads):
     environment.report.scenario = "old-broker"
-    environment.bootstrap, environment.brokers = old_broker.start(environment.processes), 1
+    environment.bootstrap = start_old_broker(environment)
+    environment.brokers = 1
     check_commands(environment)
     with Deployment(environment) as deployment:
-        deployment.start([workload for name in workload_names for workload in WORKLOADS[name]])
+        deployment.start(workloads)
         deployment.check_progress()
         deployment.check_results()

@@ -4,8 +4,9 @@ import time
 from typing import NamedTuple
 
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaException, TopicPartition
-from feeder import input_partition
-from kafka_admin import PARTITIONS, client_config
+
+from system.kafka.admin import PARTITIONS, client_config
+from system.kafka.faults.feeder import input_partition
 
 
 class Record(NamedTuple):
@@ -23,7 +24,8 @@ class Output:
 
     def resumed_at(self, first_sequence):
         """The time by which input from `first_sequence` on had passed every input and output partition, or None."""
-        inputs, outputs = set(), set()
+        inputs = set()
+        outputs = set()
         for record in self.records:
             if record.sequence is not None and record.sequence >= first_sequence:
                 inputs.add(input_partition(record.sequence))
@@ -61,7 +63,8 @@ class TopicOutput(Output):
                     raise KafkaException(error)
                 print(f"observer of {self.name}: {error.str()}", flush=True)
                 continue
-            key, value = (message.key() or b"").decode(), message.value().decode()
+            key = (message.key() or b"").decode()
+            value = message.value().decode()
             self.records.append(Record(time.monotonic(), message.partition(), key, value, self._sequence_of(key, value)))
 
     def close(self):

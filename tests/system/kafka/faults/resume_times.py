@@ -2,7 +2,7 @@
 
 import time
 
-from checks import eventually, require
+from system.support.checks import eventually, require
 
 TOLERANCE = 15
 # A late workload is observed for this much longer, so that the table shows how late it is.
@@ -14,7 +14,8 @@ class ResumeTimer:
     """Create it immediately after injecting the fault."""
 
     def __init__(self, deployment, control_output):
-        self.deployment, self.control_output = deployment, control_output
+        self.deployment = deployment
+        self.control_output = control_output
         self.began = time.monotonic()
         self.first_sequence = deployment.feeder.next_sequence
 

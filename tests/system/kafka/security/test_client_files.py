@@ -4,24 +4,17 @@ import itertools
 import time
 import unittest
 
-from certificates import KEY_PASSWORD, STORE_PASSWORD
-from processes import write_properties
-from secured_cluster import (
-    PASSWORD,
-    SCRAM_PASSWORD,
-    SESSION_SECONDS,
-    TIDEMILL,
-    cluster,
-    eventually,
-    jaas,
-)
-from token_endpoint import CLIENT_SECRET, TokenEndpoint, token
+from system.kafka.security.secured_cluster import PASSWORD, SCRAM_PASSWORD, SESSION_SECONDS, cluster, escaped_jaas
+from system.support.certificates import KEY_PASSWORD, STORE_PASSWORD
+from system.support.checks import eventually, require_equal
+from system.support.files import TIDEMILL, write_properties
+from system.support.identity_provider import CLIENT_SECRET, identity_provider, unsigned_token
 
 ENDPOINT = "sasl.oauthbearer.token.endpoint.url"
 CA = {"ssl.ca.location": "ca.crt"}
 TLS = {"security.protocol": "SSL", **CA}
 SASL_SSL = {"security.protocol": "sasl_ssl", **CA}
-PLAIN = {"sasl.mechanism": "PLAIN", "sasl.jaas.config": jaas("plain.Plain", username="admin", password=PASSWORD)}
+PLAIN = {"sasl.mechanism": "PLAIN", "sasl.jaas.config": escaped_jaas("plain.Plain", username="admin", password=PASSWORD)}
 SCRAM = {**SASL_SSL, "sasl.mechanisms": "SCRAM-SHA-256", "sasl.username": "admin", "sasl.password": SCRAM_PASSWORD}
 OAUTH = {**SASL_SSL, "sasl.mechanism": "OAUTHBEARER"}
 PKCS12 = {**TLS, "ssl.keystore.location": "admin.p12", "ssl.keystore.password": STORE_PASSWORD}
@@ -35,7 +28,8 @@ class ClientFiles(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.kafka = cluster()
-        cls.tokens = TokenEndpoint()
+        cls.tokens = identity_provider()
+        cls.token_url = cls.tokens.token_urls["none"]
 
     def options(self, listener, properties):
         file = self.kafka.directory / "client.properties"
@@ -52,11 +46,11 @@ class ClientFiles(unittest.TestCase):
         return " \\\n".join((self.kafka.directory / name).read_text().splitlines())
 
     def oauth(self, secret=CLIENT_SECRET):
-        entry = jaas("oauthbearer.OAuthBearer", clientId="admin", clientSecret=secret, extension_logicalCluster="a")
-        return {**OAUTH, ENDPOINT: self.tokens.url, "sasl.jaas.config": entry}
+        entry = escaped_jaas("oauthbearer.OAuthBearer", clientId="admin", clientSecret=secret, extension_logicalCluster="a")
+        return {**OAUTH, ENDPOINT: self.token_url, "sasl.jaas.config": entry}
 
     def token_file(self, name, lifetime_seconds):
-        (self.kafka.directory / name).write_text(token(lifetime_seconds) + "\n")
+        (self.kafka.directory / name).write_text(unsigned_token(lifetime_seconds) + "\n")
         return {**OAUTH, ENDPOINT: (self.kafka.directory / name).as_uri()}
 
     def test_records_round_trip_with_every_mechanism_and_store_format(self):
@@ -71,7 +65,7 @@ class ClientFiles(unittest.TestCase):
             ("SECURE", {**SCRAM, "ssl.protocol": "TLSv1.2"}),
             ("SECURE", {**SCRAM, "ssl.cipher.suites": "TLS_AES_128_GCM_SHA256"}),
             ("SECURE", self.oauth()),
-            ("SECURE", {**OAUTH, ENDPOINT: self.tokens.url, **{f"sasl.oauthbearer.{k}": v for k, v in oidc.items()}}),
+            ("SECURE", {**OAUTH, ENDPOINT: self.token_url, **{f"sasl.oauthbearer.{k}": v for k, v in oidc.items()}}),
             ("SECURE", self.token_file("valid.jwt", 3600)),
             ("MUTUAL", PKCS12),
             ("MUTUAL", {**PKCS12, "ssl.keystore.location": "legacy.p12"}),
@@ -85,7 +79,8 @@ class ClientFiles(unittest.TestCase):
         lines = sorted(f"{number}{'x' * 40_000}" for number in range(20))
         for listener, properties in cases:
             with self.subTest(listener=listener, keys=list(properties)):
-                topic, options = f"round-trip-{next(numbers)}", self.options(listener, properties)
+                topic = f"round-trip-{next(numbers)}"
+                options = self.options(listener, properties)
                 self.assertNotIn("warning", self.succeeds("topic", "create", topic, "--partitions", 3, *options).stderr)
                 self.succeeds("produce", topic, "--key", "k", *options, stdin="\n".join(lines), environment=TRACE)
                 read = self.succeeds("consume", topic, "--from-beginning", "--raw", "--count", 20, *options)
@@ -152,13 +147,13 @@ class ClientFiles(unittest.TestCase):
         self.succeeds("topic", "create", "long", "--partitions", 3, *self.kafka.anonymous())
         options = self.options("SECURE", self.oauth())
         requests = len(self.tokens.forms)
-        command = ["env", "RUST_LOG=debug", TIDEMILL, "consume", "long", "--from-beginning", "--follow", "--raw", *options]
-        consumer = self.kafka.processes.start("long-consumer", command)
+        command = [TIDEMILL, "consume", "long", "--from-beginning", "--follow", "--raw", *options]
+        consumer = self.kafka.launch("long-consumer", command, {"RUST_LOG": "debug"})
         for number in range(3 * SESSION_SECONDS):
             self.succeeds("produce", "long", *self.kafka.anonymous(), stdin=f"record-{number}")
             time.sleep(1)
-        eventually(lambda: consumer.log.read_text().count("record-"), 3 * SESSION_SECONDS)
-        log = consumer.log.read_text()
+        eventually(lambda: require_equal(consumer.log().count("record-"), 3 * SESSION_SECONDS))
+        log = consumer.log()
         consumer.kill()
         self.assertIn("connected", log)
         self.assertNotIn("connection closed", log)

@@ -1,19 +1,18 @@
 """Streams and the CDC pipeline run over SASL_SSL with exactly the ACLs of docs/client-security.md."""
 
-import json
-import os
 import re
 import shlex
-import subprocess
 import unittest
-from pathlib import Path
 
-from certificates import CANARY
-from processes import free_port, run_command, write_properties
-from rest import request
-from secured_cluster import SCRAM_PASSWORD, TIDEMILL, cluster, eventually
+from system.kafka.security.secured_cluster import SCRAM_PASSWORD, cluster
+from system.support.certificates import CANARY
+from system.support.checks import eventually, require, require_equal
+from system.support.commands import output_of
+from system.support.files import EXAMPLES, ROOT, TIDEMILL, write_properties
+from system.support.rest import RestClient
+from system.support.servers import start_postgres
+from system.support.tools import psql
 
-ROOT = Path(__file__).resolve().parents[2]
 SOURCE_TABLE = "CREATE SOURCE TABLE orders WITH (KAFKA_TOPIC='shop.public.orders', FORMAT='DEBEZIUM_JSON');"
 TOTALS = "CREATE TABLE shop_totals AS SELECT country, SUM(amount) AS total FROM orders GROUP BY country;"
 
@@ -32,18 +31,16 @@ class Services(unittest.TestCase):
         return write_properties(self.kafka.directory / f"{name}.properties", properties)
 
     def start(self, name, *command):
-        process = self.kafka.processes.start(name, ["env", "RUST_LOG=debug", *command])
-        self.addCleanup(lambda: self.assertNotIn(CANARY, process.log.read_text()))
-        self.addCleanup(lambda: self.assertNotIn("AUTHORIZATION_FAILED", process.log.read_text(), process.log))
-        self.addCleanup(process.kill)
-        return process
+        server = self.kafka.launch(name, command, {"RUST_LOG": "debug"})
+        self.addCleanup(lambda: self.assertNotIn(CANARY, server.log()))
+        self.addCleanup(lambda: self.assertNotIn("AUTHORIZATION_FAILED", server.log(), server.log_file))
+        return self.enterContext(server)
 
     def serve(self, role, properties):
-        address = f"127.0.0.1:{free_port()}"
+        """Returns a client of the server's REST API, and the server."""
         file = self.file(role, {**self.kafka.scram_client(role), **properties})
-        process = self.start(role, TIDEMILL, role, "--listen", address, "--config", file)
-        eventually(lambda: process.require_alive() or "READY" in process.log.read_text(), True)
-        return address, process
+        server = self.start(role, TIDEMILL, role, "--listen", "127.0.0.1:0", "--config", file).wait_until_ready()
+        return RestClient(server.addresses[role]), server
 
     def admin(self, *arguments, stdin=""):
         result = self.kafka.tidemill(*arguments, *self.kafka.anonymous(), stdin=stdin)
@@ -56,15 +53,15 @@ class Services(unittest.TestCase):
         self.admin("produce", "lines", stdin="to be or not to be\n" * 100)
         own = {"application.id": "word-count", "processing.guarantee": "exactly_once_v2", "state.dir": "streams-state"}
         file = self.file("streams", {**self.kafka.scram_client("streams"), **own})
-        application = self.start("streams", os.environ["WORD_COUNT"], file)
+        application = self.start("streams", EXAMPLES / "word_count", file)
 
         def counts():
             application.require_alive()
             text = self.admin("consume", "word-counts", "--from-beginning", "--format", "%k %s\\n")
             return dict(line.split() for line in text.splitlines())
 
-        eventually(counts, {"to": "200", "be": "200", "or": "100", "not": "100"})
-        application.require_clean_shutdown()
+        eventually(lambda: require_equal(counts(), {"to": "200", "be": "200", "or": "100", "not": "100"}))
+        application.stop()
 
     def test_servers_do_not_start_with_a_wrong_password(self):
         wrong = {**self.kafka.scram_client("sql"), "sasl.jaas.config": 'M required username=sql password="canary";'}
@@ -73,21 +70,16 @@ class Services(unittest.TestCase):
             self.assertEqual(result.returncode, 1)
             self.assertIn("invalid credentials", result.stderr)
 
-    def postgres(self):
-        server = subprocess.Popen([ROOT / "scripts" / "postgres", "serve"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.addCleanup(server.communicate)
-        return server.stdout.readline().decode().strip().rsplit(":", 1)[1]
-
     def test_the_cdc_pipeline_matches_postgres(self):
-        port = self.postgres()
+        port = str(self.enterContext(start_postgres()).port)
 
-        def psql(database, statement):
-            return run_command(["psql", "-qXAt", "-h", "127.0.0.1", "-p", port, "-U", "postgres", database, "-c", statement])
+        def execute(database, statement):
+            return output_of(psql(), "-qXAt", "-h", "127.0.0.1", "-p", port, "-U", "postgres", database, "-c", statement)
 
-        psql("postgres", "CREATE DATABASE reports")
-        psql("postgres", "CREATE TABLE orders (id int PRIMARY KEY, country text, amount bigint)")
-        psql("postgres", "INSERT INTO orders SELECT id, 'c' || id % 5, id FROM generate_series(1, 500) id")
-        psql("reports", "CREATE TABLE shop_totals (country text PRIMARY KEY, total bigint)")
+        execute("postgres", "CREATE DATABASE reports")
+        execute("postgres", "CREATE TABLE orders (id int PRIMARY KEY, country text, amount bigint)")
+        execute("postgres", "INSERT INTO orders SELECT id, 'c' || id % 5, id FROM generate_series(1, 500) id")
+        execute("reports", "CREATE TABLE shop_totals (country text PRIMARY KEY, total bigint)")
         connect, worker = self.serve("connect", {"group.id": "connect-cluster"})
         source = {
             "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
@@ -100,11 +92,11 @@ class Services(unittest.TestCase):
             "topic.creation.default.partitions": "3",
             "topic.creation.default.replication.factor": "3",
         }
-        request(connect, "/connectors", {"name": "shop", "config": source})
-        eventually(lambda: "shop.public.orders" in self.admin("topic", "list"), True)
+        connect.call("POST", "/connectors", {"name": "shop", "config": source})
+        eventually(lambda: require("shop.public.orders" in self.admin("topic", "list"), "the source has no topic"))
         sql, server = self.serve("sql", {"ksql.service.id": "shop_", "ksql.streams.state.dir": "sql-state"})
-        request(sql, "/ksql", {"ksql": SOURCE_TABLE})
-        request(sql, "/ksql", {"ksql": TOTALS})
+        sql.call("POST", "/ksql", {"ksql": SOURCE_TABLE})
+        sql.call("POST", "/ksql", {"ksql": TOTALS})
         # Only `tenant` may read the result, so this fails if the worker's identity is used.
         sink = {
             "connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector",
@@ -117,16 +109,16 @@ class Services(unittest.TestCase):
             "consumer.override.sasl.username": "tenant",
             "consumer.override.sasl.password": SCRAM_PASSWORD,
         }
-        responses = [request(connect, "/connectors", {"name": "reports", "config": sink})]
+        responses = [connect.call("POST", "/connectors", {"name": "reports", "config": sink})]
         for change in ["SELECT 1", "UPDATE orders SET country = 'c0' WHERE id < 99; DELETE FROM orders WHERE id > 400"]:
-            psql("postgres", change)
-            expected = psql("postgres", "SELECT country, sum(amount) FROM orders GROUP BY 1 ORDER BY 1")
-            eventually(lambda: psql("reports", "TABLE shop_totals ORDER BY 1"), expected)
-        rows = json.loads(request(sql, "/query", {"ksql": "SELECT * FROM shop_totals ORDER BY country;"}))
+            execute("postgres", change)
+            expected = execute("postgres", "SELECT country, sum(amount) FROM orders GROUP BY 1 ORDER BY 1")
+            eventually(lambda expected=expected: require_equal(execute("reports", "TABLE shop_totals ORDER BY 1"), expected))
+        rows = sql.call("POST", "/query", {"ksql": "SELECT * FROM shop_totals ORDER BY country;"}).json()
         self.assertEqual("".join("{}|{}\n".format(*part["row"]["columns"]) for part in rows if "row" in part), expected)
-        responses.append(request(connect, "/connectors?expand=info&expand=status"))
-        responses.append(request(sql, "/ksql", {"ksql": "SHOW PROPERTIES; SHOW QUERIES EXTENDED; DESCRIBE orders;"}))
-        request(sql, "/ksql", {"ksql": "DROP TABLE shop_totals DELETE TOPIC;"})
-        self.assertNotIn(CANARY, "".join(responses))
-        server.require_clean_shutdown()
-        worker.require_clean_shutdown()
+        responses.append(connect.call("GET", "/connectors?expand=info&expand=status"))
+        responses.append(sql.call("POST", "/ksql", {"ksql": "SHOW PROPERTIES; SHOW QUERIES EXTENDED; DESCRIBE orders;"}))
+        sql.call("POST", "/ksql", {"ksql": "DROP TABLE shop_totals DELETE TOPIC;"})
+        self.assertNotIn(CANARY, "".join(response.text for response in responses))
+        server.stop()
+        worker.stop()

@@ -4,15 +4,20 @@ Messages are dictionaries with the schemas' field names. A field that the versio
 omitted field has its default. A response has only the tagged fields that were sent.
 """
 
+import contextlib
 import functools
 import io
 import re
 import socket
 import struct
 from dataclasses import dataclass, field
-from pathlib import Path
 
-PROTOCOL = Path(__file__).resolve().parents[2] / "broker/protocol"
+import crc32c
+
+from system.support.checks import TIMEOUT
+from system.support.files import ROOT
+
+PROTOCOL = ROOT / "broker/protocol"
 NUMBERS = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "int64": ">q", "float64": ">d"}
 EMPTY = {"string": "", "bytes": b"", "records": b"", "uuid": bytes(16)}
 ERRORS = {
@@ -52,14 +57,18 @@ def schema(api):
     """Returns the API's key, request and response."""
     file = PROTOCOL / "schemas" / (re.sub("(?<!^)(?=[A-Z])", "_", api).lower() + ".schema")
     head, *lines = filter(str.strip, file.read_text().splitlines())
-    messages, parents, structs = [], {}, {}
+    messages = []
+    parents = {}
+    structs = {}
     for line in lines:
-        depth, words = len(line) - len(line.lstrip()), line.split()
+        depth = len(line) - len(line.lstrip())
+        words = line.split()
         if words[0] == "struct":
             parents[depth] = structs[words[1]]
         elif depth == 0:
             messages.append(Field(api, api, version_range(words[1]), {"flexible": words[3]}))
-            parents[0], structs = messages[-1].fields, {}
+            parents[0] = messages[-1].fields
+            structs = {}
         else:
             name, kind, versions, *options = words
             parents[depth] = structs.setdefault(kind.removeprefix("[]"), [])
@@ -107,7 +116,8 @@ class Codec:
     def encode_struct(self, item, values):
         unknown = values.keys() - {each.name for each in item.fields}
         assert not unknown, f"{item.name} has no field {unknown}"
-        plain, tagged = [], []
+        plain = []
+        tagged = []
         for each in item.fields:
             if self.version not in each.versions:
                 continue
@@ -147,49 +157,78 @@ class Codec:
 
 
 class Connection:
-    """A connection to a loopback port, authenticated with SASL/PLAIN."""
+    """A connection to a loopback port. Reading raises ConnectionError if the broker has closed the connection."""
 
-    def __init__(self, port, user, password):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=30)
+    def __init__(self, port, timeout=TIMEOUT):
+        self.socket = socket.create_connection(("127.0.0.1", port), timeout)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.input = self.socket.makefile("rb")
         self.correlation_id = 0
-        self.call("SaslHandshake", 1, Mechanism="PLAIN")
-        response = self.call("SaslAuthenticate", 2, AuthBytes=f"\0{user}\0{password}".encode())
-        assert response["ErrorCode"] == 0, f"{user} cannot authenticate: {response}"
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_exception):
+        self.close()
 
     def close(self):
-        self.input.close()
         self.socket.close()
 
-    def call(self, api, version, **fields):
-        """Returns the response. Raises ConnectionError if the broker closes the connection instead."""
-        key, request, response = schema(api)
-        codec = Codec(version, version in version_range(request.options["flexible"]))
+    def send_bytes(self, content):
+        # If the broker has closed the connection, the next read reports it.
+        with contextlib.suppress(ConnectionError):
+            self.socket.sendall(content)
+
+    def send(self, api, version, **fields):
+        key, request, _ = schema(api)
+        codec = codec_of(api, version)
         self.correlation_id += 1
         header = struct.pack(">hhih6s", key, version, self.correlation_id, 6, b"matrix") + b"\0" * codec.flexible
         frame = header + codec.encode_struct(request, fields)
-        self.socket.sendall(struct.pack(">i", len(frame)) + frame)
-        size = self.input.read(4)
-        if len(size) < 4:
-            raise ConnectionError(f"the broker closed the connection after {api} v{version}")
-        source = io.BytesIO(self.input.read(int.from_bytes(size, "big")))
+        self.send_bytes(struct.pack(">i", len(frame)) + frame)
+
+    def _read(self, size):
+        content = b""
+        while len(content) < size:
+            part = self.socket.recv(min(size - len(content), 1 << 20))
+            if not part:
+                raise ConnectionError("the broker closed the connection")
+            content += part
+        return content
+
+    def receive_frame(self):
+        return self._read(int.from_bytes(self._read(4), "big"))
+
+    def call(self, api, version, **fields):
+        self.send(api, version, **fields)
+        source = io.BytesIO(self.receive_frame())
         assert read_number(source, ">i") == self.correlation_id, f"{api} v{version}: wrong correlation id"
+        codec = codec_of(api, version)
         if api != "ApiVersions":
             codec.read_tags(source)
-        values = codec.decode(response, api, source)
+        values = codec.decode(schema(api)[2], api, source)
         assert not source.read(), f"{api} v{version}: bytes after the response"
         return values
 
+    def is_closed(self):
+        """Waits until the broker closes the connection. Returns False after a response or the timeout."""
+        try:
+            self.receive_frame()
+        except ConnectionError:
+            return True
+        except TimeoutError:
+            pass
+        return False
 
-def record_batch(producer_id=-1, producer_epoch=-1, transactional=False):
-    """Returns a batch of one record with a null key and an empty value. Its timestamp is NO_TIMESTAMP."""
+
+def codec_of(api, version):
+    return Codec(version, version in version_range(schema(api)[1].options["flexible"]))
+
+
+def record_batch(producer_id=-1, producer_epoch=-1, transactional=False, value=b""):
+    """Returns a batch of one record with a null key. Its timestamp is NO_TIMESTAMP."""
     sequence = -1 if producer_id < 0 else 0
+    # Attributes, timestamp delta, offset delta, key, value and headers. The lengths are zigzag-encoded.
+    record = bytes([0, 0, 0, 1]) + unsigned_varint(2 * len(value)) + value + bytes([0])
     covered = struct.pack(">hiqqqhii", 0x10 * transactional, 0, -1, -1, producer_id, producer_epoch, sequence, 1)
-    covered += bytes([12, 0, 0, 0, 1, 0, 0])
-    crc = 0xFFFFFFFF
-    for byte in covered:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
-    return struct.pack(">qiibI", 0, 9 + len(covered), -1, 2, crc ^ 0xFFFFFFFF) + covered
+    covered += unsigned_varint(2 * len(record)) + record
+    return struct.pack(">qiibI", 0, 9 + len(covered), -1, 2, crc32c.crc32c(covered)) + covered

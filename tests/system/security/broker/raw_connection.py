@@ -3,53 +3,41 @@
 import ssl
 from collections import namedtuple
 
-from batches import batch
-from codes import FETCH, METADATA, PRODUCE
-from secured_broker import PASSWORD, certificates
-from wire import (
-    Wire,
-    array,
-    blob,
-    fetch_body,
-    i8,
-    parse_fetch,
-    parse_produce,
-    produce_body,
-    string,
-)
+from system.security.broker.raw_client import Connection, record_batch
+from system.security.broker.secured_broker import PASSWORD, certificates
+from system.support.certificates import tls_context
 
-SASL_HANDSHAKE = 17
-SASL_AUTHENTICATE = 36
 TOPIC_AUTHORIZATION_FAILED = 29
 UNSUPPORTED_SASL_MECHANISM = 33
 SASL_AUTHENTICATION_FAILED = 58
 # Shorter than socket.connection.setup.timeout.ms, so that this timeout cannot pass for a prompt rejection.
-TIMEOUT_SECONDS = 8
+REJECTION_TIMEOUT = 8
 
 Authentication = namedtuple("Authentication", "error message challenge session_lifetime_ms")
-Response = namedtuple("Response", "error throttle_time_ms")
+Outcome = namedtuple("Outcome", "error throttle_time_ms")
 
 
-class RawConnection(Wire):
+class RawConnection(Connection):
     def __init__(self, broker, listener):
-        self.socket = broker.connect(listener, TIMEOUT_SECONDS)
-        self.correlation = 0
+        super().__init__(broker.ports[listener])
+
+    def is_closed(self):
+        self.socket.settimeout(REJECTION_TIMEOUT)
+        return super().is_closed()
 
     def start_tls(self, certificate=None, version=ssl.TLSVersion.TLSv1_3):
-        context = ssl.create_default_context(cafile=certificates() / "ca.crt")
+        self.socket.settimeout(REJECTION_TIMEOUT)
+        context = tls_context(certificates() / "ca.crt", certificate and certificates() / f"{certificate}.pem")
         context.minimum_version = context.maximum_version = version
-        if certificate:
-            context.load_cert_chain(certificates() / f"{certificate}.pem")
         self.socket = context.wrap_socket(self.socket, server_hostname="127.0.0.1")
 
     def sasl_handshake(self, mechanism):
         """Returns the error code and the enabled mechanisms."""
-        response = self.call(SASL_HANDSHAKE, 1, string(mechanism))
-        return response.i16(), response.array(response.string)
+        response = self.call("SaslHandshake", 1, Mechanism=mechanism)
+        return response["ErrorCode"], response["Mechanisms"]
 
     def sasl_authenticate(self, message):
-        response = self.call(SASL_AUTHENTICATE, 1, blob(message.encode()))
-        return Authentication(response.i16(), response.string(), response.blob(), response.i64())
+        return Authentication(*self.call("SaslAuthenticate", 1, AuthBytes=message.encode()).values())
 
     def plain(self, user, password=PASSWORD):
         assert self.sasl_handshake("PLAIN")[0] == 0
@@ -62,11 +50,10 @@ class RawConnection(Wire):
         return self.sasl_authenticate("\1") if result.challenge and not result.error else result
 
     def send_metadata(self):
-        self.send(METADATA, 5, array() + i8(0))
+        self.send("Metadata", 5, AllowAutoTopicCreation=False)
 
     def metadata_throttle_time_ms(self):
-        self.send_metadata()
-        return self.receive().i32()
+        return self.call("Metadata", 5, AllowAutoTopicCreation=False)["ThrottleTimeMs"]
 
 
 def logged_in(broker, user):
@@ -78,12 +65,16 @@ def logged_in(broker, user):
 
 # These two use a new connection for each request, because the broker mutes a throttled connection.
 def produce_as(broker, user, topic, size=1):
+    topics = [{"Name": topic, "PartitionData": [{"Records": record_batch(value=bytes(size))}]}]
     with logged_in(broker, user) as connection:
-        response = connection.call(PRODUCE, 7, produce_body(topic, batch([bytes(size)])))
-    return Response(parse_produce(response)[0], int.from_bytes(response.content[-4:], "big"))
+        response = connection.call("Produce", 7, TransactionalId=None, Acks=-1, TimeoutMs=60_000, TopicData=topics)
+    return Outcome(response["Responses"][0]["PartitionResponses"][0]["ErrorCode"], response["ThrottleTimeMs"])
 
 
 def fetch_as(broker, user, topic):
+    topics = [{"Topic": topic, "Partitions": [{"PartitionMaxBytes": 1 << 20}]}]
     with logged_in(broker, user) as connection:
-        response = connection.call(FETCH, 11, fetch_body(topic, 0, max_wait_ms=0))
-    return Response(parse_fetch(response)[0], int.from_bytes(response.content[4:8], "big"))
+        response = connection.call("Fetch", 11, MinBytes=1, Topics=topics)
+    # A throttled response has no partitions.
+    result = response["Responses"][0]["Partitions"][0] if response["Responses"] else response
+    return Outcome(result["ErrorCode"], response["ThrottleTimeMs"])

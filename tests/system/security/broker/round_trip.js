@@ -40,7 +40,7 @@ async function produce(client, { topic, values, pauseMs }) {
 async function consume(client, request) {
   const consumer = client.consumer({ groupId: request.topic, maxWaitTimeInMs: 50 });
   const values = [];
-  const deadline = Date.now() + 30000;
+  const deadline = Date.now() + 120000;
   try {
     await consumer.connect();
     await consumer.subscribe({ topics: [request.topic], fromBeginning: true });

@@ -5,32 +5,29 @@ A request has `config`, `topic`, `values` (Base64) and `pauseMs`, the pause afte
 A response has `error`, or the consumed `values`; the Java client adds `reauthentications`.
 """
 
-import atexit
 import base64
 import functools
-import json
-import select
-import subprocess
 import time
 from dataclasses import dataclass
+from pathlib import Path
 
-from checks import CheckFailed, require
 from confluent_kafka import Consumer, KafkaError, Producer
-from identity_provider import identity_provider
-from processes import DIE_WITH_PARENT
-from secured_broker import (
+
+from system.security.broker.secured_broker import (
     LISTENERS,
     PASSWORD,
     SCRAM_PASSWORD,
-    STORE_PASSWORD,
     certificates,
     key_store,
     trust_store,
 )
-from servers import jaas, java
-from token_endpoint import CLIENT_SECRET
-
-OAUTH_CLIENT_ID = "admin"
+from system.support.broker import jaas
+from system.support.certificates import STORE_PASSWORD
+from system.support.checks import TIMEOUT, CheckFailed, require
+from system.support.identity_provider import CLIENT_ID, CLIENT_SECRET, identity_provider
+from system.support.java import java
+from system.support.servers import Agent
+from system.support.tools import kafka_classpath, node_modules
 
 
 @dataclass
@@ -64,32 +61,20 @@ class Client:
 
 
 class ChildClient(Client):
-    @functools.cached_property
-    def process(self):
-        command = [*DIE_WITH_PARENT, *self.command()]
-        process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        atexit.register(process.kill)
-        return process
-
     def run(self, config, topic, values, pause_ms):
         encoded = [base64.b64encode(value).decode() for value in values]
-        request = {"config": config, "topic": topic, "values": encoded, "pauseMs": pause_ms}
-        print(json.dumps(request), file=self.process.stdin, flush=True)
-        line = self.process.stdout.readline() if select.select([self.process.stdout], [], [], 120)[0] else ""
-        if not line:
-            self.process.kill()
-            del self.process
-            raise CheckFailed("the client process did not respond")
-        response = json.loads(line)
+        response = self.agent.request({"config": config, "topic": topic, "values": encoded, "pauseMs": pause_ms})
         require("error" not in response, response.get("error"))
         return {**response, "values": [base64.b64decode(value) for value in response["values"]]}
 
 
 class JavaClient(ChildClient):
-    def command(self):
+    @functools.cached_property
+    def agent(self):
         urls = ",".join(identity_provider().token_urls.values())
         allowed_urls = f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={urls}"
-        return java(allowed_urls, "-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "RoundTrip.java")
+        quiet = "-Dorg.slf4j.simpleLogger.defaultLogLevel=off"
+        return Agent("java-client", java(kafka_classpath(), allowed_urls, quiet, Path(__file__).with_name("RoundTrip.java")))
 
     def config(self, address, login):
         config = {"bootstrap.servers": address, "security.protocol": login.protocol, **trust_store(login.store_type)}
@@ -103,7 +88,7 @@ class JavaClient(ChildClient):
                     "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginCallbackHandler"
                 ),
                 "sasl.oauthbearer.token.endpoint.url": login.token_url,
-                "sasl.oauthbearer.client.credentials.client.id": OAUTH_CLIENT_ID,
+                "sasl.oauthbearer.client.credentials.client.id": CLIENT_ID,
                 "sasl.oauthbearer.client.credentials.client.secret": CLIENT_SECRET,
             }
         elif login.mechanism:
@@ -114,8 +99,10 @@ class JavaClient(ChildClient):
 
 
 class KafkaJs(ChildClient):
-    def command(self):
-        return ["node", "round_trip.js"]
+    @functools.cached_property
+    def agent(self):
+        command = ["node", Path(__file__).with_name("round_trip.js")]
+        return Agent("kafkajs", command, environment={"NODE_PATH": node_modules()})
 
     def config(self, address, login):
         config = {"broker": address}
@@ -127,7 +114,7 @@ class KafkaJs(ChildClient):
         elif login.certificate:
             config["sslFiles"] |= {"key": login.file("key"), "cert": login.file("crt")}
         if login.mechanism == "OAUTHBEARER":
-            config["oauth"] = {"url": login.token_url, "credentials": f"{OAUTH_CLIENT_ID}:{CLIENT_SECRET}"}
+            config["oauth"] = {"url": login.token_url, "credentials": f"{CLIENT_ID}:{CLIENT_SECRET}"}
         elif login.mechanism:
             config["sasl"] = {"mechanism": login.mechanism, "username": login.user, "password": login.password}
         return config
@@ -146,7 +133,7 @@ class Librdkafka(Client):
                 "sasl.mechanism": login.mechanism,
                 "sasl.oauthbearer.method": "oidc",
                 "sasl.oauthbearer.token.endpoint.url": login.token_url,
-                "sasl.oauthbearer.client.id": OAUTH_CLIENT_ID,
+                "sasl.oauthbearer.client.id": CLIENT_ID,
                 "sasl.oauthbearer.client.secret": CLIENT_SECRET,
             }
         elif login.mechanism:
@@ -166,7 +153,7 @@ class Librdkafka(Client):
             if error.code() in (KafkaError._AUTHENTICATION, KafkaError._SSL):
                 errors.append(error)
 
-        producer = Producer({**config, "error_cb": on_error, "message.timeout.ms": 30_000})
+        producer = Producer({**config, "error_cb": on_error, "message.timeout.ms": TIMEOUT * 1000})
         for value in values:
             producer.produce(topic, value, on_delivery=lambda error, _: error and errors.append(error))
             while not errors and producer.flush(0.05):
@@ -180,7 +167,7 @@ class Librdkafka(Client):
     def _consume(config, topic, count):
         consumer = Consumer({**config, "group.id": topic, "auto.offset.reset": "earliest", "fetch.wait.max.ms": 50})
         values = []
-        deadline = time.monotonic() + 30
+        deadline = time.monotonic() + TIMEOUT
         try:
             consumer.subscribe([topic])
             while len(values) < count and time.monotonic() < deadline:
@@ -192,5 +179,7 @@ class Librdkafka(Client):
         return values
 
 
-JAVA, LIBRDKAFKA, KAFKAJS = JavaClient(), Librdkafka(), KafkaJs()
+JAVA = JavaClient()
+LIBRDKAFKA = Librdkafka()
+KAFKAJS = KafkaJs()
 CLIENTS = {"Java": JAVA, "librdkafka": LIBRDKAFKA, "KafkaJS": KAFKAJS}

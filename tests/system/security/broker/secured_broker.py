@@ -1,17 +1,23 @@
 """A broker with the StandardAuthorizer, the credentials of its users, and the base class of the tests."""
 
 import functools
+import os
 import re
 import unittest
 from contextlib import contextmanager
 
-from certificates import CANARY, CLIENT_AUTH, KEY_PASSWORD, STORE_PASSWORD, Generator
-from checks import eventually, require
 from confluent_kafka import admin
-from identity_provider import AUDIENCE, ISSUER, identity_provider
-from processes import run_command
-from servers import AUTHORIZER, IS_KAFKA, Server, jaas, java, new_directory
 
+from system.support.broker import AUTHORIZER, Broker, jaas
+from system.support.certificates import CANARY, CLIENT_AUTH, KEY_PASSWORD, STORE_PASSWORD, Generator
+from system.support.checks import TIMEOUT, eventually, require
+from system.support.files import new_directory
+from system.support.identity_provider import AUDIENCE, ISSUER, identity_provider
+from system.support.java import kafka_tool
+
+BROKER = os.environ.get("BROKER", "tidemill")
+require(BROKER in ("tidemill", "kafka"), f"BROKER is {BROKER!r}; expected tidemill or kafka")
+IS_KAFKA = BROKER == "kafka"
 PASSWORD = f"plain-{CANARY}"
 SCRAM_PASSWORD = f"scram-{CANARY}"
 WRONG_PASSWORD = f"wrong-{CANARY}"
@@ -29,6 +35,11 @@ LISTENERS = {
     "PLAINONLY": "SASL_PLAINTEXT",
     **dict.fromkeys(STORE_TYPES, "SSL"),
 }
+
+
+def tidemill_only(test_class):
+    """Removes a test class from a run against Apache Kafka, which does not have the tested behaviour."""
+    return None if IS_KAFKA else test_class
 
 
 @functools.cache
@@ -89,10 +100,10 @@ def listener_properties(name, protocol):
 
 
 def results(futures):
-    return [future.result(30) for future in futures.values()]
+    return [future.result(TIMEOUT) for future in futures.values()]
 
 
-class SecuredBroker(Server):
+class SecuredBroker(Broker):
     def __init__(self, listener_names, overrides=None):
         listeners = {name: LISTENERS[name] for name in ["INTERNAL", *listener_names]}
         properties = {
@@ -109,7 +120,7 @@ class SecuredBroker(Server):
         }
         for name, protocol in listeners.items():
             properties |= listener_properties(name, protocol)
-        super().__init__(listeners, properties | (overrides or {}))
+        super().__init__(listeners, properties | (overrides or {}), IS_KAFKA)
         self.topic_count = 0
 
     def admin_client(self):
@@ -120,7 +131,8 @@ class SecuredBroker(Server):
         self.topic_count += 1
         topic = f"topic-{self.topic_count}"
         client = self.admin_client()
-        literal, allow = admin.ResourcePatternType.LITERAL, admin.AclPermissionType.ALLOW
+        literal = admin.ResourcePatternType.LITERAL
+        allow = admin.AclPermissionType.ALLOW
         acls = [
             admin.AclBinding(resource, topic, literal, f"User:{user}", "*", admin.AclOperation.ALL, allow)
             for user in users
@@ -130,7 +142,7 @@ class SecuredBroker(Server):
             results(client.create_acls(acls))
         # Apache Kafka applies changes asynchronously but in order, so a visible topic implies its ACLs.
         results(client.create_topics([admin.NewTopic(topic, 1, 1)]))
-        eventually(lambda: require(topic in client.list_topics(timeout=10).topics, f"no {topic}"), 20, 0.02)
+        eventually(lambda: require(topic in client.list_topics(timeout=TIMEOUT).topics, f"no {topic}"))
         return topic
 
     def add_scram_user(self, user):
@@ -147,8 +159,7 @@ class SecuredBroker(Server):
         return self._tool("kafka.admin.ConfigCommand", arguments)
 
     def _tool(self, name, arguments):
-        quiet = "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"
-        return run_command(java(quiet, name, "--bootstrap-server", self.address("INTERNAL"), *arguments), timeout=120)
+        return kafka_tool(name, "--bootstrap-server", self.address("INTERNAL"), *arguments)
 
 
 @functools.cache
@@ -175,11 +186,10 @@ class BrokerTest(unittest.TestCase):
 
     @classmethod
     def use_own_broker(cls, broker):
-        cls.addClassCleanup(broker.kill)
-        cls.broker = broker.start()
+        cls.broker = cls.enterClassContext(broker).start()
 
     def tearDown(self):
-        self.broker.process.require_alive()
+        self.broker.require_alive()
         if not IS_KAFKA:
             require_no_secret(self.broker.log_file.read_bytes(), "the log")
 
@@ -194,4 +204,4 @@ class BrokerTest(unittest.TestCase):
             require(any(re.search(pattern, line, re.IGNORECASE) for line in lines), f"no {pattern!r} in {lines}")
 
         if not IS_KAFKA:
-            eventually(require_line, 5, 0.05)
+            eventually(require_line)

@@ -13,13 +13,12 @@ from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import matrix_coordinator_cases  # noqa: F401 (registers cases)
-import matrix_security_cases  # noqa: F401 (registers cases)
-import matrix_topic_cases  # noqa: F401 (registers cases)
-from matrix_principals import PRINCIPALS, password
-from matrix_runner import CASES, Broker
-from raw_client import schema
-from servers import AUTHORIZER, IS_KAFKA, Server, jaas
+from system.security.broker.matrix import coordinator_cases, security_cases, topic_cases  # noqa: F401 (register cases)
+from system.security.broker.matrix.principals import PRINCIPALS, password
+from system.security.broker.matrix.runner import CASES, BrokerConnections
+from system.security.broker.raw_client import schema
+from system.security.broker.secured_broker import IS_KAFKA
+from system.support.broker import AUTHORIZER, Broker, jaas
 
 WITHOUT_AUTHORIZATION = {"ApiVersions", "SaslHandshake", "SaslAuthenticate"}
 USERS = {f"user_{user}": password(user) for user in PRINCIPALS}
@@ -89,11 +88,10 @@ def report(results, other_results=None):
 class ApiMatrix(unittest.TestCase):
     @classmethod
     def start(cls, is_kafka):
-        server = Server({"CLIENT": "SASL_PLAINTEXT"}, PROPERTIES, is_kafka)
-        cls.addClassCleanup(server.kill)
-        broker = Broker(server.start().ports["CLIENT"])
-        cls.addClassCleanup(broker.close)
-        return broker
+        server = cls.enterClassContext(Broker({"CLIENT": "SASL_PLAINTEXT"}, PROPERTIES, is_kafka)).start()
+        connections = BrokerConnections(server.ports["CLIENT"])
+        cls.addClassCleanup(connections.close)
+        return connections
 
     @classmethod
     def setUpClass(cls):

@@ -3,25 +3,24 @@
 import ssl
 import time
 
-from checks import CheckFailed
-from identity_provider import ALGORITHMS, SigningKey, identity_provider
-from raw_connection import (
+from system.security.broker.raw_connection import (
     SASL_AUTHENTICATION_FAILED,
     UNSUPPORTED_SASL_MECHANISM,
     RawConnection,
     logged_in,
 )
-from round_trips import LIBRDKAFKA, Login
-from secured_broker import (
+from system.security.broker.round_trips import LIBRDKAFKA, Login
+from system.security.broker.secured_broker import (
     MAX_SASL_BYTES,
     SCRAM_MECHANISMS,
     WRONG_PASSWORD,
     BrokerTest,
     SecuredBroker,
     certificates,
+    tidemill_only,
 )
-from servers import tidemill_only
-from wire import Closed, i32
+from system.support.checks import CheckFailed
+from system.support.identity_provider import ALGORITHMS, SigningKey, identity_provider
 
 # Regular expressions for Tidemill's log lines. Case is ignored.
 CAUSES = {
@@ -107,14 +106,14 @@ class Sasl(BrokerTest):
                 if after_handshake:
                     connection.sasl_handshake("PLAIN")
                 # After the handshake, Apache Kafka sends an error response before it closes the connection.
-                with self.assertRaises(Closed):
+                with self.assertRaises(ConnectionError):
                     connection.send_metadata()
-                    self.assertNotIn(b"127.0.0.1", connection.receive().content)
-                    connection.receive()
+                    self.assertNotIn(b"127.0.0.1", connection.receive_frame())
+                    connection.receive_frame()
 
     def test_oversized_frame_before_authentication(self):
         with self.assert_logs_cause(CAUSES["oversized frame"]), RawConnection(self.broker, "SASL") as connection:
-            connection.send_bytes(i32(MAX_SASL_BYTES + 1))
+            connection.send_bytes((MAX_SASL_BYTES + 1).to_bytes(4, "big"))
             self.assertTrue(connection.is_closed())
 
 
@@ -132,7 +131,7 @@ class Tls(BrokerTest):
             with (
                 self.subTest(version.name),
                 self.assert_logs_cause(CAUSES[cause]),
-                self.assertRaises((ssl.SSLError, ConnectionError, Closed)),
+                self.assertRaises((ssl.SSLError, ConnectionError)),
             ):
                 self.request_metadata(listener, certificate, version)
 

@@ -2,16 +2,16 @@
 
 import random
 
-from checks import CheckFailed
-from identity_provider import ALGORITHMS
-from round_trips import JAVA, KAFKAJS, LIBRDKAFKA, Login
-from secured_broker import (
+from system.security.broker.round_trips import JAVA, KAFKAJS, LIBRDKAFKA, Login
+from system.security.broker.secured_broker import (
     DISTINGUISHED_NAME,
     SCRAM_MECHANISMS,
     STORE_TYPES,
     WRONG_PASSWORD,
     BrokerTest,
 )
+from system.support.checks import CheckFailed
+from system.support.identity_provider import ALGORITHMS
 
 SASL_LISTENERS = ["SASL", "SASLTLS"]
 

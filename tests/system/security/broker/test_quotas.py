@@ -2,15 +2,15 @@
 
 import time
 
-from checks import eventually, require
-from raw_connection import fetch_as, logged_in, produce_as
-from secured_broker import BrokerTest
+from system.security.broker.raw_connection import fetch_as, logged_in, produce_as
+from system.security.broker.secured_broker import BrokerTest
+from system.support.checks import TIMEOUT, eventually, require
 
 RECORD_BYTES = 200_000
 
 
 def await_throttling(request):
-    eventually(lambda: require(request().throttle_time_ms > 0, "the request is not throttled"), 10, 0.1)
+    eventually(lambda: require(request().throttle_time_ms > 0, "the request is not throttled"))
 
 
 class Quotas(BrokerTest):
@@ -30,7 +30,7 @@ class Quotas(BrokerTest):
         self.assertIn("producer_byte_rate=1024.0", self.broker.kafka_configs("--describe", "--user", "writer"))
 
         self.broker.kafka_configs("--alter", "--user", "writer", "--delete-config", "producer_byte_rate")
-        eventually(lambda: require(produce() == (0, 0), "the request is still throttled"), 10)
+        eventually(lambda: require(produce() == (0, 0), "the request is still throttled"))
 
     def test_consumer_byte_rate(self):
         topic = self.broker.new_topic("reader", "bob")
@@ -41,7 +41,7 @@ class Quotas(BrokerTest):
 
     def test_request_percentage(self):
         self.set_quota("poller", "request_percentage=0.001")
-        deadline = time.monotonic() + 20
+        deadline = time.monotonic() + TIMEOUT
         with logged_in(self.broker, "poller") as limited, logged_in(self.broker, "bob") as unlimited:
             while limited.metadata_throttle_time_ms() == 0:
                 self.assertLess(time.monotonic(), deadline, "the requests are not throttled")

@@ -2,11 +2,10 @@
 
 import time
 
-from identity_provider import identity_provider
-from raw_connection import RawConnection, logged_in
-from round_trips import CLIENTS, JAVA, Login
-from secured_broker import WRONG_PASSWORD, BrokerTest, SecuredBroker
-from wire import Closed
+from system.security.broker.raw_connection import RawConnection, logged_in
+from system.security.broker.round_trips import CLIENTS, JAVA, Login
+from system.security.broker.secured_broker import WRONG_PASSWORD, BrokerTest, SecuredBroker
+from system.support.identity_provider import identity_provider
 
 SESSION_SECONDS = 3
 
@@ -21,7 +20,8 @@ class Reauthentication(BrokerTest):
         values = [b"%d" % number for number in range(8)]
         for name, mechanism in [("Java", "OAUTHBEARER"), ("librdkafka", "SCRAM-SHA-512"), ("KafkaJS", "PLAIN")]:
             with self.subTest(name):
-                login, topic = Login("SASLTLS", mechanism), self.broker.new_topic("alice")
+                login = Login("SASLTLS", mechanism)
+                topic = self.broker.new_topic("alice")
                 response = CLIENTS[name].round_trip(self.broker, login, topic, values, pause_ms=500)
                 if CLIENTS[name] is JAVA:
                     self.assertGreater(response["reauthentications"], 0)
@@ -41,7 +41,7 @@ class Reauthentication(BrokerTest):
 
     def test_failed_reauthentication_closes_the_connection(self):
         for credentials in [("alice", WRONG_PASSWORD), ("bob",)]:
-            with self.subTest(credentials[0]), logged_in(self.broker, "alice") as connection, self.assertRaises(Closed):
+            with self.subTest(credentials[0]), logged_in(self.broker, "alice") as connection, self.assertRaises(ConnectionError):
                 connection.plain(*credentials)
                 connection.metadata_throttle_time_ms()
 

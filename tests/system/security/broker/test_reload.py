@@ -4,10 +4,10 @@ import shutil
 import ssl
 import time
 
-from checks import CheckFailed, eventually, require
-from raw_connection import RawConnection
-from secured_broker import BrokerTest, SecuredBroker, certificates
-from servers import new_directory, tidemill_only
+from system.security.broker.raw_connection import RawConnection
+from system.security.broker.secured_broker import BrokerTest, SecuredBroker, certificates, tidemill_only
+from system.support.checks import CheckFailed, eventually, require
+from system.support.files import new_directory
 
 LOCATION = "listener.name.tls.ssl.keystore.location"
 
@@ -38,7 +38,7 @@ class KafkaConfigs(ReloadTest):
             for name in ("renewed", "broker"):
                 shutil.copy(certificates() / f"{name}.pem", path)
                 self.set_location(path)
-                eventually(lambda name=name: self.require_certificate(name), 3, 0.1)
+                eventually(lambda name=name: self.require_certificate(name), 3)
                 self.require_certificate("broker", "SASLTLS")
                 established.metadata_throttle_time_ms()
 
@@ -58,4 +58,4 @@ class ChangedFile(ReloadTest):
             self.require_certificate("broker")
             time.sleep(1)
         self.key_store.write_bytes(renewed)
-        eventually(lambda: self.require_certificate("renewed"), 20)
+        eventually(lambda: self.require_certificate("renewed"))

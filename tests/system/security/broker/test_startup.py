@@ -2,8 +2,7 @@
 
 import unittest
 
-from secured_broker import SecuredBroker, require_no_secret
-from servers import tidemill_only
+from system.security.broker.secured_broker import SecuredBroker, require_no_secret, tidemill_only
 
 
 @tidemill_only
@@ -16,7 +15,7 @@ class IncompleteOauthbearer(unittest.TestCase):
                 del broker.properties[key]
                 broker.launch()
                 self.addCleanup(broker.kill)
-                self.assertGreater(broker.process.wait(20), 0)
+                self.assertGreater(broker.wait_for_exit(), 0)
                 self.assertIn(key, broker.log())
                 self.assertNotIn("READY", broker.log())
                 require_no_secret(broker.log_file.read_bytes(), "the log")

@@ -1,16 +1,17 @@
 """ACLs, SCRAM users and quotas survive SIGKILL, and no password is described or stored."""
 
 from confluent_kafka.admin import ConfigResource, ResourceType
-from raw_connection import TOPIC_AUTHORIZATION_FAILED, produce_as
-from round_trips import LIBRDKAFKA, Login
-from secured_broker import (
+
+from system.security.broker.raw_connection import TOPIC_AUTHORIZATION_FAILED, produce_as
+from system.security.broker.round_trips import LIBRDKAFKA, Login
+from system.security.broker.secured_broker import (
     SCRAM_MECHANISMS,
     BrokerTest,
     SecuredBroker,
     require_no_secret,
     results,
 )
-from test_quotas import RECORD_BYTES, await_throttling
+from system.security.broker.test_quotas import RECORD_BYTES, await_throttling
 
 
 class Restart(BrokerTest):

@@ -1,14 +1,14 @@
 """kafka-acls and kafka-configs manage ACLs and SCRAM users, and the changes take effect."""
 
-from checks import CheckFailed, eventually, require
-from raw_connection import TOPIC_AUTHORIZATION_FAILED, fetch_as, produce_as
-from round_trips import LIBRDKAFKA, Login
-from secured_broker import SCRAM_PASSWORD, BrokerTest
+from system.security.broker.raw_connection import TOPIC_AUTHORIZATION_FAILED, fetch_as, produce_as
+from system.security.broker.round_trips import LIBRDKAFKA, Login
+from system.security.broker.secured_broker import SCRAM_PASSWORD, BrokerTest
+from system.support.checks import CheckFailed, eventually, require
 
 
 class KafkaAcls(BrokerTest):
     def await_error(self, request, user, topic, error):
-        eventually(lambda: require(request(self.broker, user, topic).error == error, f"no error code {error}"), 10, 0.1)
+        eventually(lambda: require(request(self.broker, user, topic).error == error, f"no error code {error}"))
 
     def test_add_list_and_remove(self):
         topic = self.broker.new_topic()

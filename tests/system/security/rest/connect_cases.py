@@ -1,7 +1,7 @@
 """A request for each route of the Connect worker, with its rule in docs/rest-security.md."""
 
-from deployment import FILE_SINK, await_states, file_sink
-from matrix import RECORD, Case, as_admin
+from system.security.rest.deployment import FILE_SINK, await_states, file_sink
+from system.security.rest.matrix import RECORD, Case, as_admin
 
 SINK = file_sink("own.in")
 SOURCE = {"connector.class": "FileStreamSourceConnector", "file": "empty.txt", "topic": "own.in"}

@@ -8,7 +8,7 @@
     any      Read and Write on all topics
 """
 
-from deployment import FILE_SINK, file_sink
+from system.security.rest.deployment import FILE_SINK, file_sink
 
 USERS = ["reader", "writer", "both", "literal", "partial", "any"]
 TRANSFORMS = "org.apache.kafka.connect.transforms"

@@ -2,31 +2,25 @@
 
 import functools
 import json
-import os
 import shlex
-import ssl
-import subprocess
 import time
 import unittest
 
-from certificates import STORE_PASSWORD, Generator
-from checks import eventually, require
-from identity_provider import AUDIENCE, ISSUER, identity_provider
-from processes import DIE_WITH_PARENT, Process, free_port, write_properties
-from rest_client import Client, basic, password, require_no_secret
-from servers import AUTHORIZER, Server, jaas, new_directory
+from system.security.rest.rest_client import Client, basic, password, require_no_secret
+from system.support.broker import AUTHORIZER, Broker, jaas
+from system.support.certificates import STORE_PASSWORD, Generator, tls_context
+from system.support.checks import eventually, require
+from system.support.commands import run, succeeded
+from system.support.files import TIDEMILL, new_directory, write_properties
+from system.support.identity_provider import AUDIENCE, ISSUER, identity_provider
+from system.support.ports import free_port
+from system.support.servers import Server
 
-TIDEMILL = os.environ["TIDEMILL"]
-WAIT = 90
 ADMIN = basic("admin")
 FILE_SINK = "FileStreamSinkConnector"
 STRING_CONVERTER = "org.apache.kafka.connect.storage.StringConverter"
 # An ACL change takes effect within a second.
 ACL_DELAY = 1.1
-
-
-def wait_until(assertion):
-    return eventually(assertion, WAIT, interval=0.1)
 
 
 @functools.cache
@@ -42,32 +36,8 @@ def certificates():
 
 
 @functools.cache
-def tls_context(certificate=None):
-    context = ssl.create_default_context(cafile=certificates() / "ca.crt")
-    # Since Python 3.13, the default rejects a CA certificate without a key usage extension.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    if certificate:
-        context.load_cert_chain(certificates() / f"{certificate}.pem")
-    return context
-
-
-def run(*command, stdin="", environment=None, directory=None):
-    """Runs a command to completion, and returns its result whatever the exit code."""
-    return subprocess.run(
-        [*DIE_WITH_PARENT, *map(str, command)],
-        input=stdin,
-        capture_output=True,
-        text=True,
-        timeout=WAIT,
-        check=False,
-        env={**os.environ, **(environment or {})},
-        cwd=directory or new_directory("command"),
-    )
-
-
-def succeeded(result):
-    require(result.returncode == 0, f"exit code {result.returncode}: {result.stderr[-2000:]}")
-    return result.stdout
+def client_tls(certificate=None):
+    return tls_context(certificates() / "ca.crt", certificate and certificates() / f"{certificate}.pem")
 
 
 class Cluster:
@@ -83,7 +53,7 @@ class Cluster:
             "authorizer.class.name": AUTHORIZER,
             "super.users": "User:admin",
         }
-        self.broker = Server({"SASL_SSL": "SASL_SSL"}, properties).start()
+        self.broker = Broker({"SASL_SSL": "SASL_SSL"}, properties).start()
         self.allow("server", "All --topic * --group * --transactional-id *")
         self.allow("server", "Describe --cluster")
 
@@ -131,6 +101,7 @@ class Cluster:
 
 @functools.cache
 def cluster():
+    """Returns the broker of the current module."""
     return Cluster()
 
 
@@ -138,14 +109,15 @@ def await_acls():
     time.sleep(ACL_DELAY)
 
 
-class RestServer(Client):
+class RestServer(Server, Client):
     """A `tidemill sql` or `tidemill connect` process with HTTPS, BASIC and BEARER. A property of None is omitted."""
 
     def __init__(self, role, properties, listener="https://127.0.0.1", arguments=(), config_option="--config"):
-        super().__init__(free_port(), tls_context() if listener.startswith("https") else None)
-        self.directory = new_directory(role)
-        self.url = f"{listener.split(':')[0]}://127.0.0.1:{self.port}"
-        self.process = None
+        port = free_port()
+        scheme = listener.partition(":")[0]
+        Server.__init__(self, role, environment={"RUST_LOG": "debug"})
+        Client.__init__(self, f"127.0.0.1:{port}", client_tls() if scheme == "https" else None)
+        self.url = f"{scheme}://{self.address}"
         of_role = {
             # No statement may reach the default address, where another worker can be listening.
             "sql": {"ksql.streams.state.dir": self.directory / "state", "ksql.connect.url": self.url},
@@ -153,7 +125,7 @@ class RestServer(Client):
         }
         merged = {
             **cluster().client_properties("server"),
-            "listeners": f"{listener}:{self.port}",
+            "listeners": f"{listener}:{port}",
             "listeners.https.ssl.keystore.location": certificates() / "server.p12",
             "listeners.https.ssl.keystore.password": STORE_PASSWORD,
             "listeners.https.ssl.truststore.location": certificates() / "ca.crt",
@@ -169,23 +141,11 @@ class RestServer(Client):
         file = write_properties(self.directory / "server.properties", given)
         self.files = new_directory("files")
         files = ["--files", self.files] if role == "connect" else []
-        self.command = ["env", "RUST_LOG=debug", TIDEMILL, role, config_option, file, *files, *arguments]
+        self.command = [TIDEMILL, role, config_option, file, *files, *arguments]
 
-    def log(self):
-        return self.process.log.read_text(errors="replace")
-
-    def launch(self):
-        self.process = Process(self.command, self.directory / "server.log")
-
-    def await_ready(self):
-        wait_until(lambda: require("READY " in self.log() or self.process.poll() is not None, "not ready"))
-        self.process.require_alive()
-
-    def stop(self):
-        """Kills the process, and checks its log for secrets."""
-        self.process.kill()
-        self.process.wait()
-        require_no_secret(self.log(), self.process.log)
+    def kill_and_check_log(self):
+        self.kill()
+        require_no_secret(self.log(), self.log_file)
 
     def denials(self):
         return [line for line in self.log().splitlines() if "denied: " in line]
@@ -195,9 +155,9 @@ def start(add_cleanup, *servers):
     """Starts servers concurrently, and returns the first."""
     for server in servers:
         server.launch()
-        add_cleanup(server.stop)
+        add_cleanup(server.kill_and_check_log)
     for server in servers:
-        server.await_ready()
+        server.wait_until_ready()
     return servers[0]
 
 
@@ -215,7 +175,7 @@ def connector_states(worker, name):
 
 
 def await_states(worker, name, *states):
-    wait_until(lambda: require(connector_states(worker, name) == list(states), f"{name} is not {states}"))
+    eventually(lambda: require(connector_states(worker, name) == list(states), f"{name} is not {states}"))
 
 
 class TestCase(unittest.TestCase):
@@ -226,7 +186,7 @@ class TestCase(unittest.TestCase):
             lines = [line for line in server.denials() if f"User:{user} " in line and resource in line]
             require(any("127.0.0.1" in line for line in lines), f"no denial of {user} on {resource} in the log")
 
-        wait_until(require_line)
+        eventually(require_line)
 
     def assert_fails(self, result, message):
         self.assertIn(result.returncode, [1, 2], result.stderr[-2000:])

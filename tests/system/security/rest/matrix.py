@@ -6,10 +6,10 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 
-from certificates import CANARY
-from checks import require
-from deployment import ADMIN, await_acls, cluster, wait_until
-from rest_client import basic, bearer
+from system.security.rest.deployment import ADMIN, await_acls, cluster
+from system.security.rest.rest_client import basic, bearer
+from system.support.certificates import CANARY
+from system.support.checks import eventually, require
 
 SQL_SERVICE = "tidemill:sql:matrix_"
 # The name of a worker without `group.id`.
@@ -68,7 +68,8 @@ DENIAL = re.compile(r"User:(\w+) is not authorized for \w+ on [\w :./*-]*[\w*]")
 def create_principals():
     kafka = cluster()
     kafka.add_users(*(user for user in PRINCIPALS if user not in ("anon", "wrong", "admin")))
-    servers, connectors = f"--group {SQL_SERVICE} --group {CONNECT_CLUSTER}", f"{PREFIXED} --group {CONNECTORS}"
+    servers = f"--group {SQL_SERVICE} --group {CONNECT_CLUSTER}"
+    connectors = f"{PREFIXED} --group {CONNECTORS}"
     topics = f"{PREFIXED} --topic own."
     altering = "alter full noread nowrite nocreate nodelete denytopic denyalter"
     for resources, only in [(servers, "servers"), (connectors, "owner")]:
@@ -151,7 +152,8 @@ def check_rejections(test, server, cases, state, logging_servers):
     ]
     with ThreadPoolExecutor(THREADS) as pool:
         responses = list(pool.map(lambda request: request[0].send(server, request[-1]), requests))
-    denials, problems = Counter(), {}
+    denials = Counter()
+    problems = {}
     for (case, name, scheme, status, _), response in zip(requests, responses, strict=True):
         denial = DENIAL.search(response.text)
         is_explained = "WWW-Authenticate" in response.headers if status == 401 else denial and denial[1] == name
@@ -170,11 +172,10 @@ def check_rejections(test, server, cases, state, logging_servers):
         missing = [text for text, count in denials.items() if sum(text in line for line in lines) < count]
         require(denials and not missing, f"denials are missing in the log: {missing}")
 
-    wait_until(require_logged)
+    eventually(require_logged)
 
 
-def check_success(test, server, case, caller):
-    name, scheme, status = caller
+def check_success(test, server, case, name, scheme, status):
     response = case.send(server, credentials(name, scheme))
     test.assertEqual(case.status(response), status, f"{name} ({scheme}): {response.text[:500]}")
     if case.undo:
@@ -190,4 +191,5 @@ def check_successes(test, server, cases):
             redundant = ALTER_WITH_TOPIC_ACLS if RULES[case.rule]["alter"] == "ok" else []
             callers = [caller for caller in callers if caller[1] == "Basic" and caller[0] not in redundant]
         with test.subTest(str(case)), ThreadPoolExecutor(1 if case.undo else THREADS) as pool:
-            list(pool.map(functools.partial(check_success, test, server, case), callers))
+            for check in [pool.submit(check_success, test, server, case, *caller) for caller in callers]:
+                check.result()

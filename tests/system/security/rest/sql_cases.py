@@ -3,8 +3,8 @@
 import json
 import re
 
-from deployment import ADMIN, FILE_SINK
-from matrix import RECORD, Case
+from system.security.rest.deployment import ADMIN, FILE_SINK
+from system.security.rest.matrix import RECORD, Case
 
 
 def stream(name, topic):

@@ -1,6 +1,8 @@
 """The commands `tidemill acl`, `tidemill user` and `tidemill quota`."""
 
-from deployment import TIDEMILL, TestCase, cluster, run, succeeded
+from system.security.rest.deployment import TestCase, cluster
+from system.support.commands import run, succeeded
+from system.support.files import TIDEMILL
 
 
 class Commands(TestCase):
@@ -84,7 +86,8 @@ class Commands(TestCase):
         def quotas():
             return [(quota["entity"], quota["key"], quota["limit"]) for quota in self.kafka.listing("quota list")]
 
-        entity, reports = "--user dora --client-id reports", {"user": "dora", "client-id": "reports"}
+        entity = "--user dora --client-id reports"
+        reports = {"user": "dora", "client-id": "reports"}
         self.kafka.admin(f"quota set {entity} request_percentage=50 producer_byte_rate=1024")
         self.kafka.admin("quota set --default-user consumer_byte_rate=20971520")
         remaining = [(reports, "request_percentage", 50), ({"user": None}, "consumer_byte_rate", 20971520)]

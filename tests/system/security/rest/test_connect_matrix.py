@@ -1,24 +1,16 @@
 """Sends each request of connect_cases.py to a Connect worker as each principal."""
 
-from checks import require
-from connect_cases import (
-    CASES,
-    FIXTURES,
-    SET_OFFSETS,
-    SINK,
-    UNKNOWN_ROUTES,
-    await_running,
-    create,
-)
-from deployment import ADMIN, RestServer, TestCase, cluster, start, wait_until
-from matrix import (
+from system.security.rest.connect_cases import CASES, FIXTURES, SET_OFFSETS, SINK, UNKNOWN_ROUTES, await_running, create
+from system.security.rest.deployment import ADMIN, RestServer, TestCase, cluster, start
+from system.security.rest.matrix import (
     CONNECT_CLUSTER,
     CONNECTORS,
     check_rejections,
     check_successes,
     create_principals,
 )
-from rest_client import basic
+from system.security.rest.rest_client import basic
+from system.support.checks import eventually, require
 
 
 class ConnectMatrix(TestCase):
@@ -46,7 +38,7 @@ class ConnectMatrix(TestCase):
             cluster().admin("produce own.in --key other", stdin='{"v":"other"}')
             require("own.in" in self.worker.request(ADMIN, "GET", "/connectors/own-running/topics").text, "no active topic")
 
-        wait_until(require_active_topic)
+        eventually(require_active_topic)
         check_rejections(self, self.worker, CASES + UNKNOWN_ROUTES, self.state, [self.worker])
 
     def test_allowed_requests_succeed(self):

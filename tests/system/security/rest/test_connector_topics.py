@@ -2,19 +2,11 @@
 
 import socket
 
-import connector_topic_cases as topic_cases
-from connect_cases import create
-from deployment import (
-    ADMIN,
-    RestServer,
-    TestCase,
-    await_acls,
-    cluster,
-    start,
-    storage_topics,
-)
-from matrix import PREFIXED
-from rest_client import basic
+from system.security.rest import connector_topic_cases as topic_cases
+from system.security.rest.connect_cases import create
+from system.security.rest.deployment import ADMIN, RestServer, TestCase, await_acls, cluster, start, storage_topics
+from system.security.rest.matrix import PREFIXED
+from system.security.rest.rest_client import basic
 
 
 class ConnectorTopics(TestCase):
@@ -36,7 +28,7 @@ class ConnectorTopics(TestCase):
             "config.providers.env.param.allowlist.pattern": "TOPIC",
         }
         cls.worker = RestServer("connect", {**storage_topics("topics"), **provider})
-        cls.worker.command.insert(1, "TOPIC=foreign")
+        cls.worker.environment["TOPIC"] = "foreign"
         (cls.worker.files / "empty.txt").touch()
         start(cls.addClassCleanup, cls.worker)
         # A bound socket that does not listen refuses connections.

@@ -2,24 +2,23 @@
 
 import json
 
-from checks import require
-from deployment import (
+from system.security.rest.deployment import (
     ADMIN,
     RestServer,
     TestCase,
     await_acls,
     await_states,
+    client_tls,
     cluster,
     file_sink,
     start,
     storage_topics,
-    tls_context,
-    wait_until,
 )
-from processes import write_properties
-from rest_client import Client, basic, bearer
-from servers import new_directory
-from sql_cases import sink
+from system.security.rest.rest_client import Client, basic, bearer
+from system.security.rest.sql_cases import sink
+from system.support.checks import eventually, require
+from system.support.files import new_directory, write_properties
+from system.support.rest import NoResponse
 
 KEYS = [f"key-{number}" for number in range(16)]
 
@@ -33,7 +32,8 @@ class Forwarding(TestCase):
 
     @classmethod
     def setUpClass(cls):
-        kafka, name = cluster(), cls.name
+        kafka = cluster()
+        name = cls.name
         kafka.add_users("allowed", "denied")
         groups = f"--group tidemill:sql:{name} --group tidemill:connect:{name}"
         kafka.allow("allowed denied", f"AlterConfigs --resource-pattern-type prefixed {groups}")
@@ -48,7 +48,7 @@ class Forwarding(TestCase):
             for worker, users in zip(cls.workers, ["User:admin;User:partial-admin", "User:admin"], strict=True)
         ]
         for server in cls.workers + cls.servers:
-            server.context = tls_context(cls.client_certificate)
+            server.tls_context = client_tls(cls.client_certificate)
         start(cls.addClassCleanup, *cls.workers, *cls.servers)
         table = f"CREATE SOURCE TABLE t (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='{name}', VALUE_FORMAT='JSON');"
         cls.servers[0].statement(ADMIN, table).expect(200)
@@ -66,7 +66,7 @@ class Forwarding(TestCase):
                 require(sum(bool(query["activePartitions"]) for query in queries) == 2, f"not shared: {queries}")
                 require(self.keys(server, ADMIN) == sorted(KEYS), "rows are missing")
 
-        wait_until(require_both_active)
+        eventually(require_both_active)
 
     def test_a_pull_query_is_forwarded_for_an_allowed_caller_only(self):
         self.await_shared_table()
@@ -87,7 +87,8 @@ class Forwarding(TestCase):
     def test_the_marks_of_a_forwarded_request_grant_nothing(self):
         self.await_shared_table()
         properties = {"ksql.query.pull.skip.forwarding": self.name, "ksql.query.pull.partitions": "0,1,2,3"}
-        query, connector = {"sql": "SELECT k FROM t;", "properties": properties}, file_sink(self.name)
+        query = {"sql": "SELECT k FROM t;", "properties": properties}
+        connector = file_sink(self.name)
         for authorization, status in [(None, 401), ("Local x", 401), (basic("denied"), 403)]:
             self.servers[0].request(authorization, "POST", "/query-stream", query).expect(status)
             for worker in self.workers:
@@ -98,7 +99,7 @@ class Forwarding(TestCase):
 
     def change(self, send, status):
         """Sends a connector change, again if a rebalance rejects it."""
-        response = wait_until(lambda: send().expect(200, 201, 202, 204, 400, 401, 403, 404, 500))
+        response = eventually(lambda: send().expect(200, 201, 202, 204, 400, 401, 403, 404, 500))
         return response.expect(status)
 
     def test_a_connector_change_is_forwarded_for_an_allowed_caller_only(self):
@@ -138,8 +139,8 @@ class ForwardingWithClientCertificates(Forwarding):
     def test_a_trusted_certificate_is_required_but_identifies_no_caller(self):
         for server in [self.servers[0], self.workers[0]]:
             for certificate in [None, "selfsigned"]:
-                with self.assertRaises(OSError):
-                    Client(server.port, tls_context(certificate)).request(ADMIN, "GET", "/")
+                with self.assertRaises(NoResponse):
+                    Client(server.address, client_tls(certificate)).request(ADMIN, "GET", "/")
             server.request(None, "GET", "/").expect(401)
 
 
@@ -152,11 +153,11 @@ class Standalone(TestCase):
         files[1].write_text(json.dumps({"name": "sink", "config": file_sink("standalone")}))
         properties = {"offset.storage.file.filename": directory / "offsets", "listeners.https.ssl.client.auth": "required"}
         worker = RestServer("connect", properties, arguments=files, config_option="--standalone")
-        worker.context = tls_context("client")
+        worker.tls_context = client_tls("client")
         (worker.files / "in.txt").write_text("line\n")
         start(self.addCleanup, worker)
         output = worker.files / "sink.txt"
-        wait_until(lambda: require(output.exists() and output.read_text() == "line\n", "the line has not arrived"))
+        eventually(lambda: require(output.exists() and output.read_text() == "line\n", "the line has not arrived"))
         self.assertEqual(sorted(worker.request(ADMIN, "GET", "/connectors").json()), ["sink", "source"])
         worker.request(None, "GET", "/connectors").expect(401)
         worker.request(bearer("stranger"), "DELETE", "/connectors/sink").expect(403)

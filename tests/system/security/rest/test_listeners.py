@@ -1,16 +1,12 @@
 """TLS, authentication, request limits and startup errors of the SQL server and the Connect worker."""
 
 import contextlib
-import http.client
 import itertools
 import shutil
 import ssl
 
-from certificates import CANARY
-from checks import require
-from deployment import (
+from system.security.rest.deployment import (
     ADMIN,
-    WAIT,
     RestServer,
     TestCase,
     await_acls,
@@ -19,12 +15,14 @@ from deployment import (
     file_sink,
     start,
     storage_topics,
-    succeeded,
-    wait_until,
 )
-from identity_provider import SigningKey
-from rest_client import Client, basic, bearer, password, require_no_secret
-from servers import new_directory
+from system.security.rest.rest_client import Client, basic, bearer, password, require_no_secret
+from system.support.certificates import CANARY
+from system.support.checks import eventually, require
+from system.support.commands import succeeded
+from system.support.files import new_directory
+from system.support.identity_provider import SigningKey
+from system.support.rest import NoResponse
 
 INFO = {"sql": "/info", "connect": "/"}
 WITHOUT_TLS = {f"listeners.https.ssl.{key}": None for key in ["keystore.location", "keystore.password"]}
@@ -87,13 +85,13 @@ class Listeners(TestCase):
             cluster().admin(f"acl {command} {rule.format(operation)}")
             await_acls()
             for role, server in self.servers.items():
-                wait_until(lambda server=server, role=role, status=status: server.request(token, "GET", INFO[role]).expect(status))
+                eventually(lambda server=server, role=role, status=status: server.request(token, "GET", INFO[role]).expect(status))
 
     def test_plain_http_gets_no_data_from_an_https_port(self):
         for role, server in self.servers.items():
-            with self.assertRaises((OSError, http.client.HTTPException)):
-                Client(server.port, None).request(ADMIN, "GET", INFO[role])
-            wait_until(lambda server=server: require("TLS handshake failed" in server.log(), "the failure is not logged"))
+            with self.assertRaises(NoResponse):
+                Client(server.address).request(ADMIN, "GET", INFO[role])
+            server.wait_for_log("TLS handshake failed")
             server.request(ADMIN, "GET", INFO[role]).expect(200)
 
     def test_an_oversized_body_is_rejected(self):
@@ -110,8 +108,9 @@ class Listeners(TestCase):
             self.servers[role].request(None, "POST", path, headers={"Content-Length": str(1 << 30)}).expect(401)
 
     def test_secrets_appear_in_no_response_and_no_log(self):
-        # The client checks each response, and `RestServer.stop` checks each server's log.
-        sql, worker = self.servers["sql"], self.servers["connect"]
+        # The client checks each response, and `kill_and_check_log` checks each server's log.
+        sql = self.servers["sql"]
+        worker = self.servers["connect"]
         self.assertIn("bootstrap.servers", sql.statement(bearer("admin"), "SHOW PROPERTIES;").expect(200).text)
         secret = cluster().client_properties("server")["sasl.jaas.config"]
         config = file_sink("secrets", name="secrets", **{"consumer.override.sasl.jaas.config": secret})
@@ -142,7 +141,6 @@ class Listeners(TestCase):
 class Reload(TestCase):
     def certificate(self, server):
         with contextlib.closing(server.connect()) as connection:
-            connection.connect()
             return connection.sock.getpeercert(binary_form=True)
 
     def test_new_connections_use_a_renewed_certificate(self):
@@ -158,10 +156,10 @@ class Reload(TestCase):
 
         store.write_text("not a key store")
         for server in servers:
-            wait_until(lambda server=server: require_old_certificate_and_error(server))
+            eventually(lambda server=server: require_old_certificate_and_error(server))
         shutil.copy(certificates() / "renewed.pem", store)
         for server in servers:
-            wait_until(lambda server=server: require(self.certificate(server) == new, "the old certificate is in use"))
+            eventually(lambda server=server: require(self.certificate(server) == new, "the old certificate is in use"))
 
 
 class Startup(TestCase):
@@ -198,8 +196,8 @@ class Startup(TestCase):
             for role, server in both_roles(properties).items():
                 with self.subTest(role=role, message=message):
                     server.launch()
-                    self.addCleanup(server.stop)
-                    self.assertEqual(server.process.wait(WAIT), 1)
+                    self.addCleanup(server.kill_and_check_log)
+                    self.assertEqual(server.wait_for_exit(), 1)
                     self.assertRegex(server.log(), f"(?m)^error: .*{message}")
                     self.assertNotIn("READY ", server.log())
 

@@ -2,12 +2,10 @@
 
 import re
 import unittest
-from pathlib import Path
 
-import connect_cases
-import sql_cases
+from system.security.rest import connect_cases, sql_cases
+from system.support.files import ROOT
 
-ROOT = Path(__file__).resolve().parents[2]
 # Only an application can start a query server, so streams/tests/streams/secured_queries.rs covers these.
 STREAMS_ROUTES = {"GET /stores/{store}/{form}/{key}", "GET /hosts", "GET /metrics"}
 METHOD = re.compile(r"\b(get|post|put|patch|delete|head|options|trace|connect|any)\(")
@@ -29,7 +27,8 @@ class RouteCoverage(unittest.TestCase):
         self.assertNotRegex(source, r"\.(nest|nest_service|route_service)\(", "this test reads only .route( calls")
         routes = set()
         for call in map(arguments, source.split(".route(")[1:]):
-            path, methods = re.match(r'\s*"([^"]+)"', call), METHOD.findall(call)
+            path = re.match(r'\s*"([^"]+)"', call)
+            methods = METHOD.findall(call)
             self.assertTrue(path and methods, f"cannot read the route {call}")
             routes |= {f"{method.upper()} {path[1]}" for method in methods}
         return routes

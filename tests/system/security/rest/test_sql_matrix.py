@@ -2,17 +2,8 @@
 
 import json
 
-from checks import require
-from deployment import (
-    ADMIN,
-    RestServer,
-    TestCase,
-    await_acls,
-    cluster,
-    start,
-    wait_until,
-)
-from matrix import (
+from system.security.rest.deployment import ADMIN, RestServer, TestCase, await_acls, cluster, start
+from system.security.rest.matrix import (
     CONNECTORS,
     RECORD,
     SQL_SERVICE,
@@ -20,8 +11,9 @@ from matrix import (
     check_successes,
     create_principals,
 )
-from rest_client import basic
-from sql_cases import CASES, FIXTURES, UNKNOWN_ROUTES, on_topic, sink, stream
+from system.security.rest.rest_client import basic
+from system.security.rest.sql_cases import CASES, FIXTURES, UNKNOWN_ROUTES, on_topic, sink, stream
+from system.support.checks import eventually, require
 
 
 class SqlMatrix(TestCase):
@@ -41,7 +33,7 @@ class SqlMatrix(TestCase):
         cls.addClassCleanup(cls.server.statement, ADMIN, "DROP CONNECTOR `own-spare`;")
         for table in ["latest", "hidden_latest"]:
             lookup = f"SELECT * FROM {table} WHERE k = 'k';"
-            wait_until(lambda lookup=lookup: require(RECORD in cls.server.statement(ADMIN, lookup, "/query").text, lookup))
+            eventually(lambda lookup=lookup: require(RECORD in cls.server.statement(ADMIN, lookup, "/query").text, lookup))
 
     def state(self):
         """Every change of a stream, table, type or query is a record in the command topic."""
@@ -82,9 +74,10 @@ class SqlMatrix(TestCase):
             self.assertEqual(topics("denytopic", text), set())
 
     def test_closing_the_query_of_another_caller_needs_alter_configs(self):
-        body, headers = {"sql": "SELECT * FROM idle EMIT CHANGES;"}, {"Accept": "application/vnd.ksqlapi.delimited.v1"}
+        body = {"sql": "SELECT * FROM idle EMIT CHANGES;"}
+        headers = {"Accept": "application/vnd.ksqlapi.delimited.v1", "Authorization": basic("denyalter")}
         for closer in ["denyalter", "alter"]:
-            with self.server.open(basic("denyalter"), "POST", "/query-stream", body, headers) as rows:
+            with self.server.stream("POST", "/query-stream", body, headers) as rows:
                 query = {"queryId": json.loads(rows.readline())["queryId"]}
                 self.server.request(basic("describe"), "POST", "/close-query", query).expect(403)
                 self.server.request(basic(closer), "POST", "/close-query", query).expect(200)

@@ -1,25 +1,29 @@
 """The interface between the scenarios and a workload."""
 
 from abc import ABC, abstractmethod
-from dataclasses import dataclass
-from pathlib import Path
 
-from checks import eventually, require
-from processes import Processes
-from report import Report
+from system.support.checks import require
+from system.support.files import TIDEMILL
+from system.support.report import Report
+from system.support.servers import ServerGroup
 
 # A multiple of the partition count, so that all records of a key are in one input partition.
 KEYS = 12
 
 
-@dataclass
-class Environment:
-    tidemill: Path
-    word_count: Path
-    processes: Processes
-    report: Report
-    bootstrap: str = ""
-    brokers: int = 0
+class Environment(ServerGroup):
+    """The servers and the report of one run. Leaving the `with` block fails if a check has failed."""
+
+    def __init__(self, name):
+        super().__init__(name)
+        self.report = Report()
+        self.bootstrap = ""
+        self.brokers = 0
+        self.callback(self._conclude)
+
+    def _conclude(self):
+        self.report.print_summary()
+        require(not self.report.failures, "\n".join(self.report.failures))
 
 
 class Workload(ABC):
@@ -30,10 +34,10 @@ class Workload(ABC):
     def __init__(self, environment, feeder):
         self.environment = environment
         self.bootstrap = environment.bootstrap
-        self.directory = environment.processes.directory / self.name
+        self.directory = environment.directory / self.name
         self.directory.mkdir()
         self.feeder = feeder
-        self.process = None
+        self.server = None
         self.outputs = []
 
     @abstractmethod
@@ -48,19 +52,13 @@ class Workload(ABC):
     def verify_outputs(self, total):
         """Compares the outputs with the expected result of the first `total` input records."""
 
-    def verify_queries(self, total):
+    def verify_queries(self, total):  # noqa: B027 (optional for a subclass)
         """Runs the checks that need the process to be up, if the workload has any."""
 
     def launch(self, command):
-        self.process = self.environment.processes.start(self.name, command)
+        self.server = self.environment.launch(self.name, command)
 
     def launch_server(self, *arguments):
-        """Starts a Tidemill server and waits for its READY line or its exit."""
-        self.launch([self.environment.tidemill, *arguments, "--bootstrap-server", self.bootstrap])
-
-        def is_ready_or_exited():
-            ready = "READY " in self.process.log.read_text(errors="replace")
-            require(ready or self.process.poll() is not None, f"no READY line{self.process.log_tail()}")
-
-        eventually(is_ready_or_exited, 60)
-        self.process.require_alive()
+        """Starts a Tidemill server and waits until it is ready."""
+        self.launch([TIDEMILL, *arguments, "--bootstrap-server", self.bootstrap])
+        self.server.wait_until_ready()

@@ -1,15 +1,13 @@
 """A distributed Connect worker with an exactly-once file source and an at-least-once file sink."""
 
-import json
 from functools import partial
 
-import rest
-from checks import CheckFailed, eventually, require, require_records
-from kafka_admin import create_topics
-from outputs import FileOutput, TopicOutput
-from processes import free_port
-
-from workloads.base import Workload
+from system.kafka.admin import create_topics
+from system.kafka.faults.outputs import FileOutput, TopicOutput
+from system.kafka.faults.workloads.base import Workload
+from system.support.checks import CheckFailed, eventually, require, require_records
+from system.support.ports import free_port
+from system.support.rest import RestClient
 
 STORAGE_TOPICS = ("config", "offset", "status")
 TRANSFORMS = "org.apache.kafka.connect.transforms"
@@ -48,20 +46,21 @@ class Connect(Workload):
         create_topics(self.bootstrap, ["source-output", "sink-input"])
         (self.directory / "source.txt").touch()
         self.address = f"127.0.0.1:{free_port()}"
+        self.status_client = RestClient(self.address, timeout=2)
         with self.environment.report.check("the Connect worker starts at the first attempt"):
             self.launch_worker()
         # The failure is recorded. Each further attempt may create one storage topic, so that the other checks can run.
         for _topic in STORAGE_TOPICS:
-            if self.process.poll() is not None:
+            if not self.server.is_running:
                 try:
                     self.launch_worker()
                 except CheckFailed:
                     self.environment.report.log("a further attempt to start the Connect worker failed")
-        self.process.require_alive()
+        self.server.require_alive()
         for name, config in CONNECTORS.items():
             # Like Kafka Connect, the worker responds with 409 until its first rebalance has completed.
             body = {"name": name, "config": {**SHARED, **config}}
-            eventually(partial(rest.request, self.address, "/connectors", body), 30)
+            eventually(partial(RestClient(self.address).call, "POST", "/connectors", body))
         self.source = TopicOutput("connect-source", self.bootstrap, "source-output", lambda _key, value: int(value))
         self.sink = FileOutput("connect-sink", self.directory / "sink.txt")
         self.outputs = [self.source, self.sink]
@@ -89,8 +88,8 @@ class Connect(Workload):
 
         for connector in CONNECTORS:
             with self.environment.report.check(f"the task of {connector} is RUNNING at the end"):
-                eventually(partial(is_running, connector), 15)
+                eventually(partial(is_running, connector))
 
     def task_states(self, connector):
-        status = json.loads(rest.request(self.address, f"/connectors/{connector}/status", timeout=2))
+        status = self.status_client.call("GET", f"/connectors/{connector}/status").json()
         return [task["state"] for task in status["tasks"]]

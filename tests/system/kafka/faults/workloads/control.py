@@ -1,14 +1,14 @@
 """The Java control, whose resume time is the reference for the other workloads."""
 
-import os
 from pathlib import Path
 
-from checks import require_records
-from kafka_admin import create_topics
-from outputs import TopicOutput
-from processes import JVM_FLAGS, java, run_command
-
-from workloads.base import Workload
+from system.kafka.admin import create_topics
+from system.kafka.faults.outputs import TopicOutput
+from system.kafka.faults.workloads.base import Workload
+from system.support.checks import require_records
+from system.support.commands import output_of
+from system.support.java import JVM_FLAGS, java
+from system.support.tools import kafka_classpath
 
 
 class Control(Workload):
@@ -17,10 +17,10 @@ class Control(Workload):
     def start(self):
         topics = ["control-input", "control-output"]
         create_topics(self.bootstrap, topics)
-        classpath = os.environ["KAFKA_CLASSPATH"]
+        classpath = kafka_classpath()
         # -path and -proc:none: the manifests of Kafka's jars name absent jars, and Log4j brings an annotation processor.
         flags = [*(f"-J{flag}" for flag in JVM_FLAGS), "-Xlint:all,-path", "-Werror", "-proc:none"]
-        run_command(["javac", *flags, "-cp", classpath, "-d", self.directory, Path(__file__).with_name("Copier.java")])
+        output_of("javac", *flags, "-cp", classpath, "-d", self.directory, Path(__file__).with_name("Copier.java"))
         self.launch(java(f"{self.directory}:{classpath}", "Copier", self.bootstrap, *topics, heap="128m"))
         self.outputs = [TopicOutput(self.name, self.bootstrap, "control-output", lambda _key, value: int(value))]
 

@@ -3,13 +3,12 @@
 import json
 from collections import Counter
 
-import rest
-from checks import eventually, require, require_none, require_records
-from kafka_admin import create_topics, partitions_of
-from outputs import TopicOutput
-from processes import free_port
-
-from workloads.base import KEYS, Workload
+from system.kafka.admin import create_topics, partitions_of
+from system.kafka.faults.outputs import TopicOutput
+from system.kafka.faults.workloads.base import KEYS, Workload
+from system.support.checks import eventually, require, require_none, require_records
+from system.support.ports import free_port
+from system.support.rest import RestClient
 
 STATEMENTS = [
     "CREATE STREAM events (id STRING KEY, seq BIGINT, bucket STRING) WITH (kafka_topic='events', value_format='JSON');",
@@ -59,13 +58,13 @@ class Sql(Workload):
         self.outputs = [self.counts, self.joined]
 
     def execute(self, statement):
-        rest.request(self.address, "/ksql", {"ksql": statement})
+        RestClient(self.address).call("POST", "/ksql", {"ksql": statement})
 
     def verify_inherited_replication_factor(self):
         create_topics(self.bootstrap, ["two-replicas"], replicas=2)
         self.execute("CREATE STREAM two (x INT) WITH (kafka_topic='two-replicas', value_format='JSON');")
         self.execute("CREATE STREAM two_copy WITH (kafka_topic='two-replicas-copy') AS SELECT * FROM two;")
-        partitions = eventually(lambda: partitions_of(self.bootstrap, "two-replicas-copy"), 30)
+        partitions = eventually(lambda: partitions_of(self.bootstrap, "two-replicas-copy"))
         # With min.insync.replicas=2 these topics cannot tolerate a fault, so the query must not stay.
         self.execute("DROP STREAM two_copy;")
         replicas = [len(partition.replicas) for partition in partitions]
@@ -87,10 +86,10 @@ class Sql(Workload):
     def verify_queries(self, total):
         with self.environment.report.check("pull queries return the exact counts"):
             expected = dict(expected_counts(total))
-            eventually(lambda: require_records(self.pull("SELECT bucket, n FROM counts;"), expected.items()), 15)
+            eventually(lambda: require_records(self.pull("SELECT bucket, n FROM counts;"), expected.items()))
             for key, count in expected.items():
                 require_records(self.pull(f"SELECT bucket, n FROM counts WHERE bucket = '{key}';"), [(key, count)])
 
     def pull(self, query):
-        response = json.loads(rest.request(self.address, "/query", {"ksql": query}))
+        response = RestClient(self.address).call("POST", "/query", {"ksql": query}).json()
         return [tuple(part["row"]["columns"]) for part in response if part.get("row")]

@@ -3,12 +3,11 @@
 import json
 from collections import Counter
 
-from checks import require_none, require_records
-from kafka_admin import create_topics
-from outputs import TopicOutput
-from processes import write_properties
-
-from workloads.base import KEYS, Workload
+from system.kafka.admin import create_topics
+from system.kafka.faults.outputs import TopicOutput
+from system.kafka.faults.workloads.base import KEYS, Workload
+from system.support.checks import require_none, require_records
+from system.support.files import EXAMPLES, write_properties
 
 
 def line(sequence):
@@ -26,11 +25,12 @@ def expected_counts(total):
 
 class WordCount(Workload):
     def start_with(self, settings):
-        self.input_topic, output_topic = f"{self.name}-lines", f"{self.name}-word-counts"
+        self.input_topic = f"{self.name}-lines"
+        output_topic = f"{self.name}-word-counts"
         create_topics(self.bootstrap, [self.input_topic, output_topic])
         properties = {"application.id": self.name, "bootstrap.servers": self.bootstrap, "state.dir": self.directory}
         file = write_properties(self.directory.with_suffix(".properties"), {**properties, **settings})
-        self.launch([self.environment.word_count, file, self.input_topic, output_topic])
+        self.launch([EXAMPLES / "word_count", file, self.input_topic, output_topic])
         self.outputs = [TopicOutput(self.name, self.bootstrap, output_topic, sequence_of)]
 
     def feed(self, sequence):
@@ -60,7 +60,8 @@ class AtLeastOnceWordCount(WordCount):
         self.start_with({"processing.guarantee": "at_least_once", "commit.interval.ms": 100})
 
     def verify_outputs(self, total):
-        counts, expected = dict(self.updates()), expected_counts(total)
+        counts = dict(self.updates())
+        expected = expected_counts(total)
         require_records(counts.keys(), expected.keys())
         too_low = [(word, count, expected[word]) for word, count in counts.items() if count < expected[word]]
         require_none(too_low, "counts are too low (word, actual, expected)")

@@ -1,11 +1,12 @@
 """Cases of the API matrix for groups and transactions. `c` is a Caller."""
 
-from matrix_principals import NAMES
-from matrix_runner import TRANSACTION_TIMEOUT_MS, case, v3_and_below
-from matrix_topic_cases import TIMEOUT, named
-from raw_client import record_batch
+from system.security.broker.matrix.principals import NAMES
+from system.security.broker.matrix.runner import TRANSACTION_TIMEOUT_MS, case, v3_and_below
+from system.security.broker.matrix.topic_cases import TIMEOUT, named
+from system.security.broker.raw_client import record_batch
 
-GROUP_KEY, TRANSACTION_KEY = 0, 1
+GROUP_KEY = 0
+TRANSACTION_KEY = 1
 OFFSETS = [{"CommittedOffset": 2}]
 JOIN = {"SessionTimeoutMs": 30_000, "ProtocolType": "consumer", "Protocols": [{"Name": "range"}]}
 

@@ -8,7 +8,8 @@ the `a` names only, so a request for all four names has an authorized and an una
 ANY = 1
 TOPIC, GROUP, CLUSTER, TRANSACTIONAL_ID, DELEGATION_TOKEN, USER = range(2, 8)
 MATCH, LITERAL, PREFIXED = range(2, 5)
-DENY, ALLOW = 2, 3
+DENY = 2
+ALLOW = 3
 OPERATIONS = {
     name: code
     for code, name in enumerate(
@@ -20,7 +21,8 @@ OPERATIONS = {
 NAMES = ["a", "b", "a-missing", "b-missing"]
 SCRATCH = "a-scratch-"
 NAMED_TYPES = [TOPIC, GROUP, TRANSACTIONAL_ID]
-CLIENT_HOST, OTHER_HOST = "127.0.0.1", "127.0.0.2"
+CLIENT_HOST = "127.0.0.1"
+OTHER_HOST = "127.0.0.2"
 
 
 def acl(resource_type, name, operation, pattern=LITERAL, permission=ALLOW, host="*"):
@@ -79,7 +81,7 @@ PRINCIPALS = {
     "wildcardDenyDescribe": everything() + deny("Describe", [*NAMED_TYPES, CLUSTER]),
     "wildcardDenyReadWrite": everything() + deny("Read", NAMED_TYPES) + deny("Write", NAMED_TYPES),
     # InitProducerId without a transactional id needs Write on any topic, which the DENY takes away.
-    "writeUnderDeniedPrefix": grant(TOPIC, "Write") + [acl(TOPIC, "a", "Write", PREFIXED, DENY)],
+    "writeUnderDeniedPrefix": [*grant(TOPIC, "Write"), acl(TOPIC, "a", "Write", PREFIXED, DENY)],
     "clientHost": everything(host=CLIENT_HOST) + everything(host=OTHER_HOST, permission=DENY),
     "otherHost": everything(host=OTHER_HOST),
     "clientHostDenied": everything() + everything(host=CLIENT_HOST, permission=DENY),

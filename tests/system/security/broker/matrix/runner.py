@@ -4,8 +4,7 @@ import re
 import uuid
 from dataclasses import dataclass
 
-from checks import eventually, require
-from matrix_principals import (
+from system.security.broker.matrix.principals import (
     ACLS,
     ANY,
     GROUP,
@@ -16,7 +15,8 @@ from matrix_principals import (
     acl,
     password,
 )
-from raw_client import ERRORS, Connection, record_batch, schema
+from system.security.broker.raw_client import ERRORS, Connection, record_batch, schema
+from system.support.checks import eventually, require
 
 # Fields that name a resource. Error codes and authorized operations are compared too.
 IDENTIFIERS = {
@@ -75,7 +75,7 @@ def operation_names(bits):
     return "|".join(names.get(bit, str(bit)) for bit in range(32) if bits >> bit & 1) or "none"
 
 
-class Broker:
+class BrokerConnections:
     """One connection per principal, and the super user's requests that prepare the cases."""
 
     def __init__(self, port):
@@ -89,7 +89,10 @@ class Broker:
 
     def connection(self, user):
         if user not in self.connections:
-            self.connections[user] = Connection(self.port, user, password(user))
+            connection = self.connections[user] = Connection(self.port)
+            connection.call("SaslHandshake", 1, Mechanism="PLAIN")
+            response = connection.call("SaslAuthenticate", 2, AuthBytes=f"\0{user}\0{password(user)}".encode())
+            assert response["ErrorCode"] == 0, f"{user} cannot authenticate: {response}"
         return self.connections[user]
 
     def close(self):
@@ -104,7 +107,7 @@ class Broker:
             require(not any(error_codes(response)), f"{api} failed for the super user: {response}")
             return response
 
-        return eventually(attempt, timeout=20, interval=0.02)
+        return eventually(attempt)
 
     def create_topics(self, *names):
         topics = [{"Name": name, "NumPartitions": 1, "ReplicationFactor": 1} for name in names]
@@ -132,7 +135,7 @@ class Broker:
         marker = SCRATCH + uuid.uuid4().hex
         self.admin("CreateAcls", 3, Creations=[{**acl(GROUP, marker, "Read"), "Principal": "User:marker"}])
         query = acl_filter(ResourceNameFilter=marker)
-        eventually(lambda: require(self.admin("DescribeAcls", 3, **query)["Resources"], "no marker ACL"), 20, 0.005)
+        eventually(lambda: require(self.admin("DescribeAcls", 3, **query)["Resources"], "no marker ACL"))
 
     def create_resources(self):
         self.admin("CreateAcls", 3, Creations=ACLS)
@@ -163,7 +166,10 @@ class Caller:
     """One principal in one case. `scratch` is a resource name that no other caller uses."""
 
     def __init__(self, broker, case, user):
-        self.broker, self.api, self.version, self.user = broker, case.api, case.version, user
+        self.broker = broker
+        self.api = case.api
+        self.version = case.version
+        self.user = user
         self.scratch = SCRATCH + uuid.uuid4().hex
         self.lines = []
 

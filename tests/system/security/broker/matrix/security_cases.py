@@ -3,7 +3,7 @@
 Each kind of invalid input has its own request, because one invalid entry can fail a whole request.
 """
 
-from matrix_principals import (
+from system.security.broker.matrix.principals import (
     ANY,
     CLUSTER,
     DELEGATION_TOKEN,
@@ -15,8 +15,8 @@ from matrix_principals import (
     USER,
     acl,
 )
-from matrix_runner import acl_filter, case, quota, scram_credential
-from matrix_topic_cases import named
+from system.security.broker.matrix.runner import acl_filter, case, quota, scram_credential
+from system.security.broker.matrix.topic_cases import named
 
 EXACT, DEFAULT, SPECIFIED = range(3)
 UNKNOWN_CODES = (0, 99)
@@ -180,7 +180,8 @@ def invalid_credentials(c):
 
 @case("AlterUserScramCredentials", 0)
 def repeated_user(c):
-    credential, deletion = scram_credential(c.scratch), {"Name": c.scratch, "Mechanism": 1}
+    credential = scram_credential(c.scratch)
+    deletion = {"Name": c.scratch, "Mechanism": 1}
     c.send(Upsertions=[credential] * 2)
     c.send(Upsertions=[credential, credential | {"Mechanism": 2}])
     c.send(Upsertions=[credential], Deletions=[deletion])

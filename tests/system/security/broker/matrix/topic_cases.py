@@ -1,11 +1,15 @@
 """Cases of the API matrix for records, topics, configurations and the cluster. `c` is a Caller."""
 
-from matrix_principals import DENY, NAMES, TOPIC, acl
-from matrix_runner import acl_filter, case, denials
-from raw_client import record_batch
+from system.security.broker.matrix.principals import DENY, NAMES, TOPIC, acl
+from system.security.broker.matrix.runner import acl_filter, case, denials
+from system.security.broker.raw_client import record_batch
 
 TIMEOUT = {"TimeoutMs": 10_000}
-TOPIC_CONFIG, BROKER_CONFIG, BROKER_LOGGER, CLIENT_METRICS, GROUP_CONFIG = 2, 4, 8, 16, 32
+TOPIC_CONFIG = 2
+BROKER_CONFIG = 4
+BROKER_LOGGER = 8
+CLIENT_METRICS = 16
+GROUP_CONFIG = 32
 FETCH_PARTITIONS = [{"PartitionMaxBytes": 100}]
 OPERATIONS = {"IncludeTopicAuthorizedOperations": True}
 

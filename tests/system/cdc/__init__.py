@@ -1,0 +1,1 @@
+"""The CDC model test. See README.md."""

@@ -1,0 +1,1 @@
+"""Clusters of broker processes, tested against docs/cluster.md."""

@@ -1,0 +1,1 @@
+"""Faults in a three-node cluster under transactional load."""

@@ -1,0 +1,1 @@
+"""The files in deploy/, checked with their own tools and run on loopback addresses."""

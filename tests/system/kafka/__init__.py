@@ -1,0 +1,1 @@
+"""Streams, SQL, Connect and the command line on Apache Kafka."""

@@ -1,0 +1,1 @@
+"""The principals, cases and runner of test_api_matrix.py."""

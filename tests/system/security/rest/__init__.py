@@ -1,0 +1,1 @@
+"""The secured REST APIs, and the commands that manage users, ACLs and quotas."""

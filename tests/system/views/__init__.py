@@ -1,0 +1,1 @@
+"""Materialized views and the Postgres wire protocol, compared with Postgres."""
