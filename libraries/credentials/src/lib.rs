@@ -1,6 +1,6 @@
 //! Credential formats and checks of Kafka's TLS and SASL, without network I/O.
 //!
-//! * `store` reads certificates and keys from PEM, PKCS12 and JKS, and `tls_keys` finds them in a configuration.
+//! * `store` reads certificates and keys from PEM, PKCS12 and `jks`, and `tls_keys` finds them in a configuration.
 //! * `tls_client` and `pinned` verify servers.
 //! * `tls_server` configures a listener, and `principal_rules` names its clients.
 //! * `jaas` parses `sasl.jaas.config` and JAAS files.
@@ -9,6 +9,7 @@
 //! No error or `Debug` output of this crate contains a password or a key.
 
 mod jaas;
+mod jks;
 mod pinned;
 mod principal_rules;
 mod sasl;

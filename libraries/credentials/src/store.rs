@@ -9,7 +9,8 @@ use p12_keystore::{KeyStore, Pkcs12Archive, Pkcs12ImportPolicy};
 use pkcs8::EncryptedPrivateKeyInfoRef;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
-const JKS_MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
+use crate::jks;
+
 /// The first byte of an ASN.1 sequence, and so of a PKCS12 file.
 const SEQUENCE: u8 = 0x30;
 
@@ -50,13 +51,9 @@ pub fn read_certificates(
     bytes: &[u8],
     password: Option<&str>,
 ) -> Result<Vec<CertificateDer<'static>>, StoreError> {
-    let certificates: Vec<Vec<u8>> = if bytes.starts_with(&JKS_MAGIC) {
-        let store = open_jks(bytes, password)?;
-        let certificate = |alias: &String| match store.get_trusted_certificate_entry(alias) {
-            Ok(entry) => Some(entry.certificate),
-            Err(_) => store.get_private_key_entry_certificate_chain(alias).ok()?.into_iter().next(),
-        };
-        store.aliases().iter().filter_map(certificate).map(|certificate| certificate.content).collect()
+    let certificates: Vec<Vec<u8>> = if bytes.starts_with(&jks::MAGIC) {
+        let entries = jks::read(bytes, password)?;
+        entries.iter().filter_map(|entry| entry.certificates.first()).map(|der| der.to_vec()).collect()
     } else if is_pem(bytes) {
         pem_sections(bytes, |label| label == "CERTIFICATE")?
     } else if p12_keystore::Certificate::from_der(bytes).is_ok() {
@@ -83,12 +80,13 @@ pub fn read_private_key(
     key_password: Option<&str>,
 ) -> Result<(PrivateKeyDer<'static>, Vec<CertificateDer<'static>>), StoreError> {
     let key_password = key_password.or(store_password).unwrap_or_default();
-    let (key, chain): (Vec<u8>, Vec<Vec<u8>>) = if bytes.starts_with(&JKS_MAGIC) {
-        let store = open_jks(bytes, store_password)?;
-        let alias = store.aliases().into_iter().filter(|alias| store.is_private_key_entry(alias)).min();
-        let entry = store.get_private_key_entry(&alias.ok_or(StoreError::NoKey)?, key_password.as_bytes());
-        let entry = entry.map_err(|_| StoreError::KeyPassword)?;
-        (entry.private_key, entry.certificate_chain.into_iter().map(|link| link.content).collect())
+    let (key, chain): (Vec<u8>, Vec<Vec<u8>>) = if bytes.starts_with(&jks::MAGIC) {
+        let entries = jks::read(bytes, store_password)?;
+        let with_keys = entries.iter().filter_map(|entry| Some((entry, entry.encrypted_key?)));
+        let (entry, encrypted_key) =
+            with_keys.min_by_key(|(entry, _)| entry.alias).ok_or(StoreError::NoKey)?;
+        let key = jks::decrypt_key(encrypted_key, key_password).ok_or(StoreError::KeyPassword)?;
+        (key, entry.certificates.iter().map(|der| der.to_vec()).collect())
     } else if is_pem(bytes) {
         (pem_key(bytes, key_password)?, pem_sections(bytes, |label| label == "CERTIFICATE")?)
     } else {
@@ -101,22 +99,6 @@ pub fn read_private_key(
     // PKCS8, PKCS1 and SEC1 are told apart by their structure.
     let key = PrivateKeyDer::try_from(key.clone()).unwrap_or_else(|_| PrivatePkcs8KeyDer::from(key).into());
     Ok((key, chain.into_iter().map(CertificateDer::from).collect()))
-}
-
-fn open_jks(bytes: &[u8], password: Option<&str>) -> Result<jks::KeyStore, StoreError> {
-    let options = jks::KeyStoreOptions { password_bytes: utf16_password, ..jks::KeyStoreOptions::default() };
-    let mut store = jks::KeyStore::with_options(options);
-    match store.load(bytes, password.unwrap_or_default().as_bytes()) {
-        // Like Java, skip the integrity check without a password. It follows the entries.
-        Err(jks::KeyStoreError::InvalidDigest) if password.is_none() => Ok(store),
-        Err(error) => Err(StoreError::Open { format: "JKS", reason: error.to_string() }),
-        Ok(()) => Ok(store),
-    }
-}
-
-/// Encodes a password as Java does. The library's default is right only for ASCII.
-fn utf16_password(password: &[u8]) -> Vec<u8> {
-    String::from_utf8_lossy(password).encode_utf16().flat_map(u16::to_be_bytes).collect()
 }
 
 fn pkcs12(bytes: &[u8]) -> Result<&[u8], StoreError> {
